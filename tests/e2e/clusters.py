@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import subprocess
 import tempfile
 import typing
 import unittest
@@ -66,6 +67,20 @@ class Node:
     def status(self) -> dict:
         return json.loads(self.call("CLUSTER", "STATUS"))
 
+    def info(self, name: str) -> str:
+        lines = self.call("INFO", "everything").decode().splitlines()
+        return dict(line.split(":", 1) for line in lines if ":" in line).get(name, "")
+
+    def cli(self, *words: str | int | float | None) -> list[str]:
+        """The command line of `cloakroom-cli cluster` for this node."""
+        return [str(servers.BUILD / "cloakroom-cli"), "-h", self.host, "-p", str(self.port),
+                "cluster", *map(str, words)]
+
+    def manage(self, *words: str | int | float | None) -> str:
+        """Runs `cloakroom-cli cluster`, which must succeed, and returns what it has printed."""
+        return subprocess.run(self.cli(*words), stdout=subprocess.PIPE, text=True, timeout=120,
+                              check=True).stdout
+
 
 def is_whole(node: Node, count: int) -> bool:
     try:
@@ -126,6 +141,18 @@ def is_level(node: Node, shards: int) -> bool:
     return (len(found) == shards and sum(found) == 16384 and status["slots_to_move"] == 0
             and all(abs(slots - 16384 / shards) < 2 for slots in found)
             and all(each["in_step"] for each in status["nodes"]))
+
+
+def shard_of(node: Node) -> int | None:
+    status = node.status()
+    return next(each["shard"] for each in status["nodes"] if each["id"] == status["self"])
+
+
+def nodes_of(nodes: list[Node], shard: int | None) -> list[Node]:
+    """The nodes of the shard, with its primary first. The first of `nodes` must be alive."""
+    listed = [each for each in nodes[0].status()["nodes"] if each["shard"] == shard]
+    listed.sort(key=lambda each: each["role"] != "primary")
+    return [node for each in listed for node in nodes if node.port == each["port"]]
 
 
 class ShardsCase(ClusterCase):

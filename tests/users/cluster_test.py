@@ -1,61 +1,64 @@
-"""Clients of a cluster whose primary dies: plain ones, and those that know Redis Cluster."""
+"""Clients of a cluster whose nodes die, join and leave: plain ones, and those that know Redis
+Cluster."""
 
 import subprocess
-import threading
-import time
+import tempfile
 
-from clusters import Node, ShardsCase, is_level, is_whole, primary_of
+import servers
+from cluster_load import KEYS, Load, Visitors, Writer
+from clusters import Node, ShardsCase, is_level, is_whole, nodes_of, primary_of, shard_of
 from on_disk import wait_for
 from users import HERE
 
-PROGRAMS = {"ioredis": ["node", f"{HERE}/cluster_writer.js"],
-            "phpredis": ["php", f"{HERE}/cluster_writer.php"],
-            "redis-py": ["/usr/bin/python3", "-B", f"{HERE}/cluster_writer.py"]}
-
-
-class Writer(threading.Thread):
-    """A program that writes, and what it has printed."""
-
-    def __init__(self, name: str, mode: str, ports: list[int]) -> None:
-        super().__init__(daemon=True)
-        self.name = f"{name}, {mode}"
-        self.key = f"{name}-{mode}"
-        self.process = subprocess.Popen([*PROGRAMS[name], mode, self.key, *map(str, ports)],
-                                        stdout=subprocess.PIPE, text=True)
-        self.answers = 0
-        self.newest = 0
-        self.errors: list[str] = []
-        self.longest_s = 0.0
-
-    def run(self) -> None:
-        assert self.process.stdout is not None
-        last = None
-        for line in self.process.stdout:
-            if line.startswith("error"):
-                self.errors.append(line.strip())
-                continue
-            now = time.monotonic()
-            self.longest_s = max(self.longest_s, now - (last or now))
-            last = now
-            self.answers += 1
-            self.newest = int(line)
-
-    def end(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        self.join(60)
-
 
 class ClusterUsers(ShardsCase):
+    programs: dict[str, list[str]]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        hiredis = cls.enterClassContext(tempfile.TemporaryDirectory()) + "/cluster_writer"
+        subprocess.run(["cc", "-Wall", "-o", hiredis, f"{HERE}/cluster_writer.c", "-lhiredis"],
+                       check=True)
+        cls.programs = {"hiredis": [hiredis],
+                        "ioredis": ["node", f"{HERE}/cluster_writer.js"],
+                        "phpredis": ["php", f"{HERE}/cluster_writer.php"],
+                        "redis-py": ["/usr/bin/python3", "-B", f"{HERE}/cluster_writer.py"]}
+
     def start_writers(self, nodes: list[Node], plain: Node) -> list[Writer]:
         writers = []
-        for name in PROGRAMS:
-            writers.append(Writer(name, "plain", [plain.port]))
-            writers.append(Writer(name, "aware", [node.client_port for node in nodes]))
-        for writer in writers:
-            self.addCleanup(writer.process.kill)
-            writer.start()
+        for name, program in self.programs.items():
+            for mode, ports in (("plain", [plain.port]),
+                                ("aware", [node.client_port for node in nodes])):
+                writers.append(Writer(name, program, mode, ports))
+                writers[-1].start()
+                self.addCleanup(writers[-1].end)
         return writers
+
+    def start_visitors(self, node: Node) -> Visitors:
+        port = servers.free_port()
+        command = ["node", f"{HERE}/session_site.js", str(port), str(node.port)]
+        folder = tempfile.mkdtemp(prefix="cloakroom-users-")
+        site = self.enterContext(servers.Server(command, port, folder, True))
+        self.addCleanup(lambda: print(site.log(), end=""))
+        visitors = Visitors(port)
+        visitors.start()
+        self.addCleanup(visitors.end)
+        return visitors
+
+    @staticmethod
+    def await_answers(loads: list[Load]) -> None:
+        """Waits until each has had enough answers to have used all its keys."""
+        before = [load.answers for load in loads]
+        try:
+            wait_for(lambda: all(load.answers > at + 2 * KEYS
+                                 for load, at in zip(loads, before, strict=True)), 60)
+        except AssertionError:
+            print(*loads, sep="\n")
+            raise
+
+    def assert_kept(self, node: Node, written: dict[str, int]) -> None:
+        for (key, number), stored in zip(written.items(), node.call("MGET", *written)):
+            self.assertGreaterEqual(int(stored or 0), number, f"a write to {key} was lost")
 
     def test_all_go_on_when_the_primary_dies(self) -> None:
         nodes = self.form()
@@ -63,55 +66,64 @@ class ClusterUsers(ShardsCase):
         stays = next(node for node in nodes if node is not primary)
         writers = self.start_writers(nodes, stays)
         for _ in range(3):
-            before = [writer.answers for writer in writers]
-            wait_for(lambda: all(writer.answers > at + 100
-                                 for writer, at in zip(writers, before, strict=True)))
+            self.await_answers(writers)
             victim = primary_of(nodes)
             if victim is stays:  # its plain clients would have nobody to talk to
                 other = next(node for node in nodes if node is not stays)
                 self.assertEqual(other.call("CLUSTER", "FAILOVER"), b"OK")
                 victim = other
-            before = [writer.answers for writer in writers]
             victim.kill()
-            wait_for(lambda: all(writer.answers > at + 100
-                                 for writer, at in zip(writers, before, strict=True)))
+            self.await_answers(writers)
             victim.start()
             wait_for(lambda: is_whole(stays, 3))
         for writer in writers:
             writer.end()
-            stored = int(stays.call("GET", writer.key))
-            print(f"{writer.name}: {writer.answers} answers, longest wait "
-                  f"{writer.longest_s * 1000:.0f} ms, {len(writer.errors)} errors, "
-                  f"newest {writer.newest}, stored {stored}", *set(writer.errors))
-            if writer.name.endswith("plain"):
-                self.assertGreaterEqual(stored, writer.newest, "a promised write was lost")
+            print(writer)
+            if writer.is_plain:
+                self.assert_kept(stays, writer.newest)
 
-    def test_all_go_on_while_shards_come_and_go(self) -> None:
+    def test_all_go_on_while_shards_join_leave_and_die(self) -> None:
+        """Nobody gets an error until a shard dies, and nobody is ever logged out."""
         nodes = self.grow(6, 1)
-        shard_of = {each["port"]: each["shard"] for each in nodes[0].status()["nodes"]}
-        leaving = [node for node in nodes if shard_of[node.port] == shard_of[nodes[0].port]]
+        leaving = nodes_of(nodes, shard_of(nodes[0]))
         stays = next(node for node in nodes if node not in leaving)
         writers = self.start_writers(nodes, stays)
+        visitors = self.start_visitors(stays)
+        loads = [*writers, visitors]
+        self.await_answers(loads)
 
-        def all_write() -> None:
-            before = [writer.answers for writer in writers]
-            wait_for(lambda: all(writer.answers > at + 100
-                                 for writer, at in zip(writers, before, strict=True)))
-        all_write()
         more = [Node() for _ in range(2)]
         for node in more:
             self.addCleanup(self.end, node)
         self.add(stays, more)
         wait_for(lambda: is_level(stays, 4))
-        all_write()
+        self.await_answers(loads)
         for node in leaving:
             self.assertEqual(stays.call("CLUSTER", "FORGET", node.call("CLUSTER", "MYID")), b"OK")
         wait_for(lambda: is_level(stays, 3))
-        all_write()
         for writer in writers:
-            writer.end()
-            stored = int(stays.call("GET", writer.key))
-            print(f"{writer.name}: {writer.answers} answers, longest wait "
-                  f"{writer.longest_s * 1000:.0f} ms, stored {stored}", *set(writer.errors))
-            self.assertEqual(writer.errors, [])
-            self.assertGreaterEqual(stored, writer.newest)
+            self.assert_kept(stays, dict(writer.newest))
+        self.await_answers(loads)
+        print("", *loads, sep="\n")
+        self.assertEqual({load.name: load.errors for load in loads if load.errors}, {})
+
+        nodes = [node for node in nodes + more if node not in leaving]
+        dying = nodes_of(nodes, next(shard for shard in map(shard_of, nodes)
+                                     if shard != shard_of(stays)))
+        for node in dying:
+            node.kill()
+        wait_for(lambda: any("CLUSTERDOWN" in error for error in list(visitors.errors)))
+        promised = [dict(writer.newest) for writer in writers if writer.is_plain]
+        for node in dying:
+            node.start()
+        wait_for(lambda: is_level(stays, 3))
+        for written in promised:
+            self.assert_kept(stays, written)
+        self.await_answers(loads)
+        for load in loads:
+            load.end()
+        print("", *loads, sep="\n")
+        for user in visitors.cookies:
+            visitors.visit(user)
+        visitors.site.close()
+        self.assertEqual(visitors.faults, [])

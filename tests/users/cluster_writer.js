@@ -1,4 +1,5 @@
-// Writes numbers to a key through ioredis, and prints each one that is answered. See cluster_test.py.
+// Writes numbers to 64 keys through ioredis, and prints each one that is answered.
+// See cluster_test.py.
 const Redis = require("ioredis");
 
 const [mode, key, ...ports] = process.argv.slice(2);
@@ -11,7 +12,7 @@ client.on("error", () => {}); // it connects again by itself
 async function write() {
   for (let number = 1; ; ++number) {
     try {
-      await client.set(key, number);
+      await client.set(`${key}:${number % 64}`, number);
       // Only the connection that has written can wait for its replicas.
       if (mode !== "aware" && (await client.wait(1, 1000)) === 0) continue;
       console.log(number);

@@ -1,5 +1,6 @@
 <?php
-// Writes numbers to a key through phpredis, and prints each one that is answered. See cluster_test.py.
+// Writes numbers to 64 keys through phpredis, and prints each one that is answered.
+// See cluster_test.py.
 [, $mode, $key] = $argv;
 $ports = array_slice($argv, 3);
 $client = null;
@@ -12,7 +13,7 @@ for ($number = 1; ; ++$number) {
             $client = new Redis();
             $client->connect('127.0.0.1', (int) $ports[0], 1);
         }
-        if ($client->set($key, $number) !== true) {
+        if ($client->set("$key:" . $number % 64, $number) !== true) {
             echo 'error ', $client->getLastError(), "\n";
             $client->clearLastError();
             continue;

@@ -1,4 +1,4 @@
-"""Writes numbers to a key through redis-py, and prints each one that is answered. See
+"""Writes numbers to 64 keys through redis-py, and prints each one that is answered. See
 cluster_test.py."""
 
 import logging
@@ -23,7 +23,7 @@ def main(mode: str, key: str, *ports: str) -> None:
         number += 1
         try:
             client = client or connect(mode, list(ports))
-            client.set(key, number)
+            client.set(f"{key}:{number % 64}", number)
             # Only the connection that has written can wait for its replicas.
             if mode == "aware" or client.execute_command("WAIT", 1, 1000) > 0:
                 print(number, flush=True)
