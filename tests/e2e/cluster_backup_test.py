@@ -1,0 +1,67 @@
+"""The backup of a cluster, restored into one server and into another number of shards."""
+
+import os
+import re
+import tempfile
+import unittest
+
+import servers
+from clusters import Node, ShardsCase, is_level
+from holdings import Holdings, call_all
+from on_disk import info, tool, wait_for
+
+
+class ClusterBackupTest(ShardsCase):
+    def back_up(self, nodes: list[Node]) -> str:
+        """Returns the path of one backup of all shards."""
+        printed = nodes[0].manage("backup", "nightly.img")
+        ports = re.findall(r"^shard \d+: nightly.img in the backup-dir of .*:(\d+)$", printed, re.M)
+        self.assertEqual(len(ports), len(nodes[0].status()["shards"]), printed)
+        parts = [os.path.join(node.folder, "backups", "nightly.img")
+                 for node in nodes if str(node.port) in ports]
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="cloakroom-backup-"))
+        code, printed = tool(folder, *(word for part in parts for word in ("--merge-backup", part)),
+                             "--into", "all.img")
+        self.assertEqual(code, 0, printed)
+        return os.path.join(folder, "all.img")
+
+    def test_a_backup_during_a_move_has_everything_once(self) -> None:
+        nodes = self.grow(3, 0)
+        client = self.connect(nodes[0])
+        holdings = Holdings(client, "shop")
+        call_all(client, [("SET", f"ballast:{i}", "x" * 10_000) for i in range(600)])
+        for node in nodes:
+            node.call("CONFIG", "SET", "migration-bandwidth", "200kb")
+        client.call("CLUSTER", "REWEIGH", 0, 0)
+        wait_for(lambda: any(shard["moves"] for shard in nodes[0].status()["shards"]))
+        # No copy of a key that is on its way may bring it back.
+        client.call("DEL", *(f"ballast:{i}" for i in range(0, 600, 2)))
+        size = client.call("DBSIZE")
+        backup = self.back_up(nodes)
+        self.assertFalse(nodes[0].status()["moves_stopped"])
+        for node in nodes:
+            node.kill()
+
+        with self.subTest("one server"), servers.cloakroom("--restore", backup) as server:
+            client = server.connect()
+            self.addCleanup(client.close)
+            wait_for(lambda: info(client, "loading") == "0")
+            self.assertEqual(client.call("DBSIZE"), size)
+            holdings.check(client)
+
+        with self.subTest("two shards"):
+            nodes = [Node() for _ in range(4)]
+            for node in nodes:
+                self.addCleanup(self.end, node)
+            nodes[0].start("--restore", backup)
+            wait_for(lambda: nodes[0].info("loading") == "0")
+            nodes[0].manage("create")
+            self.add(nodes[0], nodes[1:])
+            wait_for(lambda: all(is_level(node, 2) for node in nodes))
+            client = self.connect(nodes[3])
+            self.assertEqual(client.call("DBSIZE"), size)
+            holdings.check(client)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,291 @@
+"""What happens while slots move. All tests share a cluster of two shards with a replica each."""
+
+import contextlib
+import os
+import pty
+import shutil
+import subprocess
+import unittest
+
+from clusters import Node, ShardsCase, is_level, is_whole, nodes_of
+from holdings import Holdings, call_all
+from on_disk import wait_for
+from resp import Connection
+
+MB = 1 << 20
+BALLAST = {f"ballast:{i}": b"%08d" % i * 1000 for i in range(1000)}
+BALLAST_BYTES = sum(map(len, BALLAST.values()))
+STANDSTILL = 1  # bytes a second
+PACE = 8 * MB
+
+
+class MovesCase(ShardsCase):
+    """Before each test, `source` has all slots and the ballast, and `target` has nothing."""
+    nodes: list[Node]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        owner = ShardsCase()
+        cls.addClassCleanup(owner.doCleanups)
+        cls.nodes = owner.grow(4, 1)
+
+    def setUp(self) -> None:
+        self.limit(0)
+        self.nodes[0].call("FLUSHALL", "SYNC")
+        slots = self.slots()
+        self.target, self.source = sorted(slots, key=slots.__getitem__)
+        self.weigh(self.source, self.target)
+        self.await_slots(self.source, 16384)
+        self.client = self.connect(self.nodes[0])
+        call_all(self.client, [("SET", *pair) for pair in BALLAST.items()])
+
+    def slots(self, node: Node | None = None) -> dict[int, int]:
+        return {each["id"]: each["slots"] for each in (node or self.nodes[0]).status()["shards"]}
+
+    def primary(self, shard: int) -> Node:
+        return nodes_of(self.nodes, shard)[0]
+
+    def limit(self, bytes_per_second: int) -> None:
+        for node in self.nodes:
+            node.call("CONFIG", "SET", "migration-bandwidth", bytes_per_second)
+
+    def weigh(self, full: int, empty: int) -> None:
+        """Has all slots go to one shard. No slot moves while only one weight is changed."""
+        for words in (("SET", "MOVES", "NO"), ("REWEIGH", full, 1), ("REWEIGH", empty, 0),
+                      ("SET", "MOVES", "YES")):
+            self.nodes[0].call("CLUSTER", *words)
+
+    def await_slots(self, shard: int, slots: int) -> None:
+        """Waits until all nodes know that the shard has that many slots, and all are in step."""
+        wait_for(lambda: all(self.is_ready(node) and self.slots(node)[shard] == slots
+                             for node in self.nodes))
+
+    def is_ready(self, node: Node) -> bool:
+        """Whether the node has its data, and knows that all are in step."""
+        return (node.info("loading") == "0" and is_whole(node, len(self.nodes))
+                and (node.info("role") == "master" or node.info("master_link_status") == "up"))
+
+    def give_target_slots(self) -> None:
+        """Commands for all shards leave out a shard that has no slots."""
+        self.client.call("CLUSTER", "REWEIGH", self.target, 1)
+        self.await_slots(self.target, 8192)
+
+    def is_moving(self) -> bool:
+        return any(shard["moves"] for shard in self.nodes[0].status()["shards"])
+
+    def begin_move(self, part: float = 0.3) -> None:
+        """Begins to move all slots, and halts when the target has that part of the data. On a slow
+        machine the move can get further, so no test may fail if it has ended."""
+        source, target = self.primary(self.source), self.primary(self.target)
+        wanted = int(target.info("used_memory")) + part * int(source.info("used_memory_dataset"))
+        self.limit(PACE)
+        self.weigh(self.target, self.source)
+        wait_for(lambda: int(target.info("used_memory")) >= wanted or not self.slots()[self.source])
+        self.limit(STANDSTILL)
+        if self.slots()[self.source] == 0:
+            print("the move has ended before it could be halted")
+
+    def end_move(self) -> None:
+        self.limit(0)
+        self.await_slots(self.target, 16384)
+
+    def assert_ballast(self, others: int = 0) -> None:
+        """The ballast is whole, and each of its keys is in one shard."""
+        client = self.connect(self.nodes[0])
+        self.assertTrue(client.call("MGET", *BALLAST) == list(BALLAST.values()))
+        self.assertEqual(client.call("DBSIZE"), len(BALLAST) + others)
+
+
+class MovesTest(MovesCase):
+    def test_moves_are_stopped_and_resumed(self) -> None:
+        node = self.nodes[0]
+        self.limit(STANDSTILL)
+        self.weigh(self.target, self.source)
+        wait_for(self.is_moving)
+        self.assertIn("16384 slots are on their way", node.manage("status"))
+        node.manage("rebalance", "--stop")
+        wait_for(lambda: not self.is_moving())
+        self.limit(0)
+        self.assertIn("has stopped them", node.manage("status"))
+        self.assert_ballast()
+        self.assertEqual(self.slots()[self.source], 16384)
+        self.assertEqual(node.manage("rebalance"), "each shard has its share of the slots\n")
+        self.assertEqual(self.slots()[self.target], 16384)
+        self.assert_ballast()
+
+    def test_a_cancelled_move_brings_no_key_back(self) -> None:
+        self.begin_move()
+        self.client.call("CLUSTER", "SET", "MOVES", "NO")
+        wait_for(lambda: not self.is_moving())
+        self.assertEqual(self.client.call("DEL", *BALLAST), len(BALLAST))
+        self.client.call("CLUSTER", "SET", "MOVES", "YES")
+        self.end_move()
+        self.assertEqual(self.client.call("DBSIZE"), 0)
+
+    def shown_by(self, *words: str | int) -> str:
+        """What `cloakroom-cli cluster` prints to a terminal."""
+        screen, terminal = pty.openpty()
+        shown = b""
+        with subprocess.Popen(self.nodes[0].cli(*words), stdout=terminal, stderr=terminal) as cli:
+            os.close(terminal)
+            with open(screen, "rb", buffering=0) as file, contextlib.suppress(OSError):
+                while data := file.read(4096):  # Linux reports the end as an error
+                    shown += data
+        self.assertEqual(cli.returncode, 0, shown)
+        return shown.decode()
+
+    def test_the_cli_reweighs_and_drains(self) -> None:
+        self.assertEqual(self.nodes[0].manage("reweigh", self.target, 3),
+                         f"shard {self.target} has 12288 slots\n")
+        self.assertIn(f"shard {self.source} has 0 slots", self.shown_by("drain", self.source))
+        self.assert_ballast()
+
+    def test_shares_follow_maxmemory(self) -> None:
+        """The smallest node of a shard counts."""
+        for shard, limits in ((self.source, ("1gb", "2gb")), (self.target, ("4gb", "3gb"))):
+            for node, limit in zip(nodes_of(self.nodes, shard), limits):
+                self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0)
+                node.call("CONFIG", "SET", "maxmemory", limit)
+        self.client.call("CLUSTER", "REWEIGH", self.target, 1)
+        self.await_slots(self.target, 12288)
+        self.assert_ballast()
+
+    def test_everything_of_keys_and_sessions_goes_along(self) -> None:
+        before = Holdings(self.client, "before")
+        self.begin_move()
+        meanwhile = Holdings(self.client, "meanwhile")
+        self.end_move()
+        before.check(self.client)
+        meanwhile.check(self.client)
+
+    @staticmethod
+    def commits(client: Connection, key: str, value: int) -> bool:
+        client.call("MULTI")
+        client.call("SET", key, value)
+        return client.call("EXEC") is not None
+
+    def test_a_watch_sees_changes_on_either_side_of_the_move(self) -> None:
+        watchers = {(when, node.port): self.connect(node)
+                    for when in ("before", "during", "after") for node in self.nodes}
+
+        def change(moment: str) -> None:
+            for when, port in watchers:
+                if when == moment:
+                    self.client.call("SET", f"{when}:{port}", 1)
+        for (when, port), watcher in watchers.items():
+            watcher.call("WATCH", f"{when}:{port}")
+        change("before")
+        self.begin_move()
+        change("during")
+        self.end_move()
+        change("after")
+        for (when, port), watcher in watchers.items():
+            self.assertFalse(self.commits(watcher, f"{when}:{port}", 2), when)
+            self.assertEqual(watcher.call("GET", f"{when}:{port}"), b"1")
+
+    def log_in(self, ns: str) -> list[bytes]:
+        requests = [("SESSION.CREATE", ns, f"user {i}") for i in range(200)]
+        return [reply[1] for reply in call_all(self.client, requests)]
+
+    def count_live(self, tokens: list[bytes]) -> int:
+        return sum(map(bool, call_all(self.client, [("SESSION.GET", token) for token in tokens])))
+
+    def test_flushall_reaches_both_sides(self) -> None:
+        self.give_target_slots()
+        tokens = self.log_in("web")
+        self.begin_move()
+        self.client.call("FLUSHALL")
+        self.client.call("SET", "later", 1)
+        self.end_move()
+        self.assertEqual(self.client.call("KEYS", "*"), [b"later"])
+        self.assertEqual(self.count_live(tokens), 0)
+
+    def test_revokeall_reaches_both_sides(self) -> None:
+        self.give_target_slots()
+        revoked, others = self.log_in("web"), self.log_in("blog")
+        self.begin_move()
+        self.client.call("SESSION.REVOKEALL", "web")
+        later = self.log_in("web")
+        self.end_move()
+        self.assertEqual([self.count_live(each) for each in (revoked, others, later)],
+                         [0, len(others), len(later)])
+
+    def test_images_and_full_syncs_go_on_beside_a_move(self) -> None:
+        """Both replicas lose their disks. In the end each node of the target serves the data: one
+        has it from a full sync, and the other from an image."""
+        self.begin_move()
+        for shard in (self.source, self.target):
+            primary, replica = nodes_of(self.nodes, shard)
+            primary.call("BGSAVE")
+            wait_for(lambda: primary.info("rdb_bgsave_in_progress") == "0")
+            self.assertEqual(primary.info("rdb_last_bgsave_status"), "ok")
+            old_id = replica.call("CLUSTER", "MYID")
+            replica.kill()
+            shutil.rmtree(replica.folder)
+            os.mkdir(replica.folder)
+            self.add(primary, [replica])
+            wait_for(lambda: len(primary.status()["nodes"]) == 5)
+            primary.call("CLUSTER", "FORGET", old_id)
+            wait_for(lambda: all(self.is_ready(node) for node in self.nodes))
+        self.end_move()
+        for _ in range(2):
+            primary, replica = nodes_of(self.nodes, self.target)
+            replica.call("CLUSTER", "FAILOVER")
+            self.assert_ballast()
+            self.restart([primary])
+
+    def restart(self, nodes: list[Node]) -> None:
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start()
+        wait_for(lambda: all(self.is_ready(node) for node in self.nodes))
+
+    def survive_crash(self, shard: int, count: int) -> None:
+        """Kills `count` nodes of the shard during a move, its primary first."""
+        holdings = Holdings(self.client, f"crash {shard} {count}", 5)
+        self.begin_move()
+        gone = [f"gone:{i}" for i in range(100)]
+        self.client.call("MSET", *(word for key in gone for word in (key, key)))
+        self.client.call("DEL", *gone)
+        self.assertEqual(self.client.call("WAIT", 1, 0), 1)
+        self.restart(nodes_of(self.nodes, shard)[:count])
+        self.end_move()
+        self.assert_ballast(others=15)
+        holdings.check(self.connect(self.nodes[0]))
+
+    def test_the_source_s_primary_dies(self) -> None:
+        self.survive_crash(self.source, 1)
+
+    def test_the_target_s_primary_dies(self) -> None:
+        self.survive_crash(self.target, 1)
+
+    def test_all_nodes_of_the_source_die(self) -> None:
+        self.survive_crash(self.source, 2)
+
+    def test_all_nodes_of_the_target_die(self) -> None:
+        self.survive_crash(self.target, 2)
+
+
+class JoinTest(ShardsCase):
+    def test_an_added_node_gets_slots_only_with_its_replica(self) -> None:
+        """No shard has both its nodes on one host, although they join host by host."""
+        nodes = [Node() for _ in range(4)]
+        for node, host in zip(nodes, ("127.0.0.1", "127.0.0.1", "127.0.0.2", "127.0.0.2")):
+            self.addCleanup(self.end, node)
+            node.host = host
+            node.start("--bind", host, "--cluster-announce-ip", host)
+        first = nodes[0]
+        first.manage("create")
+        holdings = Holdings(self.connect(first), "shop", 5)
+        for node in nodes[1:]:
+            self.assertEqual(len(first.status()["shards"]), 1)
+            first.manage("add", f"{node.host}:{node.port}")
+        self.assertTrue(is_level(first, 2))
+        for shard in first.status()["shards"]:
+            self.assertEqual(len({node.host for node in nodes_of(nodes, shard["id"])}), 2)
+        holdings.check(self.connect(nodes[3]))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,127 @@
+"""Data of every kind that a shard keeps, and the checks that a server still has it."""
+
+import typing
+import unittest
+
+from on_disk import wait_for
+from resp import Connection, ReplyError, encode
+
+DAY_S = 86400
+
+
+def call_all(client: Connection, requests: list[tuple]) -> list[typing.Any]:
+    """Sends the requests in pipelines, and returns the replies. Raises on an error."""
+    replies = []
+    for at in range(0, len(requests), 200):
+        part = requests[at:at + 200]
+        client.send_bytes(b"".join(map(encode, part)))
+        replies += [client.read() for _ in part]
+    for reply in replies:
+        if isinstance(reply, ReplyError):
+            raise reply
+    return replies
+
+
+def named(reply: list) -> dict[bytes, typing.Any]:
+    return dict(zip(reply[::2], reply[1::2]))
+
+
+class Holdings(unittest.TestCase):
+    """Stores `count` entries of each kind in the namespace `ns`, spread over the slots."""
+
+    def __init__(self, client: Connection, ns: str, count: int = 20) -> None:
+        super().__init__()
+        self.ns = ns
+        self.names = [f"{ns}:{number}" for number in range(count)]
+        self.policy = client.call("SESSION.POLICY", ns, "SET", "idle", DAY_S, "tombstone", DAY_S,
+                                  "max", 2, "on-limit", "reject", "on-reuse", "revoke")
+        self.ends: dict[str, int] = {}  # of keys, in unix milliseconds
+        self.sessions: dict[bytes, dict] = {}  # by token
+        self.spent: dict[bytes, bytes] = {}  # the successor of each token
+        self.in_grace: dict[bytes, bytes] = {}
+        self.revoked: dict[str, tuple[bytes, int]] = {}  # a token of each user, and its auth_at
+        for name in self.names:
+            self.store_keys(client, name)
+            self.store_sessions(client, name)
+
+    def store_keys(self, client: Connection, name: str) -> None:
+        call_all(client, [("SET", f"string {name}", name, "EX", DAY_S),
+                          ("HSET", f"hash {name}", "name", name), ("SADD", f"set {name}", name),
+                          ("SELECT", 3), ("SET", name, "in 3"), ("SELECT", 0)])
+        self.ends[f"string {name}"] = client.call("PEXPIRETIME", f"string {name}")
+
+    def store_sessions(self, client: Connection, name: str) -> None:
+        def create(user: str) -> bytes:
+            return client.call("SESSION.CREATE", self.ns, user, "META", 1, "agent", "Phone",
+                               "FIELDS", 1, "cart", name)[1]
+        visitor = client.call("SESSION.ANON", self.ns, "IDLE", DAY_S, "FIELDS", 1, "cart", name)[1]
+        live = [create(name), client.call("SESSION.ROTATE", visitor, "USER", name)[1],
+                client.call("SESSION.ANON", self.ns, "IDLE", DAY_S)[1]]
+        for token in live:
+            self.sessions[token] = named(client.call("SESSION.GET", token, "NOTOUCH"))
+        token = create(f"robbed {name}")
+        self.spent[token] = client.call("SESSION.ROTATE", token)[1]
+        token = create(f"slow {name}")
+        self.in_grace[token] = client.call("SESSION.ROTATE", token, "GRACE", DAY_S * 1000)[1]
+        client.call("SESSION.PUT", self.ns, self.ended_id(name), "")
+        client.call("SESSION.DESTROY", self.ended_id(name))
+        token = create(f"revoked {name}")
+        self.revoked[f"revoked {name}"] = (token,
+                                           named(client.call("SESSION.GET", token))[b"auth_at"])
+        client.call("SESSION.REVOKE", self.ns, f"revoked {name}", "ALL")
+
+    @staticmethod
+    def ended_id(name: str) -> str:
+        return f"the-id-of-an-ended-session-{name}"
+
+    def check(self, client: Connection) -> None:
+        """Uses the spent tokens up, so each copy of the data can be checked once."""
+        self.assertEqual(client.call("SESSION.POLICY", self.ns), self.policy)
+        live = len(self.sessions) + len(self.spent) + len(self.in_grace)
+        wait_for(lambda: named(client.call("SESSION.STATS", self.ns))[b"live"] == live)
+        self.check_keys(client)
+        self.check_sessions(client)
+        self.check_old_tokens(client)
+
+    def assert_near(self, found_ms: int, wanted_ms: int) -> None:
+        """Times move as time left, so they shift by as long as a message was under way."""
+        self.assertAlmostEqual(found_ms, wanted_ms, delta=60_000)
+
+    def check_keys(self, client: Connection) -> None:
+        for name in self.names:
+            self.assertEqual(
+                call_all(client, [("GET", f"string {name}"), ("HGET", f"hash {name}", "name"),
+                                  ("SMEMBERS", f"set {name}"), ("TTL", f"set {name}"),
+                                  ("SELECT", 3), ("GET", name), ("SELECT", 0)]),
+                [name.encode(), name.encode(), [name.encode()], -1, b"OK", b"in 3", b"OK"])
+        for key, end in self.ends.items():
+            self.assert_near(client.call("PEXPIRETIME", key), end)
+
+    def check_sessions(self, client: Connection) -> None:
+        for token, wanted in self.sessions.items():
+            found = named(client.call("SESSION.GET", token, "NOTOUCH") or [])
+            self.assertEqual(found.keys(), wanted.keys())
+            for field, value in wanted.items():
+                if field in (b"created", b"seen", b"auth_at", b"deadline", b"abs"):
+                    self.assert_near(found[field], value)
+                else:
+                    self.assertEqual(found[field], value, field)
+        for name in self.names:
+            self.assertEqual(len(client.call("SESSION.LIST", self.ns, name)[1]), 2)
+            with self.assertRaisesRegex(ReplyError, "^SESSLIMIT 2"):
+                client.call("SESSION.CREATE", self.ns, name)
+
+    def check_old_tokens(self, client: Connection) -> None:
+        for name in self.names:
+            with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
+                client.call("SESSION.PUT", self.ns, self.ended_id(name), "")
+        for user, (token, auth_at) in self.revoked.items():
+            self.assertIsNone(client.call("SESSION.GET", token))
+            with self.assertRaisesRegex(ReplyError, "^REVOKED"):
+                client.call("SESSION.CREATE", self.ns, user, "AUTHAT", auth_at - 1000)
+        for token, successor in self.in_grace.items():
+            self.assertEqual(client.call("SESSION.ROTATE", token)[1], successor)
+        for token, successor in self.spent.items():
+            self.assertIsNotNone(client.call("SESSION.GET", successor))
+            self.assertIsNone(client.call("SESSION.GET", token))
+            self.assertIsNone(client.call("SESSION.GET", successor), "a reuse ends the session")
