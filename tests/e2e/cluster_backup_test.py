@@ -33,7 +33,8 @@ class ClusterBackupTest(ShardsCase):
         for node in nodes:
             node.call("CONFIG", "SET", "migration-bandwidth", "200kb")
         client.call("CLUSTER", "REWEIGH", 0, 0)
-        wait_for(lambda: any(shard["moves"] for shard in nodes[0].status()["shards"]))
+        wait_for(lambda: any(shard["moves"] or shard["slots"] == 0
+                             for shard in nodes[0].status()["shards"]))
         # No copy of a key that is on its way may bring it back.
         client.call("DEL", *(f"ballast:{i}" for i in range(0, 600, 2)))
         size = client.call("DBSIZE")
