@@ -222,7 +222,8 @@ int RunClusterCommand(const Endpoint& endpoint, const std::vector<std::string>& 
   reweigh->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
       ->required();
   reweigh->add_option("WEIGHT", arguments.weight, "1: as much as its memory gets; 0: no slots")
-      ->required();
+      ->required()
+      ->check(CLI::Range(0.0, 1000.0));
   CLI::App* const rebalance =
       app.add_subcommand("rebalance", "Move slots until each shard has its share");
   rebalance->add_flag("--stop", arguments.stops, "Stop all moves instead");

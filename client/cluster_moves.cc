@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 
 #include "client/cluster_link.h"
 
@@ -15,17 +16,21 @@ namespace {
 constexpr int kLookEachMs = 200;
 constexpr int kCalmLooks = 8;  // the nodes decide about further moves within that time
 constexpr int kBarChars = 30;
+constexpr size_t kWarningChars = 24;  // that tell warnings apart
 
-std::string Bar(uint64_t left, uint64_t most, double seconds) {
-  const double done = most == 0 ? 1 : 1 - static_cast<double>(left) / static_cast<double>(most);
-  const int full = static_cast<int>(done * kBarChars);
-  const double rate = static_cast<double>(most - left) / std::max(seconds, 0.001);
-  std::string bar(static_cast<size_t>(full), '#');
+/// The share of `most` that is not left.
+double Done(uint64_t left, uint64_t most) {
+  return most == 0 ? 1 : 1 - static_cast<double>(left) / static_cast<double>(most);
+}
+
+/// `most_slots` and `most_bytes` are the most that were left so far.
+std::string Bar(const ClusterReport& report, uint64_t most_slots, uint64_t most_bytes) {
+  // Many slots change their owner at once, so bytes tell it better.
+  const double done = report.move_bytes_left > 0 ? Done(report.move_bytes_left, most_bytes)
+                                                 : Done(report.slots_to_move, most_slots);
+  std::string bar(static_cast<size_t>(done * kBarChars), '#');
   bar.resize(kBarChars, '.');
-  std::string text = fmt::format("[{}] {:3.0f} %  {} slots left", bar, done * 100, left);
-  if (left > 0 && most > left)
-    text += fmt::format(", {:.0f} a second, {:.0f} s", rate, static_cast<double>(left) / rate);
-  return text;
+  return fmt::format("[{}] {:3.0f} %  {}", bar, done * 100, MovesText(report));
 }
 
 }  // namespace
@@ -34,16 +39,20 @@ Result<void> AwaitMoves(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
   const bool shows = isatty(STDERR_FILENO) != 0;
   uint64_t most = 0;
-  int calm = 0;
-  for (int looks = 0; calm < kCalmLooks; ++looks) {
+  uint64_t most_bytes = 0;
+  std::set<std::string> told;
+  for (int calm = 0; calm < kCalmLooks;) {
     TRY(const ClusterReport report, AskReport(link));
     most = std::max(most, report.slots_to_move);
+    most_bytes = std::max(most_bytes, report.move_bytes_left);
     calm = report.slots_to_move > 0 ? 0 : calm + 1;
     if (report.moves_stopped)
       return Fail(Code::kUnavailable, "slots do not move until cluster rebalance is called");
-    if (shows && most > 0)
-      fmt::print(stderr, "\r{}\x1b[K",
-                 Bar(report.slots_to_move, most, looks * kLookEachMs / 1000.0));
+    // Moves may wait for ever for what a warning names. Its figures change, so it is told once.
+    for (const std::string& warning : report.warnings)
+      if (calm == 0 && told.insert(warning.substr(0, kWarningChars)).second)
+        fmt::print(stderr, "{}warning: {}\n", shows ? "\r\x1b[K" : "", warning);
+    if (shows && most > 0) fmt::print(stderr, "\r{}\x1b[K", Bar(report, most, most_bytes));
     poll(nullptr, 0, kLookEachMs);
   }
   if (shows && most > 0) fmt::print(stderr, "\n");
@@ -125,8 +134,9 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& name) {
   }
   const bool had_moves = has_many && !report.moves_stopped;
   if (had_moves) TRY_VOID(AskNode(link, {"CLUSTER", "SET", "MOVES", "YES"}));
-  TRY_VOID(done);
-  return text;
+  if (done) return text;
+  return Fail(done.error().code, "{}{}{}", done.error().message,
+              text.empty() ? "" : ". These files were saved, and are no whole backup:\n", text);
 }
 
 Result<std::string> SetRules(const Endpoint& endpoint, const std::string& replicas,

@@ -123,6 +123,9 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   for (const json& shard : Member(object, "shards"))
     if (shard.is_object()) report.shards.push_back(ReadShard(shard));
   report.slots_to_move = Number(object, "slots_to_move");
+  report.move_bytes_left = Number(object, "move_bytes_left");
+  report.move_bytes_per_second = Number(object, "move_bytes_per_second");
+  report.move_seconds_left = Number(object, "move_seconds_left");
   report.moves_stopped = Flag(object, "moves_stopped");
   for (const json& warning : Member(object, "warnings"))
     if (warning.is_string()) report.warnings.push_back(warning.get<std::string>());
@@ -132,6 +135,15 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
 std::string NameOf(const ClusterReport::Node& node) {
   const bool has_colon = node.host.find(':') != std::string::npos;
   return fmt::format("{}{}{}:{}", has_colon ? "[" : "", node.host, has_colon ? "]" : "", node.port);
+}
+
+std::string MovesText(const ClusterReport& report) {
+  std::string text = fmt::format("{} slots left", report.slots_to_move);
+  if (report.move_seconds_left == 0) return text;
+  return text + fmt::format(", about {:.1f} MB at {:.1f} MB/s: {} s",
+                            static_cast<double>(report.move_bytes_left) / 1e6,
+                            static_cast<double>(report.move_bytes_per_second) / 1e6,
+                            report.move_seconds_left);
 }
 
 std::string ClusterTables(const ClusterReport& report) {
@@ -162,7 +174,7 @@ std::string ClusterTables(const ClusterReport& report) {
   }
   if (report.slots_to_move > 0)
     text +=
-        fmt::format("\n{} slots are on their way to other shards{}\n", report.slots_to_move,
+        fmt::format("\nslots move to other shards: {}{}\n", MovesText(report),
                     report.moves_stopped ? ", but cluster rebalance --stop has stopped them" : "");
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";

@@ -42,7 +42,10 @@ struct ClusterReport {
   std::vector<Node> nodes;
   std::vector<Shard> shards;
   uint64_t slots_to_move = 0;
-  bool moves_stopped = false;  // people have stopped them
+  uint64_t move_bytes_left = 0;
+  uint64_t move_bytes_per_second = 0;
+  uint64_t move_seconds_left = 0;  // 0: not known
+  bool moves_stopped = false;      // people have stopped them
   std::vector<std::string> warnings;
 
   /// The node with this id, or nullptr.
@@ -69,5 +72,8 @@ struct ClusterReport {
 ///   errors  kInvalid  there is no such shard
 [[nodiscard]] Result<ClusterReport::Shard> ShardNamed(const ClusterReport& report,
                                                       std::string_view name);
+
+/// How much is left to move, how fast it goes, and how long it will take.
+[[nodiscard]] std::string MovesText(const ClusterReport& report);
 
 }  // namespace cloakroom

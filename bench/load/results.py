@@ -107,11 +107,11 @@ def runs_text(stored):
 
 
 def goal_values(goal, measured):
-    """The figures of a goal, one a run; empty where redis-server was not measured."""
+    """The figures of a goal, one a run; empty where its peer was not measured."""
     ours = measured.get(OURS, {}).get(goal.metric, [])
     if goal.kind == "own":
         return ours
-    return figures.ratios(ours, measured.get(REDIS, {}).get(goal.metric, []))
+    return figures.ratios(ours, measured.get(goal.peer, {}).get(goal.metric, []))
 
 
 def verdict(goal, measured):

@@ -12,6 +12,7 @@ class Goal:
     kind: str
     limit: float
     label: str
+    peer: str = "redis"  # of a ratio
 
 
 @dataclasses.dataclass(frozen=True)

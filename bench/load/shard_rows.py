@@ -1,192 +1,200 @@
 """Rows of clusters with several shards: what moving slots costs, and users who are elsewhere."""
 
-import threading
+import contextlib
+import pathlib
+import statistics
+import tempfile
 import time
 import typing
 
+import aware_load
 import peers
-from clusters import Node
+from aware_load import AwareLoad, slot_of
 from peers import Load, load
-from resp import Connection, ReplyError
 from row import Goal, Row
-from shard_sites import RedisCluster, Shards
+from shard_sites import RedisCluster, Shards, owners
 from sites import cpu_s
 
 SESSIONS = 300_000
 RATE = 10_000
 LOGINS = 2000
-MOVED_SESSIONS = 1_000_000  # half of them move
+MOVED_SESSIONS = 2_000_000  # half of them move
 SESSION_BYTES = 1000
+OWNER_ROUNDS = 6
+
+Figures = dict[str, float]
+Site = Shards | RedisCluster
 
 
-def share(values: list[float], percent: float) -> float:
-    """The value below which `percent` of them lie."""
-    return sorted(values)[min(len(values) - 1, int(len(values) * percent / 100))]
+@contextlib.contextmanager
+def site_of(peer: peers.Peer, count: int, replicas: int = 0,
+            core: int | None = None) -> typing.Iterator[Site]:
+    site = (Shards(count, replicas, core) if peer.name == peers.OURS
+            else RedisCluster(peer.binary, count, replicas, core))
+    try:
+        yield site
+    finally:
+        site.stop()
 
 
-class AwareClient(threading.Thread):
-    """Asks the owner of each key, as CLUSTER SLOTS and MOVED tell it, and counts other errors."""
-
-    def __init__(self, node: Node) -> None:
-        super().__init__(daemon=True)
-        self.first = node.client_port
-        self.links: dict[int, Connection] = {}
-        self.owners: dict[int, int] = {}
-        self.goes_on = True
-        self.calls = 0
-        self.errors = 0
-
-    def call(self, port: int, *words: str) -> typing.Any:
-        if port not in self.links:
-            self.links[port] = Connection(port, timeout=30)
-        return self.links[port].call(*words)
-
-    def run(self) -> None:
-        while self.goes_on:
-            key = self.calls % 1000
-            self.calls += 1
-            port = self.owners.get(key, self.first)
-            for _ in range(5):
-                try:
-                    self.call(port, "SET", f"aware:{key}", str(self.calls))
-                    self.owners[key] = port
-                    break
-                except ReplyError as error:
-                    if not str(error).startswith("MOVED"):
-                        self.errors += 1
-                        break
-                    port = int(str(error).rsplit(":", 1)[1])
-                except (OSError, EOFError):
-                    self.errors += 1
-                    break
+def add_shard(site: Site, count: int) -> float:
+    """Has the cluster grow to `count` shards, and returns how many seconds that took. Only our time
+    includes the start of the nodes: those of the others must be prepared."""
+    begin_s = time.monotonic()
+    if isinstance(site, Shards):
+        site.grow(count)
+    else:
+        site.level()
+    return time.monotonic() - begin_s
 
 
 def run_join(context: typing.Any) -> typing.Any:
-    """Only ours has sessions. The load is an open loop, so latencies count what has waited."""
-    def measure(peer: peers.Peer) -> dict[str, float]:
+    """Only ours has sessions, and answers clients that do not know the cluster."""
+    def measure(peer: peers.Peer) -> Figures:
         if peer.name != peers.OURS:
             return {}
-        site = Shards(3)
-        options = ("--workload", "session-mix", "--keys", context.count(SESSIONS), "--clients", 50,
-                   "--rate", context.count(RATE, 1000))
-        seconds = context.seconds(10)
-        calm = load(site.server(0), *options, "--duration", seconds)
-        aware = AwareClient(site.nodes[1])
-        aware.start()
-        busy = Load(site.server(0), *options, "--duration", 2 * seconds)
-        time.sleep(seconds / 2)
-        begin_s = time.monotonic()
-        site.grow(4)
-        took_s = time.monotonic() - begin_s
-        found = busy.result()
-        aware.goes_on = False
-        aware.join()
-        site.stop()
-        return {"errors": sum(found.get("errors", {}).values()), "aware_errors": aware.errors,
-                "times": found["latency_us"]["p99"] / calm["latency_us"]["p99"],
-                "calm_us": calm["latency_us"]["p99"], "took_s": took_s}
+        with site_of(peer, 3, 1) as site, tempfile.TemporaryDirectory() as folder:
+            assert isinstance(site, Shards)
+            sessions = ("--workload", "session-mix", "--keys", context.count(SESSIONS), "--tokens",
+                        pathlib.Path(folder, "tokens"))
+            load(site.server(0), *sessions, "--preload-only", "--pipeline", 16)
+            options = (*sessions, "--clients", 50, "--rate", context.count(RATE, 1000))
+            calm = load(site.server(0), *options, "--duration", context.seconds(10))
+            before = site.server(0).connect()
+            asked = reads_of(before)
+            busy = Load(site.server(0), *options, "--duration", 3600)
+            while reads_of(before) < asked + 100:  # it has read its tokens
+                time.sleep(0.05)
+            before.close()
+            took_s = add_shard(site, 4)
+            found = busy.finish()
+        calm_us, busy_us = calm["latency_us"]["p99"], found["latency_us"]["p99"]
+        return {"errors": sum(found.get("errors", {}).values()), "times": busy_us / calm_us,
+                "calm_us": calm_us, "busy_us": busy_us, "took_s": took_s}
+
+    return context.each(measure), {}
+
+
+def reads_of(client: typing.Any) -> int:
+    """How many reads the server has taken from its clients."""
+    text = client.call("INFO", "stats").decode()
+    return int(text.split("total_reads_processed:")[1].split()[0])
+
+
+def run_join_aware(context: typing.Any) -> typing.Any:
+    keys, rate = context.count(SESSIONS), context.count(RATE, 1000)
+
+    def measure(peer: peers.Peer) -> Figures:
+        with site_of(peer, 3, 1) as site:
+            aware_load.fill(site.aware_port(), keys)
+            if isinstance(site, RedisCluster):
+                site.prepare()
+            calm = AwareLoad(site.aware_port(), keys, rate)
+            time.sleep(context.seconds(10))
+            _, calm_us = calm.finish()
+            busy = AwareLoad(site.aware_port(), keys, rate)
+            took_s = add_shard(site, 4)
+            errors, busy_us = busy.finish()
+        return {"errors": errors, "times": busy_us / calm_us, "calm_us": calm_us,
+                "busy_us": busy_us, "took_s": took_s}
 
     return context.each(measure), {}
 
 
 def run_move(context: typing.Any) -> typing.Any:
     count = context.count(MOVED_SESSIONS)
-    size = ("--keys", count, "--field-count", 1, "--field-size", SESSION_BYTES)
 
-    def measure(peer: peers.Peer) -> dict[str, float]:
-        if peer.name == peers.OURS:
-            site = Shards(1)
-            load(site.server(0), "--workload", "session-create", "--requests", count, *size,
-                 "--clients", 50, "--pipeline", 16)
-            begin_s = time.monotonic()
-            site.grow(2)
-            took_s = time.monotonic() - begin_s
-            site.stop()
-        else:
-            other = RedisCluster(peer.binary)
-            load(other.running[0], "--workload", "set", "--preload-only", "--keys", count,
-                 "--value-size", SESSION_BYTES)
-            took_s = other.add_and_move_half()
-            other.stop()
+    def measure(peer: peers.Peer) -> Figures:
+        with site_of(peer, 1) as site:
+            if isinstance(site, Shards):
+                load(site.owner_of(0), "--workload", "session-create", "--requests", count,
+                     "--keys", count, "--field-count", 1, "--field-size", SESSION_BYTES,
+                     "--pipeline", 16)
+            else:
+                load(site.owner_of(0), "--workload", "set", "--preload-only", "--keys", count,
+                     "--value-size", SESSION_BYTES, "--expire", 1800, "--pipeline", 16)
+                site.prepare()
+            took_s = add_shard(site, 2)
         return {"seconds": took_s, "mb_per_s": count / 2 * SESSION_BYTES / 1e6 / took_s}
 
     return context.each(measure), {}
 
 
 def run_owner(context: typing.Any) -> typing.Any:
-    """One key, so that one node of the cluster answers everything."""
-    requests = context.count(1_000_000)
-    options = ("--workload", "get", "--keys", 1, "--preload", "--clients", 50, "--requests",
-               requests)
-
-    def measure(peer: peers.Peer) -> dict[str, float]:
-        if peer.name != peers.OURS:
-            return {}
-        alone = peer.start(*peers.LOG)
-        site = Shards(3, pinned=True)
-        used: dict[str, float] = {}
-        load(site.server(0), *options)
-        before = [cpu_s([site.server(number)]) for number in range(3)]
-        load(site.server(0), *options)
-        after = [cpu_s([site.server(number)]) for number in range(3)]
-        owner = max(range(3), key=lambda number: after[number] - before[number])
-        for name, server in (("alone", alone), ("owner", site.server(owner))):
-            load(server, *options)
-            begin_s = cpu_s([server])
-            load(server, *options)
-            used[name] = (cpu_s([server]) - begin_s) / requests * 1e6
-        alone.stop()
-        site.stop()
-        return {"times": used["owner"] / used["alone"], "us": used["owner"]}
+    """One key, so that one node of the cluster answers everything. The two servers take turns."""
+    def measure(peer: peers.Peer) -> Figures:
+        figures = {}
+        with site_of(peer, 3, core=peers.SERVER_CORE) as site:
+            alone = peer.start(*peers.LOG)
+            one_key = ("--workload", "get", "--keys", 1)
+            load(alone, *one_key, "--preload-only")
+            owner = site.owner_of(slot_of(alone.call("RANDOMKEY")))
+            load(owner, *one_key, "--preload-only")
+            for pipeline, requests in ((1, context.count(100_000)), (16, context.count(800_000))):
+                used: list[list[float]] = [[], []]
+                for _ in range(OWNER_ROUNDS):
+                    for server, its in zip((alone, owner), used):
+                        begin_s = cpu_s([server])
+                        load(server, *one_key, "--pipeline", pipeline, "--requests", requests)
+                        its.append((cpu_s([server]) - begin_s) / requests * 1e6)
+                figures[f"times_p{pipeline}"] = statistics.median(
+                    in_cluster / by_itself for by_itself, in_cluster in zip(*used))
+                figures[f"us_p{pipeline}"] = statistics.median(used[1])
+            alone.stop()
+        return figures
 
     return context.each(measure), {}
 
 
 def run_login(context: typing.Any) -> typing.Any:
-    def measure(peer: peers.Peer) -> dict[str, float]:
-        if peer.name != peers.OURS:
-            return {}
-        site = Shards(3)
-        node = site.nodes[0]
-        owners = {slot: entry[2][1] for entry in node.call("CLUSTER", "SLOTS")
-                  for slot in range(entry[0], entry[1] + 1)}
-        client = node.connect()
+    def logins(peer: peers.Peer, replicas: int) -> Figures:
         waits: dict[bool, list[float]] = {True: [], False: []}
-        for number in range(context.count(LOGINS)):
-            visitor = client.call("SESSION.ANON", "web")[1]
-            user = f"user {number}"
-            near = (owners[client.call("CLUSTER", "KEYSLOT", visitor)]
-                    == owners[client.call("CLUSTER", "KEYSLOT", user)])
-            begin_s = time.monotonic()
-            client.call("SESSION.ROTATE", visitor, "USER", user)
-            waits[near].append((time.monotonic() - begin_s) * 1e6)
-        client.close()
-        site.stop()
-        near_us, far_us = share(waits[True], 50), share(waits[False], 50)
-        return {"times": far_us / near_us, "near_us": near_us, "far_us": far_us}
+        with site_of(peer, 3, replicas) as site:
+            ports = owners(site.aware_port())
+            client = site.owner_of(0).connect()
+            for number in range(context.count(LOGINS)):
+                visitor = client.call("SESSION.ANON", "web")[1]
+                user = b"user %d" % number
+                begin_s = time.monotonic()
+                client.call("SESSION.ROTATE", visitor, "USER", user)
+                waits[ports[slot_of(visitor)] == ports[slot_of(user)]].append(
+                    (time.monotonic() - begin_s) * 1e6)
+            client.close()
+        near_us, far_us = statistics.median(waits[True]), statistics.median(waits[False])
+        return {f"times_{replicas}": far_us / near_us, f"near_{replicas}": near_us,
+                f"far_{replicas}": far_us}
 
-    return context.each(measure), {}
+    return context.each(lambda peer: logins(peer, 1) | logins(peer, 0)
+                        if peer.name == peers.OURS else {}), {}
 
+
+JOIN_FIGURES = {"errors": "errors", "times": "p99 from the start of the nodes until the shards are "
+                "level, times calm", "calm_us": "p99, calm, us", "busy_us": "p99, meanwhile, us",
+                "took_s": "until the shards are level, s"}
+JOIN_GOALS = [Goal("errors", "own", 0, "errors"), Goal("times", "own", 3, "p99, times calm")]
+JOINS = f"a fourth shard joins three, each of two nodes, under {RATE:,} commands a second:"
 
 ROWS = [
-    Row("shards-join", f"a fourth shard joins three with {SESSIONS:,} sessions, under {RATE:,}"
-        " mixed commands a second through one node, and a client that knows Redis Cluster",
-        run_join,
-        {"errors": "errors of the plain clients", "aware_errors": "errors of the other one",
-         "times": "p99, times that of a calm cluster", "calm_us": "p99 of the calm one, us",
-         "took_s": "until the shards are level, s"},
-        [Goal("errors", "own", 0, "errors of plain clients"),
-         Goal("aware_errors", "own", 0, "errors of a cluster client"),
-         Goal("times", "own", 3, "p99, times calm")]),
+    Row("shards-join", f"{JOINS} the mix on {SESSIONS:,} sessions of 149 B, from 50 clients of one "
+        "node", run_join, JOIN_FIGURES, JOIN_GOALS),
+    Row("shards-join-aware", f"{JOINS} GET and SET on {SESSIONS:,} keys of 150 B, from one client "
+        "that knows Redis Cluster", run_join_aware, JOIN_FIGURES, JOIN_GOALS),
     Row("shards-move", f"half of {MOVED_SESSIONS:,} sessions of {SESSION_BYTES:,} B move to a new "
-        "shard. Redis: strings, by redis-cli --cluster reshard with a pipeline of 100", run_move,
+        "shard, without replicas or clients. Redis: strings, by redis-cli --cluster reshard with a "
+        "pipeline of 100. Valkey: by CLUSTER MIGRATESLOTS", run_move,
         {"seconds": "s", "mb_per_s": "MB of values a second"},
-        [Goal("seconds", "ratio", 0.3, "s")]),
-    Row("shards-owner", "GET of one key at the node that owns it, in a cluster of three: CPU, times"
-        " that of a server alone", run_owner, {"times": "times", "us": "us"},
-        [Goal("times", "own", 1.05, "CPU, times alone")]),
-    Row("shards-login", "a visitor logs in as a user of another shard, times one of the same shard",
-        run_login, {"times": "median, times", "near_us": "same shard, us",
-                    "far_us": "another shard, us"},
-        [Goal("times", "own", 3, "median, times")]),
+        [Goal("seconds", "ratio", 0.3, "s"), Goal("seconds", "ratio", 1, "s, Valkey", "valkey")]),
+    Row("shards-owner", "50 clients GET one key of 150 B at the node that owns it, in a cluster of "
+        "three: CPU, times that of the same server alone", run_owner,
+        {"times_p1": "one at a time, times", "us_p1": "us", "times_p16": "pipelines of 16, times",
+         "us_p16": "us"},
+        [Goal("times_p1", "own", 1.05, "CPU, times alone"),
+         Goal("times_p16", "own", 1.05, "CPU in pipelines of 16, times alone")]),
+    Row("shards-login", "one client logs visitors in, in a cluster of three shards: the median for "
+        "users of another shard, times that for users of the same", run_login,
+        {"times_1": "with a replica each, times", "near_1": "same shard, us",
+         "far_1": "another shard, us", "times_0": "without replicas, times",
+         "near_0": "same shard, us", "far_0": "another shard, us"},
+        [Goal("times_1", "own", 3, "with replicas, times"),
+         Goal("times_0", "own", 3, "without replicas, times")]),
 ]

@@ -1,6 +1,6 @@
-"""Clusters of several shards: ours, and a Redis Cluster."""
+"""Clusters of several shards: ours, and those of Redis and Valkey."""
 
-import pathlib
+import json
 import shutil
 import subprocess
 import tempfile
@@ -12,100 +12,155 @@ import servers
 from clusters import Node, is_level
 from on_disk import wait_for
 from resp import Connection
-from sites import cpu_s
+
+SLOTS = 16384
+
+
+def pinned(core: int | None) -> tuple[str, ...]:
+    return () if core is None else ("taskset", "-c", str(core))
+
+
+def ask(port: int, *words: str | int) -> typing.Any:
+    client = Connection(port, timeout=60)
+    try:
+        return client.call(*words)
+    finally:
+        client.close()
 
 
 class Shards:
-    """Shards of ours that have one node each, on any core or all on that of the servers."""
+    """Shards of ours, on any core or all on one."""
 
-    def __init__(self, count: int, pinned: bool = False) -> None:
-        self.under = (("taskset", "-c", str(peers.SERVER_CORE))
-                      if pinned and peers.SERVER_CORE is not None else ())
+    def __init__(self, count: int, replicas: int = 0, core: int | None = None) -> None:
+        self.replicas = replicas
+        self.core = core
         self.nodes: list[Node] = []
         self.grow(count)
 
     def grow(self, count: int) -> None:
-        """Adds nodes until there are `count`, and waits until each has its share of the slots."""
-        while len(self.nodes) < count:
+        """Adds nodes until there are `count` shards, and waits until each has its share."""
+        while len(self.nodes) < count * (1 + self.replicas):
             node = Node()
-            node.under = self.under
+            node.under = pinned(self.core)
             joins = (["--cluster-join", f"127.0.0.1:{self.nodes[0].link_port}"] if self.nodes
-                     else ["--cluster-replicas", "0"])
+                     else ["--cluster-replicas", str(self.replicas)])
             node.start(*joins, *peers.LOG)
             if not self.nodes:
                 node.call("CLUSTER", "CREATE")
             self.nodes.append(node)
-        wait_for(lambda: is_level(self.nodes[0], count), 600)
+        while not is_level(self.nodes[0], count):
+            time.sleep(0.05)  # the node that is asked is measured
 
     def server(self, number: int) -> servers.Server:
         server = self.nodes[number].server
         assert server is not None
         return server
 
-    def cpu_s(self) -> float:
-        return cpu_s([self.server(number) for number in range(len(self.nodes))])
+    def aware_port(self) -> int:
+        return int(self.nodes[0].client_port)
+
+    def owner_of(self, slot: int) -> servers.Server:
+        port = owners(self.aware_port())[slot]
+        return next(self.server(number) for number, node in enumerate(self.nodes)
+                    if node.client_port == port)
 
     def stop(self) -> None:
         for node in self.nodes:
-            if node.server is not None:
-                node.server.stop()
+            node.kill()
             shutil.rmtree(node.folder, ignore_errors=True)
 
 
 class RedisCluster:
-    """Masters of a Redis Cluster without replicas: at first one, with all slots."""
+    """A cluster of Redis or Valkey. Slots move in the fastest way that the server has."""
 
-    def __init__(self, binary: str) -> None:
+    def __init__(self, binary: str, count: int, replicas: int = 0, core: int | None = None) -> None:
         self.binary = binary
+        self.replicas = replicas
+        self.core = core
         self.running: list[servers.Server] = []
-        self.start()
-        # redis-cli creates no cluster of fewer than three masters.
-        self.ask(self.running[0], "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        wait_for(self.is_whole, 60)
+        self.masters: list[servers.Server] = []
+        for number in range(count):
+            self.add_shard(range(SLOTS * number // count, SLOTS * (number + 1) // count))
+        self.await_agreement()
 
     def start(self) -> servers.Server:
         folder = tempfile.mkdtemp(prefix="cloakroom-bench-")
-        port = servers.free_port()
-        while port > 55535:  # the port for other nodes is 10000 higher
-            port = servers.free_port()
-        self.running.append(servers.Server(
-            [self.binary, "--port", str(port), "--dir", folder, "--cluster-enabled", "yes",
-             *peers.LOG], port, folder, True))
-        return self.running[-1]
+        port, bus_port = servers.free_port(), servers.free_port()
+        server = servers.Server(
+            [*pinned(self.core), self.binary, "--port", str(port), "--cluster-port", str(bus_port),
+             "--dir", folder, "--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0",
+             *peers.LOG], port, folder, True)
+        if self.running:
+            ask(self.running[0].port, "CLUSTER", "MEET", "127.0.0.1", port, bus_port)
+        self.running.append(server)
+        return server
 
-    def manage(self, *words: str) -> None:
-        subprocess.run(["redis-cli", "--cluster", *words], check=True, capture_output=True,
-                       timeout=3600)
-
-    def is_whole(self) -> bool:
-        return all(b"cluster_state:ok" in self.ask(server, "CLUSTER", "INFO")
-                   for server in self.running)
+    def add_shard(self, slots: range) -> servers.Server:
+        master = self.start()
+        self.masters.append(master)
+        if slots:
+            ask(master.port, "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
+        for _ in range(self.replicas):
+            port = self.start().port
+            wait_for(lambda: self.id_of(master).encode() in ask(port, "CLUSTER", "NODES"), 60)
+            ask(port, "CLUSTER", "REPLICATE", self.id_of(master))
+            wait_for(lambda: b"master_link_status:up" in ask(port, "INFO", "replication"), 60)
+        return master
 
     @staticmethod
-    def ask(server: servers.Server, *words: str) -> typing.Any:
-        client = Connection(server.port, timeout=60)
-        try:
-            return client.call(*words)
-        finally:
-            client.close()
+    def id_of(server: servers.Server) -> str:
+        return str(ask(server.port, "CLUSTER", "MYID").decode())
 
-    def add_and_move_half(self) -> float:
-        """Adds a master, gives it half of the slots of the only other one, and returns how long
-        these took to move."""
-        first = self.running[0]
-        new = self.start()
-        self.manage("add-node", f"127.0.0.1:{new.port}", f"127.0.0.1:{first.port}")
-        time.sleep(2)  # the nodes must have heard of each other
-        begin_s = time.monotonic()
-        self.manage("reshard", f"127.0.0.1:{first.port}", "--cluster-from",
-                    self.ask(first, "CLUSTER", "MYID").decode(), "--cluster-to",
-                    self.ask(new, "CLUSTER", "MYID").decode(), "--cluster-slots", "8192",
-                    "--cluster-yes", "--cluster-pipeline", "100")
-        return time.monotonic() - begin_s
+    def await_agreement(self) -> None:
+        def agree() -> bool:
+            infos = [ask(server.port, "CLUSTER", "INFO") for server in self.running]
+            known = b"cluster_known_nodes:%d\r" % len(self.running)
+            return (all(b"cluster_state:ok" in info and known in info for info in infos)
+                    and all(b"handshake" not in ask(server.port, "CLUSTER", "NODES")
+                            for server in self.running)
+                    and len({json.dumps(owners(server.port)) for server in self.running}) == 1)
+        wait_for(agree, 120)
+
+    def prepare(self) -> None:
+        """Starts the nodes of a further shard, which has no slots yet."""
+        self.add_shard(range(0))
+        self.await_agreement()
+
+    def level(self) -> None:
+        """Gives the newest shard its share: the first slots of each other one."""
+        *givers, taker = self.masters
+        count = SLOTS // len(self.masters) // len(givers)
+        if not ask(taker.port, "COMMAND", "INFO", "cluster|migrateslots")[0]:
+            subprocess.run(
+                ["redis-cli", "--cluster", "reshard", f"127.0.0.1:{givers[0].port}",
+                 "--cluster-from", ",".join(map(self.id_of, givers)), "--cluster-to",
+                 self.id_of(taker), "--cluster-slots", str(count * len(givers)), "--cluster-yes",
+                 "--cluster-pipeline", "100"], check=True, capture_output=True, timeout=3600)
+            return
+        for giver in givers:
+            first = owners(giver.port).index(giver.port)
+            ask(giver.port, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, first + count - 1,
+                "NODE", self.id_of(taker))
+        while owners(taker.port).count(taker.port) < count * len(givers):
+            time.sleep(0.05)
+
+    def aware_port(self) -> int:
+        return int(self.masters[0].port)
+
+    def owner_of(self, slot: int) -> servers.Server:
+        port = owners(self.aware_port())[slot]
+        return next(server for server in self.masters if server.port == port)
 
     def stop(self) -> None:
         for server in self.running:
-            assert server.process is not None
             server.process.kill()
             server.stop()
-            shutil.rmtree(pathlib.Path(server.folder), ignore_errors=True)
+            shutil.rmtree(server.folder, ignore_errors=True)
+
+
+def owners(port: int) -> list[int]:
+    """For each slot the port of its primary, as the node at `port` knows it."""
+    ports = [0] * SLOTS
+    for first, last, primary, *_ in ask(port, "CLUSTER", "SLOTS"):
+        ports[first:last + 1] = [primary[1]] * (last + 1 - first)
+    return ports

@@ -19,7 +19,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kMoveStepMs = 2;  // between turns while slots wait for another shard
+constexpr TimeMs kMoveStepMs = 1;  // between turns while slots wait for another shard
 constexpr int64_t kLeaveMaxUs = 1'000'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr int64_t kGiveUpAgainUs = 10'000'000;
@@ -276,7 +276,7 @@ bool ClusterNode::BeginTurn() {
   return true;
 }
 
-bool ClusterNode::EndTurn(int64_t slice_us) {
+bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   // If the disk takes no more, another node may have space. If none has, the role must not wander.
   const int64_t now_us = env_.clock.MonotonicUs();
   if (member_->leads() && shard_ != nullptr && shard_->Refuses() && now_us >= gives_up_from_us_) {
@@ -290,6 +290,7 @@ bool ClusterNode::EndTurn(int64_t slice_us) {
   }
   if (event_relay_.any()) event_relay_.Flush(member_->topology()->ShardWith(self()));
   if (!is_here_) return false;
+  moves_->Served(served);
   bool more = moves_->Step(slice_us);
   if (logins_->Step()) more = true;
   const bool waits = moves_->any_under_way() || !logins_->idle();

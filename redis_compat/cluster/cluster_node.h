@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "redis_compat/cluster/cluster_jobs.h"
@@ -116,8 +117,9 @@ class ClusterNode final : public ClusterControl {
   /// Called before a turn in which a slow script goes on.
   void BeginBusyTurn() { copy_->HandOnConfirmations(); }
   /// Called after the commands of each turn. Moves slots for about `slice_us`.
+  ///   served   how many requests the turn has taken
   ///   returns  whether the next turn should begin at once
-  [[nodiscard]] bool EndTurn(int64_t slice_us);
+  [[nodiscard]] bool EndTurn(int64_t slice_us, size_t served);
 
   // ClusterControl
   [[nodiscard]] NodeId self() const override { return member_->node(); }
@@ -136,8 +138,11 @@ class ClusterNode final : public ClusterControl {
   void Publish(std::string_view channel, std::string_view payload, bool sharded) override {
     if (has_many_) event_relay_.Publish(channel, payload, sharded);
   }
-  [[nodiscard]] uint32_t slots_to_move() const override;
+  [[nodiscard]] Moves moves() const override;
   [[nodiscard]] FarLogins* logins() override { return has_many_ ? &logins_->far() : nullptr; }
+  [[nodiscard]] UserChecks* user_checks() override {
+    return has_many_ ? logins_->checks() : nullptr;
+  }
   [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return member_->MayServeFor(busy_ms); }
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
@@ -188,14 +193,15 @@ class ClusterNode final : public ClusterControl {
   Shard* shard_ = nullptr;  // nullptr: it is loading
   std::unique_ptr<ClusterCopy> copy_;
   SlotMoves::Options move_options_;
-  std::unique_ptr<SlotMoves> moves_;       // nullptr: the shard is loading
-  std::unique_ptr<ShardLogins> logins_;    // nullptr: the shard is loading
-  bool has_many_ = false;                  // whether there are several shards
-  std::unique_ptr<Timer> moves_timer_;     // asks for a turn while slots move
-  bool slots_are_free_ = false;            // the server has not been told
-  bool topology_is_new_ = false;           // the server has not been told
-  std::vector<ShardId> with_new_primary_;  // the server has not been told
-  bool is_here_ = false;                   // what the server was told last
+  std::unique_ptr<SlotMoves> moves_;                     // nullptr: the shard is loading
+  std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading
+  mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // with the version that has so many
+  bool has_many_ = false;                                // whether there are several shards
+  std::unique_ptr<Timer> moves_timer_;                   // asks for a turn while slots move
+  bool slots_are_free_ = false;                          // the server has not been told
+  bool topology_is_new_ = false;                         // the server has not been told
+  std::vector<ShardId> with_new_primary_;                // the server has not been told
+  bool is_here_ = false;                                 // what the server was told last
   bool has_fresh_copy_ = false;
   int64_t gives_up_from_us_ = 0;  // before, a refusing disk is no reason to hand over
   size_t voters_ = 0;             // how many the topology has

@@ -139,9 +139,23 @@ Result<void> ClusterNode::CheckLost() const {
               voters.size(), newest->voters.size());
 }
 
-uint32_t ClusterNode::slots_to_move() const {
+ClusterControl::Moves ClusterNode::moves() const {
   const Topology* const newest = topology();
-  return newest == nullptr || newest->shards.size() < 2 ? 0 : SlotPlan::Left(*newest);
+  if (newest == nullptr) return {};
+  if (slots_to_move_.first != newest->version)
+    slots_to_move_ = {newest->version, SlotPlan::Left(*newest)};
+  Moves moves{.slots = slots_to_move_.second};
+  if (moves_ == nullptr || moves.slots == 0) return moves;
+  for (const SlotsReport& report : moves_->reports()) {
+    const TopologyShard* const from = newest->FindShard(report.from);
+    if (from == nullptr || from->transfer.to == kNoShard) continue;
+    moves.bytes += report.bytes_left;
+    moves.bytes_per_second += report.bytes_per_second;
+    if (report.bytes_per_second > 0)
+      moves.seconds = std::max(moves.seconds, report.bytes_left / report.bytes_per_second + 1);
+    if (report.is_full) moves.full.insert(report.to);
+  }
+  return moves;
 }
 
 /// Begins a job that ends as soon as the topology is as `change` makes it.

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -16,6 +17,7 @@
 namespace cloakroom {
 
 class FarLogins;
+class UserChecks;
 
 /// What commands may know of the cluster, and ask of it. A server without cluster-enabled has none.
 class ClusterControl {
@@ -36,10 +38,19 @@ class ClusterControl {
   /// Brings a message to the subscribers at the nodes of other shards.
   virtual void Publish(std::string_view /*channel*/, std::string_view /*payload*/,
                        bool /*sharded*/) {}
-  /// How many slots are to move to other shards, in the whole cluster.
-  [[nodiscard]] virtual uint32_t slots_to_move() const { return 0; }
+  /// What is to move to other shards, in the whole cluster.
+  struct Moves {
+    uint32_t slots = 0;
+    uint64_t bytes = 0;  // an estimate
+    uint64_t bytes_per_second = 0;
+    uint64_t seconds = 0;      // until the slowest shard is done; 0: not known
+    std::set<ShardId> full{};  // the shards that have no room for more
+  };
+  [[nodiscard]] virtual Moves moves() const { return {}; }
   /// Logs visitors in whose users belong to other shards. nullptr: there is only one shard.
   [[nodiscard]] virtual FarLogins* logins() { return nullptr; }
+  /// Asks other shards about the user of a login. nullptr: there is only one shard.
+  [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }
   /// Whether this node may execute a command that takes `busy_ms` from now on. If not, it asks the
   /// voters for that, and the caller looks again a moment later. A node that is not the primary
   /// always may.
@@ -78,7 +89,7 @@ class ClusterControl {
   [[nodiscard]] virtual Result<uint64_t> Failover(NodeId node) = 0;
   /// Gives a shard another weight in the distribution of slots: see TopologyShard::weight.
   [[nodiscard]] virtual Result<uint64_t> Reweigh(ShardId shard, Weight weight) = 0;
-  /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting of slot_moves.h.
+  /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
   [[nodiscard]] virtual Result<uint64_t> Set(std::string_view name, std::string_view value) = 0;
   /// Removes a shard whose nodes are gone for good. Its slots go to others, without their data.
   [[nodiscard]] virtual Result<uint64_t> Abandon(ShardId shard) = 0;

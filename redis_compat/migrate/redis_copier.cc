@@ -86,17 +86,68 @@ Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
 Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
   const Answer answer = expected_.front();
   expected_.pop_front();
+  if (answer == Answer::kEpochs) return TakeEpochs(token);
+  if (answer == Answer::kDb || answer == Answer::kDbSize) return TakeDatabase(answer, token);
   if (token.error() && answer == Answer::kLastDb)
     return Fail(Code::kUnavailable, "database {} is in use here, which would be its {}: {}",
                 last_db_, options_.first_db + last_db_, ShownAnswer(token.text));
   if (token.error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
-  const bool is_self = answer == Answer::kServer && !options_.self.empty() &&
-                       token.text.find("run_id:" + options_.self) != std::string_view::npos;
-  if (is_self) return Fail(Code::kInvalid, "that is this server itself");
+  if (answer == Answer::kServer) return TakeServer(token.text);
   if (answer == Answer::kMarker) marker_ = token.text;
   if (answer != Answer::kKeyspace) return {};
+  TakeKeyspace(token.text);
+  if (!is_cloakroom_) return Begin();
+  AppendCommand(output_, {"CLUSTER", "EPOCHS"});
+  expected_.push_back(Answer::kEpochs);
+  return {};
+}
+
+Result<void> RedisCopier::TakeServer(std::string_view info) {
+  const auto says = [info](std::string_view text) {
+    return info.find(text) != std::string_view::npos;
+  };
+  if (!options_.self.empty() && says("run_id:" + options_.self))
+    return Fail(Code::kInvalid, "that is this server itself");
+  is_cloakroom_ = says("cloakroom_version:");
+  if (is_cloakroom_ && says("redis_mode:cluster"))
+    return Fail(Code::kInvalid, "that is the cluster-client-port of a node: name its port instead");
+  return {};
+}
+
+/// A server outside of a cluster answers an error. INFO of a cluster's node knows only one shard,
+/// so the keys of each database are counted again.
+Result<void> RedisCopier::TakeEpochs(const ReplyToken& token) {
+  const std::string_view epochs = token.error() ? std::string_view() : token.text;
+  // A failover may have lost what had arrived. The marker tells nothing of other shards.
+  const bool any_flush = std::any_of(sent_.begin(), sent_.end(),
+                                     [](const Transaction& each) { return !each.flushed.empty(); });
+  if (epochs != epochs_ || (!epochs.empty() && any_flush)) needs_full_copy_ = true;
+  epochs_ = epochs;
+  if (epochs_.empty()) return Begin();
   remote_keys_.clear();
-  for (std::string_view text = token.text; !text.empty();) {
+  counted_db_ = 0;
+  for (uint32_t db = 0; db < keys_.databases(); ++db) {
+    AppendCommand(output_, {"SELECT", std::to_string(options_.first_db + db)});
+    AppendCommand(output_, {"DBSIZE"});
+    expected_.insert(expected_.end(), {Answer::kDb, Answer::kDbSize});
+  }
+  return {};
+}
+
+Result<void> RedisCopier::TakeDatabase(Answer answer, const ReplyToken& token) {
+  if (answer == Answer::kDb) {
+    has_db_ = !token.error();
+    return {};
+  }
+  if (token.error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
+  if (has_db_ && token.number > 0) remote_keys_[counted_db_] = static_cast<uint64_t>(token.number);
+  ++counted_db_;
+  return expected_.empty() ? Begin() : Result<void>();
+}
+
+void RedisCopier::TakeKeyspace(std::string_view info) {
+  remote_keys_.clear();
+  for (std::string_view text = info; !text.empty();) {
     const size_t end = text.find('\n');
     std::string_view line = text.substr(0, end);
     text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
@@ -105,7 +156,6 @@ Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
     if (db && count && *db >= options_.first_db && *db < options_.first_db + keys_.databases())
       remote_keys_[static_cast<uint32_t>(*db - options_.first_db)] = *count;
   }
-  return Begin();
 }
 
 Result<void> RedisCopier::Begin() {

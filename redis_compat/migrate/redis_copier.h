@@ -25,6 +25,8 @@ namespace cloakroom {
 ///
 /// Everything is sent in transactions. Each one also writes the marker, which names the copier and
 /// the transaction. So after a lost connection, the marker tells which transactions have arrived.
+///
+/// A cluster of Cloakroom gets the commands of a transaction one by one: see COPYING_OUT.md.
 class RedisCopier {
  public:
   struct Options {
@@ -82,7 +84,17 @@ class RedisCopier {
 
  private:
   enum class State : uint8_t { kDown, kHandshake, kCopying };
-  enum class Answer : uint8_t { kAuth, kSelect, kServer, kMarker, kLastDb, kKeyspace };
+  enum class Answer : uint8_t {
+    kAuth,
+    kSelect,
+    kServer,
+    kMarker,
+    kLastDb,
+    kKeyspace,
+    kEpochs,
+    kDb,
+    kDbSize
+  };
 
   /// A transaction that has not got all its replies.
   struct Transaction {
@@ -110,6 +122,10 @@ class RedisCopier {
 
   // Before it begins.
   [[nodiscard]] Result<void> TakeAnswer(const ReplyToken& token);
+  [[nodiscard]] Result<void> TakeServer(std::string_view info);
+  void TakeKeyspace(std::string_view info);
+  [[nodiscard]] Result<void> TakeEpochs(const ReplyToken& token);
+  [[nodiscard]] Result<void> TakeDatabase(Answer answer, const ReplyToken& token);
   [[nodiscard]] Result<void> Begin();
   void Continue(uint64_t arrived);
   void StartFullCopy();
@@ -139,6 +155,10 @@ class RedisCopier {
   uint32_t last_db_ = 0;                      // our last database, for which the Redis was asked
   std::string marker_;                        // the marker that the Redis has
   std::map<uint32_t, uint64_t> remote_keys_;  // number of keys in its databases, by our numbers
+  bool is_cloakroom_ = false;
+  std::string epochs_;       // what a cluster answers to CLUSTER EPOCHS; empty: it is no cluster
+  uint32_t counted_db_ = 0;  // the database of a cluster whose size comes next
+  bool has_db_ = false;      // whether the cluster has that database
 
   // Values that are being sent in parts, by name.
   std::map<std::string, StateCommands::Progress> large_;

@@ -43,8 +43,9 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
   // An empty transaction now and then shows that the Redis still accepts writes.
   if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kSilenceMs) return false;
 
-  StateCommands commands(keys_, options_.first_db, time, ahead_ms);
+  StateCommands commands(keys_, options_.first_db, time, ahead_ms, !epochs_.empty());
   Transaction transaction;
+  transaction.executed = !epochs_.empty();
   AddFlushes(commands, transaction);
   AddChanges(commands, transaction);
   if (!large_.empty()) AddPiece(commands, transaction);
@@ -135,7 +136,10 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   Transaction& transaction = sent_.front();
   if (transaction.executed) {
     TakeResult(transaction, token);
-    return ++transaction.replies == transaction.commands ? Arrived() : Result<void>();
+    if (++transaction.replies < transaction.commands) return {};
+    if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
+      transaction.error = "a shard has failed over and may have lost keys, so all is copied again";
+    return Arrived();
   }
   // The replies are that of MULTI, one for each queued command, and the array of EXEC.
   if (transaction.replies <= transaction.commands) {

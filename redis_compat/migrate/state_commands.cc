@@ -12,9 +12,10 @@
 
 namespace cloakroom {
 
-StateCommands::StateCommands(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms)
-    : keys_(keys), first_db_(first_db), now_(now), ahead_ms_(ahead_ms) {
-  AppendCommand(text_, {"MULTI"});
+StateCommands::StateCommands(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
+                             bool to_cluster)
+    : keys_(keys), first_db_(first_db), now_(now), ahead_ms_(ahead_ms), to_cluster_(to_cluster) {
+  if (!to_cluster_) AppendCommand(text_, {"MULTI"});
 }
 
 void StateCommands::Add(std::initializer_list<std::string_view> words) {
@@ -206,7 +207,10 @@ void StateCommands::Finish(std::string_view marker) {
     Add({"DEL", kCopyMarker});
   else
     Add({"SET", kCopyMarker, marker});
-  AppendCommand(text_, {"EXEC"});
+  if (to_cluster_)
+    Add({"CLUSTER", "EPOCHS"});
+  else
+    AppendCommand(text_, {"EXEC"});
 }
 
 }  // namespace cloakroom

@@ -23,7 +23,11 @@ class StateCommands {
  public:
   /// Our database `db` is database `first_db + db` there. Entries that have expired by `now` are
   /// not sent.
-  StateCommands(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms = 0);
+  ///   to_cluster  the commands go to a cluster, which takes no transaction over several slots.
+  ///   They
+  ///               are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
+  StateCommands(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms = 0,
+                bool to_cluster = false);
 
   void FlushDb(uint32_t db);
   /// Sends a whole key. Precondition: it is not sent in parts.
@@ -77,6 +81,7 @@ class StateCommands {
   const uint32_t first_db_;
   const TimeMs now_;
   const TimeMs ahead_ms_;
+  const bool to_cluster_;
   std::string text_;
   uint32_t commands_ = 0;
   int64_t db_ = -1;  // the selected database, by our number; -1: unknown

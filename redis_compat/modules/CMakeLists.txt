@@ -49,6 +49,7 @@ cloakroom_library(modules
     session_args.cc
     session_list.cc
     session_make.cc
+    session_shards.cc
     session_use.cc
     set_algebra.cc
     set_options.cc

@@ -105,6 +105,8 @@ const CommandSpec kClusterSubcommands[] = {
         InCluster<ClusterUnneeded>),
     Row("delslotsrange", -4, kChange, "7.0.0", "Takes ranges of slots from this node.",
         "start-slot end-slot [start-slot end-slot ...]", InCluster<ClusterUnneeded>),
+    Row("epochs", 2, kStale, "7.0.0", "Tells a number that changes when any shard fails over.", "",
+        InCluster<ClusterEpochs>),
     Row("failover", -2, kChange, "3.0.0", "Makes a replica the primary.",
         "[FORCE | TAKEOVER | TO node-id]", InCluster<ClusterFailover>),
     Row("flushslots", 2, kChange, "3.0.0", "Takes all slots from this node.", "",

@@ -21,6 +21,8 @@ Result<void> ClusterReplicas(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterInfo(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER MYID -> the id of this node.
 Result<void> ClusterMyId(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER EPOCHS -> a text that changes when any shard gets another primary.
+Result<void> ClusterEpochs(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER OWNERS -> a text that names the owners of all slots. Nodes that know the same owners
 /// answer the same.
 Result<void> ClusterOwners(CommandContext& ctx, Args args, Reply& reply);

@@ -188,7 +188,13 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   line("cluster_current_epoch", newest_epoch);
   line("cluster_my_epoch", own != nullptr ? EpochNumber(own->epoch) : 0);
   // Clients compare these lines with those of Redis.
-  if (topology.shards.size() > 1) line("cluster_slots_to_move", view.control().slots_to_move());
+  if (topology.shards.size() > 1) {
+    const ClusterControl::Moves moves = view.control().moves();
+    line("cluster_slots_to_move", moves.slots);
+    line("cluster_move_bytes_left", moves.bytes);
+    line("cluster_move_bytes_per_second", moves.bytes_per_second);
+    line("cluster_move_seconds_left", moves.seconds);
+  }
   line("cluster_stats_messages_sent", 0);  // messages are not counted
   line("cluster_stats_messages_received", 0);
   line("total_cluster_links_buffer_limit_exceeded", 0);
@@ -197,6 +203,15 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 Result<void> ClusterMyId(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Bulk(NodeIdText(ctx.server.cluster()->self()));
+}
+
+/// A new shard does not change the answer, because it has lost nothing.
+Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  std::string epochs;
+  const ClusterView view(ctx);
+  for (const TopologyShard& shard : view.topology().shards)
+    if (EpochNumber(shard.epoch) > 1) AppendFormat(epochs, "{} ", shard.epoch);
+  return reply.Bulk(fmt::format("{:016x}", HashBytes(epochs, 0)));
 }
 
 Result<void> ClusterOwners(CommandContext& ctx, Args /*args*/, Reply& reply) {

@@ -22,7 +22,7 @@ struct ClusterSetting {
 constexpr ClusterSetting kClusterSettings[] = {
     {"REPLICAS", "cluster-replicas", 10},
     {"SHARDS", "cluster-shards", kSlotCount},
-    {"MOVES", "slots-move", 0},
+    {"MOVES", kMovesSetting, 0},
 };
 
 Result<ShardId> ReadShard(std::string_view text) {

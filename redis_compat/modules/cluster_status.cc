@@ -121,8 +121,11 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
       text += " has not been heard since this node started";
     else
       AppendFormat(text, " has been silent for {} s", silent_ms / 1000);
-    warnings.push_back(text + (can_change ? ". Start it again, or remove it with `cluster forget`"
-                                          : ". Start it again"));
+    // The nodes of a shard that is dead have the only copies of its data.
+    const TopologyShard* const shard = view.ShardOf(node.id);
+    const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
+    warnings.push_back(text + (may_go ? ". Start it again, or remove it with `cluster forget`"
+                                      : ". Start it again"));
   }
 }
 
@@ -138,6 +141,11 @@ void WarnOfShards(const ClusterView& view, std::vector<std::string>& warnings) {
                    shard.id);
     if (!text.empty()) warnings.push_back(std::move(text));
   }
+  for (const ShardId shard : view.control().moves().full)
+    AppendFormat(warnings.emplace_back(),
+                 "Shard {} has no memory or disk space for the slots that it is to get, so they "
+                 "stay where they are. Give it more, or a lower weight with `cluster reweigh`",
+                 shard);
 }
 
 std::vector<std::string> Warnings(const ClusterView& view) {
@@ -187,15 +195,15 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
     cluster.clear();
     AppendFormat(cluster, R"("{:016x}")", topology.cluster);
   }
-  const auto moves = topology.settings.find("slots-move");
-  const bool moves_stopped = moves != topology.settings.end() && moves->second == "no";
+  const ClusterControl::Moves moves = view.control().moves();
   std::string json;
   AppendFormat(json,
                R"({{"cluster":{},"version":{},"self":{},"voters":{},"nodes":{},"shards":{},)"
-               R"("slots_to_move":{},"moves_stopped":{},"warnings":{}}})",
+               R"("slots_to_move":{},"moves_stopped":{},"move_bytes_left":{},)"
+               R"("move_bytes_per_second":{},"move_seconds_left":{},"warnings":{}}})",
                cluster, topology.version, JsonId(view.control().self()), JsonArray(voters),
-               JsonArray(nodes), JsonArray(shards), view.control().slots_to_move(), moves_stopped,
-               JsonArray(warnings));
+               JsonArray(nodes), JsonArray(shards), moves.slots, !MayMoveSlots(topology),
+               moves.bytes, moves.bytes_per_second, moves.seconds, JsonArray(warnings));
   return reply.Bulk(json);
 }
 

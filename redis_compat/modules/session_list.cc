@@ -210,7 +210,7 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     ns = space.FindNamespace(args[1]);
   }
   if (args.size() == 1 || ns != nullptr) {
-    counts = space.CountsOf(ns, ctx.now);
+    counts = space.OwnCountsOf(ns, ctx.now);
     counters = space.CountersOf(ns);
   }
   const std::pair<std::string_view, uint64_t> rows[] = {{"live", counts.live},

@@ -1,14 +1,10 @@
 // SESSION.CREATE, ANON, PUT and ROTATE: commands that create sessions, or new tokens.
 
-#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/dispatcher.h"
-#include "redis_compat/command/server_control.h"
-#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/session_args.h"
 #include "redis_compat/modules/session_map.h"
 #include "redis_compat/modules/session_modules.h"
-#include "store/base/hash.h"
-#include "store/logins/far_logins.h"
+#include "redis_compat/modules/session_shards.h"
 #include "store/types/session.h"
 #include "store/types/token.h"
 #include "store/types/undelivered.h"
@@ -18,12 +14,10 @@ namespace {
 
 constexpr size_t kTokenBytesMax = 1024;
 
-/// The time that AUTHAT gives. If the wall clock was set back, a login before a REVOKE ALL must not
-/// seem to be later. So the time is also converted with the largest offset of the last minute.
+/// The time that AUTHAT gives.
 std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (!options.has(kOptAuthAt)) return std::nullopt;
-  return AuthTime(ctx.FromWall(options.auth_at),
-                  FromWall(options.auth_at, ctx.dispatcher.shard().largest_ahead()));
+  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.dispatcher.shard().largest_ahead());
 }
 
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
@@ -72,65 +66,6 @@ Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
   return {};
 }
 
-/// Logs a visitor in whose user belongs to another shard, if that is so. The client waits for it.
-///   returns  no value: RotateSession can do it here, or must refuse it
-std::optional<Result<MintedSession>> LogInFar(CommandContext& ctx, const ShownToken& token,
-                                              const RotateRequest& request) {
-  ClusterControl* const cluster = ctx.server.cluster();
-  FarLogins* const logins = cluster == nullptr ? nullptr : cluster->logins();
-  if (logins == nullptr || !request.user || ctx.client.in_exec) return std::nullopt;
-  uint64_t& job = ctx.client.awaited_job;
-  if (job == 0) {
-    if (!logins->IsFar(*request.user)) {
-      // While the slot is on its way, nobody can say whose it will be.
-      if (ctx.keys.sessions().IsOpen(SlotOf(*request.user))) return std::nullopt;
-      ctx.waits = true;
-      return MintedSession();
-    }
-    job = logins->Find(token.text, *request.user);
-  }
-  if (job == 0) {
-    const SessionSpace& sessions = ctx.keys.sessions();
-    const SessionSpace::Found found = sessions.Find(token.key, ctx.now);
-    // PUT has made the session here, and it stays.
-    const bool has_user = found.state == SessionSpace::TokenState::kLive && !found.view.anonymous();
-    if (has_user) return std::nullopt;
-    job = logins->Start({.token = std::string(token.text),
-                         .ns = std::string(token.ns),
-                         .user = std::string(*request.user),
-                         .auth_at = request.auth_at,
-                         .cap = request.cap,
-                         .login_key = std::string(request.login_key)});
-  }
-  std::optional<Result<MintedSession>> outcome = logins->OutcomeOf(job);
-  if (!outcome) {
-    ctx.waits = true;
-    return MintedSession();
-  }
-  job = 0;
-  return outcome;
-}
-
-/// Has all nodes know that a namespace has sessions far from their users, if PUT is to make the
-/// first one. The client waits for it.
-Result<bool> IsKnownAsScattered(CommandContext& ctx, std::string_view ns, const ShownToken& token,
-                                std::string_view user) {
-  ClusterControl* const cluster = ctx.server.cluster();
-  const bool is_near = user.empty() || token.key.slot() == SlotOf(user);
-  if (cluster == nullptr || cluster->logins() == nullptr || is_near) return true;
-  const std::string setting = std::string(kScatteredSetting) + std::string(ns);
-  if (cluster->topology()->settings.contains(setting)) return true;
-  if (ctx.client.in_exec) {
-    TRY_VOID(cluster->Set(setting, "yes"));
-    return true;
-  }
-  TRY(const bool done, AwaitJob(
-                           ctx, [&] { return cluster->Set(setting, "yes"); },
-                           [cluster](uint64_t job) { return cluster->OutcomeOf(job); }));
-  if (!done) ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + 1);
-  return done;
-}
-
 }  // namespace
 
 /// SESSION.CREATE ns user [options] -> token, handle, version, deadline, abs, evicted.
@@ -140,9 +75,13 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 3,
                           kOptIdle | kOptAbs | kOptAuthAt | kOptMax | kOptMeta | kOptFields));
-  TRY(const MintedSession minted,
+  OtherShards others(ctx, options);
+  TRY(MintedSession minted,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
                     ctx.random, ctx.batch));
+  TRY(const bool agree, others.AgreeToCreate(args[1], args[2]));
+  if (!agree) return {};
+  others.AddEvicted(minted);
   WaitAsPolicySays(ctx, args[1]);
   return WriteMinted(ctx, minted, kMade, reply);
 }
@@ -174,13 +113,14 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   condition.only_new = options.has(kOptNx);
   condition.only_existing = options.has(kOptXx);
   condition.version = options.get(kOptIfVer, options.if_version);
-  TRY(const bool is_known, IsKnownAsScattered(ctx, args[1], TokenAt(ctx, args, 2), args[3]));
-  if (!is_known) return {};
+  OtherShards others(ctx, options);
   const auto put = PutSession(ctx.keys.sessions(), TokenAt(ctx, args, 2),
                               RequestOf(ctx, args[1], args[3], options), condition, ctx.now,
                               ctx.random, ctx.batch);
   if (!put) return Refuse(ctx, put.error(), reply);
   if (!put->done) return reply.Null();
+  TRY(const bool agree, others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
+  if (!agree) return {};
   WaitAsPolicySays(ctx, args[1]);
   reply.Map(2);
   reply.NamedInteger("version", put->version);
@@ -201,14 +141,17 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.cap = options.get(kOptMax, options.cap);
   request.login_key = ctx.dispatcher.login_key();
   const ShownToken token = TokenAt(ctx, args, 1, options.ns);
-  if (const std::optional<Result<MintedSession>> far = LogInFar(ctx, token, request)) {
+  OtherShards others(ctx, options);
+  if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
     if (ctx.waits) return {};
     if (!*far) return tl::unexpected(far->error());
     return WriteMinted(ctx, **far, kLoggedIn, reply);
   }
-  const auto rotated =
-      RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
+  auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
+  TRY(const bool agree, others.AgreeToRotate(token));
+  if (!agree) return {};
+  others.AddEvicted(*rotated);
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
   return WriteMinted(ctx, *rotated, request.IsLogin() ? kLoggedIn : kRotated, reply);
 }

@@ -47,14 +47,16 @@ std::string ArrayOf(const std::vector<std::string_view>& elements) {
 
 }  // namespace
 
-size_t Gathering::Expect(std::vector<size_t> keys) {
+size_t Gathering::Expect(uint32_t shard, std::vector<size_t> keys) {
   Part& part = parts_.emplace_back();
+  part.shard = shard;
   part.keys = std::move(keys);
   return parts_.size() - 1;
 }
 
 void Gathering::Continue(const Gathering& last) {
   until_us = last.until_us;
+  attempts_ = last.attempts_ + 1;
   // Each attempt ends sessions, and the client wants to know how many there were.
   if (command_ != "session.revokeall") return;
   before_ = last.before_;
@@ -75,6 +77,37 @@ bool Gathering::agrees() const {
     first = &part.reply;
   }
   return true;
+}
+
+bool Gathering::needs_another() const {
+  constexpr int kPolicyAttempts = 5;  // another client may be changing the policy just now
+  return !agrees() || (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
+}
+
+/// The error that tells how the policies of the shards differ. Empty: they do not, or the command
+/// is another one.
+std::string Gathering::PolicyDifference() const {
+  if (command_ != "session.policy") return {};
+  const auto text = [](std::string_view element) {
+    element.remove_prefix(element.front() == ':' ? 1 : element.find('\n') + 1);
+    return element.substr(0, element.size() - 2);
+  };
+  const std::vector<const Part*> answers = Answers();
+  for (const Part* const part : answers) {
+    const std::vector<std::string_view> first = ElementsOf(answers.front()->reply);
+    const std::vector<std::string_view> its = ElementsOf(part->reply);
+    for (size_t i = 1; i < std::min(first.size(), its.size()); i += 2) {
+      if (first[i] == its[i]) continue;
+      std::string error;
+      AppendFormat(error,
+                   "-PARTIAL {} is {} in shard {} and {} in shard {}, because a change has not "
+                   "reached all shards: SET it again\r\n",
+                   text(first[i - 1]), text(first[i]), answers.front()->shard, text(its[i]),
+                   part->shard);
+      return error;
+    }
+  }
+  return {};
 }
 
 std::vector<const Gathering::Part*> Gathering::Answers() const {
@@ -102,7 +135,10 @@ std::string Gathering::Reply() const {
   if (command_ == "mget") return InOrder();
   if (command_ == "session.stats" || command_ == "script|exists" || command_ == "waitaof")
     return Pairs();
-  if (command_ == "session.policy") return first;
+  if (command_ == "session.policy") {
+    const std::string difference = PolicyDifference();
+    return difference.empty() ? first : difference;
+  }
   if (command_ == "session.list") return Newest();
   switch (first.front()) {
     case ':':
@@ -130,7 +166,8 @@ std::string Gathering::Errors() const {
   if (command_ == "script|kill")
     for (const Part* const part : answers)
       if (!fails(part)) return part->reply;
-  return "-PARTIAL Some shards have answered, but one has said: " + failed.reply.substr(1);
+  return "-PARTIAL Some shards have answered, but shard " + std::to_string(failed.shard) +
+         " has said: " + failed.reply.substr(1);
 }
 
 std::string Gathering::Sum(bool least) const {
@@ -209,7 +246,7 @@ std::string Gathering::Newest() const {
     its.remove_suffix(2);
     if (its == "0") continue;
     if (!cursor.empty()) cursor += ',';
-    AppendFormat(cursor, "{}:{}", part->keys.front(), its);
+    AppendFormat(cursor, "{}:{}", part->shard, its);
   }
   std::stable_sort(all.begin(), all.end(),
                    [](const Listed& a, const Listed& b) { return a.seen > b.seen; });

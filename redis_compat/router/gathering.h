@@ -33,11 +33,13 @@ class Gathering {
   [[nodiscard]] size_t ExpectOwners();
   /// Whether all of them were the same.
   [[nodiscard]] bool agrees() const;
+  /// Whether the shards may give a better answer if they are asked again.
+  [[nodiscard]] bool needs_another() const;
 
-  /// Adds a reply that is to come. `keys` are the places of the part's keys in the whole command,
-  /// or the shard, if all answer.
+  /// Adds a reply that is to come from `shard`. `keys` are the places of the part's keys in the
+  /// whole command.
   ///   returns  the number of the part, for Append and End
-  size_t Expect(std::vector<size_t> keys = {});
+  size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
   void Append(size_t part, std::string_view piece) { parts_[part].reply += piece; }
   void End(size_t part);
   /// Called in place of End if there will be no answer, because the shard is not there any more.
@@ -53,6 +55,7 @@ class Gathering {
 
  private:
   struct Part {
+    uint32_t shard = 0;
     std::vector<size_t> keys;
     std::string reply;
     bool of_owners = false;
@@ -65,12 +68,14 @@ class Gathering {
   [[nodiscard]] std::string Pairs() const;
   [[nodiscard]] std::string Newest() const;
   [[nodiscard]] std::string Errors() const;
+  [[nodiscard]] std::string PolicyDifference() const;
 
   const std::string command_;
   const uint64_t draw_;
   const bool silent_;
   std::vector<Part> parts_;
   size_t ended_ = 0;
+  int attempts_ = 1;
   int64_t before_ = 0;  // what earlier attempts have counted
 };
 

@@ -44,6 +44,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
     if (name.starts_with(kScatteredSetting))
       scattered_.insert(name.substr(kScatteredSetting.size()));
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
+  if (owners_number_ != before) ++moves_;
   return owners_number_ != before;
 }
 

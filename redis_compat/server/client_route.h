@@ -40,9 +40,9 @@ class ClientRoute {
   /// Has the client continue when at most `requests` are not answered.
   void ContinueAt(size_t requests) { continue_at_ = requests; }
 
-  /// Notes who owned which slot when the last request was sent.
-  void NoteOwners(uint64_t number) { owners_number_ = number; }
-  [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
+  /// Notes SlotRouter::moves when a request is sent.
+  void NoteMoves(uint64_t moves) { moves_ = moves; }
+  [[nodiscard]] uint64_t moves() const { return moves_; }
   /// The connection will have another route, or none.
   void Detach() { connection_.route = nullptr; }
 
@@ -85,7 +85,7 @@ class ClientRoute {
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
-  uint64_t owners_number_ = 0;
+  uint64_t moves_ = 0;
 };
 
 }  // namespace cloakroom

@@ -10,16 +10,20 @@
 namespace cloakroom {
 
 CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication,
-                         Config& config, std::string run_id, std::function<void()> changed)
+                         Config& config, std::string run_id, std::function<Source()> source,
+                         std::function<void()> changed)
     : env_(env),
       shard_(shard),
       replication_(replication),
       config_(config),
       run_id_(std::move(run_id)),
+      source_(std::move(source)),
       changed_(std::move(changed)) {}
 
-void CopyOutJobs::Resume() {
+void CopyOutJobs::ResumeIfKnown() {
   const std::string url = config_.settings().copy_out;
+  if (!url.empty() && (source_() == Source::kNotKnown || source_() == Source::kRedisAway)) return;
+  resumes_ = false;
   if (url.empty()) return;
   const Result<uint64_t> begun = BeginJob(url, {.replace = false, .resumes = true});
   if (begun) return;
@@ -28,8 +32,11 @@ void CopyOutJobs::Resume() {
 }
 
 Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
-  if (replication_ != nullptr && replication_->is_replica())
+  if (source_() == Source::kCloakroom)
     return Fail(Code::kInvalid, "a replica copies nothing out: ask its primary");
+  if (source_() != Source::kOwn)
+    return Fail(Code::kInvalid,
+                "a replica copies nothing out unless it follows a Redis, and its link is up");
   if (const CopyStatus now = status(); now.active())
     return Fail(Code::kInvalid, "copying out to {} is under way; COPYOUT STOP ends it", now.target);
   TRY(RedisUrl to, ParseRedisUrl(url));
@@ -56,6 +63,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
                                            changed_();
                                          });
   config_.NoteCopyOut(url);
+  resumes_ = false;
   return jobs_;
 }
 
@@ -68,9 +76,11 @@ void CopyOutJobs::Stop(bool now) {
 }
 
 bool CopyOutJobs::Step() {
+  if (resumes_) ResumeIfKnown();
   if (copier_ == nullptr) return false;
-  if (replication_ != nullptr && replication_->is_replica())
+  if (const Source source = source_(); source == Source::kNotKnown || source == Source::kCloakroom)
     copier_->Abort("this server has become a replica");
+  if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
   return copier_->Turn(shard_.now(), shard_.ahead());
 }
 

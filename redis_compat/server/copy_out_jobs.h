@@ -16,14 +16,22 @@
 
 namespace cloakroom {
 
-/// COPYOUT: copies a primary's state out to a Redis, one job at a time. Option copy-out holds the
-/// address meanwhile, so that a restarted server goes on with the job.
+/// COPYOUT: copies a primary's state out to a Redis or a cluster, one job at a time. Option
+/// copy-out holds the address meanwhile, so that a restarted server goes on with the job.
 class CopyOutJobs {
  public:
+  /// Where the server's state comes from.
+  enum class Source : uint8_t {
+    kOwn,        // its clients, or a Redis whose changes it follows
+    kRedisAway,  // a Redis that it cannot follow at the moment
+    kNotKnown,   // a primary that has not answered yet
+    kCloakroom,  // a primary whose records it gets. A full sync replaces the state without a trace
+  };
+
   /// `replication` is nullptr if the server has none. `run_id` names this process in the Redis.
   /// `changed` is called when a job has reached another state.
   CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication, Config& config,
-              std::string run_id, std::function<void()> changed);
+              std::string run_id, std::function<Source()> source, std::function<void()> changed);
 
   /// Begins a job.
   ///   replace  whether what the Redis holds is removed
@@ -34,7 +42,10 @@ class CopyOutJobs {
   }
   /// Goes on with the job of an earlier process, if option copy-out names one. Called when the
   /// state is loaded.
-  void Resume();
+  void Resume() {
+    resumes_ = true;
+    ResumeIfKnown();
+  }
   /// Ends the job, either `now` or when all changes so far have arrived.
   void Stop(bool now);
   /// Closes the connection, because the server stops. The option keeps the address.
@@ -51,6 +62,7 @@ class CopyOutJobs {
     bool replace;
     bool resumes;  // with what an earlier process has copied
   };
+  void ResumeIfKnown();
   [[nodiscard]] Result<uint64_t> BeginJob(std::string_view url, Mode mode);
 
   ServerEnv env_;
@@ -58,7 +70,9 @@ class CopyOutJobs {
   const Replication* const replication_;
   Config& config_;
   const std::string run_id_;
+  const std::function<Source()> source_;
   const std::function<void()> changed_;
+  bool resumes_ = false;                // Resume waits for the primary
   uint64_t jobs_ = 0;                   // how many were begun
   std::unique_ptr<CopierLink> copier_;  // of the newest job, also when that has ended
 };

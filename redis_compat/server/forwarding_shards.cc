@@ -73,7 +73,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     if (has_slot && shard == router_.own() && !is_here_ && ReadsHere(connection, spec))
       return RunHere(connection, &command, false);
     // A later request must not overtake one that goes after a slot that has moved.
-    if (!is_idle && route->owners_number() != router_.owners_number()) {
+    if (!is_idle && route->moves() != router_.moves()) {
       route->ContinueAt(0);
       return Verdict::kWait;
     }
@@ -82,7 +82,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       connection.client.queues_for_primary = false;
       return Verdict::kHere;
     }
-    RouteOf(connection).NoteOwners(router_.owners_number());
+    RouteOf(connection).NoteMoves(router_.moves());
     return ForwardTo(connection, shard, command, has_slot ? static_cast<int32_t>(to.slot) : -1,
                      bytes);
   }
@@ -103,14 +103,14 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
 /// Sends each slot the part of a command that concerns its keys.
 void Forwarding::GatherKeys(Connection& connection, const Command& command, Args words) {
   ClientRoute& route = RouteOf(connection);
-  route.NoteOwners(router_.owners_number());
+  route.NoteMoves(router_.moves());
   route.Gather(std::make_unique<Gathering>(command.full_name, 0, !WantsReply(connection.client)));
   std::string bytes;
   for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
     bytes.clear();
     AppendCommand(bytes, part.words);
-    const size_t number = route.gathering()->Expect(std::move(part.keys));
     const ShardId owner = router_.OwnerOf(part.slot);
+    const size_t number = route.gathering()->Expect(owner, std::move(part.keys));
     route.To(owner == kNoShard ? router_.home() : owner)
         .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
                          .slot = static_cast<int32_t>(part.slot),
@@ -118,21 +118,23 @@ void Forwarding::GatherKeys(Connection& connection, const Command& command, Args
   }
 }
 
-/// Whether the primary of a shard was heard a moment ago.
+/// Whether any node of a shard was heard a moment ago.
 bool Forwarding::IsThere(ShardId shard) const {
   constexpr TimeMs kSilentMsMax = 2000;
   const ClusterControl& cluster = *control_.cluster();
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
-  if (found == nullptr || found->primary == kNoNode) return false;
-  const TimeMs silent_ms = cluster.HeardOf(found->primary).silent_ms;
-  return silent_ms >= 0 && silent_ms < kSilentMsMax;
+  return found != nullptr &&
+         std::any_of(found->copies.begin(), found->copies.end(), [&cluster](const ShardCopy& copy) {
+           const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
+           return silent_ms >= 0 && silent_ms < kSilentMsMax;
+         });
 }
 
 /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
 void Forwarding::GatherAll(Connection& connection, const Command& command, Args words,
                            bool silent) {
   ClientRoute& route = RouteOf(connection);
-  route.NoteOwners(router_.owners_number());
+  route.NoteMoves(router_.moves());
   auto gathering = std::make_unique<Gathering>(command.full_name, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
@@ -144,6 +146,9 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
   for (const ShardId shard : router_.shards()) {
     // A shard without slots may have been drained, so that its nodes can be stopped.
     if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
+    // Nodes that are dead have no subscribers.
+    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard))
+      continue;
     PrimaryChannel& channel = route.To(shard);
     const auto ask = [&](std::string_view what, size_t part, bool its_repeatable) {
       channel.Forward(what,
@@ -153,13 +158,14 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
     bytes.clear();
     AppendCommand(bytes, Gathering::WordsFor(shard, words));
     // To flush or to revoke twice does no harm.
-    ask(bytes, all.Expect({shard}), repeatable || of_data);
+    ask(bytes, all.Expect(shard), repeatable || of_data);
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
   }
 }
 
 bool Forwarding::GatherAgain(Connection& connection, const Gathering& last) {
-  if (last.words.empty() || last.agrees() || clock_.MonotonicUs() >= last.until_us) return false;
+  if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
+    return false;
   const std::vector<std::string_view> words(last.words.begin(), last.words.end());
   const Command* const command = dispatcher_.registry().Resolve(Args(words));
   CHECK(command != nullptr);
@@ -266,7 +272,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
     route.ContinueAt(0);
     return Verdict::kWait;
   }
-  route.NoteOwners(router_.owners_number());
+  route.NoteMoves(router_.moves());
   route.To(shard).ForwardQueue({.db = transaction.db,
                                 .silent = !WantsReply(client),
                                 .repeatable = transaction.repeatable,

@@ -127,8 +127,8 @@ bool PrimaryChannel::Open() {
 bool PrimaryChannel::Reroute() {
   const SlotRouter& router = forwarding_.router();
   const bool is_gone = !router.Has(shard_);
-  const bool is_same = std::exchange(owners_, router.owners_number()) == router.owners_number();
-  if ((is_same && !is_gone) || stream_ != nullptr || requests_.any_sent()) return true;
+  if (stream_ != nullptr || requests_.any_sent()) return true;
+  if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
   route_.GiveTickets(*this);
   requests_.TakeAll(forwarding_.turn().pool(), [&](std::string_view bytes, auto request) {
     if (is_gone && request.part != 0 && request.slot < 0)

@@ -121,8 +121,8 @@ class PrimaryChannel final : public StreamEvents {
   uint32_t hidden_ = 0;    // replies to the first request that the client does not get
   ClientGreeting told_;    // what the primary knows of the client
   uint64_t changes_ = 0;   // Forwarding::changes() when the stream was opened
-  uint64_t owners_ = 0;    // of the slots, when Reroute was called last
   int64_t opened_us_ = 0;  // when that was
+  uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
   int64_t waits_since_us_ = 0;
   bool differs_ = false;      // whether the client may have changed since the primary was told
   bool watches_ = false;      // whether the primary watches keys for the client

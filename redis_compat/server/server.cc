@@ -52,7 +52,9 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
       digest_(shard, persistence, [this] { turn_.ResumePaused(); }),
       backups_(env, config_.settings(), directory_, persistence, [this] { turn_.ResumePaused(); }),
       login_key_(env, shard, dispatcher_, persistence),
-      copy_out_(env, shard, replication, config_, run_id_, [this] { turn_.ResumePaused(); }),
+      copy_out_(
+          env, shard, replication, config_, run_id_, [this] { return StateSource(); },
+          [this] { turn_.ResumePaused(); }),
       stop_(env.clock, clients_, persistence, [this] {
         redis_.reset();
         copy_out_.Disconnect();
@@ -204,7 +206,9 @@ bool Server::RunUpkeep() {
   if (!digest_.idle() && upkeep_.Run(served, [this] { return digest_.Step(kDigestUnits); }))
     more = true;
   const int64_t now_us = env_.clock.MonotonicUs();
-  if (cluster_ != nullptr && cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2))) more = true;
+  if (cluster_ != nullptr &&
+      cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2), turn_.executed()))
+    more = true;
   shard_.EndTurn();  // what came before may have logged something
   if (replication_ != nullptr && StepReplication()) more = true;
   if (copy_out_.Step()) more = true;

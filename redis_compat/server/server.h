@@ -208,6 +208,7 @@ class Server final : public ServerControl, private PublishObserver {
   [[nodiscard]] Result<void> CheckStandsAlone(std::string_view command) const;
   [[nodiscard]] bool StepReplication();
   void FollowRedis();
+  [[nodiscard]] CopyOutJobs::Source StateSource() const;
   void CountReplicas();
   void NoteLag();
   [[nodiscard]] TimeMs LagMs() const;

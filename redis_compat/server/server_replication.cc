@@ -104,6 +104,15 @@ void Server::FollowRedis() {
   redis_ = std::make_unique<RedisPrimary>(env_, shard_, dispatcher_, *replication_, settings());
 }
 
+CopyOutJobs::Source Server::StateSource() const {
+  using Source = CopyOutJobs::Source;
+  if (replication_ == nullptr || !replication_->is_replica()) return Source::kOwn;
+  if (redis_ != nullptr) return redis_->up() ? Source::kOwn : Source::kRedisAway;
+  const ReplicaLink* const link = replication_->link();
+  const bool may_be_redis = cluster_ == nullptr && link != nullptr && !link->online();
+  return may_be_redis ? Source::kNotKnown : Source::kCloakroom;
+}
+
 ReplicationStatus Server::replication_status() const {
   ReplicationStatus status;
   const RecordHeader newest = shard_.newest();
@@ -163,7 +172,8 @@ Result<void> Server::CheckStandsAlone(std::string_view command) const {
   if (cluster_ == nullptr) return {};
   return Fail(Code::kUnavailable,
               "{} is not possible in a cluster, whose nodes agree on the primary. CLUSTER FAILOVER "
-              "makes a replica the primary",
+              "makes a replica the primary. To take over the data of a Redis, have a server "
+              "outside of the cluster follow it, and COPYOUT to the cluster",
               command);
 }
 

@@ -16,6 +16,7 @@ constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a copy that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
+constexpr TimeMs kJoinsMs = 2000;    // nodes that are started together join within that time
 constexpr size_t kCopiesWanted = 3;  // if there are nodes for no further shard
 constexpr size_t kVotersWanted = 3;
 constexpr size_t kVotersOfMany = 5;  // in a cluster of several shards
@@ -108,10 +109,22 @@ bool ClusterMember::ChangeCopies(Topology& next) {
     if (node.leaves || IsMeantForAnother(node)) leaving.push_back(node.id);
     if (node.delayed) delayed.push_back(node.id);
   }
-  const size_t wanted = std::max(kCopiesWanted, ShardRules::Of(next).copies() + 1);
-  const bool added =
-      AddCopy(next, *shard, wanted, newest, [this](NodeId node) { return SilentMs(node); });
+  const bool added = AddCopy(next, *shard, CopiesWanted(next), newest,
+                             [this](NodeId node) { return SilentMs(node); });
   return copies_->Change(next.version + 1, *shard, leaving, delayed) || added;
+}
+
+/// How many copies the shard takes. A node that will soon belong to a new shard would be filled in
+/// vain. In a cluster of several shards, a node that has just joined may be the first of such
+/// nodes.
+size_t ClusterMember::CopiesWanted(const Topology& next) {
+  const int64_t now_us = env_.clock.BootUs();
+  if (std::exchange(nodes_, next.nodes.size()) < next.nodes.size()) joined_us_ = now_us;
+  const bool expects_more = next.shards.size() > 1 && now_us - joined_us_ < kJoinsMs * 1000;
+  const auto silent_ms = [this](NodeId id) { return id == node() ? 0 : SilentMs(id); };
+  const size_t needed = ShardRules::Of(next).copies();
+  if (expects_more || HasNodesForAnotherShard(next, silent_ms)) return needed;
+  return std::max(kCopiesWanted, needed + 1);
 }
 
 /// Whether a node is to have a copy of another shard than this node's.

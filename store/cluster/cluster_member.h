@@ -181,6 +181,7 @@ class ClusterMember {
   [[nodiscard]] bool IsCalm();
   void Propose(Topology next);
   [[nodiscard]] bool ChangeCopies(Topology& next);
+  [[nodiscard]] size_t CopiesWanted(const Topology& next);
   [[nodiscard]] bool IsMeantForAnother(const TopologyNode& node) const;
   [[nodiscard]] bool IsAskedToLeave(const Topology& next, const TopologyShard& shard) const;
   [[nodiscard]] bool Leave(TopologyShard& shard);
@@ -205,6 +206,8 @@ class ClusterMember {
   bool proposing_ = false;
   bool was_member_ = false;  // this node has been in the topology
   bool joins_ = false;       // it shall be
+  size_t nodes_ = 0;         // how many the topology had when CopiesWanted looked last
+  int64_t joined_us_ = 0;    // when that number has risen last
 
   // This node's copy.
   ShardId shard_ = kNoShard;

@@ -24,6 +24,15 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
   return static_cast<size_t>(number);
 }
 
+/// Whether the node can have a copy that counts.
+bool Serves(const TopologyNode& node) { return !node.witness && !node.leaves && !node.delayed; }
+
+/// Whether a node could not read a topology with several shards.
+bool HasOldNode(const Topology& topology) {
+  return std::any_of(topology.nodes.begin(), topology.nodes.end(),
+                     [](const TopologyNode& node) { return node.build < 1; });
+}
+
 /// Decides about the shards of one topology.
 class Planner {
  public:
@@ -31,17 +40,11 @@ class Planner {
       : next_(next), silent_ms_(silent_ms), rules_(ShardRules::Of(next)) {}
 
   bool Plan() {
-    const bool is_old = std::any_of(next_.nodes.begin(), next_.nodes.end(),
-                                    [](const TopologyNode& node) { return node.build < 1; });
-    if (is_old) return false;  // it could not read a topology with several shards
+    if (HasOldNode(next_)) return false;
     return RemoveEmpty() || Shrink() || Found() || Grow() || LendReplica();
   }
 
  private:
-  /// Whether the node can have a copy that counts.
-  static bool Serves(const TopologyNode& node) {
-    return !node.witness && !node.leaves && !node.delayed;
-  }
   [[nodiscard]] bool IsHeard(NodeId node, TimeMs within_ms) const {
     return silent_ms_(node).value_or(INT64_MAX) < within_ms;
   }
@@ -127,13 +130,7 @@ class Planner {
 
   /// Sets nodes aside for a new shard.
   bool Grow() {
-    const size_t staying = Staying();
-    if (staying != next_.shards.size()) return false;
-    if (rules_.shards_max != 0 && staying >= rules_.shards_max) return false;
-    const auto nodes = static_cast<size_t>(std::count_if(
-        next_.nodes.begin(), next_.nodes.end(),
-        [this](const TopologyNode& node) { return Serves(node) && IsHeard(node.id, kAliveMs); }));
-    if (nodes < (staying + 1) * rules_.copies()) return false;
+    if (!HasNodesForAnotherShard(next_, silent_ms_)) return false;
     // Each shard keeps its primary, and the replicas that are best for it.
     std::set<NodeId> kept;
     for (const TopologyShard& shard : next_.shards) {
@@ -231,6 +228,20 @@ bool ShardRules::HasHadMany(const Topology& topology) {
 std::map<std::string, std::string> ShardRules::SettingsOf(size_t replicas, size_t shards_max) {
   return {{std::string(kReplicasSetting), std::to_string(replicas)},
           {std::string(kShardsSetting), std::to_string(shards_max)}};
+}
+
+bool HasNodesForAnotherShard(const Topology& topology, SilenceOf silent_ms) {
+  const ShardRules rules = ShardRules::Of(topology);
+  const size_t shards = topology.shards.size();
+  const bool any_leaves = std::any_of(topology.shards.begin(), topology.shards.end(),
+                                      [](const TopologyShard& shard) { return shard.leaves; });
+  if (any_leaves || HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max))
+    return false;
+  const auto nodes = static_cast<size_t>(
+      std::count_if(topology.nodes.begin(), topology.nodes.end(), [&](const TopologyNode& node) {
+        return Serves(node) && silent_ms(node.id).value_or(INT64_MAX) < kAliveMs;
+      }));
+  return nodes >= (shards + 1) * rules.copies();
 }
 
 bool PlanShards(Topology& next, SilenceOf silent_ms) { return Planner(next, silent_ms).Plan(); }

@@ -30,6 +30,9 @@ struct ShardRules {
   [[nodiscard]] size_t copies() const { return replicas + 1; }
 };
 
+/// Whether the rules allow a further shard, and enough nodes are alive for it.
+[[nodiscard]] bool HasNodesForAnotherShard(const Topology& topology, SilenceOf silent_ms);
+
 /// Makes new shards if there are nodes for them, and removes shards if there are too few nodes.
 /// Until there are enough nodes for a new shard, they are further replicas of the others. Moves
 /// replicas to shards that lack some. Only the node that decides for all may do it: see

@@ -81,11 +81,19 @@ uint64_t Keyspace::Scan(uint32_t db, uint64_t cursor, TimeMs now,
                         FunctionRef<void(const Entry&)> visit) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return 0;
-  const auto take = [&](Entry& entry) {
+  if (impl_->own_slots != nullptr) return ScanSlots(db, *impl_->own_slots, cursor, now, visit);
+  return table->Scan(cursor, [&](Entry& entry) {
     if (entry.LiveAt(now)) visit(entry);
-  };
-  return impl_->own_slots == nullptr ? table->Scan(cursor, take)
-                                     : table->ScanSlots(*impl_->own_slots, false, cursor, take);
+  });
+}
+
+uint64_t Keyspace::ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor, TimeMs now,
+                             FunctionRef<void(const Entry&)> visit) const {
+  const Table* const table = impl_->TableAt(db);
+  if (table == nullptr) return 0;
+  return table->ScanSlots(slots, false, impl_->hash_seed, cursor, [&](Entry& entry) {
+    if (entry.LiveAt(now)) visit(entry);
+  });
 }
 
 uint64_t Keyspace::ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
@@ -93,7 +101,7 @@ uint64_t Keyspace::ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
   if (impl_->own_slots == nullptr) return Scan(db, cursor, now, visit);
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return impl_->sessions.AfterOwnRun(cursor);
-  return table->ScanSlots(*impl_->own_slots, true, cursor, [&](Entry& entry) {
+  return table->ScanSlots(*impl_->own_slots, true, impl_->hash_seed, cursor, [&](Entry& entry) {
     if (entry.LiveAt(now)) visit(entry);
   });
 }

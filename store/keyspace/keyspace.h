@@ -85,6 +85,9 @@ class Keyspace {
                 FunctionRef<void(const Entry&)> visit) const;
   uint64_t ScanSlot(uint32_t db, uint32_t slot, uint64_t cursor, TimeMs now,
                     FunctionRef<void(const Entry&)> visit) const;
+  /// Scans the live keys of `slots`, whoever owns them. See Table::ScanSlots.
+  uint64_t ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor, TimeMs now,
+                     FunctionRef<void(const Entry&)> visit) const;
   /// A random live entry, or nullptr when there is none.
   [[nodiscard]] const Entry* Pick(uint32_t db, TimeMs now, DrawBits draw) const;
   /// A random entry for eviction, dead or alive. With `expiring`, one that has a deadline. nullptr:

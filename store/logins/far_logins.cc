@@ -10,8 +10,8 @@ namespace {
 
 constexpr int64_t kPatienceUs = 5'000'000;  // then the other shard is asked to refuse the session
 constexpr int64_t kAgainUs = 50'000;        // between two messages
+constexpr size_t kSessionBytesMax = 2'000'000;  // with the rest, it fits into one message
 constexpr int64_t kRememberedUs = 60'000'000;
-constexpr int kScansEach = 64;
 
 Result<MintedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -19,8 +19,9 @@ Result<MintedSession> TryAgain(std::string_view why) {
 
 }  // namespace
 
-void FarLogins::Begin(ShardId shard, uint64_t epoch) {
+void FarLogins::Begin(ShardId shard, uint64_t epoch, const SlotSet& slots) {
   if (epoch != epoch_) Stop();
+  unsearched_ |= slots;
   self_ = shard;
   epoch_ = epoch;
   searches_ = true;
@@ -36,6 +37,7 @@ void FarLogins::Stop() {
   PutAway();
   epoch_ = 0;
   searches_ = false;
+  unsearched_.reset();
   answers_.clear();
   if (any) events_.settled();
 }
@@ -110,6 +112,8 @@ void FarLogins::SendAgain() {
 }
 
 bool FarLogins::IsUnderWay(const SlotSet& slots) const {
+  // The next owner would learn too late that a namespace is scattered.
+  if (searches_ && (unsearched_ & slots).any()) return true;
   const int64_t now_us = clock_.MonotonicUs();
   return std::any_of(jobs_.begin(), jobs_.end(), [&slots, now_us](const auto& each) {
     const Job& job = each.second;
@@ -224,6 +228,14 @@ void FarLogins::Send(uint64_t number, Job& job) {
     }
     batch_.Clear();
     Add(batch_, described.op);
+    if (batch_.bytes().size() > kSessionBytesMax) {
+      Settle(job, Fail(Code::kTooBig,
+                       "{} bytes are the most that a session may have whose user belongs to "
+                       "another shard, not {}",
+                       kSessionBytesMax, batch_.bytes().size()));
+      GoTo(job, Stage::kRefuses);
+      return Send(number, job);
+    }
     message.verb = LoginMessage::Verb::kArrive;
     message.user = job.request.user;
     message.now = shard_.now();
@@ -288,20 +300,18 @@ void FarLogins::Undo(Job& job) {
 void FarLogins::Search() {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   std::vector<LeavingSession> lost;
-  for (int scans = 0; scans < kScansEach && searches_; ++scans) {
-    cursor_ =
-        sessions.Scan(cursor_, shard_.now(), [&](const Entry& entry, const SessionView& view) {
-          const bool by_put = (view.flags & SessionView::kByPut) != 0 && !view.anonymous();
-          if (by_put && SlotOf(view.user) != SessionKey::FromBytes(entry.key()).slot())
-            scattered_.insert(std::string(sessions.NamespaceOf(view).name));
-          if (view.spent_count() == 0) return;
-          const SessionSpace::Found found =
-              sessions.Find(SessionKey::FromBytes(entry.key()), shard_.now());
-          if (IsLeaving(sessions, found, shard_.now()))
-            lost.push_back(LeavingOf(sessions, found, shard_.now()));
-        });
-    searches_ = cursor_ != 0;
-  }
+  cursor_ = sessions.ScanSlots(unsearched_, cursor_, [&](const SessionKey& key) {
+    const SessionSpace::Found found = sessions.Find(key, shard_.now());
+    if (found.entry == nullptr || found.key != key || !sessions.Owns(key.slot())) return;
+    const SessionView& view = found.view;
+    const bool by_put = (view.flags & SessionView::kByPut) != 0 && !view.anonymous();
+    if (by_put && SlotOf(view.user) != key.slot())
+      scattered_.insert(std::string(sessions.NamespaceOf(view).name));
+    if (IsLeaving(sessions, found, shard_.now()))
+      lost.push_back(LeavingOf(sessions, found, shard_.now()));
+  });
+  searches_ = cursor_ != 0;
+  if (!searches_) unsearched_.reset();
   for (const LeavingSession& leaving : lost) {
     const bool is_known = std::any_of(jobs_.begin(), jobs_.end(), [&leaving](const auto& each) {
       return each.second.stage != Stage::kOver && each.second.leaving.parked == leaving.parked;

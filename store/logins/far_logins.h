@@ -48,8 +48,8 @@ class FarLogins {
       : clock_(clock), random_(random), shard_(shard), events_(std::move(events)) {}
 
   /// This node has become the primary of `shard`, or the shard has got slots. Jobs of other nodes
-  /// may have been left, so this looks for their sessions.
-  void Begin(ShardId shard, uint64_t epoch);
+  /// may have been left, so this looks for their sessions in `slots`.
+  void Begin(ShardId shard, uint64_t epoch, const SlotSet& slots);
   /// This node is not the primary any more.
   void Stop();
 
@@ -77,7 +77,8 @@ class FarLogins {
   /// The namespaces in which PUT has made sessions in other shards than those of their users, as
   /// far as they were found.
   [[nodiscard]] const std::set<std::string>& scattered() const { return scattered_; }
-  /// Whether a login is under way from one of these slots. They must not move meanwhile.
+  /// Whether a login is under way from one of these slots, or they are not searched yet. They must
+  /// not move meanwhile.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const;
   /// Whether nothing is under way.
   [[nodiscard]] bool idle() const { return jobs_.empty() && !searches_; }
@@ -133,6 +134,7 @@ class FarLogins {
   std::unordered_map<std::string, uint64_t> succeeded_;  // their numbers, by name
   uint64_t last_ = 0;
   bool searches_ = false;
+  SlotSet unsearched_;
   uint64_t cursor_ = 0;
   std::set<std::string> scattered_;
   std::vector<std::string> answers_;  // that have come since the last step

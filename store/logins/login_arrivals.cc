@@ -34,10 +34,10 @@ void LoginArrivals::Step(uint64_t safe) {
       continue;
     }
     const size_t bytes = 2 * asked.payload.size();
-    const bool has_room = !shard_.budget().limited() || shard_.budget().HasRoomFor(bytes);
-    if (!has_room || !shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) break;
+    const bool is_full = shard_.budget().limited() && !shard_.MakeRoom();
+    if (!shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) break;
     batch_.Clear();
-    const std::optional<LoginAnswer> answer = Do(*message);
+    const std::optional<LoginAnswer> answer = Do(*message, is_full);
     if (!answer) continue;
     const uint64_t record = batch_.empty() ? shard_.newest().sequence : shard_.Commit(batch_);
     shard_.copies().awaited = std::max(shard_.copies().awaited, record);
@@ -49,7 +49,7 @@ void LoginArrivals::Step(uint64_t safe) {
     answer_(done_.front().from, done_.front().payload);
 }
 
-std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message) {
+std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool is_full) {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   LoginAnswer answer;
   answer.epoch = message.epoch;
@@ -65,7 +65,9 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message) {
     if (sessions.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
       AddEnd(sessions, ns, found.key, SessionEnd::kRevoked, shard_.now(), batch_);
   } else {
-    Result<MintedSession> made = Arrive(message);
+    const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr;
+    Result<MintedSession> made = Fail(Code::kNoMemory, "");
+    if (!is_full || !is_new) made = Arrive(message);
     if (!made) {
       // The message may come twice, and the next time there may be no reason to refuse.
       batch_.Clear();

@@ -49,7 +49,7 @@ class LoginArrivals {
     uint64_t record;
     std::string payload;
   };
-  [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message);
+  [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
   [[nodiscard]] Result<MintedSession> Arrive(const LoginMessage& message);
 
   Shard& shard_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "store/base/coding.h"
+#include "store/logins/message_parts.h"
 
 namespace cloakroom {
 namespace {
@@ -12,21 +13,16 @@ constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
 
 // The refusals that clients know by their own error words. Their numbers are part of the protocol.
-constexpr std::pair<uint64_t, Code> kRefusals[] = {
-    {1, Code::kRevoked}, {2, Code::kSessionLimit}, {3, Code::kNoSession}, {4, Code::kUnavailable}};
+constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},
+                                                   {2, Code::kSessionLimit},
+                                                   {3, Code::kNoSession},
+                                                   {4, Code::kUnavailable},
+                                                   {5, Code::kNoMemory}};
 
 uint64_t NumberOf(Code code) {
   for (const auto& [number, each] : kRefusals)
     if (each == code) return number;
   return 4;
-}
-
-bool IsTime(uint64_t ms) { return ms <= static_cast<uint64_t>(kDeadlineMax); }
-
-TimeMs ReadTime(ByteReader& in) {
-  const uint64_t ms = in.Varint();
-  if (!IsTime(ms)) in.Fail();
-  return static_cast<TimeMs>(ms);
 }
 
 }  // namespace
@@ -66,8 +62,7 @@ std::string Encode(const LoginAnswer& answer) {
   AppendVarint(out, answer.made.version);
   AppendVarint(out, static_cast<uint64_t>(answer.made.deadline));
   AppendVarint(out, static_cast<uint64_t>(answer.made.abs));
-  AppendVarint(out, answer.made.evicted.size());
-  for (const SessionHandle& handle : answer.made.evicted) out += handle.view();
+  AppendHandles(out, answer.made.evicted);
   return out;
 }
 
@@ -113,15 +108,11 @@ Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes) {
   answer.number = in.Varint();
   if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kMade)) {
     answer.state = LoginAnswer::State::kMade;
-    const std::string_view handle = in.Bytes(SessionHandle::kBytes);
-    if (in.ok()) answer.made.handle = SessionHandle::FromBytes(handle);
+    answer.made.handle = ReadHandle(in);
     answer.made.version = static_cast<uint32_t>(in.Varint());
     answer.made.deadline = ReadTime(in);
     answer.made.abs = ReadTime(in);
-    for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
-      const std::string_view evicted = in.Bytes(SessionHandle::kBytes);
-      if (in.ok()) answer.made.evicted.push_back(SessionHandle::FromBytes(evicted));
-    }
+    answer.made.evicted = ReadHandles(in);
   } else if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kRefused)) {
     answer.state = LoginAnswer::State::kRefused;
     const uint64_t refusal = in.Varint();

@@ -9,6 +9,8 @@
 #include "store/env/random.h"
 #include "store/logins/far_logins.h"
 #include "store/logins/login_arrivals.h"
+#include "store/logins/user_answers.h"
+#include "store/logins/user_checks.h"
 #include "store/node/shard.h"
 #include "store/slots/slot_moves.h"
 
@@ -20,16 +22,18 @@ class ShardLogins {
   /// `settled` is called when a client can get the outcome of its login. All arguments outlive this
   /// object.
   ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMember& member,
-              const SlotMoves& moves, std::function<void()> settled);
+              const SlotMoves& moves, const std::function<void()>& settled);
 
   [[nodiscard]] FarLogins& far() { return far_; }
+  /// nullptr: some node has a build that cannot answer.
+  [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
   /// Called when the topology has changed, and when this node begins to serve.
   void Learned();
   /// Adds to `next` what all nodes must know: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next) const;
   /// Called when this node ceases to serve.
   void Stop();
-  /// Takes a message of the kinds kLogin and kLoginAnswer. Others are ignored.
+  /// Takes a message of the kinds kLogin and kUser, or an answer to one. Others are ignored.
   void Heard(const NodeMessage& message);
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   returns  whether there is more to do at once
@@ -37,7 +41,9 @@ class ShardLogins {
   /// See FarLogins::IsUnderWay.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const { return far_.IsUnderWay(slots); }
   /// Whether nothing is under way.
-  [[nodiscard]] bool idle() const { return far_.idle() && arrivals_.idle(); }
+  [[nodiscard]] bool idle() const {
+    return far_.idle() && arrivals_.idle() && checks_.idle() && answers_.idle();
+  }
 
  private:
   void Post(NodeId to, NodeMessageKind kind, std::string_view payload);
@@ -49,6 +55,9 @@ class ShardLogins {
   const SlotMoves& moves_;
   FarLogins far_;
   LoginArrivals arrivals_;
+  UserChecks checks_;
+  UserAnswers answers_;
+  bool all_answer_ = false;
   SlotSet searched_;    // where far_ has looked for sessions that wait
   uint64_t epoch_ = 0;  // in which it did; 0: this node does not serve
 };

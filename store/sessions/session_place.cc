@@ -25,17 +25,18 @@ PlacedToken Placed(const SessionKey& key, const SpentToken& spent) {
 
 // Reading
 
-uint64_t SessionSpace::ScanSlot(uint32_t slot, uint64_t cursor,
-                                FunctionRef<void(const SessionKey& key)> visit) const {
-  return impl_->sessions->ScanSlot(
-      slot, cursor, [&visit](Entry& entry) { visit(SessionKey::FromBytes(entry.key())); });
+uint64_t SessionSpace::ScanSlots(const SlotSet& slots, uint64_t cursor,
+                                 FunctionRef<void(const SessionKey& key)> visit) const {
+  return impl_->sessions->ScanSlots(slots, false, impl_->seed, cursor, [&visit](Entry& entry) {
+    visit(SessionKey::FromBytes(entry.key()));
+  });
 }
 
 uint32_t SessionSpace::SlotSize(uint32_t slot) const { return impl_->sessions->SlotSize(slot); }
 
-uint64_t SessionSpace::ScanRevoked(uint32_t slot, uint64_t cursor, TimeMs now,
+uint64_t SessionSpace::ScanRevoked(const SlotSet& slots, uint64_t cursor, TimeMs now,
                                    FunctionRef<void(const UserRevokedOp& revoked)> visit) const {
-  return impl_->users->ScanSlot(slot, cursor, [&](const Entry& entry) {
+  return impl_->users->ScanSlots(slots, cursor, [&](const Entry& entry) {
     const UserIndex::UserMark mark = UserIndex::ReadMark(entry);
     if (mark.marked_at == 0 || !entry.LiveAt(now)) return;
     const Namespace& ns = std::as_const(impl_->namespaces).At(mark.ns);

@@ -143,16 +143,15 @@ std::vector<SessionSpace::LiveSession> SessionSpace::Impl::LiveFew(const Namespa
                                                                    TimeMs now) const {
   std::vector<LiveSession> out;
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
-    if (!EndOf(entry, session, now))
-      out.push_back(
-          {{session.seen, session.serial, session.handle(), SessionKey::FromBytes(session.key)},
-           &entry});
+    const SessionKey key = SessionKey::FromBytes(session.key);
+    if (Owns(key.slot()) && !EndOf(entry, session, now))
+      out.push_back({{session.seen, session.serial, session.handle(), key}, &entry});
   });
   return out;
 }
 
 const Entry* SessionSpace::Impl::FindLive(const SessionKey& key, TimeMs now) const {
-  const Entry* const entry = sessions->Find(key.ref());
+  const Entry* const entry = Owns(key.slot()) ? sessions->Find(key.ref()) : nullptr;
   const bool lives =
       entry != nullptr && entry->type() == ValueType::kSession && !EndOf(*entry, View(*entry), now);
   return lives ? entry : nullptr;
@@ -167,6 +166,20 @@ void SessionSpace::Impl::ForEachUnswept(TimeMs now,
   });
 }
 
+void SessionSpace::Impl::ForEachForeign(
+    TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const {
+  if (own_slots == nullptr) return;
+  const SlotSet foreign = ~*own_slots;
+  uint64_t cursor = 0;
+  do {
+    cursor = sessions->ScanSlots(foreign, false, seed, cursor, [&](const Entry& entry) {
+      if (entry.type() != ValueType::kSession) return;
+      const SessionView view = View(entry);
+      if (!EndOf(entry, view, now)) visit(entry, view);
+    });
+  } while (cursor != 0);
+}
+
 size_t SessionSpace::CountOfUser(const Namespace& ns, std::string_view user, TimeMs now) const {
   const UserIndex::User found = impl_->UserOf(ns, user);
   size_t count = 0;
@@ -175,10 +188,14 @@ size_t SessionSpace::CountOfUser(const Namespace& ns, std::string_view user, Tim
     impl_->ForEachUnswept(now, [&](const SessionView& dead) {
       if (dead.ns == ns.id && dead.user == user) --count;
     });
+    impl_->ForEachForeign(now, [&](const Entry& /*entry*/, const SessionView& session) {
+      if (session.ns == ns.id && session.user == user) --count;
+    });
     return count;
   }
   impl_->ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
-    if (!impl_->EndOf(entry, session, now)) ++count;
+    if (Owns(SessionKey::FromBytes(session.key).slot()) && !impl_->EndOf(entry, session, now))
+      ++count;
   });
   return count;
 }
@@ -259,17 +276,18 @@ uint64_t SessionSpace::Scan(uint64_t cursor, TimeMs now,
     if (!impl_->EndOf(entry, view, now)) visit(entry, view);
   };
   if (impl_->own_slots == nullptr) return impl_->sessions->Scan(cursor, take);
-  return impl_->sessions->ScanSlots(*impl_->own_slots, false, cursor, take);
+  return impl_->sessions->ScanSlots(*impl_->own_slots, false, impl_->seed, cursor, take);
 }
 
 uint64_t SessionSpace::ScanOwnRun(uint64_t cursor, TimeMs now,
                                   FunctionRef<void(const Entry&, const SessionView&)> visit) const {
   if (impl_->own_slots == nullptr) return Scan(cursor, now, visit);
-  return impl_->sessions->ScanSlots(*impl_->own_slots, true, cursor, [&](const Entry& entry) {
-    if (entry.type() != ValueType::kSession) return;
-    const SessionView view = impl_->View(entry);
-    if (!impl_->EndOf(entry, view, now)) visit(entry, view);
-  });
+  return impl_->sessions->ScanSlots(*impl_->own_slots, true, impl_->seed, cursor,
+                                    [&](const Entry& entry) {
+                                      if (entry.type() != ValueType::kSession) return;
+                                      const SessionView view = impl_->View(entry);
+                                      if (!impl_->EndOf(entry, view, now)) visit(entry, view);
+                                    });
 }
 
 uint64_t SessionSpace::AfterOwnRun(uint64_t cursor) const {
@@ -279,9 +297,7 @@ uint64_t SessionSpace::AfterOwnRun(uint64_t cursor) const {
   return slot >= kSlotCount ? 0 : slot << Table::kSlotOfCursorShift;
 }
 
-bool SessionSpace::Owns(uint32_t slot) const {
-  return impl_->own_slots == nullptr || (*impl_->own_slots)[slot];
-}
+bool SessionSpace::Owns(uint32_t slot) const { return impl_->Owns(slot); }
 
 void SessionSpace::SetOwnSlots(const SlotSet* own, const SlotSet* held) {
   impl_->own_slots = own;
@@ -363,6 +379,17 @@ SessionSpace::Counts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) con
     if (ns != nullptr && dead.ns != ns->id) return;
     --counts.live;
     if (dead.anonymous()) --counts.anonymous;
+  });
+  return counts;
+}
+
+SessionSpace::Counts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
+  Counts counts = CountsOf(ns, now);
+  impl_->ForEachForeign(now, [&](const Entry& entry, const SessionView& session) {
+    if (ns != nullptr && session.ns != ns->id) return;
+    --counts.live;
+    if (session.anonymous()) --counts.anonymous;
+    counts.bytes -= entry.BlockBytes();
   });
   return counts;
 }

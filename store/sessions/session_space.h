@@ -104,8 +104,9 @@ class SessionSpace {
   /// The policy that waits for the most replicas. O(namespaces).
   [[nodiscard]] const SessionPolicy& MostReplicas() const;
 
-  // A user's live sessions. Each call costs O(results + log n). CountOfUser costs O(sessions that
-  // have expired and are not freed yet).
+  // A user's live sessions in the shard's own slots. Each call costs O(results + log n).
+  // CountOfUser costs O(sessions that have expired and are not freed yet, or are on their way
+  // between shards).
 
   [[nodiscard]] size_t CountOfUser(const Namespace& ns, std::string_view user, TimeMs now) const;
   struct LiveSession : UserSession {
@@ -170,6 +171,9 @@ class SessionSpace {
   /// The sessions of one namespace, or of all (nullptr). O(namespaces + sessions that have expired
   /// and are not freed yet).
   [[nodiscard]] Counts CountsOf(const Namespace* ns, TimeMs now) const;
+  /// As CountsOf, without the sessions that are on their way between shards and belong to the
+  /// other.
+  [[nodiscard]] Counts OwnCountsOf(const Namespace* ns, TimeMs now) const;
   /// The counters of one namespace, or of all (nullptr).
   [[nodiscard]] SessionCounters CountersOf(const Namespace* ns) const;
   struct CountedNamespace {
@@ -200,13 +204,13 @@ class SessionSpace {
   ///   returns  false: nothing needs to be said, because a session in these slots lists the token
   [[nodiscard]] bool PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slots,
                              Placed& out) const;
-  /// Visits the keys of some entries of `slot`, dead or alive, and returns the next cursor.
-  uint64_t ScanSlot(uint32_t slot, uint64_t cursor,
-                    FunctionRef<void(const SessionKey& key)> visit) const;
+  /// Visits the keys of some entries of `slots`, dead or alive, and returns the next cursor.
+  uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
+                     FunctionRef<void(const SessionKey& key)> visit) const;
   /// How many entries `slot` has, dead or alive.
   [[nodiscard]] uint32_t SlotSize(uint32_t slot) const;
-  /// Visits some users of `slot` whose sessions were revoked, and returns the next cursor.
-  uint64_t ScanRevoked(uint32_t slot, uint64_t cursor, TimeMs now,
+  /// Visits some users of `slots` whose sessions were revoked, and returns the next cursor.
+  uint64_t ScanRevoked(const SlotSet& slots, uint64_t cursor, TimeMs now,
                        FunctionRef<void(const UserRevokedOp& revoked)> visit) const;
   /// What ScanRevoked says of one user. `at` is 0 if there is nothing to say.
   [[nodiscard]] UserRevokedOp RevocationOf(const Namespace& ns, std::string_view user,

@@ -56,10 +56,15 @@ struct SessionSpace::Impl {
   /// change anything.
   void ForEachFew(const Namespace& ns, std::string_view user,
                   FunctionRef<void(Entry&, const SessionView&)> visit) const;
-  /// The live sessions of a user who has few.
+  [[nodiscard]] bool Owns(uint32_t slot) const {
+    return own_slots == nullptr || (*own_slots)[slot];
+  }
+  /// Visits the live sessions in slots of other shards: those that arrive, or have left.
+  void ForEachForeign(TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const;
+  /// The live sessions of a user who has few, in the shard's own slots.
   [[nodiscard]] std::vector<LiveSession> LiveFew(const Namespace& ns, std::string_view user,
                                                  TimeMs now) const;
-  /// The live session at `key`, or nullptr.
+  /// The live session at `key`, or nullptr. Slots of other shards have none.
   [[nodiscard]] const Entry* FindLive(const SessionKey& key, TimeMs now) const;
   /// Visits the sessions that have expired by `now`, are not freed, and are not covered by a mark.
   void ForEachUnswept(TimeMs now, FunctionRef<void(const SessionView&)> visit) const;

@@ -114,9 +114,11 @@ class UserIndex {
     TimeMs mark_until = 0;
   };
   [[nodiscard]] static UserMark ReadMark(const Entry& entry);
-  /// Visits some entries of the users of `slot`, and returns the next cursor. See Table::ScanSlot.
-  uint64_t ScanSlot(uint32_t slot, uint64_t cursor, FunctionRef<void(const Entry&)> visit) const {
-    return table_.ScanSlot(slot, cursor, [&visit](Entry& entry) { visit(entry); });
+  /// Visits some entries of the users of `slots`, and returns the next cursor: see
+  /// Table::ScanSlots.
+  uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
+                     FunctionRef<void(const Entry&)> visit) const {
+    return table_.ScanSlots(slots, false, 0, cursor, [&visit](Entry& entry) { visit(entry); });
   }
 
   /// Visits every user who has a mark or many sessions, in no order. O(those).

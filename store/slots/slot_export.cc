@@ -8,9 +8,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kMessageBytes = size_t{64} << 10;
-constexpr size_t kUnderWayMax = 16;  // messages that are not applied yet
-constexpr size_t kFewChanges = 256;  // so many are sent while the slots are held
+constexpr size_t kPieceBytesMax = size_t{128} << 10;  // of one message
+constexpr size_t kUnderWayMax = 32;                   // messages that are not applied yet
+constexpr size_t kFewChanges = 256;                   // so many are sent while the slots are held
 constexpr int64_t kRepeatUs = 300'000;
 constexpr int64_t kHoldMaxUs = 300'000;
 constexpr int64_t kHoldAgainUs = 1'000'000;
@@ -25,14 +25,14 @@ SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send 
       sender_(shard.keys(), options_.slots, options.hash_seed, options.with_policies),
       heard_us_(clock.MonotonicUs()) {}
 
-bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t& allowed) {
+bool SlotExport::Step(int64_t slice_us, bool may_hold, MovePace& pace) {
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
   bool more = true;
-  while (more && clock_.MonotonicUs() - began_us < slice_us) {
+  do {
     HoldOrRelease(may_hold);
-    more = sent_.size() < kUnderWayMax && allowed > 0 && SendNext(allowed);
-  }
+    more = sent_.size() < kUnderWayMax && (holds_ || pace.MaySend()) && SendNext(pace);
+  } while (more && clock_.MonotonicUs() - began_us < slice_us);
   return more;
 }
 
@@ -41,38 +41,57 @@ void SlotExport::HoldOrRelease(bool may_hold) {
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.
-    const bool keeps_up = sent_.size() <= 2 && safe_ + 2 >= last_ && last_ > 0;
+    const bool keeps_up = safe_ >= last_ && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= kFewChanges;
     if (!may_hold || !few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().HasMarked())
       return;
     holds_ = true;
     held_us_ = now_us;
     sender_.Finish();
-    ++last_;  // the answer to this message tells that the other shard had everything while we held
-    sent_.push_back({last_, Encode(SlotsMessage{options_.attempt, last_, shard_.now(), {}})});
-    send_(sent_.back().payload);
-    return;
+    // The answer to this message tells that the other shard had everything while we held.
+    filled_ = shard_.now();
+    return SendPiece();
   }
   if (committed_ || now_us - held_us_ < kHoldMaxUs) return;
   holds_ = false;
   held_us_ = now_us + kHoldAgainUs;
+  sender_.Resume();
 }
 
 bool SlotExport::is_safe() const {
-  return holds_ && safe_ >= last_ && (sender_.IsLevel() || InjectBug(Bug::kDropsLastChanges));
+  return holds_ && safe_ >= last_ && unsent_.empty() &&
+         (sender_.IsLevel() || InjectBug(Bug::kDropsLastChanges));
 }
 
-bool SlotExport::SendNext(uint64_t& allowed) {
-  if (holds_ && InjectBug(Bug::kDropsLastChanges)) return false;
-  if (sender_.is_void() || (sender_.walked() && sender_.waiting() == 0 && last_ > 0)) return false;
-  batch_.Clear();
-  sender_.Fill(shard_.now(), kMessageBytes, batch_);
-  ++last_;
-  const TimeMs now = InjectBug(Bug::kSendsAbsoluteTimes) ? 0 : shard_.now();
-  sent_.push_back({last_, Encode(SlotsMessage{options_.attempt, last_, now, batch_.bytes()})});
-  allowed -= std::min<uint64_t>(allowed, sent_.back().payload.size());
-  send_(sent_.back().payload);
+bool SlotExport::SendNext(MovePace& pace) {
+  if (unsent_.empty()) {
+    if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
+    // Few changes gather until the other shard has all the rest. Then the slots can be held.
+    const size_t gathered = !holds_ && safe_ < last_ ? kFewChanges : 0;
+    if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
+    batch_.Clear();
+    filled_ = shard_.now();
+    sender_.Fill(filled_, pace.message_bytes(), batch_);
+    unsent_ = batch_.bytes();
+  }
+  SendPiece();
+  pace.Sent(sent_.back().payload.size());
   return true;
+}
+
+void SlotExport::SendPiece() {
+  const std::string_view piece = unsent_.substr(0, kPieceBytesMax);
+  unsent_.remove_prefix(piece.size());
+  sent_bytes_ += piece.size();
+  if (sent_.empty()) heard_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
+  ++last_;
+  sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,
+                                              .sequence = last_,
+                                              .now = filled_,
+                                              .ops = piece,
+                                              .wall = ToWall(filled_, shard_.ahead()),
+                                              .goes_on = !unsent_.empty()})});
+  send_(sent_.back().payload);
 }
 
 void SlotExport::SendAgain() {

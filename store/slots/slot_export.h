@@ -10,6 +10,7 @@
 #include "store/base/slot_set.h"
 #include "store/env/clock.h"
 #include "store/node/shard.h"
+#include "store/slots/move_pace.h"
 #include "store/slots/slot_message.h"
 #include "store/slots/slot_sender.h"
 
@@ -32,9 +33,9 @@ class SlotExport {
 
   /// Sends what is due, for a slice of time.
   ///   may_hold  whether clients can do without the slots for a moment
-  ///   allowed  about how many bytes may be sent now. What was sent is subtracted
+  ///   pace      limits the bytes, except while the slots are held
   ///   returns  whether there is more to do at once
-  bool Step(int64_t slice_us, bool may_hold, uint64_t& allowed);
+  bool Step(int64_t slice_us, bool may_hold, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
   /// Whether clients must not use the slots now.
@@ -53,13 +54,16 @@ class SlotExport {
   [[nodiscard]] const SlotAttempt& attempt() const { return options_.attempt; }
   [[nodiscard]] const SlotSet& slots() const { return options_.slots; }
   [[nodiscard]] const SlotSender& sender() const { return sender_; }
+  /// How many bytes of ops were sent, each counted once.
+  [[nodiscard]] uint64_t sent_bytes() const { return sent_bytes_; }
 
  private:
   struct Sent {
     uint64_t sequence;
     std::string payload;
   };
-  [[nodiscard]] bool SendNext(uint64_t& allowed);
+  [[nodiscard]] bool SendNext(MovePace& pace);
+  void SendPiece();
   void SendAgain();
   void HoldOrRelease(bool may_hold);
 
@@ -69,6 +73,9 @@ class SlotExport {
   const Send send_;
   SlotSender sender_;
   WriteBatch batch_;
+  std::string_view unsent_;  // the rest of the batch
+  TimeMs filled_ = 0;        // when the batch was made
+  uint64_t sent_bytes_ = 0;
   std::deque<Sent> sent_;  // not applied yet
   uint64_t last_ = 0;      // the newest message
   uint64_t safe_ = 0;

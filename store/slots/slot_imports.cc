@@ -10,20 +10,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kMessagesEach = 4;  // messages
 constexpr size_t kQueueMax = 64;
-
-SlotSet SlotsOf(const SlotTransfer& transfer) {
-  SlotSet slots;
-  for (const SlotSpan& span : transfer.slots)
-    for (size_t slot = span.first; slot <= span.last; ++slot) slots.set(slot);
-  return slots;
-}
+// This part of the memory stays free. Otherwise the shard would evict, or refuse its own clients.
+constexpr uint64_t kFreePart = 10;
+// Two wall clocks count as the same if a message that took so long could explain the difference.
+constexpr TimeMs kSameClockMs = 50;
 
 }  // namespace
 
-SlotImports::SlotImports(Shard& shard, SlotSweeper& sweeper, Answer answer)
-    : shard_(shard), sweeper_(sweeper), answer_(std::move(answer)) {
+SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer)
+    : clock_(clock), shard_(shard), sweeper_(sweeper), answer_(std::move(answer)) {
   shard_.keys().AddChangeObserver(*this);
 }
 SlotImports::~SlotImports() { shard_.keys().RemoveChangeObserver(*this); }
@@ -35,8 +31,11 @@ void SlotImports::Learned(const Topology& topology, ShardId shard, uint64_t epoc
   if (epoch != 0) topology_.shards = topology.shards;
   std::erase_if(imports_, [this](const auto& each) {
     const TopologyShard* const from = topology_.FindShard(each.first);
-    return from == nullptr || each.second.attempt.to_epoch != epoch_ ||
-           from->transfer.to != self_ || from->transfer.number != each.second.attempt.number;
+    const bool has_ended = from == nullptr || each.second.attempt.to_epoch != epoch_ ||
+                           from->transfer.to != self_ ||
+                           from->transfer.number != each.second.attempt.number;
+    if (has_ended) sweeper_.Add(each.second.slots);
+    return has_ended;
   });
   CountSlots();
 }
@@ -65,19 +64,21 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   if (import.attempt != attempt) return;
   import.from = from;
   if (message.sequence == import.taken + import.queue.size() + 1 && import.queue.size() < kQueueMax)
-    import.queue.push_back(Encode(message));
+    import.queue.push_back({std::string(message.ops), message.now, message.wall, message.goes_on});
   else
     import.answers = true;  // it has come before
 }
 
-bool SlotImports::Step(std::optional<uint64_t> safe, uint64_t own) {
-  size_t steps = 0;
+bool SlotImports::Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t own) {
   bool more = false;
   for (auto& [shard, import] : imports_) {
+    if (!import.queue.empty())
+      import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
     // What an earlier attempt has left must go first.
     const bool ready = sweeper_.IsClean(import.slots);
-    while (ready && !import.queue.empty() && steps < kMessagesEach) {
-      ++steps;
+    bool is_first = true;  // each sender gets on, however short the slice is
+    while (ready && !import.queue.empty() && (is_first || clock_.MonotonicUs() < until_us)) {
+      is_first = false;
       if (import.state != SlotsAnswer::State::kAnew && !Apply(import, import.queue.front())) break;
       import.queue.pop_front();
       ++import.taken;
@@ -103,10 +104,15 @@ void SlotImports::NoteSafe(Import& import, uint64_t safe) {
 }
 
 /// Applies a message. Returns false if there is no room for it now.
-bool SlotImports::Apply(Import& import, std::string_view payload) {
-  const Result<SlotsMessage> message = DecodeSlotsMessage(payload);
-  const size_t bytes = payload.size();
-  const bool has_room = !shard_.budget().limited() || shard_.budget().HasRoomFor(2 * bytes);
+bool SlotImports::Apply(Import& import, const Queued& message) {
+  if (message.goes_on) {
+    import.begun += message.ops;
+    return true;
+  }
+  const size_t bytes = import.begun.size() + message.ops.size();
+  const bool has_room =
+      !shard_.budget().limited() ||
+      shard_.Measure().HasRoomFor(2 * bytes + shard_.budget().limit() / kFreePart);
   if (!has_room || !shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
@@ -115,7 +121,10 @@ bool SlotImports::Apply(Import& import, std::string_view payload) {
   if (import.state == SlotsAnswer::State::kFull) import.state = SlotsAnswer::State::kOk;
   shard_.OpenRecord();
   applies_ = true;
-  const bool applied = message && ApplyOps(import, *message);
+  const std::string whole =
+      import.begun.empty() ? "" : std::exchange(import.begun, {}) + message.ops;
+  const bool applied =
+      ApplyOps(import, whole.empty() ? message.ops : whole, ShiftOf(import, message));
   applies_ = false;
   shard_.CloseRecord();
   if (!applied) import.state = SlotsAnswer::State::kAnew;
@@ -125,9 +134,17 @@ bool SlotImports::Apply(Import& import, std::string_view payload) {
   return true;
 }
 
-bool SlotImports::ApplyOps(const Import& import, const SlotsMessage& message) {
-  const TimeMs shift = InjectBug(Bug::kSendsAbsoluteTimes) ? 0 : shard_.now() - message.now;
-  OpReader reader(message.ops);
+/// What is added to the sender's times. It includes the way of the fastest message. If the wall
+/// clocks agree, they tell it without that, and clients see the same times as before.
+TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
+  if (InjectBug(Bug::kSendsAbsoluteTimes)) return 0;
+  const TimeMs by_wall = FromWall(message.wall, shard_.ahead()) - message.now;
+  const TimeMs way = import.behind - by_wall;
+  return way >= -1 && way <= kSameClockMs ? by_wall : import.behind;
+}
+
+bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs shift) {
+  OpReader reader(ops);
   for (Op op; reader.Next(op);)
     if (!ApplyOp(import, op, shift)) return false;
   return reader.ok();

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "store/base/slot_set.h"
+#include "store/env/clock.h"
 #include "store/node/shard.h"
 #include "store/sessions/change_observer.h"
 #include "store/slots/slot_message.h"
@@ -23,7 +24,7 @@ class SlotImports final : public ChangeObserver {
  public:
   using Answer = std::function<void(NodeId to, std::string_view payload)>;
 
-  SlotImports(Shard& shard, SlotSweeper& sweeper, Answer answer);
+  SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer);
   ~SlotImports() override;
   SlotImports(const SlotImports&) = delete;
   SlotImports& operator=(const SlotImports&) = delete;
@@ -33,12 +34,13 @@ class SlotImports final : public ChangeObserver {
   void Learned(const Topology& topology, ShardId shard, uint64_t epoch);
   /// Takes a message.
   void Take(NodeId from, const SlotsMessage& message);
-  /// Applies what has come, and answers, for a slice of time.
+  /// Applies what has come, and answers.
+  ///   until_us  no further message is applied after that time of the monotonic clock
   ///   safe     up to which record all copies in step have everything; nullopt: there is none but
   ///            this one
   ///   own      up to which record this copy has everything on its own
   ///   returns  whether there is more to do at once
-  bool Step(std::optional<uint64_t> safe, uint64_t own);
+  bool Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t own);
   [[nodiscard]] bool empty() const { return imports_.empty(); }
   /// The slots that are arriving.
   [[nodiscard]] const SlotSet& slots() const { return slots_; }
@@ -48,25 +50,36 @@ class SlotImports final : public ChangeObserver {
   void SessionEnded(const SessionKey& key) override;
 
  private:
+  struct Queued {
+    std::string ops;
+    TimeMs now = 0;  // see SlotsMessage
+    TimeMs wall = 0;
+    bool goes_on = false;
+  };
   struct Import {
     SlotAttempt attempt;
     SlotSet slots;
     NodeId from = kNoNode;
-    std::deque<std::string> queue;                      // messages that are not applied, in order
+    std::deque<Queued> queue;                           // messages that are not applied, in order
     uint64_t taken = 0;                                 // the newest message that is
     std::deque<std::pair<uint64_t, uint64_t>> records;  // message and record that are not safe
     uint64_t safe = 0;
+    std::string begun;  // the pieces of ops whose rest has not come
+    TimeMs behind =
+        INT64_MAX;  // the least by which the sender's store time has seemed to be behind
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
     bool answers = false;  // an answer is due
   };
-  [[nodiscard]] bool Apply(Import& import, std::string_view payload);
-  [[nodiscard]] bool ApplyOps(const Import& import, const SlotsMessage& message);
+  [[nodiscard]] bool Apply(Import& import, const Queued& message);
+  [[nodiscard]] TimeMs ShiftOf(const Import& import, const Queued& message) const;
+  [[nodiscard]] bool ApplyOps(const Import& import, std::string_view ops, TimeMs shift);
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
   void NoteSafe(Import& import, uint64_t safe);
   void Spoil(uint32_t slot);
   void SpoilAll();
   void CountSlots();
 
+  Clock& clock_;
   Shard& shard_;
   SlotSweeper& sweeper_;
   const Answer answer_;

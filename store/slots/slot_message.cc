@@ -1,5 +1,7 @@
 #include "store/slots/slot_message.h"
 
+#include <algorithm>
+
 #include "store/base/coding.h"
 
 namespace cloakroom {
@@ -11,11 +13,15 @@ void AppendAttempt(std::string& out, const SlotAttempt& attempt) {
     AppendVarint(out, number);
 }
 
+ShardId ReadShard(ByteReader& in) {
+  const uint64_t shard = in.Varint();
+  if (shard >= kNoShard) in.Fail();
+  return static_cast<ShardId>(shard);
+}
+
 SlotAttempt ReadAttempt(ByteReader& in) {
   SlotAttempt attempt;
-  const uint64_t from = in.Varint();
-  if (from >= kNoShard) in.Fail();
-  attempt.from = static_cast<ShardId>(from);
+  attempt.from = ReadShard(in);
   for (uint64_t* const number :
        {&attempt.epoch, &attempt.to_epoch, &attempt.number, &attempt.attempt})
     *number = in.Varint();
@@ -29,6 +35,8 @@ std::string Encode(const SlotsMessage& message) {
   AppendAttempt(out, message.attempt);
   AppendVarint(out, message.sequence);
   AppendVarint(out, static_cast<uint64_t>(message.now));
+  AppendVarint(out, static_cast<uint64_t>(message.wall));
+  AppendVarint(out, message.goes_on ? 1 : 0);
   out += message.ops;
   return out;
 }
@@ -42,6 +50,26 @@ std::string Encode(const SlotsAnswer& answer) {
   return out;
 }
 
+std::string Encode(const SlotsReport& report) {
+  std::string out;
+  for (const uint64_t number : {uint64_t{report.from}, uint64_t{report.to}, report.bytes_left,
+                                report.bytes_per_second, uint64_t{report.is_full}})
+    AppendVarint(out, number);
+  return out;
+}
+
+Result<SlotsReport> DecodeSlotsReport(std::string_view bytes) {
+  ByteReader in(bytes);
+  SlotsReport report;
+  report.from = ReadShard(in);
+  report.to = ReadShard(in);
+  report.bytes_left = in.Varint();
+  report.bytes_per_second = in.Varint();
+  report.is_full = in.Varint() != 0;
+  if (!in.ok()) return Fail(Code::kDamaged, "a malformed report about slots");
+  return report;
+}
+
 Result<SlotsMessage> DecodeSlotsMessage(std::string_view bytes) {
   ByteReader in(bytes);
   SlotsMessage message;
@@ -49,8 +77,12 @@ Result<SlotsMessage> DecodeSlotsMessage(std::string_view bytes) {
   message.sequence = in.Varint();
   const uint64_t now = in.Varint();
   message.now = static_cast<TimeMs>(now);
+  const uint64_t wall = in.Varint();
+  message.wall = static_cast<TimeMs>(wall);
+  message.goes_on = in.Varint() != 0;
   message.ops = in.Bytes(in.left());
-  if (!in.ok() || now > static_cast<uint64_t>(kDeadlineMax) || message.sequence == 0)
+  if (!in.ok() || std::max(now, wall) > static_cast<uint64_t>(kDeadlineMax) ||
+      message.sequence == 0)
     return Fail(Code::kDamaged, "a malformed part of slots");
   return message;
 }

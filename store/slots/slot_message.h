@@ -37,6 +37,18 @@ struct SlotsMessage {
   uint64_t sequence = 0;  // 1, 2, 3, ...
   TimeMs now = 0;         // the sender's store time, to which the times in `ops` belong
   std::string_view ops;
+  TimeMs wall = 0;       // the sender's wall clock at `now`
+  bool goes_on = false;  // `ops` ends within an op, whose rest follows in the next message
+};
+
+/// What a shard that hands over slots tells all nodes, for people.
+struct SlotsReport {
+  ShardId from = kNoShard;
+  ShardId to = kNoShard;
+  uint64_t bytes_left = 0;  // an estimate, for all slots that `from` has yet to hand over
+  uint64_t bytes_per_second = 0;
+  bool is_full = false;  // `to` has no memory or disk space
+  friend bool operator==(const SlotsReport&, const SlotsReport&) = default;
 };
 
 struct SlotsAnswer {
@@ -53,9 +65,11 @@ struct SlotsAnswer {
 
 [[nodiscard]] std::string Encode(const SlotsMessage& message);
 [[nodiscard]] std::string Encode(const SlotsAnswer& answer);
+[[nodiscard]] std::string Encode(const SlotsReport& report);
 /// Read what Encode has made. Views point into `bytes`.
 ///   errors  kDamaged  the bytes are malformed
 [[nodiscard]] Result<SlotsMessage> DecodeSlotsMessage(std::string_view bytes);
 [[nodiscard]] Result<SlotsAnswer> DecodeSlotsAnswer(std::string_view bytes);
+[[nodiscard]] Result<SlotsReport> DecodeSlotsReport(std::string_view bytes);
 
 }  // namespace cloakroom

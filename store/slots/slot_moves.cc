@@ -12,24 +12,12 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
-constexpr int64_t kBurstUs = 100'000;  // for how long a limit may be saved up
+constexpr size_t kSweepStepsMax = 16;  // in one turn
 
 TopologyShard* ShardIn(Topology& topology, ShardId id) {
   for (TopologyShard& shard : topology.shards)
     if (shard.id == id) return &shard;
   return nullptr;
-}
-
-SlotSet SetOf(const std::vector<SlotSpan>& spans) {
-  SlotSet slots;
-  for (const SlotSpan& span : spans)
-    for (size_t slot = span.first; slot <= span.last; ++slot) slots.set(slot);
-  return slots;
-}
-
-bool MayMove(const Topology& topology) {
-  const auto found = topology.settings.find(std::string(kMovesSetting));
-  return found == topology.settings.end() || found->second != "no";
 }
 
 }  // namespace
@@ -41,23 +29,31 @@ SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Op
       member_(member),
       options_(options),
       released_(std::move(released)),
+      pace_(clock),
+      reports_(clock),
       sweeper_(shard),
-      imports_(shard, sweeper_, [this](NodeId to, std::string_view payload) {
+      imports_(clock, shard, sweeper_, [this](NodeId to, std::string_view payload) {
         member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
-      }) {}
+      }) {
+  SetOptions(options);
+}
 
 void SlotMoves::Learned() {
   const Topology* const newest = member_.topology();
   if (newest == nullptr) return;
   needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
-  own_.reset();
+  const TopologyShard* const shard = newest->FindShard(member_.shard());
+  has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
+  const SlotSet before = std::exchange(own_, {});
   for (const SlotRange& range : newest->slots)
     if (range.shard == member_.shard())
       for (size_t slot = range.first; slot <= range.last; ++slot) own_.set(slot);
   imports_.Learned(*newest, member_.shard(), member_.led_epoch());
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
-  if (member_.led_epoch() != 0) sweeper_.Add(~own_);
-  sweeper_.Spare(own_ | imports_.slots());
+  // Another primary may have left anything.
+  const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
+  if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
+  sweeper_.Spare(own_);
   if (export_ && InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Add(export_->slots());
 }
 
@@ -105,17 +101,21 @@ bool SlotMoves::Change(Topology& next) {
   const TopologyShard* const to = next.FindShard(transfer.to);
   const bool may_end = !export_ || !export_->committed();
   const bool is_unwanted =
-      to != nullptr && (to->leaves || to->weight == 0 || !MayMove(next)) && may_end;
+      to != nullptr && (to->leaves || to->weight == 0 || !MayMoveSlots(next)) && may_end;
   if (transfer.to != kNoShard && is_unwanted) {
     transfer.to = kNoShard;
     transfer.slots.clear();
     changes = true;
   }
-  if (transfer.to != kNoShard || !MayMove(next)) return changes;
+  if (transfer.to != kNoShard || !MayMoveSlots(next)) return changes;
+  // The plan is too much work for each call. It depends on nothing but the topology.
+  const bool is_newest = next == *member_.topology();
+  if (is_newest && next.version == level_version_) return changes;
   const uint64_t each = EntryBytes();
   std::optional<SlotTransfer> following = plan_.Next(
       next, own->id, [&](uint32_t slot) { return each * EntriesIn(slot); },
       options_.transfer_bytes);
+  if (!following && is_newest) level_version_ = next.version;
   if (!following) return changes;
   following->number = transfer.number + 1;
   transfer = *std::move(following);
@@ -144,6 +144,8 @@ void SlotMoves::Heard(const NodeMessage& message) {
   } else if (message.kind == NodeMessageKind::kSlotsAnswer && export_) {
     if (const Result<SlotsAnswer> read = DecodeSlotsAnswer(message.payload))
       export_->Answered(*read);
+  } else if (message.kind == NodeMessageKind::kSlotsReport) {
+    if (const Result<SlotsReport> read = DecodeSlotsReport(message.payload)) reports_.Take(*read);
   }
 }
 
@@ -158,11 +160,51 @@ uint64_t SlotMoves::OwnRecord() const {
 }
 
 bool SlotMoves::Step(int64_t slice_us) {
-  if (member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
-  bool more = imports_.Step(HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
-  if (shard_.CanAccept(0) && sweeper_.Step()) more = true;
+  if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
+  if (has_transfer_ && reports_.IsDue()) Report();
+  // While slots are held, clients wait for the move.
+  if (!pace_.MayWork() && held_.none()) return false;
+  const int64_t began_us = clock_.MonotonicUs();
+  bool more = imports_.Step(began_us + slice_us,
+                            HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
+  if (held_.none() && Sweep(began_us + slice_us)) more = true;
   if (!export_) BeginExport();
-  return (export_ && StepExport(slice_us)) || more;
+  if (export_ && StepExport(slice_us)) more = true;
+  pace_.Worked(clock_.MonotonicUs() - began_us);
+  return more && (pace_.MayWork() || held_.any());
+}
+
+/// Returns whether there is more to sweep.
+bool SlotMoves::Sweep(int64_t until_us) {
+  for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {
+    if (!shard_.CanAccept(0) || !sweeper_.Step()) return false;
+    if (clock_.MonotonicUs() >= until_us) break;
+  }
+  return true;
+}
+
+/// Tells all nodes how much is left.
+void SlotMoves::Report() {
+  const Topology& newest = *member_.topology();
+  const SlotTransfer& transfer = newest.FindShard(member_.shard())->transfer;
+  const SlotSet moving = SlotsOf(transfer);
+  uint64_t entries = 0;
+  for (size_t slot = 0; slot < kSlotCount; ++slot)
+    if (moving[slot]) entries += EntriesIn(static_cast<uint32_t>(slot));
+  const uint64_t each = EntryBytes();
+  uint64_t bytes_left = entries * each;
+  if (export_) bytes_left -= std::min(bytes_left, export_->sent_bytes());
+  for (const SlotMove& move : plan_.moves())
+    if (own_[move.slot] && !moving[move.slot]) bytes_left += each * EntriesIn(move.slot);
+  const SlotsReport report{.from = member_.shard(),
+                           .to = transfer.to,
+                           .bytes_left = bytes_left,
+                           .bytes_per_second = reports_.RateBy(sent_bytes_),
+                           .is_full = export_ && export_->is_full()};
+  reports_.Take(report);
+  for (const TopologyNode& node : newest.nodes)
+    if (node.id != member_.node())
+      member_.Post(node.id, NodeMessageKind::kSlotsReport, Encode(report));
 }
 
 void SlotMoves::BeginExport() {
@@ -181,7 +223,7 @@ void SlotMoves::BeginExport() {
                                                 .to_epoch = to->epoch,
                                                 .number = own->transfer.number,
                                                 .attempt = ++attempts_},
-                                    .slots = SetOf(own->transfer.slots),
+                                    .slots = SlotsOf(own->transfer),
                                     .with_policies = is_new,
                                     .hash_seed = options_.hash_seed};
   export_ = std::make_unique<SlotExport>(clock_, shard_, options, [this](std::string_view payload) {
@@ -197,17 +239,11 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     Release();
     return false;
   }
-  const int64_t since_us = std::min(now_us - std::exchange(allowed_us_, now_us), kBurstUs);
-  allowed_ = options_.bytes_per_second == 0
-                 ? UINT64_MAX
-                 : std::min(allowed_ + options_.bytes_per_second * static_cast<uint64_t>(since_us) /
-                                           1'000'000,
-                            options_.bytes_per_second);
-  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), allowed_);
+  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), pace_);
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());
   }
-  if (export_->is_safe()) member_.Consider();
+  if (export_->is_safe() && !export_->committed()) member_.Consider();
   return more;
 }
 

@@ -5,20 +5,20 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "store/base/slot_set.h"
 #include "store/cluster/cluster_member.h"
 #include "store/env/clock.h"
 #include "store/node/shard.h"
+#include "store/slots/move_pace.h"
+#include "store/slots/move_reports.h"
 #include "store/slots/slot_export.h"
 #include "store/slots/slot_imports.h"
 #include "store/slots/slot_plan.h"
 #include "store/slots/slot_sweeper.h"
 
 namespace cloakroom {
-
-/// A setting of the cluster's topology. "no": people have stopped all moves.
-inline constexpr std::string_view kMovesSetting = "slots-move";
 
 /// This node's part in moving slots between shards. The primary of a shard hands over what the plan
 /// of the cluster gives to others, one transfer at a time, and takes what others hand over.
@@ -33,14 +33,19 @@ class SlotMoves {
   SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
             std::function<void()> released);
 
-  void SetOptions(const Options& options) { options_ = options; }
+  void SetOptions(const Options& options) {
+    options_ = options;
+    pace_.SetBandwidth(options.bytes_per_second);
+  }
+  /// Counts requests of clients. While there are many, moves leave most of the time to them.
+  void Served(size_t requests) { pace_.Served(requests); }
   /// `is_busy` tells whether something is under way in these slots that must end before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
   /// Called when the topology or this node's role has changed.
   void Learned();
   /// Adds to `next` what is due: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Takes a message of the kinds kSlots and kSlotsAnswer. Others are ignored.
+  /// Takes a message of the kinds kSlots, kSlotsAnswer and kSlotsReport. Others are ignored.
   void Heard(const NodeMessage& message);
   /// Up to which record no failover of this shard can lose anything.
   [[nodiscard]] uint64_t Safe() const;
@@ -62,10 +67,12 @@ class SlotMoves {
     bool is_full = false;  // the other shard has no room
   };
   [[nodiscard]] Progress progress() const;
-  /// Whether a transfer to or from this node is under way.
-  [[nodiscard]] bool any_under_way() const { return export_ != nullptr || !imports_.empty(); }
-  /// How many bytes were sent since the process started.
-  [[nodiscard]] uint64_t sent_bytes() const { return sent_bytes_; }
+  /// Whether a transfer to or from this node is under way, or the sweep after one.
+  [[nodiscard]] bool any_under_way() const {
+    return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_;
+  }
+  /// What the shards that hand over slots have told lately.
+  [[nodiscard]] std::vector<SlotsReport> reports() const { return reports_.Newest(); }
 
  private:
   /// Whether the shard has the replicas that it should have. It takes no slots without them.
@@ -75,6 +82,8 @@ class SlotMoves {
   [[nodiscard]] uint64_t EntryBytes() const;
   void BeginExport();
   bool StepExport(int64_t slice_us);
+  bool Sweep(int64_t until_us);
+  void Report();
   void Release();
   void SetHeld(const SlotSet& held);
   [[nodiscard]] bool Fits(const Topology& topology, const SlotAttempt& attempt) const;
@@ -87,6 +96,8 @@ class SlotMoves {
   std::function<bool(const SlotSet& slots)> is_busy_ = [](const SlotSet& /*slots*/) {
     return false;
   };
+  MovePace pace_;
+  MoveReports reports_;
   SlotSweeper sweeper_;
   SlotImports imports_;
   SlotPlan plan_;
@@ -95,9 +106,10 @@ class SlotMoves {
   NodeId receiver_ = kNoNode;
   uint64_t attempts_ = 0;
   int64_t begins_from_us_ = 0;  // when the next attempt may begin
-  int64_t allowed_us_ = 0;      // until when bytes were allowed
-  uint64_t allowed_ = 0;
   uint64_t sent_bytes_ = 0;
+  uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over
+  uint64_t swept_epoch_ = 0;    // in which all slots of other shards were given to the sweeper
+  bool has_transfer_ = false;   // by the newest topology
   bool needs_replicas_ = true;  // by the rules of the cluster
   SlotSet own_;
   SlotSet held_;

@@ -28,6 +28,8 @@ class SlotPlan {
   [[nodiscard]] std::optional<SlotTransfer> Next(const Topology& topology, ShardId from,
                                                  FunctionRef<uint64_t(uint32_t slot)> size_of,
                                                  uint64_t size_max);
+  /// What Next has planned for its shard. Some of it may be done.
+  [[nodiscard]] const std::vector<SlotMove>& moves() const { return moves_; }
   /// How many slots are still to move, in the whole cluster.
   [[nodiscard]] static uint32_t Left(const Topology& topology);
 

@@ -8,6 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kChangesBytesMax = size_t{64} << 20;
+constexpr size_t kWalksMax = 16;  // steps of the walk in one call
 
 }  // namespace
 
@@ -28,70 +29,69 @@ SlotSender::SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed,
 }
 
 void SlotSender::Fill(TimeMs now, size_t bytes, WriteBatch& out) {
-  if (!walked()) Walk(now, bytes, out);
-  std::string name;
-  while (out.bytes().size() < bytes && changes_.Take(name)) {
-    if (ops_.Put(StatePart::Of(name), now, out)) continue;
-    large_names_.push_back(name);
-    large_.insert_or_assign(std::move(name), StateOps::Progress{});
+  // A step of the walk may find nothing to say, and there may be many of them.
+  for (size_t walks = 0; out.bytes().size() < bytes && walks < kWalksMax;) {
+    if (!walked_ && large_.empty() && found_sessions_.empty() && found_keys_.empty()) ++walks;
+    if (!SayNext(now, out)) return;
   }
-  while (out.bytes().size() < bytes && !large_.empty()) {
+}
+
+/// Returns false if there is nothing to say. A large value is said whole before anything else, and
+/// changes are said after the walk. So a change always meets a value that is there.
+bool SlotSender::SayNext(TimeMs now, WriteBatch& out) {
+  if (!large_.empty()) {
     const auto at = large_.begin();
     if (ops_.PutPiece(StatePart::Of(at->first), at->second, now, out)) large_.erase(at);
-  }
-}
-
-void SlotSender::Walk(TimeMs now, size_t bytes, WriteBatch& out) {
-  while (at_ < slots_.size() && out.bytes().size() < bytes) {
-    if (!slots_[at_] || stage_ == databases_.size() + 2) {
-      ++at_;
-      stage_ = 0;
-      continue;
-    }
-    if (stage_ < databases_.size())
-      WalkDatabase(databases_[stage_], now, out);
-    else if (stage_ == databases_.size())
-      WalkSessions(now, out);
-    else
-      WalkRevoked(now, out);
-    if (cursor_ == 0) ++stage_;
-  }
-}
-
-void SlotSender::WalkDatabase(uint32_t db, TimeMs now, WriteBatch& out) {
-  const auto slot = static_cast<uint32_t>(at_);
-  if (cursor_ == 0 && keys_.SlotSize(db, slot) == 0) return;
-  cursor_ = keys_.ScanSlot(db, slot, cursor_, now, [&](const Entry& entry) {
+  } else if (!found_sessions_.empty()) {
+    ops_.PutSession(found_sessions_.back(), now, out);
+    found_sessions_.pop_back();
     ++said_;
-    if (!IsSentInParts(entry)) return ops_.PutKey(db, entry, out);
-    std::string name = StatePart{.db = db, .key = entry.key()}.Name();
-    large_names_.push_back(name);
-    large_.try_emplace(std::move(name));
-  });
-}
-
-void SlotSender::WalkSessions(TimeMs now, WriteBatch& out) {
-  const auto slot = static_cast<uint32_t>(at_);
-  if (cursor_ == 0 && keys_.sessions().SlotSize(slot) == 0) return;
-  keys_found_.clear();
-  cursor_ = keys_.sessions().ScanSlot(
-      slot, cursor_, [this](const SessionKey& key) { keys_found_.push_back(key); });
-  said_ += keys_found_.size();
-  for (const SessionKey& key : keys_found_) ops_.PutSession(key, now, out);
-}
-
-void SlotSender::WalkRevoked(TimeMs now, WriteBatch& out) {
-  cursor_ =
-      keys_.sessions().ScanRevoked(static_cast<uint32_t>(at_), cursor_, now,
-                                   [&out](const UserRevokedOp& revoked) { Add(out, revoked); });
-}
-
-void SlotSender::Finish() {
-  for (const std::string& name : large_names_) {
-    StatePart part = StatePart::Of(name);
-    part.kind = StatePart::Kind::kDeadline;
-    changes_.Add(part);
+  } else if (!found_keys_.empty()) {
+    Say(std::move(found_keys_.back()), now, out);
+    found_keys_.pop_back();
+    ++said_;
+  } else if (!walked_) {
+    Walk(now, out);
+  } else if (std::string name; changes_.Take(name)) {
+    Say(std::move(name), now, out);
+  } else if (!undated_.empty()) {
+    ops_.PutDeadline(StatePart::Of(*undated_.begin()), finishing_, now, out);
+    undated_.erase(undated_.begin());
+  } else {
+    return false;
   }
+  return true;
+}
+
+void SlotSender::Say(std::string name, TimeMs now, WriteBatch& out) {
+  if (ops_.Put(StatePart::Of(name), now, out)) return;
+  large_names_.insert(name);
+  if (finishing_) undated_.insert(name);
+  large_.insert_or_assign(std::move(name), StateOps::Progress{});
+}
+
+/// Finds the next entries.
+void SlotSender::Walk(TimeMs now, WriteBatch& out) {
+  const SessionSpace& sessions = keys_.sessions();
+  if (stage_ < databases_.size()) {
+    const uint32_t db = databases_[stage_];
+    cursor_ = keys_.ScanSlots(db, slots_, cursor_, now, [&](const Entry& entry) {
+      found_keys_.push_back(StatePart{.db = db, .key = entry.key()}.Name());
+    });
+  } else if (stage_ == databases_.size()) {
+    cursor_ = sessions.ScanSlots(slots_, cursor_,
+                                 [this](const SessionKey& key) { found_sessions_.push_back(key); });
+  } else {
+    cursor_ = sessions.ScanRevoked(slots_, cursor_, now,
+                                   [&out](const UserRevokedOp& revoked) { Add(out, revoked); });
+    walked_ = cursor_ == 0;
+  }
+  if (cursor_ == 0) ++stage_;
+}
+
+void SlotSender::SetFinishing(bool finishing) {
+  finishing_ = finishing;
+  undated_ = large_names_;
 }
 
 }  // namespace cloakroom

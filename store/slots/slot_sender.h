@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,12 +22,12 @@ class SlotSender {
   /// `slots` must outlive this object.
   SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed, bool with_policies);
 
-  /// Adds about `bytes` to `out`, or less if there is no more to say.
+  /// Adds about `bytes` to `out`, or less if that would take long or there is no more to say.
   void Fill(TimeMs now, size_t bytes, WriteBatch& out);
   /// How many changes are not said yet.
-  [[nodiscard]] size_t waiting() const { return changes_.size() + large_.size(); }
+  [[nodiscard]] size_t waiting() const { return changes_.size() + large_.size() + undated_.size(); }
   /// Whether all entries have been said once.
-  [[nodiscard]] bool walked() const { return at_ == slots_.size(); }
+  [[nodiscard]] bool walked() const { return walked_; }
   /// Whether there is nothing to say at this moment. Sessions that a mark has ended are told of
   /// while their memory is freed.
   [[nodiscard]] bool IsLevel() const {
@@ -36,30 +37,36 @@ class SlotSender {
   [[nodiscard]] bool is_void() const {
     return changes_.overrun() || !changes_.flushed.empty() || !changes_.replaced.empty();
   }
-  /// Called when nothing changes any more. Adds what was held back: the deadlines of large values.
-  void Finish();
+  /// Called when nothing changes any more. From then on it also says what it has held back: the
+  /// deadlines of large values.
+  void Finish() { SetFinishing(true); }
+  /// Called after Finish if clients go on using the slots. It takes those deadlines back.
+  void Resume() { SetFinishing(false); }
   /// How many entries were said, and how many there were at first.
   [[nodiscard]] uint64_t said() const { return said_; }
   [[nodiscard]] uint64_t total() const { return total_; }
 
  private:
-  void Walk(TimeMs now, size_t bytes, WriteBatch& out);
-  void WalkDatabase(uint32_t db, TimeMs now, WriteBatch& out);
-  void WalkSessions(TimeMs now, WriteBatch& out);
-  void WalkRevoked(TimeMs now, WriteBatch& out);
+  void SetFinishing(bool finishing);
+  [[nodiscard]] bool SayNext(TimeMs now, WriteBatch& out);
+  void Say(std::string name, TimeMs now, WriteBatch& out);
+  void Walk(TimeMs now, WriteBatch& out);
 
   Keyspace& keys_;
   const SlotSet& slots_;
   ChangedParts changes_;
   StateOps ops_;
   std::map<std::string, StateOps::Progress> large_;  // values that are being said in pieces
-  std::vector<std::string> large_names_;             // all that were
-  std::vector<SessionKey> keys_found_;
+  std::set<std::string> large_names_;                // all that were
+  std::set<std::string> undated_;                    // those whose deadlines are to be said
+  bool finishing_ = false;
 
-  // The walk: each slot has its databases, then its sessions, then its revocations.
+  // The walk: the databases, then the sessions, then the revocations.
   std::vector<uint32_t> databases_;
-  size_t at_ = 0;     // the slot; the size of the set at the end
-  size_t stage_ = 0;  // which of these
+  std::vector<std::string> found_keys_;  // the names of parts that are not said yet
+  std::vector<SessionKey> found_sessions_;
+  bool walked_ = false;
+  size_t stage_ = 0;
   uint64_t cursor_ = 0;
   uint64_t said_ = 0;
   uint64_t total_ = 0;

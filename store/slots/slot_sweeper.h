@@ -6,7 +6,6 @@
 
 #include "store/base/slot_set.h"
 #include "store/node/shard.h"
-#include "store/op/session_key.h"
 
 namespace cloakroom {
 
@@ -20,30 +19,43 @@ class SlotSweeper {
   /// Has `slots` looked at again.
   void Add(const SlotSet& slots) {
     due_ |= slots;
-    any_due_ = due_.any();
+    is_busy_ = is_busy_ || due_.any();
   }
   /// Leaves `slots` as they are, because the shard owns them or is getting them.
-  void Spare(const SlotSet& slots) { due_ &= ~slots; }
+  void Spare(const SlotSet& slots) {
+    due_ &= ~slots;
+    passing_ &= ~slots;
+  }
   /// Whether nothing of `slots` is here.
-  [[nodiscard]] bool IsClean(const SlotSet& slots) const { return (due_ & slots).none(); }
+  [[nodiscard]] bool IsClean(const SlotSet& slots) const {
+    return !is_busy_ || ((due_ | passing_) & slots).none();
+  }
 
   /// Removes some entries. Returns whether there is more to do.
   bool Step();
-  /// Whether it does so at this moment.
+  [[nodiscard]] bool is_busy() const { return is_busy_; }
+  /// Whether it removes entries at this moment.
   [[nodiscard]] bool steps() const { return steps_; }
 
  private:
-  [[nodiscard]] bool SweepSome();
-  [[nodiscard]] bool SweepKeys(uint32_t slot);
-  [[nodiscard]] bool SweepSessions(uint32_t slot);
-  void SweepRevoked(uint32_t slot);
+  void BeginPass();
+  void SweepKeys(uint32_t db);
+  void SweepSessions();
+  void SweepRevoked();
 
   Shard& shard_;
   SlotSet due_;
-  bool any_due_ = false;  // whether `due_` may have any
+  bool is_busy_ = false;  // whether any slots may be due, or a pass is under way
   bool steps_ = false;
   WriteBatch batch_;
-  std::vector<SessionKey> found_;
+
+  // A pass: the databases, then the sessions, then the revocations.
+  bool in_pass_ = false;
+  SlotSet passing_;
+  std::vector<uint32_t> databases_;
+  size_t stage_ = 0;
+  uint64_t cursor_ = 0;
+  bool has_found_ = false;
 };
 
 }  // namespace cloakroom

@@ -44,6 +44,7 @@ class ElementsOp {
 
 }  // namespace
 
+/// Says a whole key that is not sent in pieces.
 void StateOps::PutKey(uint32_t db, const Entry& entry, WriteBatch& out) {
   const KeyRef key = keys_.Ref(entry.key());
   if (entry.type() == ValueType::kString) {
@@ -114,10 +115,17 @@ bool StateOps::Put(const StatePart& part, TimeMs now, WriteBatch& out) {
   return true;
 }
 
-/// Says a changed part of a large value.
+void StateOps::PutDeadline(const StatePart& part, bool is_final, TimeMs now, WriteBatch& out) {
+  const KeyRef key = keys_.Ref(part.key);
+  if (!Put(part, now, out))
+    out.SetDeadline(part.db, key,
+                    is_final ? keys_.Find(part.db, key, now)->deadline() : kNoDeadline);
+}
+
+/// Says a changed part of a large value. PutDeadline says its deadline.
 void StateOps::PutChanged(const StatePart& part, const Entry& entry, WriteBatch& out) const {
   const KeyRef key = keys_.Ref(part.key);
-  if (part.kind == Kind::kDeadline) return out.SetDeadline(part.db, key, entry.deadline());
+  if (part.kind == Kind::kDeadline) return;
   if (part.kind == Kind::kBytes) {
     if (entry.type() != ValueType::kString || part.offset >= entry.value_size()) return;
     return out.WriteString(part.db, key, part.offset,

@@ -33,12 +33,13 @@ class StateOps {
   /// pieces has no deadline at first, so that no part of it is lost on the way.
   [[nodiscard]] bool PutPiece(const StatePart& part, Progress& progress, TimeMs now,
                               WriteBatch& out);
-  /// Says a whole key. Precondition: it is not sent in pieces.
-  void PutKey(uint32_t db, const Entry& entry, WriteBatch& out);
+  /// Says the deadline of a key that was sent in pieces. Unless it `is_final`, that is none.
+  void PutDeadline(const StatePart& part, bool is_final, TimeMs now, WriteBatch& out);
   void PutSession(const SessionKey& key, TimeMs now, WriteBatch& out);
   void PutPolicy(std::string_view ns, WriteBatch& out) const;
 
  private:
+  void PutKey(uint32_t db, const Entry& entry, WriteBatch& out);
   void PutChanged(const StatePart& part, const Entry& entry, WriteBatch& out) const;
   void PutRevoked(const StatePart& part, TimeMs now, WriteBatch& out) const;
 

@@ -87,12 +87,14 @@ class Table {
   uint64_t Scan(uint64_t cursor, FunctionRef<void(Entry&)> visit) const;
   /// Scans the entries of one slot. Its cursors are for the same slot only. See Scan.
   uint64_t ScanSlot(uint32_t slot, uint64_t cursor, FunctionRef<void(Entry&)> visit) const;
-  /// Scans the entries of `slots`. A cursor begins with the slot at which it continues, and those
-  /// of Scan can be used here, too.
-  ///   stops  whether the scan stops before a slot that is not in `slots`: then the cursor that it
-  ///          returns leads there. Otherwise it goes on behind that slot
   static constexpr unsigned kSlotOfCursorShift = 39;
-  uint64_t ScanSlots(const SlotSet& slots, bool stops, uint64_t cursor,
+  /// Scans the entries of `slots`. A cursor begins with the slot at which it continues. It may come
+  /// from Scan, or from the table of another process: a step ends at the end of a slot, unless the
+  /// slot is large. A table with another hash begins such a slot anew.
+  ///   stops      whether the scan stops before a slot that is not in `slots`: then the cursor that
+  ///              it returns leads there. Otherwise it goes on behind that slot
+  ///   hash_seed  tells apart tables whose keys have different positions
+  uint64_t ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                      FunctionRef<void(Entry&)> visit) const;
 
   /// A random entry, or nullptr if the table is empty. Each entry is nearly as likely as any other.

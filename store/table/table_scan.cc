@@ -16,23 +16,33 @@ constexpr uint32_t kPrefixBits = 41;
 constexpr uint32_t kStepsMax = 256;
 // A prefix begins with the slot.
 constexpr uint32_t kSlotShift = 50;
-static_assert(Table::kSlotOfCursorShift == kSlotShift - (64 - kPrefixBits) + 12);
+constexpr uint32_t kSlotBits = 64 - kSlotShift;
+constexpr uint32_t kPlaceBits = 12;  // depth and bucket
+static_assert(Table::kSlotOfCursorShift == kPrefixBits - kSlotBits + kPlaceBits);
+
+// A cursor of ScanSlots: slot (14 bits) | prefix within it (17) | tag (10) | depth and bucket (12).
+// All but the slot is 0, unless the slot has several segments. The tag is never 0.
+constexpr uint32_t kInSlotBits = 17;
+constexpr uint32_t kTagBits = 10;
+constexpr uint64_t kTagMask = (uint64_t{1} << kTagBits) - 1;
+constexpr uint64_t kPlaceMask = (uint64_t{1} << kPlaceBits) - 1;
+// A step of ScanSlots takes further slots until it has about so many entries.
+constexpr uint32_t kSlotsEntries = 64;
+
+uint64_t CursorAt(uint32_t slot) {
+  return slot < kSlotCount ? uint64_t{slot} << Table::kSlotOfCursorShift : 0;
+}
 
 class Scanner {
  public:
-  /// `slots` and `stops` are those of Table::ScanSlots. nullptr: all slots are scanned.
-  Scanner(const SegmentIndex& index, const PrefixRange& whole, const SlotSet* slots = nullptr,
-          bool stops = false)
-      : index_(index), whole_(whole), slots_(slots), stops_(stops) {}
+  /// Its cursors use the top `prefix_bits` of their prefix.
+  Scanner(const SegmentIndex& index, const PrefixRange& whole, uint32_t prefix_bits = kPrefixBits)
+      : index_(index), whole_(whole), prefix_bits_(prefix_bits) {}
 
   uint64_t Step(uint64_t cursor, FunctionRef<void(Entry&)> visit) {
     Decode(cursor);
     uint32_t visited = 0;
     for (uint32_t steps = 0; steps < kStepsMax && visited == 0; ++steps) {
-      if (slots_ != nullptr && !(*slots_)[slot()]) {
-        if (stops_) return uint64_t{slot()} << Table::kSlotOfCursorShift;
-        if (!SkipSlots()) return 0;
-      }
       FitRange();
       const IndexWord word = index_.Lookup(range_.start);
       if (word.IsEmpty() && word.depth() <= range_.depth) {
@@ -47,7 +57,7 @@ class Scanner {
   }
 
  private:
-  [[nodiscard]] uint32_t deepest() const { return std::min(whole_.depth + kPrefixBits, 64U); }
+  [[nodiscard]] uint32_t deepest() const { return std::min(whole_.depth + prefix_bits_, 64U); }
 
   // Any number is a valid cursor. What cannot have come from Encode is cut to what could.
   void Decode(uint64_t cursor) {
@@ -78,29 +88,6 @@ class Scanner {
     else
       range_.depth = std::max(range_.depth, depth);
     range_.depth = std::min(range_.depth, deepest());
-    if (slots_ != nullptr) FitSlots();
-  }
-
-  [[nodiscard]] uint32_t slot() const { return static_cast<uint32_t>(range_.start >> kSlotShift); }
-
-  // Goes on at the next slot that is to be scanned. Returns false if there is none.
-  bool SkipSlots() {
-    uint32_t next = slot() + 1;
-    while (next < kSlotCount && !(*slots_)[next]) ++next;
-    range_.start = uint64_t{next} << kSlotShift;
-    bucket_ = 0;
-    return next < kSlotCount;
-  }
-
-  // Cuts the range to slots that are to be scanned.
-  void FitSlots() {
-    constexpr uint32_t kSlotBits = 64 - kSlotShift;
-    if (range_.depth >= kSlotBits) return;
-    const uint32_t first = slot();
-    const uint32_t end = first + (uint32_t{1} << (kSlotBits - range_.depth));
-    uint32_t last = first;
-    while (last < end && (*slots_)[last]) ++last;
-    while (first + (uint32_t{1} << (kSlotBits - range_.depth)) > last) ++range_.depth;
   }
 
   // Visits one home bucket of the range. Returns how many entries were visited.
@@ -126,11 +113,22 @@ class Scanner {
 
   const SegmentIndex& index_;
   PrefixRange whole_;
-  const SlotSet* slots_;
-  const bool stops_;
+  const uint32_t prefix_bits_;
   PrefixRange range_;
   uint32_t bucket_ = 0;
 };
+
+/// Visits the next home bucket of a slot that has several segments. `cursor` is one of ScanSlots.
+uint64_t StepInSlot(const SegmentIndex& index, uint32_t slot, uint64_t tag, uint64_t cursor,
+                    FunctionRef<void(Entry&)> visit) {
+  constexpr uint32_t kOwnShift = kPlaceBits + kPrefixBits - kInSlotBits;  // in a Scanner's cursor
+  constexpr uint32_t kShift = kPlaceBits + kTagBits;
+  const uint64_t prefix = cursor >> kShift & ((uint64_t{1} << kInSlotBits) - 1);
+  const uint64_t next = Scanner(index, {uint64_t{slot} << kSlotShift, kSlotBits}, kInSlotBits)
+                            .Step(prefix << kOwnShift | (cursor & kPlaceMask), visit);
+  if (next == 0) return CursorAt(slot + 1);
+  return CursorAt(slot) | (next >> kOwnShift) << kShift | tag << kPlaceBits | (next & kPlaceMask);
+}
 
 }  // namespace
 
@@ -139,12 +137,38 @@ uint64_t Table::Scan(uint64_t cursor, FunctionRef<void(Entry&)> visit) const {
 }
 
 uint64_t Table::ScanSlot(uint32_t slot, uint64_t cursor, FunctionRef<void(Entry&)> visit) const {
-  return Scanner(impl_->index, PrefixRange{uint64_t{slot} << 50, 14}).Step(cursor, visit);
+  return Scanner(impl_->index, PrefixRange{uint64_t{slot} << kSlotShift, kSlotBits})
+      .Step(cursor, visit);
 }
 
-uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t cursor,
+uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                           FunctionRef<void(Entry&)> visit) const {
-  return Scanner(impl_->index, PrefixRange{}, &slots, stops).Step(cursor, visit);
+  const bool counts = impl_->options.count_slots;
+  const uint64_t tag = 1 + hash_seed % kTagMask;
+  auto first = static_cast<uint32_t>((cursor >> kSlotOfCursorShift) % kSlotCount);
+  if (slots[first] && (cursor >> kPlaceBits & kTagMask) == tag)
+    return StepInSlot(impl_->index, first, tag, cursor, visit);
+  for (; first < kSlotCount && (!slots[first] || (counts && SlotSize(first) == 0)); ++first)
+    if (stops && !slots[first]) return CursorAt(first);
+  if (first == kSlotCount) return 0;
+  IndexWord word = impl_->index.Lookup(uint64_t{first} << kSlotShift);
+  if (word.depth() > kSlotBits) return StepInSlot(impl_->index, first, tag, CursorAt(first), visit);
+
+  const uint32_t segment_end = (first | ((kSlotCount >> word.depth()) - 1)) + 1;
+  uint32_t end = first;
+  for (uint32_t entries = 0; end < segment_end && entries < kSlotsEntries; ++end) {
+    if (stops && !slots[end]) break;
+    if (slots[end] && counts) entries += SlotSize(end);
+  }
+  if (!word.IsSegment()) return CursorAt(end);
+  for (; word.bits != 0; word.bits = word.segment().header().next) {
+    word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
+      Entry* const entry = EntryOf(place.Load());
+      const uint32_t slot = impl_->index.locator()(*entry).slot;
+      if (slot >= first && slot < end && slots[slot]) visit(*entry);
+    });
+  }
+  return CursorAt(end);
 }
 
 Entry* Table::Pick(DrawBits draw) const {

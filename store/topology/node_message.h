@@ -34,14 +34,19 @@ enum class NodeMessageKind : uint8_t {
   kSeal = 13,
   kSealed = 14,
   // Slots that move between shards: see store/slots/slot_message.h.
-  kSlots = 15,
+  // 15 was kSlots of build 1.
   kSlotsAnswer = 16,
+  kSlots = 23,
+  kSlotsReport = 24,
   // Logins of visitors whose users belong to other shards: see store/logins/login_message.h.
   kLogin = 17,
   kLoginAnswer = 18,
   // Key events for subscribers at other nodes: see redis_compat/cluster/event_relay.h.
   kListens = 19,
   kKeyEvents = 20,
+  // Users with sessions in several shards: see store/logins/user_message.h.
+  kUser = 21,
+  kUserAnswer = 22,
 };
 
 struct NodeMessage {

@@ -135,6 +135,18 @@ const TopologyShard* Topology::OwnerOf(uint32_t slot) const {
   return FindShard(std::prev(after)->shard);
 }
 
+bool MayMoveSlots(const Topology& topology) {
+  const auto found = topology.settings.find(std::string(kMovesSetting));
+  return found == topology.settings.end() || found->second != "no";
+}
+
+SlotSet SlotsOf(const SlotTransfer& transfer) {
+  SlotSet slots;
+  for (const SlotSpan& span : transfer.slots)
+    for (size_t slot = span.first; slot <= span.last; ++slot) slots.set(slot);
+  return slots;
+}
+
 uint64_t OwnersNumber(const Topology& topology) {
   std::string bytes;
   for (const SlotRange& range : topology.slots)

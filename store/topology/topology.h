@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "store/base/result.h"
+#include "store/base/slot_set.h"
 #include "store/ring/shard_list.h"
 
 namespace cloakroom {
@@ -22,7 +23,8 @@ inline constexpr ClusterId kNoCluster = 0;
 
 /// Tells which parts of this document, of the log and of the protocols a build knows.
 ///   1  several shards, between which slots move
-inline constexpr uint32_t kNodeBuild = 1;
+///   2  messages about users with sessions in several shards; ops of any size in those about slots
+inline constexpr uint32_t kNodeBuild = 2;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.
@@ -139,6 +141,13 @@ inline constexpr size_t kVotersMax = 7;
 /// With the name of a namespace behind it, a setting that says that SESSION.PUT has made sessions
 /// there in other shards than those of their users.
 inline constexpr std::string_view kScatteredSetting = "scattered:";
+
+/// A setting. "no": people have stopped all moves of slots.
+inline constexpr std::string_view kMovesSetting = "slots-move";
+[[nodiscard]] bool MayMoveSlots(const Topology& topology);
+
+/// The slots of a transfer.
+[[nodiscard]] SlotSet SlotsOf(const SlotTransfer& transfer);
 
 /// A number that names the owners of all slots. Nodes that know the same owners have the same. It
 /// is never 0.

@@ -34,6 +34,7 @@ inline constexpr size_t kEvictedListedMax = 1000;
 struct SessionCap {
   uint32_t max = 0;
   OnLimit on_limit = OnLimit::kEvict;
+  friend bool operator==(const SessionCap&, const SessionCap&) = default;
 };
 
 /// When a user has logged in. If the clock that says so was set back since, the login may have been
@@ -44,6 +45,12 @@ struct AuthTime {
 
   AuthTime(TimeMs time) : at(time), earliest(time) {}  // NOLINT
   AuthTime(TimeMs time, TimeMs its_earliest) : at(time), earliest(its_earliest) {}
+  /// The time that a client names by the wall clock. If that clock was set back, a login before a
+  /// REVOKE ALL must not seem to be later. So the time is also converted with `largest_ahead`, the
+  /// largest offset of the last minute.
+  [[nodiscard]] static AuthTime OfWall(TimeMs wall, TimeMs ahead, TimeMs largest_ahead) {
+    return {FromWall(wall, ahead), FromWall(wall, largest_ahead)};
+  }
 };
 
 /// What a command says about the session that it creates or replaces. Parts without a value come

@@ -112,7 +112,7 @@ uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs 
                          WriteBatch& batch) {
   const Namespace* const found = space.FindNamespace(ns);
   if (found == nullptr || found->live == 0) return 0;
-  const uint64_t ended = space.CountsOf(found, now).live;
+  const uint64_t ended = space.OwnCountsOf(found, now).live;
   Add(batch, SessionMarkNamespaceOp{ns, now + space.PolicyOf(found).tombstone_ms});
   return ended;
 }

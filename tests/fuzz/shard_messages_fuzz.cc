@@ -5,6 +5,7 @@
 
 #include "store/base/check.h"
 #include "store/logins/login_message.h"
+#include "store/logins/user_message.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_place_op.h"
 #include "store/slots/slot_message.h"
@@ -15,7 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;
   if (size == 0) return 0;
   const std::string_view input(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 5) {
+  switch (data[0] % 8) {
     case 0:
       if (const auto message = DecodeSlotsMessage(input)) {
         const std::string again = Encode(*message);
@@ -35,6 +36,18 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 3:
       if (const auto answer = DecodeLoginAnswer(input))
         CHECK(DecodeLoginAnswer(Encode(*answer))->made.evicted == answer->made.evicted);
+      break;
+    case 5:
+      if (const auto message = DecodeUserMessage(input))
+        CHECK(DecodeUserMessage(Encode(*message))->handles == message->handles);
+      break;
+    case 6:
+      if (const auto answer = DecodeUserAnswer(input))
+        CHECK(DecodeUserAnswer(Encode(*answer))->sessions == answer->sessions);
+      break;
+    case 7:
+      if (const auto report = DecodeSlotsReport(input))
+        CHECK(*DecodeSlotsReport(Encode(*report)) == *report);
       break;
     default: {
       OpReader reader(input);

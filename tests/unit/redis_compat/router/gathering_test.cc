@@ -13,8 +13,9 @@ namespace {
 /// The client's reply if the shards give these replies.
 std::string Gathered(std::string_view command, const std::vector<std::string>& replies) {
   Gathering gathering(command, 0, false);
+  uint32_t shard = 0;
   for (const std::string& reply : replies) {
-    const size_t part = gathering.Expect();
+    const size_t part = gathering.Expect(shard++);
     gathering.Append(part, reply.substr(0, 2));
     gathering.Append(part, std::string_view(reply).substr(std::min<size_t>(reply.size(), 2)));
     gathering.End(part);
@@ -46,8 +47,8 @@ TEST(GatheringTest, ListsAreJoined) {
 
 TEST(GatheringTest, ValuesHaveTheOrderOfTheirKeys) {
   Gathering gathering("mget", 0, false);
-  const size_t odd = gathering.Expect({1, 3});
-  const size_t even = gathering.Expect({0, 2});
+  const size_t odd = gathering.Expect(0, {1, 3});
+  const size_t even = gathering.Expect(1, {0, 2});
   gathering.Append(odd, "*2\r\n$1\r\nb\r\n$-1\r\n");
   gathering.End(odd);
   EXPECT_FALSE(gathering.done());
@@ -58,15 +59,15 @@ TEST(GatheringTest, ValuesHaveTheOrderOfTheirKeys) {
 
 TEST(GatheringTest, AShardThatFailsIsNamed) {
   EXPECT_EQ(Gathered("dbsize", {":3\r\n", "-CLUSTERDOWN gone\r\n"}),
-            "-PARTIAL Some shards have answered, but one has said: CLUSTERDOWN gone\r\n");
+            "-PARTIAL Some shards have answered, but shard 1 has said: CLUSTERDOWN gone\r\n");
   EXPECT_EQ(Gathered("dbsize", {"-NOAUTH\r\n", "-NOAUTH\r\n"}), "-NOAUTH\r\n");
   EXPECT_EQ(Gathered("script|kill", {"-NOTBUSY\r\n", "+OK\r\n"}), "+OK\r\n");
 }
 
 TEST(GatheringTest, AShardThatIsRemovedDoesNotCount) {
   Gathering gathering("dbsize", 0, false);
-  const size_t first = gathering.Expect();
-  gathering.Drop(gathering.Expect());
+  const size_t first = gathering.Expect(0);
+  gathering.Drop(gathering.Expect(1));
   gathering.Append(first, ":7\r\n");
   gathering.End(first);
   EXPECT_TRUE(gathering.done());
@@ -81,7 +82,7 @@ TEST(GatheringTest, ShardsMustAgreeOnTheOwners) {
       gathering.Append(part, owners);
       gathering.End(part);
     }
-    const size_t part = gathering.Expect();
+    const size_t part = gathering.Expect(0);
     gathering.Append(part, ":1\r\n");
     gathering.End(part);
     EXPECT_EQ(gathering.agrees(), other == "$1\r\na\r\n");
@@ -106,8 +107,8 @@ TEST(GatheringTest, ACursorHasAPartForEachShard) {
   Gathering gathering("session.list", 0, false);
   const std::string pages[] = {"*2\r\n$4\r\n40-7\r\n*1\r\n" + Listed(50),
                                "*2\r\n$1\r\n0\r\n*1\r\n" + Listed(45), "*2\r\n$3\r\n9-1\r\n*0\r\n"};
-  for (size_t shard = 0; shard < 3; ++shard) {
-    const size_t part = gathering.Expect({shard});
+  for (uint32_t shard = 0; shard < 3; ++shard) {
+    const size_t part = gathering.Expect(shard);
     gathering.Append(part, pages[shard]);
     gathering.End(part);
   }

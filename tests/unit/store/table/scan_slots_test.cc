@@ -17,6 +17,10 @@ class ScanSlotsTest : public TableFixture {
  protected:
   static constexpr int kStepsMax = 2 * int{kSlotCount};
 
+  static Position BySlotElsewhere(const void* /*context*/, std::string_view key) {
+    return Position{SlotOf(key), HashBytes(key, 4711)};
+  }
+
   /// Gives slots to the shards in runs of random lengths.
   void Share(SeededRandom& random) {
     own = {};
@@ -52,7 +56,7 @@ TEST_F(ScanSlotsTest, ShardsScanEverythingOnce) {
     do {
       const size_t shard = own[0][cursor >> Table::kSlotOfCursorShift] ? 0 : 1;
       const uint64_t before = cursor;
-      cursor = tables[shard]->ScanSlots(own[shard], true, cursor, [&](Entry& entry) {
+      cursor = tables[shard]->ScanSlots(own[shard], true, 0, cursor, [&](Entry& entry) {
         EXPECT_TRUE(own[shard][SlotOf(entry.key())]);
         EXPECT_TRUE(seen.insert(std::string(entry.key())).second) << "twice: " << entry.key();
       });
@@ -77,31 +81,37 @@ TEST_F(ScanSlotsTest, OneShardScansAllThatIsItsOwn) {
     std::set<std::string> seen;
     uint64_t cursor = 0;
     do {
-      cursor = table->ScanSlots(own[0], false, cursor,
+      cursor = table->ScanSlots(own[0], false, 0, cursor,
                                 [&](Entry& entry) { seen.insert(std::string(entry.key())); });
     } while (cursor != 0);
     EXPECT_EQ(seen, wanted) << "seed " << seed;
   }
 }
 
-/// A scan that began while one shard owned everything goes on after slots have moved.
-TEST_F(ScanSlotsTest, SlotsMayMoveDuringAScan) {
+// Another process has the same keys at other positions. One slot has more than a segment holds.
+TEST_F(ScanSlotsTest, AScanGoesOnInATableWithAnotherHash) {
   for (uint64_t seed = 1; seed <= SeedCount(15); ++seed) {
     SeededRandom random(seed);
-    Use(BySlot);
+    std::array<std::unique_ptr<Table>, 2> tables;
     std::set<std::string> unseen;
-    for (int i = 0; i < 3000; ++i) {
-      Put(std::to_string(i), "");
-      unseen.insert(std::to_string(i));
+    for (size_t process = 0; process < 2; ++process) {
+      Use(process == 0 ? BySlot : BySlotElsewhere);
+      for (int i = 0; i < 6000; ++i) {
+        const std::string key = (i % 2 == 0 ? "{large}" : "") + std::to_string(i);
+        Put(key, "");
+        unseen.insert(key);
+      }
+      tables[process] = std::move(table);
     }
+    const auto see = [&](Entry& entry) { unseen.erase(std::string(entry.key())); };
     uint64_t cursor = 0;
+    for (uint64_t steps = 1 + random.Below(20); steps > 0; --steps)
+      cursor = tables[0]->Scan(cursor, see);  // while one shard owned everything
+    size_t process = 1;
     do {
-      if (random.Below(4) == 0) Share(random);
-      // Both shards have all entries here. So only the cursor decides what is seen.
-      const size_t shard = own[0][cursor >> Table::kSlotOfCursorShift] ? 0 : 1;
-      const bool any = own[shard][cursor >> Table::kSlotOfCursorShift];
-      const auto see = [&](Entry& entry) { unseen.erase(std::string(entry.key())); };
-      cursor = any ? table->ScanSlots(own[shard], true, cursor, see) : table->Scan(cursor, see);
+      if (random.Below(100) == 0) process = 1 - process;
+      cursor = tables[process]->ScanSlots(~SlotSet(), true, process, cursor, see);
+      ASSERT_LT(cursor, uint64_t{1} << 53);
     } while (cursor != 0);
     EXPECT_TRUE(unseen.empty()) << "seed " << seed << ": " << unseen.size();
   }

@@ -1,0 +1,121 @@
+"""Load from a client that knows Redis Cluster, at a fixed rate, in a process of its own."""
+
+import binascii
+import dataclasses
+import gc
+import multiprocessing
+import multiprocessing.connection
+import random
+import time
+
+from resp import Connection, encode
+from shard_sites import SLOTS, owners
+
+VALUE = b"v" * 150
+REDIRECTS_MAX = 5
+
+
+def slot_of(key: bytes) -> int:
+    return binascii.crc_hqx(key, 0) % SLOTS
+
+
+def key_of(number: int) -> bytes:
+    return b"sess:%032x" % number
+
+
+@dataclasses.dataclass
+class Request:
+    slot: int
+    text: bytes
+    due_s: float = 0.0
+    asks: int = 0  # the port that an ASK has named
+
+
+class AwareClient:
+    """Sends each node its requests in one write, and follows MOVED and ASK."""
+
+    def __init__(self, port: int) -> None:
+        self.owners = owners(port)
+        self.links: dict[int, Connection] = {}
+        self.errors = 0
+        self.waits_us: list[float] = []
+
+    def run(self, requests: list[Request]) -> None:
+        for _ in range(REDIRECTS_MAX):
+            by_port: dict[int, list[Request]] = {}
+            for request in requests:
+                by_port.setdefault(request.asks or self.owners[request.slot], []).append(request)
+            for port, its in by_port.items():
+                if port not in self.links:
+                    self.links[port] = Connection(port)
+                self.links[port].send_bytes(b"".join(
+                    b"ASKING\r\n" + each.text if each.asks else each.text for each in its))
+            requests = [each for port, its in by_port.items() for each in its
+                        if not self.is_answered(each, self.links[port])]
+        self.errors += len(requests)
+
+    def is_answered(self, request: Request, link: Connection) -> bool:
+        if request.asks:
+            link.read_raw()
+        reply = link.read_raw()
+        request.asks = 0
+        if reply.startswith(b"-MOVED"):
+            self.owners[request.slot] = int(reply.rsplit(b":", 1)[1])
+            return False
+        if reply.startswith(b"-ASK"):
+            request.asks = int(reply.rsplit(b":", 1)[1])
+            return False
+        if reply.startswith((b"-", b"$-1")):  # each key has a value
+            self.errors += 1
+        self.waits_us.append((time.monotonic() - request.due_s) * 1e6)
+        return True
+
+
+def fill(port: int, keys: int) -> None:
+    client = AwareClient(port)
+    for first in range(0, keys, 1000):
+        names = map(key_of, range(first, min(first + 1000, keys)))
+        client.run([Request(slot_of(key), encode(["SET", key, VALUE])) for key in names])
+    assert client.errors == 0
+
+
+def keep_asking(port: int, keys: int, rate: int,
+                pipe: multiprocessing.connection.Connection) -> None:
+    """Each millisecond, sends what is due: four GETs for each SET. Ends when the pipe says so."""
+    gc.disable()
+    client = AwareClient(port)
+    draw = random.Random(1)
+    pipe.send(None)
+    due_s = time.monotonic()
+    while not pipe.poll():
+        time.sleep(max(0.0, due_s - time.monotonic()))
+        requests = []
+        now_s = time.monotonic()
+        while due_s <= now_s:
+            for _ in range(rate // 1000):
+                key = key_of(draw.randrange(keys))
+                words = ["GET", key] if draw.random() < 0.8 else ["SET", key, VALUE]
+                requests.append(Request(slot_of(key), encode(words), due_s))
+            due_s += 0.001
+        client.run(requests)
+    waits = sorted(client.waits_us)
+    pipe.send((client.errors, waits[len(waits) * 99 // 100]))
+
+
+class AwareLoad:
+    """Runs keep_asking until it is finished."""
+
+    def __init__(self, port: int, keys: int, rate: int) -> None:
+        self.pipe, far = multiprocessing.Pipe()
+        self.process = multiprocessing.Process(target=keep_asking, args=(port, keys, rate, far),
+                                               daemon=True)
+        self.process.start()
+        far.close()
+        self.pipe.recv()
+
+    def finish(self) -> tuple[int, float]:
+        """How many requests have failed, and the 99th percentile of latency in microseconds."""
+        self.pipe.send(None)
+        errors, p99_us = self.pipe.recv()
+        self.process.join()
+        return errors, p99_us

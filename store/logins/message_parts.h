@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/coding.h"
+#include "store/base/time.h"
+#include "store/op/session_key.h"
+
+namespace cloakroom {
+
+// Parts that several messages of this folder have. A part that is malformed makes the reader fail.
+
+inline TimeMs ReadTime(ByteReader& in) {
+  const uint64_t ms = in.Varint();
+  if (ms > static_cast<uint64_t>(kDeadlineMax)) in.Fail();
+  return static_cast<TimeMs>(ms);
+}
+
+inline SessionHandle ReadHandle(ByteReader& in) {
+  const std::string_view bytes = in.Bytes(SessionHandle::kBytes);
+  return in.ok() ? SessionHandle::FromBytes(bytes) : SessionHandle();
+}
+
+inline void AppendHandles(std::string& out, const std::vector<SessionHandle>& handles) {
+  AppendVarint(out, handles.size());
+  for (const SessionHandle& handle : handles) out += handle.view();
+}
+
+inline std::vector<SessionHandle> ReadHandles(ByteReader& in) {
+  std::vector<SessionHandle> handles;
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) handles.push_back(ReadHandle(in));
+  return handles;
+}
+
+}  // namespace cloakroom

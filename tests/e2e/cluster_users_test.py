@@ -1,0 +1,142 @@
+"""Users who have sessions in several shards, because SESSION.PUT has made them: caps and
+revocations hold for all of them together."""
+
+import concurrent.futures
+import time
+import typing
+import unittest
+
+from clusters import ShardsCase, nodes_of, shard_of
+from resp import Connection, ReplyError
+
+
+def token(user: str, number: int) -> str:
+    return f"token-of-another-framework-{user}-{number}"
+
+
+def named(flat: list[typing.Any]) -> dict[bytes, typing.Any]:
+    return dict(zip(flat[::2], flat[1::2]))
+
+
+def handles(client: Connection, ns: str, user: str) -> set[bytes]:
+    sessions = client.call("SESSION.LIST", ns, user, "COUNT", 1000)[1]
+    return {named(session)[b"handle"] for session in sessions}
+
+
+class UsersTest(ShardsCase):
+    def test_users_with_sessions_in_all_shards(self) -> None:
+        self.nodes = self.grow(3, 0)
+        self.clients = [self.connect(node) for node in self.nodes]
+        for check in (self.check_eviction, self.check_refusal, self.check_all_ways_to_log_in,
+                      self.check_logins_at_once, self.check_lowered_cap, self.check_revocation,
+                      self.check_transaction, self.check_dead_shard):
+            with self.subTest(check.__name__):
+                check(self.clients[0])
+
+    def check_eviction(self, client: Connection) -> None:
+        client.call("SESSION.POLICY", "evict", "SET", "max", 3)
+        for i in range(30):
+            self.clients[i % 3].call("SESSION.PUT", "evict", token("ana", i), "ana")
+            live = [each for each in range(i + 1)
+                    if client.call("SESSION.GET", token("ana", each), "NOTOUCH") is not None]
+            self.assertEqual(live, list(range(max(i - 2, 0), i + 1)))
+        self.assertEqual(named(client.call("SESSION.STATS", "evict"))[b"evicted"], 27)
+        client.call("SESSION.PUT", "evict", token("ana", 29), "ana", "FIELDS", 1, "cart", 3)
+        self.assertEqual(len(handles(client, "evict", "ana")), 3, "a replacement evicts nothing")
+
+    def check_refusal(self, client: Connection) -> None:
+        client.call("SESSION.POLICY", "reject", "SET", "max", 4, "on-limit", "reject")
+        for i in range(4):
+            client.call("SESSION.PUT", "reject", token("ben", i), "ben")
+        before = handles(client, "reject", "ben")
+        for i in range(4, 12):
+            visitor = client.call("SESSION.ANON", "reject")[1]
+            for words in (("SESSION.PUT", "reject", token("ben", i), "ben"),
+                          ("SESSION.CREATE", "reject", "ben"),
+                          ("SESSION.ROTATE", visitor, "USER", "ben")):
+                with self.assertRaisesRegex(ReplyError, "^SESSLIMIT 4"):
+                    client.call(*words)
+            self.assertIsNotNone(client.call("SESSION.GET", visitor))
+        self.assertEqual(handles(client, "reject", "ben"), before)
+
+    def check_all_ways_to_log_in(self, client: Connection) -> None:
+        """Each names the sessions that it has evicted, wherever they were."""
+        for i in range(12):
+            user = f"cy {i}"
+            for each in range(6):
+                client.call("SESSION.PUT", "ways", token(user, each), user)
+            before = handles(client, "ways", user)
+            with self.assertRaisesRegex(ReplyError, "^TOOBIG"):
+                client.call("SESSION.CREATE", "ways", user, "MAX", 1, "EVICT", "FIELDS", 1, "large",
+                            "x" * (2 << 20))
+            words = [("SESSION.CREATE", "ways", user),
+                     ("SESSION.ROTATE", client.call("SESSION.ANON", "ways")[1], "USER", user),
+                     ("SESSION.ROTATE", token(user, 0))][i % 3]
+            made = named(client.call(*words, "MAX", 2, "EVICT"))
+            after = handles(client, "ways", user)
+            self.assertEqual(len(after), 2)
+            self.assertIn(made[b"handle"], after)
+            self.assertEqual(sorted(made[b"evicted"]), sorted(before - after))
+
+    def check_logins_at_once(self, client: Connection) -> None:
+        def logs_in(ns: str, number: int) -> bool:
+            try:
+                self.nodes[number % 3].call("SESSION.PUT", ns, token(ns, number), "dora")
+                return True
+            except ReplyError as error:
+                self.assertRegex(str(error), "^SESSLIMIT 2")
+                return False
+
+        for on_limit, made in (("reject", 2), ("evict", 24)):
+            ns = f"race-{on_limit}"
+            client.call("SESSION.POLICY", ns, "SET", "max", 2, "on-limit", on_limit)
+            with concurrent.futures.ThreadPoolExecutor(12) as pool:
+                self.assertEqual(sum(pool.map(logs_in, [ns] * 24, range(24))), made)
+            self.assertEqual(len(handles(client, ns, "dora")), 2)
+
+    def check_lowered_cap(self, client: Connection) -> None:
+        """Each shard has more sessions than it lists at once."""
+        for i in range(1200):
+            client.call("SESSION.PUT", "many", token("bot", i), "bot")
+        made = named(client.call("SESSION.CREATE", "many", "bot", "MAX", 5, "EVICT"))
+        self.assertEqual(len(made[b"evicted"]), 1000)
+        self.assertEqual(len(handles(client, "many", "bot")), 5)
+
+    def check_revocation(self, client: Connection) -> None:
+        """Only the user's shard has heard of it, because the namespace had no sessions."""
+        checked_at = int(time.time() * 1000) - 5
+        client.call("SESSION.REVOKE", "late", "eve", "ALL")
+        for i in range(12):
+            with self.assertRaisesRegex(ReplyError, "^REVOKED"):
+                client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT", checked_at)
+        for i in range(12):
+            client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT",
+                        checked_at + 60_000)
+
+    def check_transaction(self, client: Connection) -> None:
+        client.call("MULTI")
+        client.call("SESSION.CREATE", "evict", "ana")
+        self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the cap")
+
+    def check_dead_shard(self, client: Connection) -> None:
+        owners = {slot: primary[1] for first, last, primary in client.call("CLUSTER", "SLOTS")
+                  for slot in range(first, last + 1)}
+        user = next(name for name in map(str, range(1000))
+                    if owners[client.call("CLUSTER", "KEYSLOT", name)] == self.nodes[0].client_port)
+        shard = shard_of(self.nodes[2])
+        nodes_of(self.nodes, shard)[0].kill()
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            for asked in [pool.submit(self.nodes[0].call, *words) for words in (
+                    ("SESSION.CREATE", "evict", user), ("SESSION.LIST", "evict", user),
+                    ("SESSION.POLICY", "evict", "SET", "max", 7))]:
+                self.assertRegex(str(asked.exception()), f"^PARTIAL .*[Ss]hard {shard} ")
+        self.assertEqual(client.call("PUBLISH", "news", "the others go on"), 0)
+        self.nodes[2].start()
+        with self.assertRaisesRegex(ReplyError, f"^PARTIAL max is .*3 in shard {shard}"):
+            client.call("SESSION.POLICY", "evict")
+        self.assertEqual(named(client.call("SESSION.POLICY", "evict", "SET", "max", 7))[b"max"], 7)
+        self.assertEqual(handles(client, "evict", user), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
