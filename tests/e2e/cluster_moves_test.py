@@ -3,12 +3,16 @@
 import contextlib
 import os
 import pty
+import random
 import shutil
 import subprocess
+import threading
+import time
 import unittest
+from collections.abc import Iterator
 
 from clusters import Node, ShardsCase, is_level, is_whole, nodes_of
-from holdings import Holdings, call_all
+from holdings import Holdings, call_all, named
 from on_disk import wait_for
 from resp import Connection
 
@@ -97,12 +101,31 @@ class MovesCase(ShardsCase):
 
 
 class MovesTest(MovesCase):
+    def test_the_bandwidth_is_a_limit_and_progress_is_shown(self) -> None:
+        """The limit allows a burst of one second."""
+        self.limit(STANDSTILL)
+        self.weigh(self.target, self.source)
+        wait_for(self.is_moving)
+        began = time.monotonic()
+        self.limit(BALLAST_BYTES // 3)
+        seen = []
+
+        def has_ended() -> bool:
+            seen.append(self.nodes[0].status())
+            return seen[-1]["slots_to_move"] == 0
+        wait_for(has_ended)
+        self.assertGreater(time.monotonic() - began, 1.9)
+        for name in ("move_bytes_left", "move_bytes_per_second", "move_seconds_left"):
+            self.assertTrue(any(status[name] for status in seen), name)
+        self.await_slots(self.target, 16384)
+        self.assert_ballast()
+
     def test_moves_are_stopped_and_resumed(self) -> None:
         node = self.nodes[0]
         self.limit(STANDSTILL)
         self.weigh(self.target, self.source)
         wait_for(self.is_moving)
-        self.assertIn("16384 slots are on their way", node.manage("status"))
+        self.assertIn("16384 slots", node.manage("status"))
         node.manage("rebalance", "--stop")
         wait_for(lambda: not self.is_moving())
         self.limit(0)
@@ -137,7 +160,10 @@ class MovesTest(MovesCase):
     def test_the_cli_reweighs_and_drains(self) -> None:
         self.assertEqual(self.nodes[0].manage("reweigh", self.target, 3),
                          f"shard {self.target} has 12288 slots\n")
-        self.assertIn(f"shard {self.source} has 0 slots", self.shown_by("drain", self.source))
+        self.limit(BALLAST_BYTES // 8)
+        shown = self.shown_by("drain", self.source)
+        self.assertRegex(shown, r"\[[#.]+\] +\d+ % .* MB/s: \d+ s")
+        self.assertIn(f"shard {self.source} has 0 slots", shown)
         self.assert_ballast()
 
     def test_shares_follow_maxmemory(self) -> None:
@@ -157,6 +183,37 @@ class MovesTest(MovesCase):
         self.end_move()
         before.check(self.client)
         meanwhile.check(self.client)
+
+    def test_large_values_change_while_they_move(self) -> None:
+        client, draw = self.client, random.Random(1)
+        client.call("DEL", *BALLAST)
+        text = bytearray(draw.randbytes(2 * MB))
+        fields = {b"%d" % i: b"%040d" % i for i in range(20_000)}
+        members = {b"%040d" % i for i in range(20_000)}
+        client.call("SET", "string", bytes(text), "EX", 86400)
+        client.call("HSET", "hash", *(word for pair in fields.items() for word in pair))
+        client.call("SADD", "set", *members)
+        client.call("SADD", "deleted", *members)
+        self.begin_move(0.1)
+        client.call("DEL", "deleted")
+        self.limit(PACE)
+        for step in range(1000):
+            at, one, other = draw.randrange(MB), draw.randrange(30_000), draw.randrange(30_000)
+            text[at:at + 4] = b"%04d" % step
+            text += b"+"
+            fields[b"%d" % one] = b"%d" % step
+            fields.pop(b"%d" % other, None)
+            members.add(b"%040d" % one)
+            members.discard(b"%040d" % other)
+            call_all(client, [("SETRANGE", "string", at, b"%04d" % step), ("APPEND", "string", "+"),
+                              ("HSET", "hash", one, step), ("HDEL", "hash", other),
+                              ("SADD", "set", b"%040d" % one), ("SREM", "set", b"%040d" % other)])
+        self.end_move()
+        self.assertTrue(client.call("GET", "string") == text)
+        self.assertTrue(named(client.call("HGETALL", "hash")) == fields)
+        self.assertTrue(set(client.call("SMEMBERS", "set")) == members)
+        self.assertGreater(client.call("TTL", "string"), 80000)
+        self.assertEqual(client.call("DBSIZE"), 3)
 
     @staticmethod
     def commits(client: Connection, key: str, value: int) -> bool:
@@ -182,6 +239,40 @@ class MovesTest(MovesCase):
         for (when, port), watcher in watchers.items():
             self.assertFalse(self.commits(watcher, f"{when}:{port}", 2), when)
             self.assertEqual(watcher.call("GET", f"{when}:{port}"), b"1")
+
+    @contextlib.contextmanager
+    def counting(self, counted: list[int | Exception]) -> Iterator[None]:
+        """A client of each node increments `counter` with WATCH, and notes what it has stored."""
+        ends = threading.Event()
+
+        def count(client: Connection) -> None:
+            try:
+                while not ends.is_set():
+                    client.call("WATCH", "counter")
+                    value = int(client.call("GET", "counter") or 0) + 1
+                    if self.commits(client, "counter", value):
+                        counted.append(value)
+            except Exception as error:
+                counted.append(error)
+        threads = [threading.Thread(target=count, args=[self.connect(node)]) for node in self.nodes]
+        for thread in threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            ends.set()
+            for thread in threads:
+                thread.join()
+
+    def test_transactions_lose_no_increment(self) -> None:
+        counted: list[int | Exception] = []
+        with self.counting(counted):
+            for full, empty in [(self.target, self.source), (self.source, self.target)] * 2:
+                self.weigh(full, empty)
+                self.await_slots(full, 16384)
+        self.assertEqual([each for each in counted if isinstance(each, Exception)], [])
+        stored = int(self.client.call("GET", "counter") or 0)
+        self.assertEqual(sorted(counted), list(range(1, stored + 1)))
 
     def log_in(self, ns: str) -> list[bytes]:
         requests = [("SESSION.CREATE", ns, f"user {i}") for i in range(200)]
@@ -209,6 +300,37 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assertEqual([self.count_live(each) for each in (revoked, others, later)],
                          [0, len(others), len(later)])
+
+    def test_sessions_are_counted_once(self) -> None:
+        self.give_target_slots()
+        revoked, others = self.log_in("web"), self.log_in("blog")
+        self.begin_move()
+        self.assertEqual(self.client.call("SESSION.REVOKEALL", "web"), len(revoked))
+        self.end_move()
+        self.assertEqual(named(self.client.call("SESSION.STATS", "blog"))[b"live"], len(others))
+
+    def test_a_scan_misses_nothing(self) -> None:
+        """One scan begins before the move, and one during it. Both end after it."""
+        handles = {reply[3] for reply in call_all(
+            self.client, [("SESSION.CREATE", "web", f"user {i}") for i in range(1000)])}
+        keys = {key.encode() for key in BALLAST}
+
+        def scan(*words: str) -> Iterator[list]:
+            cursor = None
+            while cursor != b"0":
+                cursor, found = self.client.call(*words, cursor or 0, "COUNT", 50)
+                yield [each if words == ("SCAN",) else named(each)[b"handle"] for each in found]
+        scans = []
+        for stage in (self.begin_move, self.end_move):
+            scans += [(scan("SCAN"), set(keys)),
+                      (scan("SESSION.SCAN", "web", "CURSOR"), set(handles))]
+            for steps, missing in scans * 3:
+                missing.difference_update(next(steps, []))
+            self.assertEqual(self.client.call("DBSIZE"), len(keys))
+            self.assertEqual(sorted(self.client.call("KEYS", "*")), sorted(keys))
+            stage()
+        for steps, missing in scans:
+            self.assertEqual(len(missing.difference(*steps)), 0)
 
     def test_images_and_full_syncs_go_on_beside_a_move(self) -> None:
         """Both replicas lose their disks. In the end each node of the target serves the data: one
