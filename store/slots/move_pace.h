@@ -20,6 +20,7 @@ class MovePace {
 
   /// Whether the node has time for moves now. Called before the other functions below.
   [[nodiscard]] bool MayWork();
+  [[nodiscard]] bool has_clients() const { return has_clients_; }
   void Worked(int64_t duration_us);
   [[nodiscard]] bool MaySend() const { return bandwidth_ == 0 || bytes_ >= 0; }
   void Sent(size_t size_bytes);

@@ -167,9 +167,11 @@ bool SlotMoves::Step(int64_t slice_us) {
   const int64_t began_us = clock_.MonotonicUs();
   bool more = imports_.Step(began_us + slice_us,
                             HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
-  if (held_.none() && Sweep(began_us + slice_us)) more = true;
   if (!export_) BeginExport();
-  if (export_ && StepExport(slice_us)) more = true;
+  const bool sends = export_ && StepExport(slice_us);
+  // Without clients nobody is troubled by what is left, and the slots arrive sooner.
+  const bool sweeps = held_.none() && (!sends || pace_.has_clients());
+  if ((sweeps && Sweep(began_us + slice_us)) || sends) more = true;
   pace_.Worked(clock_.MonotonicUs() - began_us);
   return more && (pace_.MayWork() || held_.any());
 }

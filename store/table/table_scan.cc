@@ -1,5 +1,7 @@
 #include <algorithm>
+#include <array>
 
+#include "store/base/prefetch.h"
 #include "store/table/prefix_range.h"
 #include "store/table/table_impl.h"
 
@@ -27,7 +29,8 @@ constexpr uint32_t kTagBits = 10;
 constexpr uint64_t kTagMask = (uint64_t{1} << kTagBits) - 1;
 constexpr uint64_t kPlaceMask = (uint64_t{1} << kPlaceBits) - 1;
 // A step of ScanSlots takes further slots until it has about so many entries.
-constexpr uint32_t kSlotsEntries = 64;
+constexpr uint32_t kSlotsEntries = 128;
+constexpr size_t kEntriesAhead = 16;  // that are prefetched
 
 uint64_t CursorAt(uint32_t slot) {
   return slot < kSlotCount ? uint64_t{slot} << Table::kSlotOfCursorShift : 0;
@@ -162,11 +165,17 @@ uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, 
   }
   if (!word.IsSegment()) return CursorAt(end);
   for (; word.bits != 0; word.bits = word.segment().header().next) {
+    // Only an entry tells its slot, and the entries are far apart in memory.
+    std::array<Entry*, Segment::kPlacesMax> entries;
+    size_t count = 0;
     word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
-      Entry* const entry = EntryOf(place.Load());
-      const uint32_t slot = impl_->index.locator()(*entry).slot;
-      if (slot >= first && slot < end && slots[slot]) visit(*entry);
+      entries[count++] = EntryOf(place.Load());
     });
+    for (size_t i = 0; i < count; ++i) {
+      if (i + kEntriesAhead < count) Prefetch(entries[i + kEntriesAhead]);
+      const uint32_t slot = impl_->index.locator()(*entries[i]).slot;
+      if (slot >= first && slot < end && slots[slot]) visit(*entries[i]);
+    }
   }
   return CursorAt(end);
 }

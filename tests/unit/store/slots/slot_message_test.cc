@@ -11,13 +11,18 @@ namespace {
 constexpr SlotAttempt kAttempt{.from = 3, .epoch = 7, .to_epoch = 9, .number = 11, .attempt = 13};
 
 TEST(SlotMessageTest, WhatWasWrittenIsRead) {
-  const std::string bytes = Encode(SlotsMessage{kAttempt, 5, 1'700'000'000'000, "some ops"});
+  const std::string bytes =
+      Encode(SlotsMessage{kAttempt, 5, 1'700'000'000'000, "some ops", 19, true});
   const Result<SlotsMessage> read = DecodeSlotsMessage(bytes);
   ASSERT_TRUE(read);
   EXPECT_EQ(read->attempt, kAttempt);
   EXPECT_EQ(read->sequence, 5U);
   EXPECT_EQ(read->now, 1'700'000'000'000);
   EXPECT_EQ(read->ops, "some ops");
+  EXPECT_EQ(read->wall, 19);
+  EXPECT_TRUE(read->goes_on);
+  constexpr SlotsReport kReport{3, 4, 1'000'000, 500, true};
+  EXPECT_EQ(DecodeSlotsReport(Encode(kReport)).value(), kReport);
   const Result<SlotsAnswer> answer =
       DecodeSlotsAnswer(Encode(SlotsAnswer{kAttempt, SlotsAnswer::State::kFull, 4, 2}));
   ASSERT_TRUE(answer);
