@@ -29,8 +29,8 @@ Site = Shards | RedisCluster
 @contextlib.contextmanager
 def site_of(peer: peers.Peer, count: int, replicas: int = 0,
             core: int | None = None) -> typing.Iterator[Site]:
-    site = (Shards(count, replicas, core) if peer.name == peers.OURS
-            else RedisCluster(peer.binary, count, replicas, core))
+    site: Site = (Shards(count, replicas, core) if peer.name == peers.OURS
+                  else RedisCluster(peer.binary, count, replicas, core))
     try:
         yield site
     finally:

@@ -150,10 +150,13 @@ ClusterControl::Moves ClusterNode::moves() const {
     const TopologyShard* const from = newest->FindShard(report.from);
     if (from == nullptr || from->transfer.to == kNoShard) continue;
     moves.bytes += report.bytes_left;
+    if (report.is_full) {
+      moves.full.insert(report.to);
+      continue;
+    }
     moves.bytes_per_second += report.bytes_per_second;
     if (report.bytes_per_second > 0)
       moves.seconds = std::max(moves.seconds, report.bytes_left / report.bytes_per_second + 1);
-    if (report.is_full) moves.full.insert(report.to);
   }
   return moves;
 }

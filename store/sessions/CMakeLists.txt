@@ -14,6 +14,7 @@ cloakroom_library(sessions
     session_space.cc
     session_sweep.cc
     session_text.cc
+    session_users.cc
     session_value.cc
     spent_token.cc
     user_index.cc

@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kQueueMax = 64;
 // This part of the memory stays free. Otherwise the shard would evict, or refuse its own clients.
 constexpr uint64_t kFreePart = 10;
+constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
 // Two wall clocks count as the same if a message that took so long could explain the difference.
 constexpr TimeMs kSameClockMs = 50;
 
@@ -45,6 +46,25 @@ void SlotImports::CountSlots() {
   for (const auto& [from, import] : imports_) slots_ |= import.slots;
 }
 
+/// How many messages may wait. With a low limit of memory, their own size counts.
+size_t SlotImports::QueueMax(const Import& import, const SlotsMessage& message) const {
+  if (import.state == SlotsAnswer::State::kFull) return 1;
+  if (!shard_.budget().limited()) return kQueueMax;
+  const uint64_t bytes_max = shard_.budget().limit() / kFreePart / 2;
+  return std::clamp<uint64_t>(bytes_max / (message.ops.size() + 1), 2, kQueueMax);
+}
+
+/// What was applied a moment ago is also in the log's memory, which is not measured at once.
+bool SlotImports::HasMemoryFor(size_t bytes) {
+  if (!shard_.budget().limited()) return true;
+  if (const int64_t span_us = clock_.MonotonicUs() - recent_us_; span_us > kMeasuredUs) {
+    recent_bytes_ = {0, span_us > 2 * kMeasuredUs ? 0 : recent_bytes_[0]};
+    recent_us_ += span_us;
+  }
+  const uint64_t unmeasured = recent_bytes_[0] + recent_bytes_[1];
+  return shard_.Measure().HasRoomFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+}
+
 void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   const SlotAttempt& attempt = message.attempt;
   const TopologyShard* const sender = topology_.FindShard(attempt.from);
@@ -63,7 +83,8 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   }
   if (import.attempt != attempt) return;
   import.from = from;
-  if (message.sequence == import.taken + import.queue.size() + 1 && import.queue.size() < kQueueMax)
+  if (message.sequence == import.taken + import.queue.size() + 1 &&
+      import.queue.size() < QueueMax(import, message))
     import.queue.push_back({std::string(message.ops), message.now, message.wall, message.goes_on});
   else
     import.answers = true;  // it has come before
@@ -110,15 +131,15 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
     return true;
   }
   const size_t bytes = import.begun.size() + message.ops.size();
-  const bool has_room =
-      !shard_.budget().limited() ||
-      shard_.Measure().HasRoomFor(2 * bytes + shard_.budget().limit() / kFreePart);
-  if (!has_room || !shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) {
+  if (!HasMemoryFor(bytes) || !shard_.CanAccept(bytes) ||
+      shard_.MakeLogRoom(bytes) != LogRoom::kYes) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
+    import.queue.resize(1);  // the others take memory, too, and will be sent again
     return false;
   }
   if (import.state == SlotsAnswer::State::kFull) import.state = SlotsAnswer::State::kOk;
+  recent_bytes_[0] += bytes;
   shard_.OpenRecord();
   applies_ = true;
   const std::string whole =

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -70,6 +71,8 @@ class SlotImports final : public ChangeObserver {
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
     bool answers = false;  // an answer is due
   };
+  [[nodiscard]] size_t QueueMax(const Import& import, const SlotsMessage& message) const;
+  [[nodiscard]] bool HasMemoryFor(size_t bytes);
   [[nodiscard]] bool Apply(Import& import, const Queued& message);
   [[nodiscard]] TimeMs ShiftOf(const Import& import, const Queued& message) const;
   [[nodiscard]] bool ApplyOps(const Import& import, std::string_view ops, TimeMs shift);
@@ -90,6 +93,8 @@ class SlotImports final : public ChangeObserver {
   SlotSet slots_;
   bool applies_ = false;
   WriteBatch batch_;
+  std::array<uint64_t, 2> recent_bytes_{};  // applied since recent_us_, and in the span before it
+  int64_t recent_us_ = 0;
 };
 
 }  // namespace cloakroom

@@ -356,6 +356,33 @@ class MovesTest(MovesCase):
             self.assert_ballast()
             self.restart([primary])
 
+    def test_a_full_target_evicts_nothing_and_is_named(self) -> None:
+        self.give_target_slots()
+        for node in nodes_of(self.nodes, self.target):
+            self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0, "maxmemory-policy",
+                            "noeviction")
+        self.client.call("CLUSTER", "SET", "MOVES", "NO")
+        for node in nodes_of(self.nodes, self.target):
+            node.call("CONFIG", "SET", "maxmemory", int(node.info("used_memory")) + 2 * MB,
+                      "maxmemory-policy", "allkeys-lru")
+        self.weigh(self.target, self.source)
+        wait_for(lambda: f"Shard {self.target} has no memory" in str(self.nodes[0].status()))
+        self.assert_ballast()
+        self.doCleanups()
+        self.end_move()
+        self.assert_ballast()
+
+    def test_a_session_may_be_larger_than_a_message(self) -> None:
+        self.client.call("SESSION.POLICY", "large", "SET", "max-bytes", 8 * MB)
+        value = random.Random(1).randbytes(5 * MB)
+        token = self.client.call("SESSION.CREATE", "large", "ana", "FIELDS", 1, "f", value)[1]
+        before = self.client.call("SESSION.GET", token, "NOTOUCH")
+        self.weigh(self.target, self.source)
+        self.end_move()
+        after = self.client.call("SESSION.GET", token, "NOTOUCH")
+        self.assertTrue(named(after)["fields"] == [b"f", value])
+        self.assertAlmostEqual(named(after)["abs"], named(before)["abs"], delta=1000)
+
     def restart(self, nodes: list[Node]) -> None:
         for node in nodes:
             node.kill()
