@@ -16,6 +16,51 @@ namespace {
 // The index of an owner that is not in the list of shards.
 constexpr uint32_t kOutside = UINT32_MAX;
 
+uint32_t IndexOf(std::span<const WeightedShard> shards, ShardId id) {
+  const auto at = std::ranges::lower_bound(shards, id, {}, &WeightedShard::id);
+  if (at == shards.end() || at->id != id) return kOutside;
+  return static_cast<uint32_t>(at - shards.begin());
+}
+
+/// How many slots a shard should have.
+struct FairShare {
+  uint32_t floor = 0;
+  bool has_fraction = false;
+};
+
+std::vector<FairShare> FairShares(std::span<const WeightedShard> shards,
+                                  std::span<const uint64_t> shares) {
+  CHECK(shares.empty() || shares.size() == shards.size());
+  const auto share_of = [&](size_t i) { return shares.empty() ? shards[i].weight : shares[i]; };
+  uint64_t total = 0;
+  for (size_t i = 0; i < shards.size(); ++i) total += share_of(i);
+  CHECK(total > 0);
+  std::vector<FairShare> fair;
+  for (size_t i = 0; i < shards.size(); ++i) {
+    const uint64_t slots = kSlotCount * share_of(i);
+    fair.push_back({static_cast<uint32_t>(slots / total), slots % total != 0});
+  }
+  return fair;
+}
+
+/// Whether all slots have owners in `shards`, and each shard has its fair share.
+bool IsLevel(const SlotMap& owners, std::span<const WeightedShard> shards,
+             std::span<const FairShare> fair) {
+  std::vector<uint32_t> count(shards.size());
+  for (uint32_t slot = 0; slot < kSlotCount;) {
+    const uint32_t first = slot;
+    const ShardId owner = owners.OwnerOf(static_cast<uint16_t>(slot));
+    while (slot < kSlotCount && owners.OwnerOf(static_cast<uint16_t>(slot)) == owner) ++slot;
+    const uint32_t i = IndexOf(shards, owner);
+    if (i == kOutside) return false;
+    count[i] += slot - first;
+  }
+  for (size_t i = 0; i < shards.size(); ++i)
+    if (count[i] != fair[i].floor && !(fair[i].has_fraction && count[i] == fair[i].floor + 1))
+      return false;
+  return true;
+}
+
 /// The virtual nodes of the shards in need, in ring order. When a shard is full, its nodes are
 /// skipped by links that lead past them (path halving, as in union-find).
 class NeedyRing {
@@ -61,19 +106,19 @@ class Planner {
   Planner(const SlotMap& owners, std::span<const WeightedShard> shards, const HashRing& ring)
       : owners_(owners), shards_(shards), first_node_(FirstNodeOfSlots(ring)) {
     shard_of_node_.reserve(ring.nodes().size());
-    for (const auto& node : ring.nodes()) shard_of_node_.push_back(IndexOf(node.shard));
+    for (const auto& node : ring.nodes()) shard_of_node_.push_back(IndexOf(shards, node.shard));
     count_.resize(shards.size());
     natural_count_.resize(shards.size());
     for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-      owner_[slot] = IndexOf(owners.OwnerOf(static_cast<uint16_t>(slot)));
+      owner_[slot] = IndexOf(shards, owners.OwnerOf(static_cast<uint16_t>(slot)));
       natural_[slot] = shard_of_node_[first_node_[slot] % shard_of_node_.size()];
       if (owner_[slot] != kOutside) ++count_[owner_[slot]];
       ++natural_count_[natural_[slot]];
     }
   }
 
-  std::vector<SlotMove> Plan() {
-    SetTargets();
+  std::vector<SlotMove> Plan(std::span<const FairShare> fair) {
+    SetTargets(fair);
     return Move();
   }
 
@@ -91,27 +136,18 @@ class Planner {
     }
   };
 
-  [[nodiscard]] uint32_t IndexOf(ShardId id) const {
-    const auto at = std::ranges::lower_bound(shards_, id, {}, &WeightedShard::id);
-    if (at == shards_.end() || at->id != id) return kOutside;
-    return static_cast<uint32_t>(at - shards_.begin());
-  }
-
   // Splits each shard's distance from its target into need_ and surplus_. Rounding every share down
   // leaves some slots over. They go, one each, to shards whose share has a fraction. First come the
   // shards that have one more than the floor already, which saves a move each. Then come those to
   // which the ring gives the most beyond their floor.
-  void SetTargets() {
-    uint64_t total_weight = 0;
-    for (const auto& shard : shards_) total_weight += shard.weight;
+  void SetTargets(std::span<const FairShare> fair) {
     std::vector<uint32_t> target(shards_.size());
     std::vector<uint32_t> fractional;
     uint32_t left = kSlotCount;
     for (uint32_t i = 0; i < shards_.size(); ++i) {
-      const uint64_t share = uint64_t{kSlotCount} * shards_[i].weight;
-      target[i] = static_cast<uint32_t>(share / total_weight);
+      target[i] = fair[i].floor;
       left -= target[i];
-      if (share % total_weight != 0) fractional.push_back(i);
+      if (fair[i].has_fraction) fractional.push_back(i);
     }
     CHECK(left <= fractional.size());
     std::ranges::sort(fractional, {}, [&](uint32_t i) {
@@ -178,11 +214,13 @@ class Planner {
 }  // namespace
 
 Result<std::vector<SlotMove>> RebalancePlan(const SlotMap& owners,
-                                            std::span<const WeightedShard> shards,
-                                            uint32_t vnodes) {
+                                            std::span<const WeightedShard> shards, uint32_t vnodes,
+                                            std::span<const uint64_t> shares) {
   TRY_VOID(CheckShards(shards));
+  const std::vector<FairShare> fair = FairShares(shards, shares);
+  if (IsLevel(owners, shards, fair)) return std::vector<SlotMove>();
   const HashRing ring(shards, vnodes);
-  return Planner(owners, shards, ring).Plan();
+  return Planner(owners, shards, ring).Plan(fair);
 }
 
 }  // namespace cloakroom

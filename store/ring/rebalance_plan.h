@@ -21,11 +21,15 @@ namespace cloakroom {
 /// natural owner if it can, and one that is at its natural owner leaves last.
 ///
 ///   vnodes   virtual nodes for weight one, above 0; must be the same on all nodes
+///   shares   one number for each shard, in proportion to its weight but more exact. If they are
+///            given, the weights only place the shards on the ring. Each is below 2^50
 ///   returns  the moves, by slot; the same list for the same arguments, on any machine
 ///   errors   those of CheckShards
-///   cost     O(slots + virtual nodes), each times a logarithm: 1 ms for 10 shards, 40 for 1000
+///   cost     O(slots + virtual nodes), each times a logarithm: 1 ms for 10 shards, 40 for 1000.
+///            O(slots) if the load is level
 [[nodiscard]] Result<std::vector<SlotMove>> RebalancePlan(const SlotMap& owners,
                                                           std::span<const WeightedShard> shards,
-                                                          uint32_t vnodes = kVirtualNodes);
+                                                          uint32_t vnodes = kVirtualNodes,
+                                                          std::span<const uint64_t> shares = {});
 
 }  // namespace cloakroom

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <bit>
+#include <set>
+#include <utility>
 
 #include "store/cluster/shard_plan.h"
 
 namespace cloakroom {
 namespace {
+
+constexpr uint64_t kMemoryMibMax = uint64_t{1} << 23;  // more counts as this, so no share overflows
 
 /// Rounds memory to one of eight steps for each doubling, so that small differences between
 /// machines move no slots.
@@ -23,18 +27,21 @@ uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
     const TopologyNode* const node = topology.Find(copy.node);
     if (!node->delayed) least = std::min<uint64_t>(least, node->memory_mib);
   }
-  return least == UINT64_MAX ? 0 : Rounded(least);
+  return least == UINT64_MAX ? 0 : Rounded(std::min(least, kMemoryMibMax));
 }
 
-bool GetsSlots(const Topology& topology, const TopologyShard& shard) {
+bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_slots) {
   if (shard.leaves || shard.weight == 0) return false;
-  const bool has_slots =
-      std::any_of(topology.slots.begin(), topology.slots.end(),
-                  [&shard](const SlotRange& range) { return range.shard == shard.id; });
   const auto in_step =
       static_cast<size_t>(std::count_if(shard.copies.begin(), shard.copies.end(),
                                         [](const ShardCopy& copy) { return copy.in_step; }));
   return has_slots || in_step >= ShardRules::Of(topology).copies();
+}
+
+/// The moves that level the cluster. There are none if no shard gets slots.
+std::vector<SlotMove> MovesOf(const SlotMap& owners, const ShardShares& shares) {
+  return RebalancePlan(owners, shares.rounded, kVirtualNodes, shares.exact)
+      .value_or(std::vector<SlotMove>());
 }
 
 }  // namespace
@@ -66,16 +73,19 @@ void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId
   }
 }
 
-ShardList SharesOf(const Topology& topology) {
+ShardShares SharesOf(const Topology& topology) {
   bool knows_memory = true;
   for (const TopologyShard& shard : topology.shards)
     if (MemoryOf(topology, shard) == 0) knows_memory = false;
+  std::set<ShardId> with_slots;
+  for (const SlotRange& range : topology.slots) with_slots.insert(range.shard);
   std::vector<uint64_t> worths;
   uint64_t sum = 0;
   uint64_t count = 0;
   for (const TopologyShard& shard : topology.shards) {
     const uint64_t memory = knows_memory ? MemoryOf(topology, shard) : 1;
-    worths.push_back(GetsSlots(topology, shard) ? memory * shard.weight : 0);
+    const bool gets_slots = GetsSlots(topology, shard, with_slots.contains(shard.id));
+    worths.push_back(gets_slots ? memory * std::min(shard.weight, kWeightMax) : 0);
     sum += worths.back();
     count += worths.back() > 0 ? 1 : 0;
   }
@@ -86,24 +96,24 @@ ShardList SharesOf(const Topology& topology) {
     const uint64_t weight = worths[i] == 0 ? 0 : std::clamp<uint64_t>(share, 1, kWeightMax);
     shares.push_back({topology.shards[i].id, static_cast<Weight>(weight)});
   }
-  return shares;
+  return {std::move(worths), std::move(shares)};
 }
 
 std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId from,
                                            FunctionRef<uint64_t(uint32_t slot)> size_of,
                                            uint64_t size_max) {
   if (topology.shards.size() < 2) return std::nullopt;
+  ShardShares shares = SharesOf(topology);
+  if (moves_.empty() && shares == shares_ && topology.slots == owners_) return std::nullopt;
   const SlotMap owners = OwnersOf(topology);
   const auto is_done = [&](const SlotMove& move) {
     return move.from != from || owners.OwnerOf(move.slot) != from;
   };
-  ShardList shares = SharesOf(topology);
   std::erase_if(moves_, is_done);
   if (shares != shares_ || moves_.empty()) {
     shares_ = std::move(shares);
-    moves_.clear();
-    if (Result<std::vector<SlotMove>> plan = RebalancePlan(owners, shares_))
-      moves_ = *std::move(plan);
+    owners_ = topology.slots;
+    moves_ = MovesOf(owners, shares_);
     std::erase_if(moves_, is_done);
   }
   if (moves_.empty()) return std::nullopt;
@@ -123,8 +133,7 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
 
 uint32_t SlotPlan::Left(const Topology& topology) {
   if (topology.shards.size() < 2) return 0;
-  const auto plan = RebalancePlan(OwnersOf(topology), SharesOf(topology));
-  return plan ? static_cast<uint32_t>(plan->size()) : 0;
+  return static_cast<uint32_t>(MovesOf(OwnersOf(topology), SharesOf(topology)).size());
 }
 
 }  // namespace cloakroom

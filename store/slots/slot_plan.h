@@ -15,10 +15,15 @@ namespace cloakroom {
 /// Gives slots to `shard`, which has none of them yet.
 void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard);
 
-/// The shards with their shares of the slots. A shard gets as much as the memory of its smallest
-/// node is worth, times its weight. One that leaves gets nothing, and neither does a new one that
-/// lacks replicas.
-[[nodiscard]] ShardList SharesOf(const Topology& topology);
+/// What each shard is to get of the slots.
+struct ShardShares {
+  std::vector<uint64_t> exact;  // in the order of the topology's shards
+  ShardList rounded;            // for the ring, on which an ordinary shard has weight one
+  friend bool operator==(const ShardShares&, const ShardShares&) = default;
+};
+/// A shard gets as much as the memory of its smallest node is worth, times its weight. One that
+/// leaves gets nothing, and neither does a new one that lacks replicas.
+[[nodiscard]] ShardShares SharesOf(const Topology& topology);
 
 /// Knows which slots a shard should hand over, by the RebalancePlan of the cluster.
 class SlotPlan {
@@ -34,7 +39,9 @@ class SlotPlan {
   [[nodiscard]] static uint32_t Left(const Topology& topology);
 
  private:
-  ShardList shares_;  // for which moves_ was made
+  // For which shares and owners moves_ was made.
+  ShardShares shares_;
+  std::vector<SlotRange> owners_;
   std::vector<SlotMove> moves_;
 };
 
