@@ -38,7 +38,13 @@ cloakroom_test(rules_planted_test
   SOURCES rules_planted_test.cc ${cluster_tests}
   DEPS cluster_planted topology_planted sim_disk)
 
-set(slots_sim_sources login_clients.cc slots_clients.cc slots_node.cc slots_simulation.cc)
+cloakroom_test(linearizability_test
+  SOURCES linearizability_test.cc linearizability.cc
+  DEPS base)
+set(slots_sim_sources
+    large_value_clients.cc linearizability.cc login_clients.cc shared_key_clients.cc
+    slots_clients.cc slots_cluster.cc slots_counts.cc slots_node.cc slots_operator.cc
+    slots_simulation.cc user_clients.cc)
 cloakroom_test(slots_sim_test SEEDED
   SOURCES slots_sim_test.cc ${slots_sim_sources}
   DEPS logins slots sim_disk)

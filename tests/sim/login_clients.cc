@@ -1,8 +1,7 @@
 #include "tests/sim/login_clients.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -15,178 +14,167 @@ namespace {
 
 constexpr size_t kVisitors = 12;
 
-/// The node that serves a slot. nullptr: none does now.
-SlotsNode* Serving(uint32_t slot, const std::vector<std::unique_ptr<SlotsNode>>& nodes,
-                   int64_t now_ms) {
-  for (const auto& node : nodes)
-    if (node->member && node->Serves(slot) && node->hangs_until_ms <= now_ms) return node.get();
-  return nullptr;
-}
-
-/// Whether a token gives access. An error other than "no session" is in `error`.
-bool Opens(const SlotsNode& node, const std::string& token, std::string* error = nullptr) {
+/// Whether a token gives access.
+bool Opens(const SlotsNode& node, const std::string& token) {
   WriteBatch batch;
-  const auto opened = OpenSession(std::as_const(*node.shard).keys().sessions(), token, false, false,
-                                  node.shard->now(), batch);
-  if (!opened && error != nullptr && opened.error().code != Code::kNoSession)
-    *error = opened.error().message;
-  return opened.has_value();
+  return OpenSession(node.keys().sessions(), token, false, false, node.shard->now(), batch)
+      .has_value();
 }
 
 }  // namespace
 
-LoginClients::LoginClients(SeededRandom& random) : random_(random), visitors_(kVisitors) {}
+LoginClients::LoginClients(SlotsCluster& cluster) : cluster_(cluster), visitors_(kVisitors) {}
 
-std::string LoginClients::Step(int64_t now_ms,
-                               const std::vector<std::unique_ptr<SlotsNode>>& nodes) {
+void LoginClients::Step() {
   for (Visitor& visitor : visitors_) {
-    if (visitor.stage == Stage::kComes || visitor.stage == Stage::kLogsIn) {
-      SlotsNode& node = *nodes[visitor.node];
-      const bool is_there = node.member && node.member->run() == visitor.run && node.leads &&
-                            node.epoch == visitor.epoch;
-      if (!is_there)
-        visitor.stage = visitor.stage == Stage::kComes ? Stage::kNew : Stage::kIsLost;
-      else if (node.hangs_until_ms <= now_ms && node.member->MayAnswer())
-        if (std::string problem = Await(visitor, node); !problem.empty()) return problem;
+    if (visitor.sent.node != nullptr) {
+      Await(visitor);
       continue;
     }
-    if (finishes_ || random_.Below(60) != 0) continue;
+    if (cluster_.finishes() || cluster_.now_ms() < visitor.next_ms) continue;
+    visitor.next_ms = cluster_.Within(120);
     const uint32_t slot = visitor.stage == Stage::kNew
-                              ? static_cast<uint32_t>(random_.Below(kSlotCount))
+                              ? static_cast<uint32_t>(cluster_.random().Below(kSlotCount))
                               : SlotOf(visitor.token);
-    SlotsNode* const node = Serving(slot, nodes, now_ms);
+    SlotsNode* const node = cluster_.Serving(slot);
     if (node == nullptr) continue;
-    visitor.node =
-        static_cast<size_t>(std::find_if(nodes.begin(), nodes.end(),
-                                         [node](const auto& each) { return each.get() == node; }) -
-                            nodes.begin());
-    visitor.run = node->member->run();
-    visitor.epoch = node->epoch;
-    if (visitor.stage == Stage::kIsUser) {
-      if (std::string problem = Visit(visitor, *node); !problem.empty()) return problem;
-      if (random_.Below(4) == 0) visitor.stage = Stage::kNew;
-    } else if (visitor.stage == Stage::kNew) {
+    if (visitor.stage == Stage::kIsUser)
+      Visit(visitor, *node);
+    else if (visitor.stage == Stage::kNew)
       Begin(visitor, *node);
-    } else {
+    else
       LogIn(visitor, *node);
-    }
   }
-  return {};
 }
 
 void LoginClients::Begin(Visitor& visitor, SlotsNode& node) {
+  visitor = Visitor();
   visitor.ns = "visitor:" + std::to_string(++counter_);
   visitor.user = "user:" + std::to_string(counter_);
-  visitor.old_token.clear();
   WriteBatch batch;
   SessionRequest request;
   request.ns = visitor.ns;
   request.idle_ms = request.abs_ms = kHourMs;
-  const auto made = CreateSession(std::as_const(*node.shard).keys().sessions(), request,
-                                  node.shard->now(), random_, batch);
+  const auto made =
+      CreateSession(node.keys().sessions(), request, node.shard->now(), cluster_.random(), batch);
   if (!made) return;  // all slots are on their way
-  node.shard->Commit(batch);
-  node.Collect();
   visitor.token = made->token;
-  visitor.at = node.log;
   visitor.stage = Stage::kComes;
-  node.shard->copies().awaited = node.records.index(node.log);
+  visitor.sent = cluster_.Commit(node, batch);
 }
 
 void LoginClients::LogIn(Visitor& visitor, SlotsNode& node) {
   const std::string login_key = "key of run " + std::to_string(node.member->run());
   FarLogins& far = node.logins->far();
-  visitor.stage = Stage::kLogsIn;
   visitor.job = far.Find(visitor.token, visitor.user);
-  if (visitor.job != 0) return;
-  if (far.IsFar(visitor.user)) {
+  if (visitor.job == 0 && far.IsFar(visitor.user))
     visitor.job = far.Start({.token = visitor.token, .user = visitor.user, .login_key = login_key});
-    return;
-  }
   WriteBatch batch;
-  RotateRequest request;
-  request.user = visitor.user;
-  request.login_key = login_key;
-  const auto rotated = RotateSession(std::as_const(*node.shard).keys().sessions(), visitor.token,
-                                     request, node.shard->now(), random_, batch);
-  if (!batch.empty()) node.shard->Commit(batch);
-  node.Collect();
-  visitor.at = node.log;
-  node.shard->copies().awaited = node.records.index(node.log);
-  if (rotated) {
-    visitor.old_token = std::exchange(visitor.token, rotated->token);
+  if (visitor.job == 0) {
+    RotateRequest request;
+    request.user = visitor.user;
+    request.login_key = login_key;
+    const auto rotated = RotateSession(node.keys().sessions(), visitor.token, request,
+                                       node.shard->now(), cluster_.random(), batch);
+    if (!rotated) return Refused(visitor, rotated.error());
+    visitor.next_token = rotated->token;
+  }
+  visitor.stage = Stage::kLogsIn;
+  visitor.sent = cluster_.Commit(node, batch, visitor.job == 0);
+}
+
+void LoginClients::Refused(Visitor& visitor, const Error& error) {
+  const bool is_gone = error.code == Code::kNoSession;
+  if (is_gone && !visitor.unsure)
+    cluster_.Problem("the token of {} is lost, in slot {}", visitor.ns, SlotOf(visitor.token));
+  visitor.unsure = true;
+  visitor.stage = is_gone ? Stage::kNew : Stage::kVisits;
+}
+
+void LoginClients::Await(Visitor& visitor) {
+  const SentCommand sent = visitor.sent;
+  const Answer answer = cluster_.Poll(visitor.sent);
+  if (answer == Answer::kDue) return;
+  const bool has_come = answer == Answer::kCome;
+  if (visitor.stage == Stage::kIsUser) {
+    if (has_come) ++visitor.requests;
     return;
   }
-  // If it does not have to try again, the answer to an earlier login was lost.
-  visitor.stage = rotated.error().code == Code::kNoSession ? Stage::kNew : Stage::kVisits;
-}
-
-std::string LoginClients::Await(Visitor& visitor, SlotsNode& node) {
-  if (visitor.stage == Stage::kLogsIn && visitor.job != 0) {
-    const std::optional<Result<MintedSession>> outcome = node.logins->far().OutcomeOf(visitor.job);
-    if (!outcome) return {};
-    if (*outcome) {
-      ++logins_;
-      visitor.old_token = visitor.token;
-      visitor.token = (*outcome)->token;
-      visitor.stage = Stage::kIsUser;
-    } else if (outcome->error().code == Code::kNoSession) {
-      visitor.stage = Stage::kNew;  // the answer to an earlier login was lost
-    } else {
-      visitor.stage = Stage::kVisits;
-    }
-    return {};
+  if (visitor.stage == Stage::kComes) {
+    if (has_come) namespaces_.push_back(visitor.ns);
+    visitor.stage = has_come ? Stage::kVisits : Stage::kNew;
+    return;
   }
-  const std::optional<uint64_t> promised = node.member->Promised();
-  if (!promised || *promised < node.records.index(visitor.at)) return {};
-  visitor.stage = visitor.stage == Stage::kComes ? Stage::kVisits : Stage::kIsUser;
-  return {};
+  if (!has_come) {
+    visitor.unsure = true;
+    visitor.stage = Stage::kVisits;
+    return;
+  }
+  if (visitor.job != 0) {
+    const auto outcome = sent.node->logins->far().OutcomeOf(visitor.job);
+    if (!outcome) {
+      visitor.sent = sent;
+      return;
+    }
+    if (!*outcome) return Refused(visitor, outcome->error());
+    cluster_.Count(SlotsEvent::kLogin);
+    visitor.next_token = (*outcome)->token;
+  }
+  visitor.old_token = std::exchange(visitor.token, visitor.next_token);
+  visitor.unsure = false;
+  visitor.stage = Stage::kIsUser;
 }
 
-std::string LoginClients::Visit(const Visitor& visitor, SlotsNode& node) const {
-  if (!Opens(node, visitor.token))
-    return fmt::format(
-        "{} has logged in by job {}, and the new token does not work in slot {}. The old one was "
-        "in "
-        "slot {}",
-        visitor.user, visitor.job, SlotOf(visitor.token), SlotOf(visitor.old_token));
-  return {};
+void LoginClients::Visit(Visitor& visitor, SlotsNode& node) {
+  const auto wrong = [&](std::string_view what) {
+    cluster_.Problem("{} has logged in by job {} from slot {} to {}, and {}", visitor.user,
+                     visitor.job, SlotOf(visitor.old_token), SlotOf(visitor.token), what);
+  };
+  const SlotsNode* const before = cluster_.Serving(SlotOf(visitor.old_token));
+  if (before != nullptr && Opens(*before, visitor.old_token)) return wrong("the old token works");
+  WriteBatch batch;
+  const Result<int64_t> requests = IncrementSession(node.keys().sessions(), visitor.token,
+                                                    "requests", 1, node.shard->now(), batch);
+  if (!requests) return wrong("the new token does not work");
+  if (*requests <= visitor.requests) return wrong("the session has lost a change");
+  if (cluster_.OneIn(4))
+    visitor.stage = Stage::kNew;
+  else
+    visitor.sent = cluster_.Commit(node, batch);
+}
+
+void LoginClients::Flushed() {
+  visitors_.assign(kVisitors, {});
+  namespaces_.clear();
 }
 
 bool LoginClients::IsDone() const {
-  return std::none_of(visitors_.begin(), visitors_.end(), [](const Visitor& visitor) {
-    return visitor.stage == Stage::kComes || visitor.stage == Stage::kLogsIn;
-  });
+  return std::ranges::all_of(visitors_, [](const auto& each) { return !each.sent.node; }) &&
+         std::ranges::all_of(cluster_.Primaries(), [](auto* node) { return node->logins->idle(); });
 }
 
-std::string LoginClients::Check(const std::vector<std::unique_ptr<SlotsNode>>& nodes) const {
+void LoginClients::Check() {
+  std::map<std::string, size_t, std::less<>> counts;
+  for (const SlotsNode* const node : cluster_.Primaries()) {
+    const SessionSpace& space = node->keys().sessions();
+    uint64_t cursor = 0;
+    do {
+      cursor = space.Scan(cursor, node->shard->now(), [&](const Entry&, const SessionView& view) {
+        ++counts[std::string(space.NamespaceOf(view).name)];
+      });
+    } while (cursor != 0);
+  }
+  for (const std::string& ns : namespaces_)
+    if (counts[ns] != 1) cluster_.Problem("{} has {} sessions", ns, counts[ns]);
   for (const Visitor& visitor : visitors_) {
     if (visitor.stage == Stage::kNew) continue;
-    size_t sessions = 0;
-    size_t tokens = 0;
-    std::string error;
-    for (const auto& node : nodes) {
-      if (!node->member || !node->begun || !node->member->Serves()) continue;
-      const SessionSpace& space = std::as_const(*node->shard).keys().sessions();
-      uint64_t cursor = 0;
-      do {
-        cursor = space.Scan(cursor, node->shard->now(),
-                            [&](const Entry& entry, const SessionView& view) {
-                              const SessionKey key = SessionKey::FromBytes(entry.key());
-                              const bool is_own = node->moves->own()[key.slot()];
-                              if (is_own && space.NamespaceOf(view).name == visitor.ns) ++sessions;
-                            });
-      } while (cursor != 0);
-      for (const std::string& token : {visitor.token, visitor.old_token})
-        if (!token.empty() && node->Serves(SlotOf(token)) && Opens(*node, token, &error)) ++tokens;
-    }
+    const auto opens = [this](const std::string& token) {
+      return !token.empty() && Opens(*cluster_.Serving(SlotOf(token)), token);
+    };
     // A login whose answer was lost has left either the old token or one that nobody knows.
-    const bool is_good = sessions == 1 && (tokens == 1 || visitor.stage == Stage::kIsLost);
-    if (!is_good)
-      return fmt::format("{} has {} sessions and {} tokens {} (stage {})", visitor.user, sessions,
-                         tokens, error, static_cast<int>(visitor.stage));
+    if (opens(visitor.old_token) || (!opens(visitor.token) && !visitor.unsure))
+      cluster_.Problem("{} does not have exactly one token", visitor.ns);
   }
-  return {};
 }
 
 }  // namespace cloakroom

@@ -1,32 +1,26 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
-#include "tests/sim/slots_node.h"
-#include "tests/support/seeded_random.h"
+#include "tests/sim/slots_cluster.h"
 
 namespace cloakroom {
 
-/// Visitors of a site, who log in as users. Each has a namespace of its own, so that its sessions
-/// can be counted.
-class LoginClients {
+/// Visitors of a site, who log in as users and then count their requests in a field. Each has a
+/// namespace of its own, so that its sessions can be counted. These promises are checked:
+///   - A visitor's token works until a login may have replaced it.
+///   - After a login the new token works, the old one does not, and the session keeps each change.
+///   - In the end each visitor that there ever was has exactly one session.
+class LoginClients final : public SlotsWorkload {
  public:
-  explicit LoginClients(SeededRandom& random);
+  explicit LoginClients(SlotsCluster& cluster);
 
-  /// Sends commands and checks the answers. Returns a broken promise, or nothing.
-  [[nodiscard]] std::string Step(int64_t now_ms,
-                                 const std::vector<std::unique_ptr<SlotsNode>>& nodes);
-  /// No visitor begins anything more.
-  void Finish() { finishes_ = true; }
-  /// Whether no command is under way.
-  [[nodiscard]] bool IsDone() const;
-  /// Checks that each visitor has one session, and one token that leads to it.
-  [[nodiscard]] std::string Check(const std::vector<std::unique_ptr<SlotsNode>>& nodes) const;
-
-  [[nodiscard]] uint64_t logins() const { return logins_; }
+  void Step() override;
+  void Flushed() override;
+  [[nodiscard]] bool IsDone() const override;
+  void Check() override;
 
  private:
   enum class Stage : uint8_t {
@@ -35,31 +29,30 @@ class LoginClients {
     kVisits,  // is anonymous
     kLogsIn,  // the answer to ROTATE is due
     kIsUser,  // has logged in
-    kIsLost,  // the answer to ROTATE was lost, so the token may have been replaced
   };
   struct Visitor {
     std::string ns;
     std::string user;
     std::string token;
     std::string old_token;
+    std::string next_token;  // in the answer that is due, if the login needs no other shard
     Stage stage = Stage::kNew;
-    // Where the command is that is not answered.
-    size_t node = 0;
-    uint64_t run = 0;
-    uint64_t epoch = 0;
+    bool unsure = false;   // a login without a clear answer may have replaced the token
+    int64_t requests = 0;  // that the field is promised to count
+    int64_t next_ms = 0;
+    SentCommand sent;
     uint64_t job = 0;  // 0: the login needs no other shard
-    DataLog::At at = DataLog::kEmpty;
   };
   void Begin(Visitor& visitor, SlotsNode& node);
   void LogIn(Visitor& visitor, SlotsNode& node);
-  [[nodiscard]] std::string Await(Visitor& visitor, SlotsNode& node);
-  [[nodiscard]] std::string Visit(const Visitor& visitor, SlotsNode& node) const;
+  void Visit(Visitor& visitor, SlotsNode& node);
+  void Await(Visitor& visitor);
+  void Refused(Visitor& visitor, const Error& error);
 
-  SeededRandom& random_;
+  SlotsCluster& cluster_;
   std::vector<Visitor> visitors_;
+  std::vector<std::string> namespaces_;  // of all who were promised a session
   uint64_t counter_ = 0;
-  uint64_t logins_ = 0;
-  bool finishes_ = false;
 };
 
 }  // namespace cloakroom

@@ -1,36 +1,26 @@
 #include "tests/sim/shard_simulation.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <set>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "store/base/inject_bug.h"
-#include "store/base/log.h"
 #include "store/cluster/cluster_member.h"
 #include "tests/sim/shard_node.h"
-#include "tests/support/seeded_random.h"
+#include "tests/sim/sim_cables.h"
+#include "tests/sim/sim_run.h"
 
 namespace cloakroom {
 namespace {
 
-int64_t traced_ms = 0;  // the virtual time, for the lines that the nodes log
-
 using At = RecordTree::At;
 
-class ShardSimulator {
+class ShardSimulator : public SimRun {
  public:
-  ShardSimulator(uint64_t seed, bool trace, bool calm) : random_(seed), trace_(trace), calm_(calm) {
-    if (trace_) {
-      SetLogSink([](LogLevel /*level*/, std::string_view line) {
-        fmt::print("{:>6}   {}\n", traced_ms, line);
-      });
-    }
+  ShardSimulator(uint64_t seed, bool trace, bool calm) : SimRun(seed, trace), calm_(calm) {
+    if (calm) cables_.Calm();
     const size_t count = calm ? 3 : 3 + random_.Below(3);
     for (size_t i = 0; i < count; ++i) {
       nodes_.push_back(std::make_unique<ShardNode>(records_, random_.Draw()));
@@ -75,19 +65,7 @@ class ShardSimulator {
   }
 
  private:
-  [[nodiscard]] bool good() const { return problem_.empty(); }
   [[nodiscard]] double Part() { return static_cast<double>(random_.Below(1'000'000)) / 1e6; }
-  [[nodiscard]] bool Chance(uint64_t percent) { return random_.Below(100) < percent; }
-  template <typename... Args>
-  void Trace(fmt::format_string<Args...> format, Args&&... args) {
-    if (trace_) fmt::print("{:>6} {}\n", now_ms_, fmt::format(format, std::forward<Args>(args)...));
-  }
-  template <typename... Args>
-  void Problem(fmt::format_string<Args...> format, Args&&... args) {
-    if (!good()) return;
-    problem_ = fmt::format(format, std::forward<Args>(args)...);
-    Trace("PROBLEM {}", problem_);
-  }
   static size_t InStep(const TopologyShard& shard) {
     return static_cast<size_t>(std::count_if(shard.copies.begin(), shard.copies.end(),
                                              [](const ShardCopy& copy) { return copy.in_step; }));
@@ -96,21 +74,16 @@ class ShardSimulator {
   // Processes
 
   void MakeDirectory(ShardNode& node) {
-    if (!node.disk.MakeDirectoryNow("/data") || !node.disk.SyncDirectoryNow("/"))
-      Problem("no directory");
+    if (!node.MakeDirectory()) Problem("no directory");
   }
-
-  static PeerAddress AddressOf(size_t i) { return {"m" + std::to_string(i), 7000}; }
 
   void Start(size_t i) {
     ShardNode& node = *nodes_[i];
     node.leads = node.failed = false;
     node.follows = kNoNode;
     node.asked.clear();
-    const ClusterMember::Options options{.directory = "/data",
-                                         .self = {.host = AddressOf(i).host, .link_port = 7000}};
     auto started = ClusterMember::Start(
-        {node.clock, node.loop, node.disk, node.random}, options,
+        {node.clock, node.loop, node.disk, node.random}, SimHost::OptionsOf(i),
         {.send = [this, i](const PeerAddress& to,
                            std::string bytes) { Send(i, to, std::move(bytes)); },
          .changed = [] {},
@@ -123,10 +96,7 @@ class ShardSimulator {
     if (!started) return Problem("node {} does not start: {}", i, started.error().message);
     node.member = *std::move(started);
     node.member->Begin(node, true);
-    std::vector<PeerAddress> seeds;
-    for (size_t other = 0; other < nodes_.size(); ++other)
-      if (other != i) seeds.push_back(AddressOf(other));
-    if (now_ms_ > 0 || i != 0) node.member->Join(std::move(seeds));
+    if (now_ms_ > 0 || i != 0) node.Join(i, nodes_.size());
     Trace("node {} is {:016x}, at record {} of epoch {}", i, node.member->node(),
           node.newest().sequence, node.newest().epoch);
   }
@@ -202,7 +172,7 @@ class ShardSimulator {
         node.log = records_.Cut(node.log, node.newest().sequence - random_.Below(lost + 1));
         node.disk.Crash();
         node.clock.Reboot();
-        node.starts_ms = now_ms_ + static_cast<int64_t>(random_.Below(2000));
+        node.starts_ms = Within(2000);
         return Trace("node {} loses its power, and {} of {} records", i, lost, node.log);
       }
       case 5:
@@ -218,7 +188,7 @@ class ShardSimulator {
       case 6:
       case 7:
         ++result_.hangs;
-        node.hangs_until_ms = now_ms_ + static_cast<int64_t>(random_.Below(1500));
+        node.hangs_until_ms = Within(1500);
         return Trace("node {} hangs until {}", i, node.hangs_until_ms);
       case 8:
         if (node.member && node.leads) {
@@ -228,18 +198,14 @@ class ShardSimulator {
         }
         return;
       case 9:
-        return cut_.clear();
+        return cables_.Mend();
       case 10:
       case 11:
         node.deposes = true;
         return;
       default:
         ++result_.cut_links;
-        for (size_t other = 0; other < nodes_.size(); ++other) {
-          if (other == i || Chance(30)) continue;
-          if (Chance(70)) cut_.emplace(i, other);
-          if (Chance(70)) cut_.emplace(other, i);
-        }
+        cables_.CutSome(i, nodes_.size(), 30);
         Trace("links of node {} are cut", i);
     }
   }
@@ -247,29 +213,15 @@ class ShardSimulator {
   // Messages, and the records that copies get from their primary
 
   void Later(size_t from, size_t to, std::function<void(ShardNode&)> arrive) {
-    if (cut_.contains({from, to}) || (!calm_ && random_.Below(100) == 0)) return;
-    for (int copies = !calm_ && random_.Below(100) == 0 ? 2 : 1; copies > 0; --copies) {
-      const uint64_t delay_ms = !calm_ && random_.Below(50) == 0 ? random_.Below(600) : 1;
-      network_.emplace(now_ms_ + static_cast<int64_t>(delay_ms), Message{to, arrive});
-    }
-  }
-
-  void Send(size_t from, const PeerAddress& to, std::string bytes) {
-    Later(from, std::stoul(to.host.substr(1)), [from, bytes = std::move(bytes)](ShardNode& node) {
-      static_cast<void>(node.member->Receive(AddressOf(from), bytes));
+    cables_.Send(now_ms_, from, to, [&node = *nodes_[to], arrive = std::move(arrive)] {
+      if (node.member) arrive(node);
     });
   }
 
-  void Deliver() {
-    while (!network_.empty() && network_.begin()->first <= now_ms_) {
-      const Message message = std::move(network_.begin()->second);
-      network_.erase(network_.begin());
-      ShardNode& node = *nodes_[message.to];
-      if (node.member && node.hangs_until_ms > now_ms_)
-        network_.emplace(node.hangs_until_ms, message);
-      else if (node.member)
-        message.arrive(node);
-    }
+  void Send(size_t from, const PeerAddress& to, std::string bytes) {
+    Later(from, SimHost::NumberOf(to), [from, bytes = std::move(bytes)](ShardNode& node) {
+      static_cast<void>(node.member->Receive(SimHost::AddressOf(from), bytes));
+    });
   }
 
   void Feed(size_t i) {
@@ -355,7 +307,7 @@ class ShardSimulator {
     }
     if (!calm_ && random_.Below(3000) == 0) {
       ++result_.pauses;
-      node.hangs_until_ms = now_ms_ + static_cast<int64_t>(random_.Below(800));
+      node.hangs_until_ms = Within(800);
       Trace("node {} pauses within a turn until {}", i, node.hangs_until_ms);
     }
   }
@@ -371,18 +323,14 @@ class ShardSimulator {
   // Time
 
   void Step() {
-    traced_ms = ++now_ms_;
-    Deliver();
+    NextMillisecond();
+    cables_.Deliver(
+        now_ms_, [this](size_t to) { return nodes_[to]->member ? nodes_[to]->hangs_until_ms : 0; });
     for (size_t i = 0; i < nodes_.size(); ++i) {
       ShardNode& node = *nodes_[i];
-      node.behind_ms += node.pace;
-      const auto whole_ms = static_cast<TimeMs>(node.behind_ms);
-      node.clock.Advance(whole_ms);
-      node.behind_ms -= static_cast<double>(whole_ms);
+      node.Tick();
       if (!node.member && now_ms_ >= node.starts_ms) Start(i);
-      if (!node.member || node.hangs_until_ms > now_ms_) continue;
-      node.disk.Poll();
-      node.loop.Poll();
+      if (!node.Poll(now_ms_)) continue;
       if (node.failed) {
         Kill(i, 100);
         continue;
@@ -404,34 +352,21 @@ class ShardSimulator {
   }
 
   void Heal() {
-    cut_.clear();
+    cables_.Calm();
     calm_ = true;
-    for (const auto& node : nodes_) {
-      node->hangs_until_ms = std::min(node->hangs_until_ms, now_ms_);
-      node->starts_ms = std::min(node->starts_ms, now_ms_ + 100);
-    }
+    for (const auto& node : nodes_) node->Heal(now_ms_);
     promises_again_ = false;
     Await("a promise after the faults", [this] { return promises_again_; });
     Trace("there are promises again");
   }
 
-  struct Message {
-    size_t to;
-    std::function<void(ShardNode&)> arrive;
-  };
-
-  SeededRandom random_;
-  const bool trace_;
   bool calm_;
   ShardSimulation result_;
-  std::string problem_;
-  int64_t now_ms_ = 0;
   int64_t lost_ms_ = 0;
   RecordTree records_;
   std::vector<std::unique_ptr<ShardNode>> nodes_;
-  std::multimap<int64_t, Message> network_;  // by when they arrive
-  std::set<std::pair<size_t, size_t>> cut_;  // from one node to another
-  std::set<NodeId> lost_;                    // nodes whose disks are gone
+  SimCables cables_{random_};
+  std::set<NodeId> lost_;  // nodes whose disks are gone
   uint64_t served_epoch_ = 0;
   At promised_ = RecordTree::kEmpty;  // the newest promised record
   bool promises_again_ = false;

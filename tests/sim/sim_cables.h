@@ -19,7 +19,14 @@ class SimCables {
 
   explicit SimCables(SeededRandom& random) : random_(random) {}
 
-  void Cut(size_t from, size_t to) { cut_.emplace(from, to); }
+  /// Cuts some links of `node`, to each of the others of `count` nodes unless it is spared.
+  void CutSome(size_t node, size_t count, uint64_t spared_percent) {
+    for (size_t other = 0; other < count; ++other) {
+      if (other == node || random_.Below(100) < spared_percent) continue;
+      if (random_.Below(100) < 70) cut_.emplace(node, other);
+      if (random_.Below(100) < 70) cut_.emplace(other, node);
+    }
+  }
   void Mend() { cut_.clear(); }
   void Calm() {
     Mend();
@@ -38,11 +45,11 @@ class SimCables {
   ///   busy_until_ms  until when a node hangs, and so its messages wait
   void Deliver(int64_t now_ms, const std::function<int64_t(size_t to)>& busy_until_ms) {
     while (!messages_.empty() && messages_.begin()->first <= now_ms) {
-      const Message message = std::move(messages_.begin()->second);
+      Message message = std::move(messages_.begin()->second);
       messages_.erase(messages_.begin());
       const int64_t until_ms = busy_until_ms(message.to);
       if (until_ms > now_ms)
-        messages_.emplace(until_ms, message);
+        messages_.emplace(until_ms, std::move(message));
       else
         message.arrive();
     }

@@ -8,17 +8,19 @@
 #include "store/base/hash.h"
 #include "store/op/session_op.h"
 #include "store/types/session.h"
+#include "store/types/token.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kClients = 40;
+constexpr size_t kClients = 30;
 constexpr TimeMs kLifeMs = kHourMs;  // of keys and sessions
 constexpr std::string_view kNamespace = "web";
 
 }  // namespace
 
-SlotsClients::SlotsClients(SeededRandom& random) : random_(random), clients_(kClients) {
+SlotsClients::SlotsClients(SlotsCluster& cluster)
+    : cluster_(cluster), random_(cluster.random()), clients_(kClients) {
   for (size_t i = 0; i < clients_.size(); ++i) {
     clients_[i].key = "key:" + std::to_string(i);
     clients_[i].slot = SlotOf(clients_[i].key);
@@ -32,50 +34,27 @@ void SlotsClients::NewToken(Client& client) {
   client.session = Client::Session::kNone;
 }
 
-std::string SlotsClients::Step(int64_t now_ms,
-                               const std::vector<std::unique_ptr<SlotsNode>>& nodes) {
-  // A primary of a new epoch may lack what promised nothing.
-  std::vector<uint64_t> epochs;
-  for (const auto& node : nodes)
-    if (node->member && node->begun) epochs.push_back(node->epoch);
-  std::sort(epochs.begin(), epochs.end());
-  for (const uint64_t epoch : epochs)
-    if (!std::binary_search(epochs_.begin(), epochs_.end(), epoch)) {
-      ++failovers_;
-      epochs_.insert(std::upper_bound(epochs_.begin(), epochs_.end(), epoch), epoch);
-    }
-
+void SlotsClients::Step() {
+  const bool finishes = cluster_.finishes();
   for (Client& client : clients_) {
-    if (client.node != SIZE_MAX) {
-      SlotsNode& node = *nodes[client.node];
-      if (!node.member || node.member->run() != client.run || !node.leads) {
-        client.node = SIZE_MAX;  // the answer is lost
-        if (client.session == Client::Session::kNone && client.kind == Kind::kLogIn)
-          client.session = Client::Session::kMaybe;
-        continue;
-      }
-      if (node.hangs_until_ms > now_ms || !node.member->MayAnswer()) continue;
-      const std::optional<uint64_t> promised = node.member->Promised();
-      if (client.promises && (!promised || *promised < node.records.index(client.at))) continue;
-      if (std::string problem = End(client); !problem.empty()) return problem;
+    if (client.sent.node != nullptr) {
+      const Answer answer = cluster_.Poll(client.sent);
+      if (answer == Answer::kLost && client.kind == Kind::kLogIn)
+        client.session = Client::Session::kMaybe;
+      if (answer != Answer::kCome) continue;
+      if (const std::string problem = End(client); !problem.empty())
+        cluster_.Problem("{}", problem);
       continue;
     }
-    if (client.last || (!finishes_ && random_.Below(20) != 0)) continue;
-    const bool of_session = !finishes_ && random_.Below(2) == 0;
-    const uint32_t slot = of_session ? client.token_slot : client.slot;
-    size_t serving = SIZE_MAX;
-    for (size_t i = 0; i < nodes.size(); ++i) {
-      if (!nodes[i]->member || !nodes[i]->Serves(slot)) continue;
-      if (serving != SIZE_MAX)
-        return fmt::format("nodes {} and {} serve slot {}", serving, i, slot);
-      serving = i;
-    }
-    if (serving == SIZE_MAX || nodes[serving]->hangs_until_ms > now_ms) continue;
+    if (client.last || cluster_.now_ms() < client.next_ms) continue;
+    client.next_ms = cluster_.Within(cluster_.HasTransfer() ? 40 : 120);
+    const bool of_session = !finishes && random_.Below(2) == 0;
+    SlotsNode* const node = cluster_.Serving(of_session ? client.token_slot : client.slot);
+    if (node == nullptr) continue;
     client.kind = of_session ? NextOfSession(client)
-                             : (finishes_ || random_.Below(2) == 0 ? Kind::kRead : Kind::kWrite);
-    Begin(client, serving, *nodes[serving], now_ms);
+                             : (finishes || random_.Below(2) == 0 ? Kind::kRead : Kind::kWrite);
+    Begin(client, *node);
   }
-  return {};
 }
 
 SlotsClients::Kind SlotsClients::NextOfSession(const Client& client) {
@@ -85,18 +64,15 @@ SlotsClients::Kind SlotsClients::NextOfSession(const Client& client) {
   return random_.Below(4) == 0 ? Kind::kLogOut : Kind::kVisit;
 }
 
-void SlotsClients::Begin(Client& client, size_t i, SlotsNode& node, int64_t now_ms) {
+void SlotsClients::Begin(Client& client, SlotsNode& node) {
   Shard& shard = *node.shard;
-  const Keyspace& keys = std::as_const(shard).keys();
-  client.node = i;
-  client.run = node.member->run();
-  client.promises = random_.Below(2) == 0 || client.kind == Kind::kLogOut;
+  const Keyspace& keys = node.keys();
   WriteBatch batch;
   const KeyRef key = keys.Ref(client.key);
   switch (client.kind) {
     case Kind::kWrite:
       client.value = client.issued = ++counter_;
-      client.written_ms = now_ms;
+      client.written_ms = cluster_.now_ms();
       batch.PutString(0, key, std::to_string(client.value), shard.now() + kLifeMs);
       break;
     case Kind::kRead: {
@@ -123,7 +99,6 @@ void SlotsClients::Begin(Client& client, size_t i, SlotsNode& node, int64_t now_
       client.found =
           PutSession(keys.sessions(), client.token, request, {}, shard.now(), random_, batch)
               .has_value();
-      client.seen_ms = now_ms;
       break;
     }
     case Kind::kVisit:
@@ -137,10 +112,7 @@ void SlotsClients::Begin(Client& client, size_t i, SlotsNode& node, int64_t now_
       break;
     }
   }
-  if (!batch.empty()) shard.Commit(batch);
-  node.Collect();
-  client.at = node.log;
-  if (client.promises) shard.copies().awaited = node.records.index(node.log);
+  client.sent = cluster_.Commit(node, batch, random_.Below(2) == 0 || client.kind == Kind::kLogOut);
 }
 
 std::string SlotsClients::CheckRead(const Client& client) const {
@@ -149,6 +121,7 @@ std::string SlotsClients::CheckRead(const Client& client) const {
                        why, client.promised, client.answered, client.issued);
   };
   if (client.value > client.issued) return wrong("which nobody has written");
+  if (client.value != 0 && client.value <= flushed_) return wrong("which was flushed");
   if (client.value < client.promised) return wrong("but a later value was promised");
   if (client.value < client.answered && client.failovers == failovers_)
     return wrong("but a later value was answered, and no failover has lost it");
@@ -157,22 +130,21 @@ std::string SlotsClients::CheckRead(const Client& client) const {
 
 /// Takes the answer to a client's command.
 std::string SlotsClients::End(Client& client) {
-  client.node = SIZE_MAX;
   using Session = Client::Session;
   switch (client.kind) {
     case Kind::kRead:
-      ++reads_;
-      if (finishes_) client.last = true;
+      cluster_.Count(SlotsEvent::kRead);
+      if (cluster_.finishes()) client.last = true;
       return CheckRead(client);
     case Kind::kWrite:
-      ++writes_;
+      cluster_.Count(SlotsEvent::kWrite);
       client.answered = client.value;
       client.failovers = failovers_;
-      if (client.promises) client.promised = client.value;
+      if (client.sent.promises) client.promised = client.value;
       return {};
     case Kind::kLogIn:
       if (!client.found) return fmt::format("nobody can log in to {}", client.key);
-      client.session = client.promises ? Session::kLive : Session::kMaybe;
+      client.session = client.sent.promises ? Session::kLive : Session::kMaybe;
       return {};
     case Kind::kLateLogIn:
       if (!client.found) return {};
@@ -186,7 +158,7 @@ std::string SlotsClients::End(Client& client) {
                            client.token_slot);
       return {};
     case Kind::kLogOut:
-      ++logouts_;
+      cluster_.Count(SlotsEvent::kLogout);
       client.session = Session::kEnded;
       // A failover may have lost the session. Then nothing remembers its token.
       if (!client.found || random_.Below(5) == 0) NewToken(client);
@@ -195,28 +167,30 @@ std::string SlotsClients::End(Client& client) {
   return {};
 }
 
-void SlotsClients::Finish() { finishes_ = true; }
+void SlotsClients::Flushed() {
+  flushed_ = counter_;
+  for (Client& client : clients_) {
+    client.issued = client.promised = client.answered = 0;
+    client.sent = {};
+    NewToken(client);
+  }
+}
 
 bool SlotsClients::IsDone() const {
   return std::all_of(clients_.begin(), clients_.end(),
                      [](const Client& client) { return client.last; });
 }
 
-std::string SlotsClients::CheckDeadlines(
-    int64_t now_ms, const std::vector<std::unique_ptr<SlotsNode>>& nodes) const {
+void SlotsClients::Check() {
   for (const Client& client : clients_) {
-    for (const auto& node : nodes) {
-      if (!node->member || !node->Serves(client.slot)) continue;
-      const Keyspace& keys = std::as_const(*node->shard).keys();
-      const Entry* const entry = keys.Find(0, keys.Ref(client.key), node->shard->now());
-      if (entry == nullptr || client.value != client.issued) continue;
-      const TimeMs left = entry->deadline() - node->shard->now();
-      const TimeMs wanted = kLifeMs - (now_ms - client.written_ms);
-      if (std::abs(left - wanted) > 10'000)
-        return fmt::format("{} ends in {} ms, not in {}", client.key, left, wanted);
-    }
+    const SlotsNode& node = *cluster_.Serving(client.slot);
+    const Entry* const entry = node.keys().Find(0, node.keys().Ref(client.key), node.shard->now());
+    if (entry == nullptr || client.value != client.issued) continue;
+    const TimeMs left = entry->deadline() - node.shard->now();
+    const TimeMs wanted = kLifeMs - (cluster_.now_ms() - client.written_ms);
+    if (std::abs(left - wanted) > 10'000)
+      cluster_.Problem("{} ends in {} ms, not in {}", client.key, left, wanted);
   }
-  return {};
 }
 
 }  // namespace cloakroom

@@ -14,8 +14,7 @@ std::vector<DataLog::At> DataLog::After(At log, At from) const {
   return found;
 }
 
-SlotsNode::SlotsNode(DataLog& its_records, uint64_t seed)
-    : records(its_records), disk(clock, seed), random(~seed) {
+SlotsNode::SlotsNode(DataLog& its_records, uint64_t seed) : SimHost(seed), records(its_records) {
   // The store times of two shards have nothing in common.
   clock.JumpWall(static_cast<TimeMs>(random.Below(100'000'000)));
 }
@@ -54,6 +53,11 @@ void SlotsNode::Learned() {
   if (begun) logins->Learned();
 }
 
+void SlotsNode::SetOptions(const SlotMoves::Options& options) {
+  options_ = options;
+  if (moves) moves->SetOptions(options);
+}
+
 void SlotsNode::Kill() {
   logins.reset();
   moves.reset();
@@ -82,6 +86,7 @@ void SlotsNode::Follow(NodeId primary, const PeerAddress& /*address*/, uint64_t 
   Rest();
   follows = primary;
   epoch = its_epoch;
+  shard->clock().OnConnect();  // the primary may be of a shard with another store time
 }
 
 void SlotsNode::Rest() {
@@ -95,7 +100,10 @@ void SlotsNode::Turn() {
   shard->BeginTurn();
   time_ = shard->clock().state();
   const bool served = std::exchange(serves_, leads && member->Serves());
-  if (!serves_) return logins->Stop();
+  if (!serves_) {
+    promised = leads ? member->Promised().value_or(0) : 0;
+    return logins->Stop();
+  }
   if (!std::exchange(begun, true)) {
     shard->set_following(false);
     shard->BeginTurn();
@@ -107,6 +115,7 @@ void SlotsNode::Turn() {
   if (!served) Learned();
   Collect();
   shard->copies().promised = member->Promised();
+  promised = shard->copies().promised.value_or(0);
   static_cast<void>(moves->Step(300));
   static_cast<void>(logins->Step());
   static_cast<void>(shard->Sweep(64));
@@ -115,6 +124,7 @@ void SlotsNode::Turn() {
 }
 
 void SlotsNode::Collect() {
+  if (shard->newest().sequence == records.index(log)) return;
   shard->log().Read(records.index(log) + 1, [this](const RecordHeader& header, auto ops) {
     log = records.Add(log, header, ops);
   });

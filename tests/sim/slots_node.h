@@ -4,6 +4,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "store/cluster/cluster_member.h"
@@ -11,10 +12,7 @@
 #include "store/node/shard.h"
 #include "store/node/store_clock.h"
 #include "store/slots/slot_moves.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/seeded_random.h"
-#include "tests/support/sim_disk.h"
-#include "tests/support/sim_network.h"
+#include "tests/sim/sim_host.h"
 
 namespace cloakroom {
 
@@ -49,8 +47,8 @@ class DataLog {
   std::deque<Record> records_;
 };
 
-/// A machine with its disk, its copy of a shard, and perhaps a process.
-class SlotsNode final : public ShardHost {
+/// A machine with its copy of a shard.
+class SlotsNode final : public SimHost {
  public:
   SlotsNode(DataLog& its_records, uint64_t seed);
 
@@ -68,39 +66,28 @@ class SlotsNode final : public ShardHost {
   void Collect();
   /// Whether clients may use a slot here now.
   [[nodiscard]] bool Serves(uint32_t slot) const {
-    return begun && member->Serves() && moves->own()[slot] && !moves->held()[slot];
+    return begun && moves->own()[slot] && !moves->held()[slot] && member->Serves();
   }
+  [[nodiscard]] const Keyspace& keys() const { return std::as_const(*shard).keys(); }
+  /// The shard of the epoch in which this node leads or follows.
+  [[nodiscard]] ShardId shard_id() const { return ShardOfEpoch(epoch); }
+  void SetOptions(const SlotMoves::Options& options);
 
   // ShardHost
   [[nodiscard]] Position newest() const override;
   [[nodiscard]] bool Lead(uint64_t its_epoch) override;
   void Follow(NodeId primary, const PeerAddress& address, uint64_t its_epoch) override;
   void Rest() override;
-  void Wake() override {}
 
   DataLog& records;
-  ManualClock clock;
-  SimNetwork loop{clock};
-  SimDisk disk;
-  SeededRandom random;
-
-  std::unique_ptr<ClusterMember> member;  // nullptr: no process runs
   std::unique_ptr<Shard> shard;
   std::unique_ptr<SlotMoves> moves;
   std::unique_ptr<ShardLogins> logins;
-  bool failed = false;
-
-  double pace = 1;
-  double behind_ms = 0;  // of the clock, less than a millisecond
-  int64_t hangs_until_ms = 0;
-  int64_t starts_ms = 0;  // when the next process starts, if there is none
 
   DataLog::At log = DataLog::kEmpty;
   DataLog::At synced = DataLog::kEmpty;
-  bool leads = false;
-  bool begun = false;  // it has begun its epoch
-  NodeId follows = kNoNode;
-  uint64_t epoch = 0;
+  bool begun = false;     // it has begun its epoch
+  uint64_t promised = 0;  // the newest record that all copies in step had in the last turn
 
  private:
   void Load();

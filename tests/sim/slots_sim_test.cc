@@ -14,7 +14,8 @@ namespace {
 // kind of event. Otherwise they would prove little.
 TEST(SlotsSimTest, EachKeyIsInOneShardWhateverHappens) {
   if (const std::optional<uint64_t> seed = OneSeed()) {
-    EXPECT_EQ(SimulateSlots(*seed, std::getenv("CLOAKROOM_SIM_TRACE") != nullptr).problem, "");
+    const bool trace = std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+    EXPECT_EQ(SimulateSlots(*seed, {.trace = trace}).problem, "");
     return;
   }
   SlotsSimulation all;
