@@ -72,13 +72,15 @@ enum class Bug : uint8_t {
   // Slots that move between shards.
   kSendsAbsoluteTimes,       // times are not converted between the store times of two shards
   kMovesBeforeCopiesHaveIt,  // slots change their owner before its copies have the data
-  kMovesTwice,               // a second shard gets slots while the first transfer may still end
+  kMovesDespiteFailover,     // an attempt goes on although one of the two shards has failed over
+  kTakesSecondTarget,        // slots that one shard has got go to another, which a newer plan names
   kDropsLastChanges,         // changes are lost that are made just before the slots are held
   kSweepsBeforeItMoved,      // the source removes the data before the topology names another owner
   kLeavesTombstones,         // tokens of ended sessions do not move
   // Visitors who log in as users of another shard.
   kForgetsRefusedLogin,  // a login is undone, and the other shard may have made the session
   kMovesLoginTooEarly,   // the other shard makes the session while this one may forget that it left
+  kInsertsSuccessorTwice,  // a repeated message makes the user's session again
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

@@ -64,7 +64,7 @@ bool SlotMoves::Fits(const Topology& topology, const SlotAttempt& attempt) const
     return false;
   const TopologyShard* const to = topology.FindShard(to_);
   if (to == nullptr) return false;
-  return InjectBug(Bug::kMovesTwice) ||
+  return InjectBug(Bug::kMovesDespiteFailover) ||
          (from->epoch == attempt.epoch && to->epoch == attempt.to_epoch && to->primary != kNoNode);
 }
 
@@ -93,6 +93,12 @@ bool SlotMoves::Change(Topology& next) {
   SlotTransfer& transfer = own->transfer;
   if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
     export_->Commit();
+    if (InjectBug(Bug::kTakesSecondTarget))
+      transfer.to = plan_
+                        .Next(
+                            next, own->id, [](uint32_t) { return 1; }, 1)
+                        .value_or(transfer)
+                        .to;
     AssignSlots(next, transfer.slots, transfer.to);
     transfer.to = kNoShard;
     transfer.slots.clear();

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "store/base/coding.h"
+#include "store/base/inject_bug.h"
 #include "store/types/policy.h"
 #include "store/types/session_rules.h"
 
@@ -111,7 +112,8 @@ Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& desc
                                  const ArrivalRequest& request, TimeMs now, WriteBatch& batch) {
   MintedSession minted;
   minted.handle = described.handle;
-  const SessionSpace::Found found = space.Find(described.key, now);
+  SessionSpace::Found found = space.Find(described.key, now);
+  if (InjectBug(Bug::kInsertsSuccessorTwice) && found.entry != nullptr) found = {};
   if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
     minted.version = found.view.version;
     minted.deadline = found.view.deadline();

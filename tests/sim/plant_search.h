@@ -37,11 +37,13 @@ class PlantSearch : public testing::TestWithParam<std::pair<Bug, const char*>> {
     EXPECT_EXIT(Search(simulate), HasFound, "")
         << GetParam().second << " was not found in " << kSeedsMax << " seeds";
     if (HasFailure()) return;
-    const char* const problem = progress_->problem.data();
+    const std::string found = problem();
     std::printf("%s: found by seed %llu: %s\n", GetParam().second,
                 static_cast<unsigned long long>(progress_->seed),
-                *problem == '\0' ? "an invariant is broken" : problem);
+                found.empty() ? "an invariant is broken" : found.c_str());
   }
+  /// The problem that the search has found. Empty if a broken invariant has stopped it.
+  [[nodiscard]] std::string problem() const { return progress_->problem.data(); }
 
  private:
   /// The search runs in a process of its own, and reports through shared memory.
