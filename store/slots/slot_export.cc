@@ -105,7 +105,9 @@ void SlotExport::Answered(const SlotsAnswer& answer) {
   if (answer.state == SlotsAnswer::State::kAnew) failed_ = true;
   if (answer.safe > safe_) heard_us_ = clock_.MonotonicUs();
   safe_ = std::max(safe_, InjectBug(Bug::kMovesBeforeCopiesHaveIt) ? answer.taken : answer.safe);
-  while (!sent_.empty() && sent_.front().sequence <= answer.taken) {
+  // The answer that tells what is safe may be lost. So the newest message is repeated until then.
+  const uint64_t done = safe_ < last_ ? std::min(answer.taken, last_ - 1) : answer.taken;
+  while (!sent_.empty() && sent_.front().sequence <= done) {
     sent_.pop_front();
     heard_us_ = clock_.MonotonicUs();
   }
