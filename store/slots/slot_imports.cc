@@ -28,6 +28,7 @@ SlotImports::~SlotImports() { shard_.keys().RemoveChangeObserver(*this); }
 void SlotImports::Learned(const Topology& topology, ShardId shard, uint64_t epoch) {
   self_ = shard;
   epoch_ = epoch;
+  has_slots_ = std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
   topology_.shards.clear();
   if (epoch != 0) topology_.shards = topology.shards;
   std::erase_if(imports_, [this](const auto& each) {
@@ -96,7 +97,7 @@ bool SlotImports::Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t 
     if (!import.queue.empty())
       import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
     // What an earlier attempt has left must go first.
-    const bool ready = sweeper_.IsClean(import.slots);
+    const bool ready = sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     bool is_first = true;  // each sender gets on, however short the slice is
     while (ready && !import.queue.empty() && (is_first || clock_.MonotonicUs() < until_us)) {
       is_first = false;
@@ -114,6 +115,16 @@ bool SlotImports::Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t 
             Encode(SlotsAnswer{import.attempt, import.state, import.taken, import.safe}));
   }
   return more;
+}
+
+/// A shard without slots gets its policies from one sender at a time. Another one might have older
+/// ones.
+bool SlotImports::WaitsForAnother(ShardId from) const {
+  return !has_slots_ && imports_.at(from).taken == 0 &&
+         std::ranges::any_of(imports_, [this](const auto& each) {
+           const auto& [shard, import] = each;
+           return import.taken > 0 && topology_.FindShard(shard)->epoch == import.attempt.epoch;
+         });
 }
 
 void SlotImports::NoteSafe(Import& import, uint64_t safe) {
@@ -174,6 +185,8 @@ bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs sh
 /// Applies an op with the times of this shard. Returns false if the state here does not fit: then
 /// something has changed it that did not come from the other shard.
 bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
+  // A shard with slots gets each policy from the client, and so may have a newer one.
+  if (op.kind == kOpSessionPolicy && has_slots_) return true;
   batch_.Clear();
   if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
     return false;

@@ -77,6 +77,7 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] TimeMs ShiftOf(const Import& import, const Queued& message) const;
   [[nodiscard]] bool ApplyOps(const Import& import, std::string_view ops, TimeMs shift);
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
+  [[nodiscard]] bool WaitsForAnother(ShardId from) const;
   void NoteSafe(Import& import, uint64_t safe);
   void Spoil(uint32_t slot);
   void SpoilAll();
@@ -89,6 +90,7 @@ class SlotImports final : public ChangeObserver {
   Topology topology_;  // what matters of the newest one
   ShardId self_ = kNoShard;
   uint64_t epoch_ = 0;
+  bool has_slots_ = false;
   std::map<ShardId, Import> imports_;  // by where they come from
   SlotSet slots_;
   bool applies_ = false;
