@@ -159,7 +159,7 @@ class Planner {
         ++chosen;
       }
     }
-    return true;
+    return chosen > 0;  // the nodes may be set aside already, and not be free yet
   }
 
   /// The replica that a shard should keep beside those in `kept`: if possible one on another host
