@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kVisitors = 12;
+constexpr size_t kVisitors = 16;
 
 /// Whether a token gives access.
 bool Opens(const SlotsNode& node, const std::string& token) {
@@ -33,6 +33,8 @@ void LoginClients::Step() {
     }
     if (cluster_.finishes() || cluster_.now_ms() < visitor.next_ms) continue;
     visitor.next_ms = cluster_.Within(120);
+    // Some visitors give up. Another login would replace a session that the last one has left.
+    if (visitor.unsure && cluster_.OneIn(2)) visitor.stage = Stage::kNew;
     const uint32_t slot = visitor.stage == Stage::kNew
                               ? static_cast<uint32_t>(cluster_.random().Below(kSlotCount))
                               : SlotOf(visitor.token);
@@ -137,7 +139,7 @@ void LoginClients::Visit(Visitor& visitor, SlotsNode& node) {
                                                     "requests", 1, node.shard->now(), batch);
   if (!requests) return wrong("the new token does not work");
   if (*requests <= visitor.requests) return wrong("the session has lost a change");
-  if (cluster_.OneIn(4))
+  if (cluster_.OneIn(3))
     visitor.stage = Stage::kNew;
   else
     visitor.sent = cluster_.Commit(node, batch);

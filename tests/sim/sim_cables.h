@@ -19,6 +19,7 @@ class SimCables {
 
   explicit SimCables(SeededRandom& random) : random_(random) {}
 
+  void Cut(size_t from, size_t to) { cut_.emplace(from, to); }
   /// Cuts some links of `node`, to each of the others of `count` nodes unless it is spared.
   void CutSome(size_t node, size_t count, uint64_t spared_percent) {
     for (size_t other = 0; other < count; ++other) {

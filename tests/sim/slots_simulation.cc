@@ -71,7 +71,8 @@ class SlotsSimulator : public SlotsCluster {
     SlotsNode& node = *nodes_[i];
     ClusterMember::Options options = SimHost::OptionsOf(i);
     options.settings = ShardRules::SettingsOf(1, 0);
-    watches_[i] = BandwidthWatch(bytes_per_second_);
+    watches_[i] = BandwidthWatch();
+    watches_[i].SetLimit(bytes_per_second_);
     const Result<void> started =
         node.Start(options,
                    {.send = [this, i](const PeerAddress& to,
@@ -121,7 +122,7 @@ class SlotsSimulator : public SlotsCluster {
     bytes_per_second_ = bytes_per_second;
     for (size_t i = 0; i < nodes_.size(); ++i) {
       nodes_[i]->SetOptions(MovesOf(i));
-      watches_[i] = BandwidthWatch(bytes_per_second);
+      watches_[i].SetLimit(bytes_per_second);
     }
   }
 
@@ -160,7 +161,7 @@ class SlotsSimulator : public SlotsCluster {
   void Fault() {
     const size_t i = random_.Below(nodes_.size());
     SlotsNode& node = *nodes_[i];
-    switch (random_.Below(10)) {
+    switch (random_.Below(11)) {
       case 0:
       case 1:
       case 2:
@@ -192,11 +193,24 @@ class SlotsSimulator : public SlotsCluster {
         return Trace("node {} is to be removed", i);
       case 7:
         return cables_.Mend();
+      case 8:
+        return Doom(i);
       default:
         Count(SlotsEvent::kCutLinks);
         cables_.CutSome(i, nodes_.size(), 50);
         Trace("links of node {} are cut", i);
     }
+  }
+
+  /// Keeps a primary's records from its copies, and has it killed soon. So a failover loses what
+  /// other shards may have heard of.
+  void Doom(size_t i) {
+    if (!nodes_[i]->member || !nodes_[i]->begun || doomed_ms_ > now_ms_) return;
+    for (size_t copy = 0; copy < nodes_.size(); ++copy)
+      if (nodes_[copy]->follows == nodes_[i]->member->node()) cables_.Cut(i, copy);
+    doomed_ = i;
+    doomed_ms_ = Within(150) + 1;
+    Trace("node {} is cut off from its copies", i);
   }
 
   void Send(size_t from, const PeerAddress& to, std::string bytes) {
@@ -233,10 +247,16 @@ class SlotsSimulator : public SlotsCluster {
 
   void Step() {
     NextMillisecond();
+    if (now_ms_ == doomed_ms_ && nodes_[doomed_]->member) {
+      Count(SlotsEvent::kKill);
+      Kill(doomed_, 800);
+      cables_.Mend();
+    }
     cables_.Deliver(now_ms_, [this](size_t to) { return nodes_[to]->hangs_until_ms; });
     for (size_t i = 0; i < nodes_.size(); ++i) {
       SlotsNode& node = *nodes_[i];
       node.Tick();
+      watches_[i].Tick();
       if (!node.member && now_ms_ >= node.starts_ms) Start(i);
       if (!node.Poll(now_ms_)) continue;
       if (node.failed) {
@@ -244,9 +264,9 @@ class SlotsSimulator : public SlotsCluster {
         continue;
       }
       node.Turn();
+      if (!watches_[i].EndTurn(node.moves->held().any())) Problem("node {} sends too fast", i);
       if (node.begun && epochs_.insert(node.epoch).second)
         for (const auto& workload : workloads_) workload->Appointed(node);
-      if (!watches_[i].Tick(node.moves->held().any())) Problem("node {} sends too fast", i);
       if (node.leads) Feed(i);
       if (random_.Below(200) == 0) node.synced = node.log;
     }
@@ -347,6 +367,8 @@ class SlotsSimulator : public SlotsCluster {
   std::vector<BandwidthWatch> watches_;  // one for each node
   std::set<uint64_t> epochs_;            // in which a node has served
   int64_t lost_ms_ = 0;
+  size_t doomed_ = 0;  // the node that is killed at doomed_ms_
+  int64_t doomed_ms_ = 0;
 };
 
 }  // namespace
