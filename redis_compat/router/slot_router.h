@@ -41,6 +41,8 @@ class SlotRouter {
   [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {
     return owners_.OwnerOf(static_cast<uint16_t>(slot));
   }
+  /// See OwnersNumber.
+  [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
   /// How often slots have got other owners. 0: no topology is known.
   [[nodiscard]] uint64_t moves() const { return moves_; }
 
@@ -74,7 +76,7 @@ class SlotRouter {
   std::set<ShardId> with_slots_ = {0};
   ShardId own_ = kNoShard;
   ShardId keyless_ = 0;
-  uint64_t owners_number_ = 0;  // see OwnersNumber
+  uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
   std::set<std::string, std::less<>> scattered_;  // namespaces: see kScatteredSetting
 };

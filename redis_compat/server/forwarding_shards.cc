@@ -1,5 +1,7 @@
 // Requests in a cluster of several shards.
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -142,6 +144,12 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
   route.Gather(std::move(gathering));
   Gathering& all = *route.gathering();
   const bool repeatable = IsRepeatable(*command.spec);
+  if (of_data) {  // this node must agree, too: it leaves out shards that it believes to have no
+                  // slots
+    const size_t own = all.ExpectOwners();
+    all.Append(own, fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
+    all.End(own);
+  }
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
     // A shard without slots may have been drained, so that its nodes can be stopped.

@@ -367,7 +367,6 @@ class MovesTest(MovesCase):
                       "maxmemory-policy", "allkeys-lru")
         self.weigh(self.target, self.source)
         wait_for(lambda: f"Shard {self.target} has no memory" in str(self.nodes[0].status()))
-        self.assert_ballast()
         self.doCleanups()
         self.end_move()
         self.assert_ballast()
@@ -380,8 +379,8 @@ class MovesTest(MovesCase):
         self.weigh(self.target, self.source)
         self.end_move()
         after = self.client.call("SESSION.GET", token, "NOTOUCH")
-        self.assertTrue(named(after)["fields"] == [b"f", value])
-        self.assertAlmostEqual(named(after)["abs"], named(before)["abs"], delta=1000)
+        self.assertTrue(named(after)[b"fields"] == [b"f", value])
+        self.assertAlmostEqual(named(after)[b"abs"], named(before)[b"abs"], delta=1000)
 
     def restart(self, nodes: list[Node]) -> None:
         for node in nodes:

@@ -16,7 +16,7 @@ def token(user: str, number: int) -> str:
 
 def handles(client: Connection, ns: str, user: str) -> set[bytes]:
     sessions = client.call("SESSION.LIST", ns, user, "COUNT", 1000)[1]
-    return {named(session)["handle"] for session in sessions}
+    return {named(session)[b"handle"] for session in sessions}
 
 
 class UsersTest(ShardsCase):
@@ -36,7 +36,7 @@ class UsersTest(ShardsCase):
             live = [each for each in range(i + 1)
                     if client.call("SESSION.GET", token("ana", each), "NOTOUCH") is not None]
             self.assertEqual(live, list(range(max(i - 2, 0), i + 1)))
-        self.assertEqual(named(client.call("SESSION.STATS", "evict"))["evicted"], 27)
+        self.assertEqual(named(client.call("SESSION.STATS", "evict"))[b"evicted"], 27)
         client.call("SESSION.PUT", "evict", token("ana", 29), "ana", "FIELDS", 1, "cart", 3)
         self.assertEqual(len(handles(client, "evict", "ana")), 3, "a replacement evicts nothing")
 
@@ -71,8 +71,8 @@ class UsersTest(ShardsCase):
             made = named(client.call(*words, "MAX", 2, "EVICT"))
             after = handles(client, "ways", user)
             self.assertEqual(len(after), 2)
-            self.assertIn(made["handle"], after)
-            self.assertEqual(sorted(made["evicted"]), sorted(before - after))
+            self.assertIn(made[b"handle"], after)
+            self.assertEqual(sorted(made[b"evicted"]), sorted(before - after))
 
     def check_logins_at_once(self, client: Connection) -> None:
         def logs_in(ns: str, number: int) -> bool:
@@ -95,7 +95,7 @@ class UsersTest(ShardsCase):
         for i in range(1200):
             client.call("SESSION.PUT", "many", token("bot", i), "bot")
         made = named(client.call("SESSION.CREATE", "many", "bot", "MAX", 5, "EVICT"))
-        self.assertEqual(len(made["evicted"]), 1000)
+        self.assertEqual(len(made[b"evicted"]), 1000)
         self.assertEqual(len(handles(client, "many", "bot")), 5)
 
     def check_revocation(self, client: Connection) -> None:
@@ -130,7 +130,7 @@ class UsersTest(ShardsCase):
         self.nodes[2].start()
         with self.assertRaisesRegex(ReplyError, f"^PARTIAL max is .*3 in shard {shard}"):
             client.call("SESSION.POLICY", "evict")
-        self.assertEqual(named(client.call("SESSION.POLICY", "evict", "SET", "max", 7))["max"], 7)
+        self.assertEqual(named(client.call("SESSION.POLICY", "evict", "SET", "max", 7))[b"max"], 7)
         self.assertEqual(handles(client, "evict", user), set())
 
 
