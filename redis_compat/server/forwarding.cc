@@ -29,6 +29,7 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
 
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   if (shard == router_.home()) is_here_ = is_here;
+  if (control_.cluster() != nullptr) held_ = control_.cluster()->held_slots();
   ShardWay& way = shards_[shard];
   ++way.changes;
   way.changed_us = changed_us_ = clock_.MonotonicUs();
@@ -47,6 +48,7 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
 void Forwarding::TopologyChanged() {
   const ClusterControl* const cluster = control_.cluster();
   if (cluster == nullptr || cluster->topology() == nullptr) return;
+  held_ = cluster->held_slots();
   const ShardId home = router_.home();
   if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
   if (router_.home() != home) is_here_ = false;  // the node will say when it serves again

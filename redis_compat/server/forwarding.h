@@ -86,6 +86,18 @@ class Forwarding {
     kPaused,     // it must wait for the end of CLIENT PAUSE, or until a slot has moved
     kElsewhere,  // another node must get it: the client's own node will see to that
   };
+  /// Whether a request is surely to be executed here: it has one key, which this node serves, and
+  /// no reply must come before its own. Otherwise Take decides.
+  [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
+                                   const KeyRef& first_key) const {
+    constexpr uint32_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
+    const ClientState& client = connection.client;
+    const uint32_t slot = first_key.position.slot;
+    return held_ != nullptr && is_here_ && !misroutes_ && (spec.flags & kSpecial) == 0 &&
+           spec.keys.first == spec.keys.last && first_key.bytes.data() != nullptr &&
+           !client.in_multi && !client.queues_for_primary && connection.route == nullptr &&
+           router_.OwnerOf(slot) == router_.own() && !(*held_)[slot];
+  }
   /// Decides about the next request of a client.
   ///   command  nullptr: unknown, or the request is malformed
   ///   bytes    the whole request
@@ -184,6 +196,7 @@ class Forwarding {
   std::unique_ptr<Timer> retry_timer_;
 
   SlotRouter router_;
+  const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots
   std::map<ShardId, ShardWay> shards_;
   bool is_here_ = false;      // whether this node is the primary of its shard
   bool holds_aware_ = false;  // a cluster-aware client waits for a primary

@@ -11,6 +11,9 @@ namespace cloakroom {
 bool Turn::Forwards(const Item& item) {
   Connection& connection = *item.connection;
   const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  if (command != nullptr &&
+      forwarding_->IsPlainlyHere(connection, *command->spec, item.prepared.first_key)) [[likely]]
+    return false;
   switch (forwarding_->Take(connection, command, Words(item), item.prepared.first_key,
                             connection.input().unread().substr(0, item.bytes))) {
     case Forwarding::Verdict::kHere:

@@ -90,7 +90,8 @@ void SlotExport::SendPiece() {
                                               .now = filled_,
                                               .ops = piece,
                                               .wall = ToWall(filled_, shard_.ahead()),
-                                              .goes_on = !unsent_.empty()})});
+                                              .goes_on = !unsent_.empty(),
+                                              .is_held = holds_})});
   send_(sent_.back().payload);
 }
 

@@ -84,6 +84,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   }
   if (import.attempt != attempt) return;
   import.from = from;
+  if (message.sequence > import.taken + import.queue.size()) import.is_held = message.is_held;
   if (message.sequence == import.taken + import.queue.size() + 1 &&
       import.queue.size() < QueueMax(import, message))
     import.queue.push_back({std::string(message.ops), message.now, message.wall, message.goes_on});
@@ -91,7 +92,8 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
     import.answers = true;  // it has come before
 }
 
-bool SlotImports::Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t own) {
+bool SlotImports::Step(std::optional<int64_t> until_us, std::optional<uint64_t> safe,
+                       uint64_t own) {
   bool more = false;
   for (auto& [shard, import] : imports_) {
     if (!import.queue.empty())
@@ -99,7 +101,8 @@ bool SlotImports::Step(int64_t until_us, std::optional<uint64_t> safe, uint64_t 
     // What an earlier attempt has left must go first.
     const bool ready = sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     bool is_first = true;  // each sender gets on, however short the slice is
-    while (ready && !import.queue.empty() && (is_first || clock_.MonotonicUs() < until_us)) {
+    while (ready && !import.queue.empty() &&
+           (import.is_held || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
       is_first = false;
       if (import.state != SlotsAnswer::State::kAnew && !Apply(import, import.queue.front())) break;
       import.queue.pop_front();

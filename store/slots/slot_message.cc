@@ -7,6 +7,9 @@
 namespace cloakroom {
 namespace {
 
+constexpr uint64_t kGoesOn = 1;
+constexpr uint64_t kIsHeld = 2;
+
 void AppendAttempt(std::string& out, const SlotAttempt& attempt) {
   AppendVarint(out, attempt.from);
   for (const uint64_t number : {attempt.epoch, attempt.to_epoch, attempt.number, attempt.attempt})
@@ -36,7 +39,7 @@ std::string Encode(const SlotsMessage& message) {
   AppendVarint(out, message.sequence);
   AppendVarint(out, static_cast<uint64_t>(message.now));
   AppendVarint(out, static_cast<uint64_t>(message.wall));
-  AppendVarint(out, message.goes_on ? 1 : 0);
+  AppendVarint(out, (message.goes_on ? kGoesOn : 0) | (message.is_held ? kIsHeld : 0));
   out += message.ops;
   return out;
 }
@@ -79,7 +82,9 @@ Result<SlotsMessage> DecodeSlotsMessage(std::string_view bytes) {
   message.now = static_cast<TimeMs>(now);
   const uint64_t wall = in.Varint();
   message.wall = static_cast<TimeMs>(wall);
-  message.goes_on = in.Varint() != 0;
+  const uint64_t flags = in.Varint();
+  message.goes_on = (flags & kGoesOn) != 0;
+  message.is_held = (flags & kIsHeld) != 0;
   message.ops = in.Bytes(in.left());
   if (!in.ok() || std::max(now, wall) > static_cast<uint64_t>(kDeadlineMax) ||
       message.sequence == 0)

@@ -39,6 +39,7 @@ struct SlotsMessage {
   std::string_view ops;
   TimeMs wall = 0;       // the sender's wall clock at `now`
   bool goes_on = false;  // `ops` ends within an op, whose rest follows in the next message
+  bool is_held = false;  // clients wait for the slots
 };
 
 /// What a shard that hands over slots tells all nodes, for people.

@@ -168,17 +168,18 @@ uint64_t SlotMoves::OwnRecord() const {
 bool SlotMoves::Step(int64_t slice_us) {
   if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
   if (has_transfer_ && reports_.IsDue()) Report();
-  // While slots are held, clients wait for the move.
-  if (!pace_.MayWork() && held_.none()) return false;
+  const bool has_time = pace_.MayWork();
   const int64_t began_us = clock_.MonotonicUs();
-  bool more = imports_.Step(began_us + slice_us,
+  const int64_t until_us = began_us + slice_us;
+  bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt,
                             HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
+  if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
   // Without clients nobody is troubled by what is left, and the slots arrive sooner.
   const bool sweeps = held_.none() && (!sends || pace_.has_clients());
-  if ((sweeps && Sweep(began_us + slice_us)) || sends) more = true;
-  pace_.Worked(clock_.MonotonicUs() - began_us);
+  if ((sweeps && Sweep(until_us)) || sends) more = true;
+  if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);
   return more && (pace_.MayWork() || held_.any());
 }
 

@@ -165,8 +165,9 @@ void Proposer::Refused(NodeId from, const RegisterMessage& message) {
 
 void Proposer::Learned(TopologyDocumentPtr newest) {
   newest_ = std::move(newest);
+  // A pause leaves time to another proposer, which has succeeded now.
   const bool overtaken =
-      phase_ == Phase::kAsks ||
+      phase_ == Phase::kAsks || phase_ == Phase::kPauses ||
       (phase_ == Phase::kProposes && proposed_->topology.version <= newest_->topology.version);
   if (!overtaken) return;
   phase_ = Phase::kIdle;
@@ -184,7 +185,10 @@ void Proposer::TimedOut() {
 
 void Proposer::Pause() {
   phase_ = Phase::kPauses;
-  timer_->Start(static_cast<TimeMs>(random_.Below(static_cast<uint64_t>(pause_ms_) + 1)));
+  // After a shorter pause, the next attempt would refuse the other proposer before it is done.
+  const TimeMs least_ms = pause_ms_ / 3;
+  timer_->Start(least_ms + static_cast<TimeMs>(
+                               random_.Below(static_cast<uint64_t>(pause_ms_ - least_ms) + 1)));
   pause_ms_ = std::min(2 * pause_ms_, kPauseMaxMs);
 }
 

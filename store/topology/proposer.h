@@ -50,7 +50,8 @@ class Proposer {
   void Accepted(NodeId from, const RegisterMessage& message);
   void Refused(NodeId from, const RegisterMessage& message);
 
-  /// A newer document is known to be chosen. An attempt that this has overtaken ends.
+  /// A newer document is known to be chosen. An attempt that this has overtaken ends, and so does a
+  /// pause.
   void Learned(TopologyDocumentPtr newest);
   /// A ballot has been seen. Later attempts will be above it.
   void Saw(const Ballot& ballot);
