@@ -113,8 +113,10 @@ def run_move(context: typing.Any) -> typing.Any:
             else:
                 load(site.owner_of(0), "--workload", "set", "--preload-only", "--keys", count,
                      "--value-size", SESSION_BYTES, "--expire", 1800, "--pipeline", 16)
-                site.prepare()
-            took_s = add_shard(site, 2)
+            site.prepare()
+            begin_s = time.monotonic()
+            site.level()
+            took_s = time.monotonic() - begin_s
         return {"seconds": took_s, "mb_per_s": count / 2 * SESSION_BYTES / 1e6 / took_s}
 
     return context.each(measure), {}

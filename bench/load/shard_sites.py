@@ -39,6 +39,22 @@ class Shards:
 
     def grow(self, count: int) -> None:
         """Adds nodes until there are `count` shards, and waits until each has its share."""
+        self.start_nodes(count)
+        while not is_level(self.nodes[0], count):
+            time.sleep(0.05)  # the node that is asked is measured
+
+    def prepare(self) -> None:
+        """Starts the nodes of a further shard, which gets no slots yet."""
+        count = len(self.nodes[0].status()["shards"]) + 1
+        self.nodes[0].call("CLUSTER", "SET", "MOVES", "NO")
+        self.start_nodes(count)
+        wait_for(lambda: self.nodes[0].status()["slots_to_move"] > 0)
+
+    def level(self) -> None:
+        self.nodes[0].call("CLUSTER", "SET", "MOVES", "YES")
+        self.grow(len(self.nodes) // (1 + self.replicas))
+
+    def start_nodes(self, count: int) -> None:
         while len(self.nodes) < count * (1 + self.replicas):
             node = Node()
             node.under = pinned(self.core)
@@ -48,8 +64,6 @@ class Shards:
             if not self.nodes:
                 node.call("CLUSTER", "CREATE")
             self.nodes.append(node)
-        while not is_level(self.nodes[0], count):
-            time.sleep(0.05)  # the node that is asked is measured
 
     def server(self, number: int) -> servers.Server:
         server = self.nodes[number].server

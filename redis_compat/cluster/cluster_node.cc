@@ -290,7 +290,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   }
   if (event_relay_.any()) event_relay_.Flush(member_->topology()->ShardWith(self()));
   if (!is_here_) return false;
-  moves_->Served(served);
+  moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);
   if (logins_->Step()) more = true;
   const bool waits = moves_->any_under_way() || !logins_->idle();

@@ -93,7 +93,9 @@ bool ShardLogins::Step() {
   arrivals_.Step(safe);
   if (!checks_.idle()) checks_.Step();
   if (!answers_.idle()) answers_.Step(safe);
-  return far_.Step(safe) || answers_.is_asked() || checks_.is_answered();
+  // A node with clients has turns enough for the search.
+  const bool searches = far_.Step(safe) && !moves_.has_clients();
+  return searches || answers_.is_asked() || checks_.is_answered();
 }
 
 }  // namespace cloakroom

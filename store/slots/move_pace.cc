@@ -21,13 +21,17 @@ void MovePace::SetBandwidth(uint64_t bytes_per_second) {
   if (std::exchange(bandwidth_, bytes_per_second) != bytes_per_second) bytes_ = 0;
 }
 
+void MovePace::Served(size_t requests, int64_t now_us) {
+  requests_ += requests;
+  const int64_t span_us = now_us - counted_us_;
+  if (span_us < kCountUs) return;
+  has_clients_ = static_cast<int64_t>(requests_) * 1'000'000 >= kRequestsMin * span_us;
+  requests_ = 0;
+  counted_us_ = now_us;
+}
+
 bool MovePace::MayWork() {
   const int64_t now_us = clock_.MonotonicUs();
-  if (const int64_t span_us = now_us - counted_us_; span_us >= kCountUs) {
-    const auto requests = static_cast<int64_t>(std::exchange(requests_, 0));
-    has_clients_ = requests * 1'000'000 >= kRequestsMin * span_us;
-    counted_us_ = now_us;
-  }
   const auto passed_us = static_cast<double>(now_us - std::exchange(refilled_us_, now_us));
   const auto bandwidth = static_cast<double>(bandwidth_);
   bytes_ = std::min(bytes_ + bandwidth * passed_us / 1e6, bandwidth * kSavedS);

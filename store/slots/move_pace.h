@@ -15,10 +15,10 @@ class MovePace {
 
   /// 0: no limit. What was overdrawn under another limit is forgiven.
   void SetBandwidth(uint64_t bytes_per_second);
-  /// Counts requests of clients.
-  void Served(size_t requests) { requests_ += requests; }
+  /// Counts requests of clients. Called in each turn, with the time of the monotonic clock.
+  void Served(size_t requests, int64_t now_us);
 
-  /// Whether the node has time for moves now. Called before the other functions below.
+  /// Whether the node has time for moves now. Called before MaySend.
   [[nodiscard]] bool MayWork();
   [[nodiscard]] bool has_clients() const { return has_clients_; }
   void Worked(int64_t duration_us);

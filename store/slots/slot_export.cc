@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kPieceBytesMax = size_t{128} << 10;  // of one message
-constexpr size_t kUnderWayMax = 32;                   // messages that are not applied yet
+constexpr size_t kUnderWayMax = 16;                   // messages that are not applied yet
 constexpr size_t kFewChanges = 256;                   // so many are sent while the slots are held
 constexpr int64_t kRepeatUs = 300'000;
 constexpr int64_t kHoldMaxUs = 300'000;

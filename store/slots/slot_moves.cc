@@ -12,6 +12,10 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
+constexpr int64_t kFlowsUs =
+    100'000;  // after a longer time without a full slice, sending has paused
+// Clients change what has been sent, and a slow transfer is longer at risk of a failover.
+constexpr uint64_t kSmallerForClients = 4;
 constexpr size_t kSweepStepsMax = 16;  // in one turn
 
 TopologyShard* ShardIn(Topology& topology, ShardId id) {
@@ -120,7 +124,7 @@ bool SlotMoves::Change(Topology& next) {
   const uint64_t each = EntryBytes();
   std::optional<SlotTransfer> following = plan_.Next(
       next, own->id, [&](uint32_t slot) { return each * EntriesIn(slot); },
-      options_.transfer_bytes);
+      options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1));
   if (!following && is_newest) level_version_ = next.version;
   if (!following) return changes;
   following->number = transfer.number + 1;
@@ -176,9 +180,10 @@ bool SlotMoves::Step(int64_t slice_us) {
   if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
-  // Without clients nobody is troubled by what is left, and the slots arrive sooner.
-  const bool sweeps = held_.none() && (!sends || pace_.has_clients());
-  if ((sweeps && Sweep(until_us)) || sends) more = true;
+  if (sends) sent_us_ = began_us;
+  // Without clients nobody is troubled by what is left, and the slots arrive sooner if it waits.
+  const bool may_wait = !pace_.has_clients() && imports_.empty() && began_us - sent_us_ < kFlowsUs;
+  if ((held_.none() && !may_wait && Sweep(until_us)) || sends) more = true;
   if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);
   return more && (pace_.MayWork() || held_.any());
 }

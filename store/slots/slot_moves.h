@@ -26,8 +26,8 @@ class SlotMoves {
  public:
   struct Options {
     uint64_t hash_seed = 0;
-    uint64_t transfer_bytes = size_t{64} << 20;  // about how much one transfer moves
-    uint64_t bytes_per_second = 0;               // 0: no limit
+    uint64_t transfer_bytes = size_t{256} << 20;  // about how much one transfer moves
+    uint64_t bytes_per_second = 0;                // 0: no limit
   };
   /// `released` is called when slots are not held any more. They may belong to another shard then.
   SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
@@ -38,7 +38,7 @@ class SlotMoves {
     pace_.SetBandwidth(options.bytes_per_second);
   }
   /// Counts requests of clients. While there are many, moves leave most of the time to them.
-  void Served(size_t requests) { pace_.Served(requests); }
+  void Served(size_t requests, int64_t now_us) { pace_.Served(requests, now_us); }
   /// `is_busy` tells whether something is under way in these slots that must end before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
   /// Called when the topology or this node's role has changed.
@@ -71,6 +71,8 @@ class SlotMoves {
   [[nodiscard]] bool any_under_way() const {
     return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_;
   }
+  /// Whether the node is busy with clients: see MovePace.
+  [[nodiscard]] bool has_clients() const { return pace_.has_clients(); }
   /// What the shards that hand over slots have told lately.
   [[nodiscard]] std::vector<SlotsReport> reports() const { return reports_.Newest(); }
 
@@ -107,6 +109,7 @@ class SlotMoves {
   uint64_t attempts_ = 0;
   int64_t begins_from_us_ = 0;  // when the next attempt may begin
   uint64_t sent_bytes_ = 0;
+  int64_t sent_us_ = 0;         // when a slice was too short for what could be sent
   uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over
   uint64_t swept_epoch_ = 0;    // in which all slots of other shards were given to the sweeper
   bool has_transfer_ = false;   // by the newest topology

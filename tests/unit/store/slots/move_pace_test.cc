@@ -15,7 +15,7 @@ class MovePaceTest : public testing::Test {
     sent_bytes = 0;
     for (int ms = 0; ms < 1000; ++ms) {
       clock.Advance(1);
-      pace.Served(requests_a_ms);
+      pace.Served(requests_a_ms, clock.MonotonicUs());
       for (int steps = 0; steps < 10 && pace.MayWork() && pace.MaySend(); ++steps) {
         pace.Worked(100);
         pace.Sent(bytes);
