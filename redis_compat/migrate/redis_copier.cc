@@ -172,7 +172,9 @@ Result<void> RedisCopier::Begin() {
     const uint64_t count =
         std::accumulate(remote_keys_.begin(), remote_keys_.end(), uint64_t{0},
                         [](uint64_t sum, const auto& db) { return sum + db.second; });
-    if (count > 0 && !ours && !options_.replace)
+    // A cluster may have executed other commands of a transaction, and not that for the marker.
+    const bool lacks_marker = begun() && !epochs_.empty() && marker_.empty();
+    if (count > 0 && !ours && !lacks_marker && !options_.replace)
       return Fail(Code::kUnavailable,
                   "it holds {} keys that are no copy of ours; REPLACE would delete them", count);
     options_.replace = false;  // after another loss, the data may be somebody else's

@@ -52,7 +52,7 @@ Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
   if (cap.max != 0 && !IsScattered(ns)) cap = {};  // one shard has all sessions of the user
   // Only the user's shard is sure to know of a REVOKE ALL.
   const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.Owns(SlotOf(user));
-  if (cap.max == 0 && !may_be_revoked) return true;
+  if (cap.max == 0 && (!may_be_revoked || goes_far_)) return true;
   if (ctx_.client.in_exec)
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
@@ -129,6 +129,11 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     // PUT has made the session here, and it stays.
     const SessionSpace::Found found = sessions.Find(token.key, ctx_.now);
     if (IsLive(found) && !found.view.anonymous()) return std::nullopt;
+    goes_far_ = true;
+    // Nothing may be evicted for a login that cannot succeed.
+    if (IsLive(found) && IsScattered(sessions.NamespaceOf(found.view).name))
+      if (const Result<void> fits = logins->CheckSize(found.key); !fits)
+        return tl::unexpected(fits.error());
     const Result<bool> agree = AgreeToRotate(token);
     if (!agree) return tl::unexpected(agree.error());
     if (!*agree) return MintedSession();
@@ -137,7 +142,8 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
                          .user = std::string(*request.user),
                          .auth_at = request.auth_at,
                          .cap = request.cap,
-                         .login_key = std::string(request.login_key)});
+                         .login_key = std::string(request.login_key),
+                         .auth_wall = options_.get(kOptAuthAt, options_.auth_at)});
   }
   std::optional<Result<MintedSession>> outcome = logins->OutcomeOf(job);
   if (!outcome) {

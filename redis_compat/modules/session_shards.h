@@ -53,6 +53,7 @@ class OtherShards {
   const SessionOptions& options_;
   ClusterControl* const cluster_;  // nullptr: there is no cluster
   UserChecks* const checks_;       // nullptr: no other shard can be asked
+  bool goes_far_ = false;          // the user's shard will get the session, and check AUTHAT then
 };
 
 }  // namespace cloakroom

@@ -42,6 +42,11 @@ class Gathering {
   size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
   void Append(size_t part, std::string_view piece) { parts_[part].reply += piece; }
   void End(size_t part);
+  /// Gives a part its whole reply.
+  void Settle(size_t part, std::string_view reply) {
+    Append(part, reply);
+    End(part);
+  }
   /// Called in place of End if there will be no answer, because the shard is not there any more.
   void Drop(size_t part);
   /// Called when a part will be answered anew.

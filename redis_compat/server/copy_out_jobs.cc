@@ -6,6 +6,7 @@
 
 #include "redis_compat/migrate/redis_url.h"
 #include "store/base/log.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 
@@ -63,11 +64,13 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
                                            changed_();
                                          });
   config_.NoteCopyOut(url);
-  resumes_ = false;
+  has_all_ = shard_.keys().sessions().OwnsAll();
+  if (!has_all_) Log(LogLevel::kWarning, "Only the slots of this node's shard are copied out");
   return jobs_;
 }
 
 void CopyOutJobs::Stop(bool now) {
+  if (std::exchange(resumes_, false)) config_.NoteCopyOut("");
   if (copier_ == nullptr) return;
   if (now)
     copier_->Abort("as asked");
@@ -80,12 +83,20 @@ bool CopyOutJobs::Step() {
   if (copier_ == nullptr) return false;
   if (const Source source = source_(); source == Source::kNotKnown || source == Source::kCloakroom)
     copier_->Abort("this server has become a replica");
+  // Otherwise the copy would lose the keys that move to the other shard.
+  if (has_all_ && !shard_.keys().sessions().OwnsAll())
+    copier_->Abort("the cluster has got a second shard, so this node will not have all data");
   if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
   return copier_->Turn(shard_.now(), shard_.ahead());
 }
 
 CopyStatus CopyOutJobs::status() const {
-  return copier_ == nullptr ? CopyStatus{} : copier_->status();
+  if (copier_ != nullptr) return copier_->status();
+  CopyStatus status;
+  if (!resumes_) return status;
+  status.state = CopyStatus::State::kPaused;
+  status.error = "this server does not have the data of its primary yet";
+  return status;
 }
 
 }  // namespace cloakroom

@@ -73,6 +73,7 @@ class CopyOutJobs {
   const std::function<Source()> source_;
   const std::function<void()> changed_;
   bool resumes_ = false;                // Resume waits for the primary
+  bool has_all_ = false;                // there was no other shard when the job began
   uint64_t jobs_ = 0;                   // how many were begun
   std::unique_ptr<CopierLink> copier_;  // of the newest job, also when that has ended
 };

@@ -144,19 +144,18 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
   route.Gather(std::move(gathering));
   Gathering& all = *route.gathering();
   const bool repeatable = IsRepeatable(*command.spec);
-  if (of_data) {  // this node must agree, too: it leaves out shards that it believes to have no
-                  // slots
-    const size_t own = all.ExpectOwners();
-    all.Append(own, fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
-    all.End(own);
-  }
+  // This node must agree, too: it leaves out the shards that it believes to have no slots.
+  if (of_data)
+    all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
     // A shard without slots may have been drained, so that its nodes can be stopped.
     if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
-    // Nodes that are dead have no subscribers.
-    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard))
+    // Messages are many, and must not each wait for a shard that is dead.
+    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard)) {
+      all.Settle(all.Expect(shard), "-CLUSTERDOWN None of its nodes can be heard\r\n");
       continue;
+    }
     PrimaryChannel& channel = route.To(shard);
     const auto ask = [&](std::string_view what, size_t part, bool its_repeatable) {
       channel.Forward(what,

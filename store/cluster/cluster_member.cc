@@ -372,7 +372,7 @@ void ClusterMember::Await(uint64_t sequence) {
 void ClusterMember::Confirmed(NodeId node, uint64_t life, uint64_t sequence) {
   if (!copies_) return;
   copies_->Confirmed(node, life, sequence);
-  if (leaving_ == Leaving::kWaits) tick_->Start(0);
+  if (leaving_ == Leaving::kWaits || copies_->IsJoinDue()) tick_->Start(0);
 }
 
 void ClusterMember::HandOver() {

@@ -77,7 +77,7 @@ void CopiesInStep::ExcuseNew() {
 
 std::optional<uint64_t> CopiesInStep::Promised() {
   std::vector<NodeId> awaited = Awaited();
-  if (awaited.empty()) return std::nullopt;
+  if (awaited.empty()) return joining_ ? std::optional(promised_) : std::nullopt;
   std::vector<NodeId> proposed = proposed_ ? InStepOf(proposed_->copies) : in_step_;
   std::erase(proposed, self_);
   const bool lasting = std::any_of(in_step_.begin(), in_step_.end(),
@@ -118,7 +118,8 @@ bool CopiesInStep::IsLate(const Copy& copy, bool is_last) const {
 
 bool CopiesInStep::HasCaughtUp(const Copy& copy) const {
   const int64_t now_us = clock_.BootUs();
-  if (copy.life == 0 || now_us - copy.heard_us > kPresentUs || copy.confirmed < promised_)
+  if (copy.life == 0 || now_us - copy.heard_us > kPresentUs ||
+      copy.confirmed < std::max(promised_, answered_alone_))
     return false;
   const auto lacking =
       std::find_if(samples_.begin(), samples_.end(),
@@ -126,9 +127,27 @@ bool CopiesInStep::HasCaughtUp(const Copy& copy) const {
   return lacking == samples_.end() || now_us - lacking->at_us < kNearlyUs;
 }
 
+/// Whether a copy that has caught up has all that was answered while no copy was in step. Such
+/// answers count as safe, because no other node could take over. If it has not, further answers
+/// wait for it.
+bool CopiesInStep::MayJoin(const Copy& copy) {
+  if (!Awaited().empty()) return true;
+  if (!joining_) joining_ = {.sequence = newest_, .since_us = clock_.BootUs()};
+  if (copy.confirmed < joining_->sequence) return false;
+  answered_alone_ = joining_->sequence;
+  return true;
+}
+
+bool CopiesInStep::IsJoinDue() const {
+  return joining_ && std::any_of(copies_.begin(), copies_.end(), [this](const auto& each) {
+           return each.second.confirmed >= joining_->sequence;
+         });
+}
+
 bool CopiesInStep::Change(uint64_t version, TopologyShard& next, const std::vector<NodeId>& leaving,
                           const std::vector<NodeId>& delayed) {
   const auto never = [&](NodeId node) { return HasNode(leaving, node) || HasNode(delayed, node); };
+  if (joining_ && clock_.BootUs() - joining_->since_us > 2 * kNearlyUs) joining_.reset();
   // A copy that leaves is struck out first, like any other.
   bool changes = !proposed_ && std::erase_if(next.copies, [&](const ShardCopy& copy) {
                                  return !copy.in_step && HasNode(leaving, copy.node);
@@ -155,7 +174,7 @@ bool CopiesInStep::Change(uint64_t version, TopologyShard& next, const std::vect
         copy.in_step = false;
         copy.out_epoch = epoch_;
         copy.out_sequence = newest_;
-      } else if (!copy.in_step && !never(copy.node) && HasCaughtUp(known)) {
+      } else if (!copy.in_step && !never(copy.node) && HasCaughtUp(known) && MayJoin(known)) {
         copy.in_step = true;
         copy.life = known.life;
         copy.out_epoch = copy.out_sequence = 0;
@@ -166,6 +185,7 @@ bool CopiesInStep::Change(uint64_t version, TopologyShard& next, const std::vect
     }
   }
   if (changes) proposed_ = {.version = version, .copies = next.copies};
+  if (!Awaited().empty()) joining_.reset();
   return changes;
 }
 

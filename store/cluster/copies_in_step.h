@@ -54,6 +54,8 @@ class CopiesInStep {
   [[nodiscard]] bool Change(uint64_t version, TopologyShard& next,
                             const std::vector<NodeId>& leaving,
                             const std::vector<NodeId>& delayed = {});
+  /// Whether answers wait for a copy that Change can take in now.
+  [[nodiscard]] bool IsJoinDue() const;
 
  private:
   struct Copy {
@@ -67,6 +69,7 @@ class CopiesInStep {
   };
   [[nodiscard]] std::vector<NodeId> Awaited() const;
   [[nodiscard]] bool IsLate(const Copy& copy, bool is_last) const;
+  [[nodiscard]] bool MayJoin(const Copy& copy);
   [[nodiscard]] bool HasCaughtUp(const Copy& copy) const;
 
   Clock& clock_;
@@ -88,6 +91,13 @@ class CopiesInStep {
     std::vector<ShardCopy> copies;
   };
   std::optional<Proposal> proposed_;
+  /// The first copy is about to be in step, and must have everything up to `sequence` before.
+  struct Joining {
+    uint64_t sequence;
+    int64_t since_us;
+  };
+  std::optional<Joining> joining_;
+  uint64_t answered_alone_ = 0;  // the last record that was answered while no copy was in step
 };
 
 }  // namespace cloakroom

@@ -42,6 +42,19 @@ void FarLogins::Stop() {
   if (any) events_.settled();
 }
 
+Result<void> FarLogins::CheckSize(const SessionKey& key) const {
+  SessionSpace::Placed described;
+  if (!std::as_const(shard_).keys().sessions().PlaceOf(key, shard_.now(), SlotSet(), described))
+    return {};
+  WriteBatch op;
+  Add(op, described.op);
+  if (op.bytes().size() <= kSessionBytesMax) return {};
+  return Fail(Code::kTooBig,
+              "{} bytes are the most that a session may have whose user belongs to another shard, "
+              "not {}",
+              kSessionBytesMax, op.bytes().size());
+}
+
 uint64_t FarLogins::Start(Request request) {
   Job& job = jobs_[++last_];
   job.request = std::move(request);
@@ -189,6 +202,10 @@ void FarLogins::Park(Job& job) {
   if (!events_.serves(token.key.slot()) || !shard_.CanAccept(kRecordBytes) ||
       shard_.MakeLogRoom(kRecordBytes) != LogRoom::kYes)
     return;
+  if (Result<void> fits = CheckSize(token.key); !fits) {
+    Settle(job, tl::unexpected(std::move(fits).error()));
+    return GoTo(job, Stage::kOver);
+  }
   ShownToken shown(token.text, token.key);
   shown.ns = job.request.ns;
   RotateRequest request;
@@ -228,18 +245,11 @@ void FarLogins::Send(uint64_t number, Job& job) {
     }
     batch_.Clear();
     Add(batch_, described.op);
-    if (batch_.bytes().size() > kSessionBytesMax) {
-      Settle(job, Fail(Code::kTooBig,
-                       "{} bytes are the most that a session may have whose user belongs to "
-                       "another shard, not {}",
-                       kSessionBytesMax, batch_.bytes().size()));
-      GoTo(job, Stage::kRefuses);
-      return Send(number, job);
-    }
     message.verb = LoginMessage::Verb::kArrive;
     message.user = job.request.user;
     message.now = shard_.now();
     message.auth = job.request.auth_at;
+    message.auth_wall = job.request.auth_wall;
     message.cap = job.request.cap;
     message.op = batch_.bytes();
   }

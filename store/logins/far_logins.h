@@ -32,6 +32,7 @@ class FarLogins {
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
     std::string login_key{};
+    std::optional<TimeMs> auth_wall{};  // `auth_at`, as the client has given it
   };
   struct Events {
     /// Sends a message to the primary of the shard that owns `slot`. It may be lost.
@@ -55,6 +56,9 @@ class FarLogins {
 
   /// Whether the user's sessions belong to another shard.
   [[nodiscard]] bool IsFar(std::string_view user) const { return !events_.owns(SlotOf(user)); }
+  /// Checks that the session at `key` fits into a message.
+  ///   errors  kTooBig
+  [[nodiscard]] Result<void> CheckSize(const SessionKey& key) const;
   /// Begins a job, and returns its number, which is never 0.
   [[nodiscard]] uint64_t Start(Request request);
   /// The job that has logged in, or does so, the visitor with this token as this user. 0: there was

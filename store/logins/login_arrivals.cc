@@ -96,7 +96,9 @@ Result<MintedSession> LoginArrivals::Arrive(const LoginMessage& message) {
   ShiftTimes(described, shift);
   described.tokens = {};
   ArrivalRequest request{.user = message.user, .auth_at = std::nullopt, .cap = message.cap};
-  if (message.auth)
+  if (message.auth_wall)
+    request.auth_at = AuthTime::OfWall(*message.auth_wall, shard_.ahead(), shard_.largest_ahead());
+  else if (message.auth)
     request.auth_at =
         AuthTime(ShiftedTime(message.auth->at, shift), ShiftedTime(message.auth->earliest, shift));
   return AddArrived(std::as_const(shard_).keys().sessions(), described, request, shard_.now(),

@@ -1,5 +1,6 @@
 #include "store/logins/login_message.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "store/base/coding.h"
@@ -11,6 +12,7 @@ namespace {
 // Parts of a message that may be absent.
 constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
+constexpr uint64_t kHasAuthWall = 4;  // it stands behind the op, where build 1 passes over it
 
 // The refusals that clients know by their own error words. Their numbers are part of the protocol.
 constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},
@@ -36,7 +38,8 @@ std::string Encode(const LoginMessage& message) {
   if (message.verb != LoginMessage::Verb::kArrive) return out;
   AppendSized(out, message.user);
   AppendVarint(out, static_cast<uint64_t>(message.now));
-  AppendVarint(out, (message.auth ? kHasAuth : 0) | (message.cap ? kHasCap : 0));
+  AppendVarint(out, (message.auth ? kHasAuth : 0) | (message.cap ? kHasCap : 0) |
+                        (message.auth_wall ? kHasAuthWall : 0));
   if (message.auth) {
     AppendVarint(out, static_cast<uint64_t>(message.auth->at));
     AppendVarint(out, static_cast<uint64_t>(message.auth->earliest));
@@ -46,6 +49,7 @@ std::string Encode(const LoginMessage& message) {
     AppendVarint(out, static_cast<uint64_t>(message.cap->on_limit));
   }
   out += message.op;
+  if (message.auth_wall) AppendInt(out, static_cast<uint64_t>(*message.auth_wall));
   return out;
 }
 
@@ -94,7 +98,10 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
       if (max > UINT32_MAX || on_limit > static_cast<uint64_t>(OnLimit::kReject)) in.Fail();
       message.cap = SessionCap{static_cast<uint32_t>(max), static_cast<OnLimit>(on_limit)};
     }
-    message.op = in.Bytes(in.left());
+    const size_t behind = (parts & kHasAuthWall) != 0 ? sizeof(uint64_t) : 0;
+    message.op = in.Bytes(in.left() - std::min(behind, in.left()));
+    if (behind > 0)
+      message.auth_wall = static_cast<TimeMs>(std::min<uint64_t>(in.Int<uint64_t>(), kDeadlineMax));
   }
   if (!in.ok() || in.left() > 0) return Fail(Code::kDamaged, "a malformed message about a login");
   return message;

@@ -33,6 +33,8 @@ struct LoginMessage {
   std::string_view user{};
   TimeMs now = 0;                // the sender's store time, to which the times in `op` belong
   std::optional<AuthTime> auth;  // by the sender's store time
+  /// `auth`, as the client has given it. With it, the time that the message takes does not count.
+  std::optional<TimeMs> auth_wall{};
   std::optional<SessionCap> cap;
   std::string_view op{};  // one SessionPlaceOp
 };

@@ -35,7 +35,8 @@ bool MovePace::MayWork() {
   const auto passed_us = static_cast<double>(now_us - std::exchange(refilled_us_, now_us));
   const auto bandwidth = static_cast<double>(bandwidth_);
   bytes_ = std::min(bytes_ + bandwidth * passed_us / 1e6, bandwidth * kSavedS);
-  time_us_ = has_clients_ ? std::min(time_us_ + passed_us * kShare, kSavedUs) : 0;
+  const auto haste = static_cast<double>(1 << haste_);
+  time_us_ = has_clients_ ? std::min(time_us_ + passed_us * kShare * haste, kSavedUs * haste) : 0;
   return time_us_ >= 0;
 }
 
@@ -50,8 +51,9 @@ void MovePace::Sent(size_t size_bytes) {
 }
 
 size_t MovePace::message_bytes() const {
-  return has_clients_ || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes) ? kSmallBytes
-                                                                             : kLargeBytes;
+  return (has_clients_ && haste_ == 0) || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes)
+             ? kSmallBytes
+             : kLargeBytes;
 }
 
 }  // namespace cloakroom

@@ -18,6 +18,9 @@ class MovePace {
   /// Counts requests of clients. Called in each turn, with the time of the monotonic clock.
   void Served(size_t requests, int64_t now_us);
 
+  /// Each level above 0 doubles the time that moves get, because clients change faster than that.
+  void SetHaste(int level) { haste_ = level; }
+
   /// Whether the node has time for moves now. Called before MaySend.
   [[nodiscard]] bool MayWork();
   [[nodiscard]] bool has_clients() const { return has_clients_; }
@@ -35,6 +38,7 @@ class MovePace {
   double bytes_ = 0;    // that may be sent; negative: overdrawn
   double time_us_ = 0;  // that may be used; negative: overdrawn
 
+  int haste_ = 0;
   bool has_clients_ = false;
   size_t requests_ = 0;  // since counted_us_
   int64_t counted_us_ = 0;

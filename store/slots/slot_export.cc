@@ -11,6 +11,9 @@ namespace {
 constexpr size_t kPieceBytesMax = size_t{128} << 10;  // of one message
 constexpr size_t kUnderWayMax = 16;                   // messages that are not applied yet
 constexpr size_t kFewChanges = 256;                   // so many are sent while the slots are held
+constexpr size_t kManyChanges = 100'000;  // so many are a reason for haste during the walk
+constexpr int64_t kHasteUs = 250'000;     // from one level of haste to the next
+constexpr int64_t kHasteMax = 4;
 constexpr int64_t kRepeatUs = 300'000;
 constexpr int64_t kHoldMaxUs = 300'000;
 constexpr int64_t kHoldAgainUs = 1'000'000;
@@ -28,13 +31,19 @@ SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send 
 bool SlotExport::Step(int64_t slice_us, bool may_hold, MovePace& pace) {
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
+  if (!behind_us_ && (sender_.walked() || sender_.waiting() > kManyChanges)) behind_us_ = began_us;
+  if (behind_us_)
+    haste_ = static_cast<int>(std::min((began_us - *behind_us_) / kHasteUs, kHasteMax));
   bool more = true;
   do {
     HoldOrRelease(may_hold);
     more = sent_.size() < kUnderWayMax && (holds_ || pace.MaySend()) && SendNext(pace);
-  } while (more && clock_.MonotonicUs() - began_us < slice_us);
+  } while (more && clock_.MonotonicUs() - began_us < slice_us << haste_);
   return more;
 }
+
+/// How many changes may be left when the hold begins. A longer hold is better than no end.
+size_t SlotExport::FewChanges() const { return kFewChanges << (3 * haste_ / 2); }
 
 /// Begins to hold the slots when little is left, and lets clients continue if that takes too long.
 void SlotExport::HoldOrRelease(bool may_hold) {
@@ -42,7 +51,7 @@ void SlotExport::HoldOrRelease(bool may_hold) {
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.
     const bool keeps_up = safe_ >= last_ && last_ > 0 && unsent_.empty();
-    const bool few = sender_.walked() && sender_.waiting() <= kFewChanges;
+    const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
     if (!may_hold || !few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().HasMarked())
       return;
     holds_ = true;
@@ -67,7 +76,7 @@ bool SlotExport::SendNext(MovePace& pace) {
   if (unsent_.empty()) {
     if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
     // Few changes gather until the other shard has all the rest. Then the slots can be held.
-    const size_t gathered = !holds_ && safe_ < last_ ? kFewChanges : 0;
+    const size_t gathered = !holds_ && safe_ < last_ ? FewChanges() : 0;
     if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
     batch_.Clear();
     filled_ = shard_.now();
@@ -91,7 +100,7 @@ void SlotExport::SendPiece() {
                                               .ops = piece,
                                               .wall = ToWall(filled_, shard_.ahead()),
                                               .goes_on = !unsent_.empty(),
-                                              .is_held = holds_})});
+                                              .hurries = holds_ || haste_ > 0})});
   send_(sent_.back().payload);
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -38,6 +39,8 @@ class SlotExport {
   bool Step(int64_t slice_us, bool may_hold, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
+  /// From 0 to 4. It rises while the changes of clients keep the attempt from ending.
+  [[nodiscard]] int haste() const { return haste_; }
   /// Whether clients must not use the slots now.
   [[nodiscard]] bool holds() const { return holds_; }
   /// Whether no failover can lose what the other shard has, and it has everything.
@@ -63,6 +66,7 @@ class SlotExport {
     std::string payload;
   };
   [[nodiscard]] bool SendNext(MovePace& pace);
+  [[nodiscard]] size_t FewChanges() const;
   void SendPiece();
   void SendAgain();
   void HoldOrRelease(bool may_hold);
@@ -79,8 +83,10 @@ class SlotExport {
   std::deque<Sent> sent_;  // not applied yet
   uint64_t last_ = 0;      // the newest message
   uint64_t safe_ = 0;
-  int64_t heard_us_ = 0;  // when the other shard made progress last
-  int64_t held_us_ = 0;   // when the hold began; then, when the next one may begin
+  int64_t heard_us_ = 0;              // when the other shard made progress last
+  int64_t held_us_ = 0;               // when the hold began; then, when the next one may begin
+  std::optional<int64_t> behind_us_;  // since when changes are what keeps it from ending
+  int haste_ = 0;
   bool holds_ = false;
   bool committed_ = false;
   bool failed_ = false;

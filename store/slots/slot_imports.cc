@@ -84,7 +84,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   }
   if (import.attempt != attempt) return;
   import.from = from;
-  if (message.sequence > import.taken + import.queue.size()) import.is_held = message.is_held;
+  if (message.sequence > import.taken + import.queue.size()) import.hurries = message.hurries;
   if (message.sequence == import.taken + import.queue.size() + 1 &&
       import.queue.size() < QueueMax(import, message))
     import.queue.push_back({std::string(message.ops), message.now, message.wall, message.goes_on});
@@ -102,7 +102,7 @@ bool SlotImports::Step(std::optional<int64_t> until_us, std::optional<uint64_t> 
     const bool ready = sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     bool is_first = true;  // each sender gets on, however short the slice is
     while (ready && !import.queue.empty() &&
-           (import.is_held || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
+           (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
       is_first = false;
       if (import.state != SlotsAnswer::State::kAnew && !Apply(import, import.queue.front())) break;
       import.queue.pop_front();

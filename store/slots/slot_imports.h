@@ -37,7 +37,7 @@ class SlotImports final : public ChangeObserver {
   void Take(NodeId from, const SlotsMessage& message);
   /// Applies what has come, and answers.
   ///   until_us  no further message is applied after that time of the monotonic clock. No value:
-  ///             none at all. Messages for which clients wait are always applied
+  ///             none at all. Messages that hurry are always applied
   ///   safe     up to which record all copies in step have everything; nullopt: there is none but
   ///            this one
   ///   own      up to which record this copy has everything on its own
@@ -70,7 +70,7 @@ class SlotImports final : public ChangeObserver {
     TimeMs behind =
         INT64_MAX;  // the least by which the sender's store time has seemed to be behind
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
-    bool is_held = false;  // by its newest message
+    bool hurries = false;  // by its newest message
     bool answers = false;  // an answer is due
   };
   [[nodiscard]] size_t QueueMax(const Import& import, const SlotsMessage& message) const;

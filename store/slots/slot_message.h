@@ -39,7 +39,7 @@ struct SlotsMessage {
   std::string_view ops;
   TimeMs wall = 0;       // the sender's wall clock at `now`
   bool goes_on = false;  // `ops` ends within an op, whose rest follows in the next message
-  bool is_held = false;  // clients wait for the slots
+  bool hurries = false;  // clients wait for the slots, or change them faster than they are sent
 };
 
 /// What a shard that hands over slots tells all nodes, for people.

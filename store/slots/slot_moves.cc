@@ -122,9 +122,13 @@ bool SlotMoves::Change(Topology& next) {
   const bool is_newest = next == *member_.topology();
   if (is_newest && next.version == level_version_) return changes;
   const uint64_t each = EntryBytes();
+  const uint64_t bytes_max =
+      options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1);
+  // With clients, a transfer also has only that part of the slots, and so of their changes.
+  const uint64_t least = pace_.has_clients() ? options_.transfer_bytes / (own_.count() + 1) : 0;
   std::optional<SlotTransfer> following = plan_.Next(
-      next, own->id, [&](uint32_t slot) { return each * EntriesIn(slot); },
-      options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1));
+      next, own->id, [&](uint32_t slot) { return std::max(each * EntriesIn(slot), least); },
+      bytes_max);
   if (!following && is_newest) level_version_ = next.version;
   if (!following) return changes;
   following->number = transfer.number + 1;
@@ -172,6 +176,7 @@ uint64_t SlotMoves::OwnRecord() const {
 bool SlotMoves::Step(int64_t slice_us) {
   if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
   if (has_transfer_ && reports_.IsDue()) Report();
+  pace_.SetHaste(export_ ? export_->haste() : 0);
   const bool has_time = pace_.MayWork();
   const int64_t began_us = clock_.MonotonicUs();
   const int64_t until_us = began_us + slice_us;
@@ -208,6 +213,7 @@ void SlotMoves::Report() {
   const uint64_t each = EntryBytes();
   uint64_t bytes_left = entries * each;
   if (export_) bytes_left -= std::min(bytes_left, export_->sent_bytes());
+  if (export_) bytes_left += each * export_->sender().waiting();
   for (const SlotMove& move : plan_.moves())
     if (own_[move.slot] && !moving[move.slot]) bytes_left += each * EntriesIn(move.slot);
   const SlotsReport report{.from = member_.shard(),

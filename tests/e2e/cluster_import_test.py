@@ -116,6 +116,26 @@ class ImportTest(ShardsCase):
         bridge.call("COPYOUT", "STOP")
         self.assertEqual(holdings(self.connect(nodes[0])), holdings(self.source))
 
+    def test_a_copy_of_a_cluster_ends_before_slots_leave_it(self) -> None:
+        first = self.grow(1, 0)[0]
+        client = self.connect(first)
+        fill(client)
+        client.call("COPYOUT", "START", f"redis://127.0.0.1:{self.redis.port}", "REPLACE")
+        client.call("COPYOUT", "WAIT")
+        second = Node()
+        self.addCleanup(self.end, second)
+        self.add(first, [second])
+        wait_for(lambda: is_level(first, 2))
+        self.assertIn("second shard", status(client)["error"])
+        self.assertEqual(holdings(self.source), holdings(client))
+
+    def test_a_bridge_that_waits_for_its_redis_can_be_stopped(self) -> None:
+        bridge = self.bridge("--replicaof", "127.0.0.1", servers.free_port(),
+                             "--copy-out", f"redis://127.0.0.1:{self.redis.port}")
+        self.assertEqual(status(bridge)["state"], "paused")
+        bridge.call("COPYOUT", "STOP")
+        self.assertEqual(bridge.call("CONFIG", "GET", "copy-out")[1], b"")
+
 
 if __name__ == "__main__":
     unittest.main()

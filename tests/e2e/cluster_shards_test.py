@@ -2,6 +2,7 @@
 
 import collections
 import random
+import subprocess
 import threading
 import typing
 import unittest
@@ -289,6 +290,21 @@ class ShardsTest(ShardsCase):
         for site in sites:
             self.assertEqual(site.end(), {})
             self.assertGreater(site.done, 100)
+
+    def test_a_shard_joins_while_all_keys_change_all_the_time(self) -> None:
+        first = self.grow(1, 0)[0]
+        load = subprocess.Popen(["redis-benchmark", "-p", str(first.port), "-c", "10", "-P", "16",
+                                 "-r", "50000", "-n", "2000000000", "-t", "set", "-q"],
+                                stdout=subprocess.DEVNULL)
+        self.addCleanup(load.wait)
+        self.addCleanup(load.kill)
+        wait_for(lambda: first.call("DBSIZE") == 50000)
+        second = Node()
+        self.addCleanup(self.end, second)
+        self.add(first, [second])
+        wait_for(lambda: is_level(first, 2), 120)
+        self.assertIsNone(load.poll(), "it ends at the first error")
+        self.assertEqual(first.call("DBSIZE"), 50000)
 
     def test_both_nodes_of_a_shard_die_and_return(self) -> None:
         nodes = self.grow(4, 1)

@@ -25,7 +25,7 @@ class UsersTest(ShardsCase):
         self.clients = [self.connect(node) for node in self.nodes]
         for check in (self.check_eviction, self.check_refusal, self.check_all_ways_to_log_in,
                       self.check_logins_at_once, self.check_lowered_cap, self.check_revocation,
-                      self.check_transaction, self.check_dead_shard):
+                      self.check_large_visitor, self.check_transaction, self.check_dead_shard):
             with self.subTest(check.__name__):
                 check(self.clients[0])
 
@@ -105,9 +105,29 @@ class UsersTest(ShardsCase):
         for i in range(12):
             with self.assertRaisesRegex(ReplyError, "^REVOKED"):
                 client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT", checked_at)
+        for i in range(40):  # in the millisecond of the revocation, or the one before
+            visitor = client.call("SESSION.ANON", "late")[1]
+            checked_at = int(time.time() * 1000) - 1
+            client.call("SESSION.REVOKE", "late", "eve", "ALL")
+            with self.assertRaisesRegex(ReplyError, "^REVOKED"):
+                client.call("SESSION.ROTATE", visitor, "USER", "eve", "AUTHAT", checked_at)
         for i in range(12):
             client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT",
                         checked_at + 60_000)
+
+    def check_large_visitor(self, client: Connection) -> None:
+        """A login that cannot reach the user's shard evicts nothing."""
+        client.call("SESSION.POLICY", "large", "SET", "max", 1, "max-bytes", 4 << 20)
+        client.call("SESSION.PUT", "large", token("fay", 0), "fay")
+        refused = 0
+        for node in self.nodes:  # a visitor's session is in the shard of the node
+            before = handles(client, "large", "fay")
+            visitor = node.call("SESSION.ANON", "large", "FIELDS", 1, "f", "~" * (3 << 20))[1]
+            if client.raw("SESSION.ROTATE", visitor, "USER", "fay").startswith(b"-TOOBIG"):
+                refused += 1
+                self.assertEqual(handles(client, "large", "fay"), before)
+                self.assertIsNotNone(client.call("SESSION.GET", visitor, "NODATA"))
+        self.assertEqual(refused, 2)
 
     def check_transaction(self, client: Connection) -> None:
         client.call("MULTI")
@@ -126,7 +146,11 @@ class UsersTest(ShardsCase):
                     ("SESSION.CREATE", "evict", user), ("SESSION.LIST", "evict", user),
                     ("SESSION.POLICY", "evict", "SET", "max", 7))]:
                 self.assertRegex(str(asked.exception()), f"^PARTIAL .*[Ss]hard {shard} ")
-        self.assertEqual(client.call("PUBLISH", "news", "the others go on"), 0)
+        listener = self.connect(self.nodes[1])
+        listener.call("SUBSCRIBE", "news")
+        with self.assertRaisesRegex(ReplyError, f"^PARTIAL .* shard {shard} .* can be heard"):
+            client.call("PUBLISH", "news", "the others go on")
+        self.assertEqual(listener.read(), [b"message", b"news", b"the others go on"])
         self.nodes[2].start()
         with self.assertRaisesRegex(ReplyError, f"^PARTIAL max is .*3 in shard {shard}"):
             client.call("SESSION.POLICY", "evict")

@@ -131,6 +131,35 @@ TEST_F(CopiesInStepTest, ACopyIsTakenInWhenItHasEverything) {
 }
 
 // It would take over an old state, or hold up the promises of the others.
+// A logout or a login may have been answered, because no other node could take over.
+TEST_F(CopiesInStepTest, TheFirstCopyMustHaveWhatWasAnsweredAlone) {
+  shard.copies[1].in_step = shard.copies[2].in_step = false;
+  copies.emplace(clock, shard, newest);
+  Pass(50, {2});
+  Pass(10, {});
+  EXPECT_EQ(copies->Promised(), std::nullopt);
+  EXPECT_FALSE(Change());
+  const uint64_t answered = newest;
+  EXPECT_EQ(copies->Promised(), 100U) << "further answers wait";
+  Pass(10, {});
+  EXPECT_FALSE(copies->IsJoinDue());
+  copies->Confirmed(2, 12, answered);
+  EXPECT_TRUE(copies->IsJoinDue());
+  EXPECT_TRUE(Change());
+  EXPECT_TRUE(IsInStep(2));
+}
+
+TEST_F(CopiesInStepTest, AnswersDoNotWaitLongForACopyThatFailsToJoin) {
+  shard.copies[1].in_step = shard.copies[2].in_step = false;
+  copies.emplace(clock, shard, newest);
+  Pass(50, {2});
+  Pass(10, {});
+  EXPECT_FALSE(Change());
+  Pass(210, {});
+  EXPECT_FALSE(Change());
+  EXPECT_EQ(copies->Promised(), std::nullopt);
+}
+
 TEST_F(CopiesInStepTest, ADelayedCopyIsNeverInStep) {
   Pass(100, {2, 3});
   ASSERT_TRUE(copies->Change(++version, shard, {}, {3}));

@@ -21,7 +21,7 @@ TEST(SlotMessageTest, WhatWasWrittenIsRead) {
   EXPECT_EQ(read->ops, "some ops");
   EXPECT_EQ(read->wall, 19);
   EXPECT_TRUE(read->goes_on);
-  EXPECT_FALSE(read->is_held);
+  EXPECT_FALSE(read->hurries);
   constexpr SlotsReport kReport{3, 4, 1'000'000, 500, true};
   EXPECT_EQ(DecodeSlotsReport(Encode(kReport)).value(), kReport);
   const Result<SlotsAnswer> answer =
