@@ -28,7 +28,8 @@ SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send 
       sender_(shard.keys(), options_.slots, options.hash_seed, options.with_policies),
       heard_us_(clock.MonotonicUs()) {}
 
-bool SlotExport::Step(int64_t slice_us, bool may_hold, MovePace& pace) {
+bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePace& pace) {
+  own_safe_ = own_safe;
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
   if (!behind_us_ && (sender_.walked() || sender_.waiting() > kManyChanges)) behind_us_ = began_us;
@@ -50,7 +51,7 @@ void SlotExport::HoldOrRelease(bool may_hold) {
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.
-    const bool keeps_up = safe_ >= last_ && last_ > 0 && unsent_.empty();
+    const bool keeps_up = IsSafeSoFar() && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
     if (!may_hold || !few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().HasMarked())
       return;
@@ -67,8 +68,12 @@ void SlotExport::HoldOrRelease(bool may_hold) {
   sender_.Resume();
 }
 
+/// Whether no failover of either shard can lose what was sent. One record may change two slots, as
+/// a login does. If this shard lost it after one of them has left, half of it would stay.
+bool SlotExport::IsSafeSoFar() const { return safe_ >= last_ && own_safe_ >= record_; }
+
 bool SlotExport::is_safe() const {
-  return holds_ && safe_ >= last_ && unsent_.empty() &&
+  return holds_ && IsSafeSoFar() && unsent_.empty() &&
          (sender_.IsLevel() || InjectBug(Bug::kDropsLastChanges));
 }
 
@@ -76,7 +81,7 @@ bool SlotExport::SendNext(MovePace& pace) {
   if (unsent_.empty()) {
     if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
     // Few changes gather until the other shard has all the rest. Then the slots can be held.
-    const size_t gathered = !holds_ && safe_ < last_ ? FewChanges() : 0;
+    const size_t gathered = !holds_ && !IsSafeSoFar() ? FewChanges() : 0;
     if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
     batch_.Clear();
     filled_ = shard_.now();
@@ -94,6 +99,7 @@ void SlotExport::SendPiece() {
   sent_bytes_ += piece.size();
   if (sent_.empty()) heard_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
   ++last_;
+  record_ = shard_.newest().sequence;
   sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,
                                               .sequence = last_,
                                               .now = filled_,

@@ -34,9 +34,10 @@ class SlotExport {
 
   /// Sends what is due, for a slice of time.
   ///   may_hold  whether clients can do without the slots for a moment
+  ///   own_safe  up to which record no failover of this shard can lose anything
   ///   pace      limits the bytes, except while the slots are held
   ///   returns  whether there is more to do at once
-  bool Step(int64_t slice_us, bool may_hold, MovePace& pace);
+  bool Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
   /// From 0 to 4. It rises while the changes of clients keep the attempt from ending.
@@ -66,6 +67,7 @@ class SlotExport {
     std::string payload;
   };
   [[nodiscard]] bool SendNext(MovePace& pace);
+  [[nodiscard]] bool IsSafeSoFar() const;
   [[nodiscard]] size_t FewChanges() const;
   void SendPiece();
   void SendAgain();
@@ -83,6 +85,8 @@ class SlotExport {
   std::deque<Sent> sent_;  // not applied yet
   uint64_t last_ = 0;      // the newest message
   uint64_t safe_ = 0;
+  uint64_t record_ = 0;               // the newest of this shard when that message was sent
+  uint64_t own_safe_ = 0;             // see Step
   int64_t heard_us_ = 0;              // when the other shard made progress last
   int64_t held_us_ = 0;               // when the hold began; then, when the next one may begin
   std::optional<int64_t> behind_us_;  // since when changes are what keeps it from ending

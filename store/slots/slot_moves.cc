@@ -259,7 +259,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     Release();
     return false;
   }
-  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), pace_);
+  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), Safe(), pace_);
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());
   }
