@@ -6,9 +6,16 @@
 
 #include "redis_compat/migrate/redis_url.h"
 #include "store/base/log.h"
-#include "store/sessions/session_space.h"
 
 namespace cloakroom {
+namespace {
+
+/// Whether the state may soon be replaced by that of a Redis.
+bool IsUnsettled(CopyOutJobs::Source source) {
+  return source == CopyOutJobs::Source::kNotKnown || source == CopyOutJobs::Source::kRedisAway;
+}
+
+}  // namespace
 
 CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication,
                          Config& config, std::string run_id, std::function<Source()> source,
@@ -23,7 +30,7 @@ CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* 
 
 void CopyOutJobs::ResumeIfKnown() {
   const std::string url = config_.settings().copy_out;
-  if (!url.empty() && (source_() == Source::kNotKnown || source_() == Source::kRedisAway)) return;
+  if (!url.empty() && IsUnsettled(source_())) return;
   resumes_ = false;
   if (url.empty()) return;
   const Result<uint64_t> begun = BeginJob(url, {.replace = false, .resumes = true});
@@ -35,7 +42,7 @@ void CopyOutJobs::ResumeIfKnown() {
 Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   if (source_() == Source::kCloakroom)
     return Fail(Code::kInvalid, "a replica copies nothing out: ask its primary");
-  if (source_() != Source::kOwn)
+  if (IsUnsettled(source_()))
     return Fail(Code::kInvalid,
                 "a replica copies nothing out unless it follows a Redis, and its link is up");
   if (const CopyStatus now = status(); now.active())
@@ -64,7 +71,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
                                            changed_();
                                          });
   config_.NoteCopyOut(url);
-  has_all_ = shard_.keys().sessions().OwnsAll();
+  has_all_ = source_() != Source::kOneShard;
   if (!has_all_) Log(LogLevel::kWarning, "Only the slots of this node's shard are copied out");
   return jobs_;
 }
@@ -84,7 +91,7 @@ bool CopyOutJobs::Step() {
   if (const Source source = source_(); source == Source::kNotKnown || source == Source::kCloakroom)
     copier_->Abort("this server has become a replica");
   // Otherwise the copy would lose the keys that move to the other shard.
-  if (has_all_ && !shard_.keys().sessions().OwnsAll())
+  if (has_all_ && source_() == Source::kOneShard)
     copier_->Abort("the cluster has got a second shard, so this node will not have all data");
   if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
   return copier_->Turn(shard_.now(), shard_.ahead());

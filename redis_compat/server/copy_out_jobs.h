@@ -23,6 +23,7 @@ class CopyOutJobs {
   /// Where the server's state comes from.
   enum class Source : uint8_t {
     kOwn,        // its clients, or a Redis whose changes it follows
+    kOneShard,   // its clients, for one of several shards
     kRedisAway,  // a Redis that it cannot follow at the moment
     kNotKnown,   // a primary that has not answered yet
     kCloakroom,  // a primary whose records it gets. A full sync replaces the state without a trace

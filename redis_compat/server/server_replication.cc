@@ -106,7 +106,9 @@ void Server::FollowRedis() {
 
 CopyOutJobs::Source Server::StateSource() const {
   using Source = CopyOutJobs::Source;
-  if (replication_ == nullptr || !replication_->is_replica()) return Source::kOwn;
+  if (replication_ == nullptr || !replication_->is_replica())
+    return cluster_ != nullptr && cluster_->held_slots() != nullptr ? Source::kOneShard
+                                                                    : Source::kOwn;
   if (redis_ != nullptr) return redis_->up() ? Source::kOwn : Source::kRedisAway;
   const ReplicaLink* const link = replication_->link();
   const bool may_be_redis = cluster_ == nullptr && link != nullptr && !link->online();
