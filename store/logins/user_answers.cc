@@ -30,14 +30,14 @@ void UserAnswers::Heard(const NodeMessage& message) {
 }
 
 void UserAnswers::Step(uint64_t safe) {
-  for (Asked& asked : std::exchange(queue_, {})) Take(std::move(asked));
+  for (const Asked& asked : std::exchange(queue_, {})) Take(asked);
   for (auto at = locks_.begin(); at != locks_.end();)
     at = StepLock(at->second) ? std::next(at) : locks_.erase(at);
   for (; !done_.empty() && done_.front().record <= safe; done_.pop_front())
     send_(done_.front().from, done_.front().payload);
 }
 
-void UserAnswers::Take(Asked asked) {
+void UserAnswers::Take(const Asked& asked) {
   using Verb = UserMessage::Verb;
   const Result<UserMessage> message = DecodeUserMessage(asked.payload);
   if (!message) return;

@@ -61,7 +61,7 @@ class UserAnswers {
     std::deque<Login> logins;  // the first one has the lock
     int64_t free_from_us = 0;
   };
-  void Take(Asked asked);
+  void Take(const Asked& asked);
   void TakeForLock(const Asked& asked, const UserMessage& message);
   [[nodiscard]] bool StepLock(Lock& lock);
   [[nodiscard]] UserAnswer AnswerTo(const UserMessage& message) const;
