@@ -39,7 +39,7 @@ bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePa
   do {
     HoldOrRelease(may_hold);
     more = sent_.size() < kUnderWayMax && (holds_ || pace.MaySend()) && SendNext(pace);
-  } while (more && clock_.MonotonicUs() - began_us < slice_us << haste_);
+  } while (more && clock_.MonotonicUs() - began_us < (slice_us << haste_));
   return more;
 }
 

@@ -12,8 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
-constexpr int64_t kFlowsUs =
-    100'000;  // after a longer time without a full slice, sending has paused
+// After a longer time without a full slice, sending has paused.
+constexpr int64_t kFlowsUs = 100'000;
 // Clients change what has been sent, and a slow transfer is longer at risk of a failover.
 constexpr uint64_t kSmallerForClients = 4;
 constexpr size_t kSweepStepsMax = 16;  // in one turn
