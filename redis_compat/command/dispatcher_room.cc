@@ -18,7 +18,8 @@ constexpr int kRunsMax = 3;  // how often a handler runs again while memory is s
 }  // namespace
 
 bool CopiesValues(const CommandSpec& spec) {
-  constexpr std::string_view kNames[] = {"copy", "sdiffstore", "sinterstore", "sunionstore"};
+  constexpr std::string_view kNames[] = {"bitop", "copy", "sdiffstore", "sinterstore",
+                                         "sunionstore"};
   return std::find(std::begin(kNames), std::end(kNames), spec.name) != std::end(kNames);
 }
 

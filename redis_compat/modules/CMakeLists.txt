@@ -1,6 +1,7 @@
 cloakroom_library(modules
   SOURCES
     all_modules.cc
+    bitmaps.cc
     client.cc
     client_kill.cc
     client_line.cc
@@ -33,6 +34,7 @@ cloakroom_library(modules
     info_replication.cc
     info_sessions.cc
     keys.cc
+    lcs.cc
     memory.cc
     memory_doctor.cc
     memory_figures.cc

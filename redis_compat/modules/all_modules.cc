@@ -22,6 +22,8 @@ void RegisterAllModules(Registry& registry) {
   RegisterDatabases(registry);
   RegisterCluster(registry);
   RegisterStrings(registry);
+  RegisterBitmaps(registry);
+  RegisterLcs(registry);
   RegisterHashes(registry);
   RegisterSets(registry);
   RegisterSession(registry);

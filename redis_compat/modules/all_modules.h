@@ -23,6 +23,8 @@ void RegisterCopyOut(Registry& registry);
 void RegisterDatabases(Registry& registry);
 void RegisterCluster(Registry& registry);
 void RegisterStrings(Registry& registry);
+void RegisterBitmaps(Registry& registry);
+void RegisterLcs(Registry& registry);
 void RegisterHashes(Registry& registry);
 void RegisterSets(Registry& registry);
 void RegisterSession(Registry& registry);

@@ -1,5 +1,7 @@
 cloakroom_library(types
   SOURCES
+    bit_fields.cc
+    bitmap.cc
     distinct.cc
     far_login.cc
     hash.cc
@@ -12,6 +14,7 @@ cloakroom_library(types
     set.cc
     set_algebra.cc
     string.cc
+    subsequence.cc
     token.cc
     undelivered.cc
     user.cc

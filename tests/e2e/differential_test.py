@@ -203,6 +203,14 @@ def counted(pair, words):
     compare(words, *replies)
 
 
+def bits_written(pair, words):
+    """A write that changes no bit makes Redis's string raw. Here it leaves no trace."""
+    compare(words, *pair.raw(*words))
+    if len(words) > 1 and pair.call("OBJECT", "ENCODING", words[1]) in (
+            (b"int", b"raw"), (b"embstr", b"raw")):
+        pair.raw("APPEND", words[1], "")
+
+
 def expire_some(pair, generator):
     """Lets a few keys run out and waits, by the servers' own clocks, until they have."""
     now = max(int(seconds) * 1000 + int(us) // 1000 for seconds, us in pair.call("TIME"))
@@ -248,7 +256,7 @@ def transaction(pair, other, generator, recent):
 
 
 SPECIAL = {"DBSIZE": counted, "DUMP": dumped, **dict.fromkeys(DRAWN, drawn),
-           **dict.fromkeys(SCANS, scanned)}
+           **dict.fromkeys(SCANS, scanned), "SETBIT": bits_written, "BITFIELD": bits_written}
 
 
 def run_round(ours, theirs, seed, keep_going, coverage, failures):

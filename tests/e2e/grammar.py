@@ -33,6 +33,18 @@ INCRBYFLOAT {s} {float}
 GETRANGE {s} {idx} {idx}
 SUBSTR {s} {idx} {idx}
 SETRANGE {s} {offset} {val}
+SETBIT {s} {bitoffset} {bit}
+GETBIT {s} {bitoffset}
+BITCOUNT {s}
+BITCOUNT {s} {idx} {idx} [BYTE] [BIT]
+BITPOS {s} {bit}
+BITPOS {s} {bit} {idx}
+BITPOS {s} {bit} {idx} {idx} [BYTE] [BIT]
+BITOP <AND|OR|XOR|NOT> {any} {s+}
+BITFIELD {s} [GET {bits} {place}] [SET {bits} {place} {int}] [INCRBY {bits} {place} {int}]
+BITFIELD {s} OVERFLOW <WRAP|SAT|FAIL> [SET {bits} {place} {int}] [INCRBY {bits} {place} {int}]
+BITFIELD_RO {s} [GET {bits} {place}] [SET {bits} {place} {int}]
+LCS {s} {s} [LEN] [IDX] [MINMATCHLEN {count}] [WITHMATCHLEN]
 HSET {h} {fv+}
 HMSET {h} {fv+}
 HSETNX {h} {field} {val}
@@ -334,6 +346,24 @@ class Generator:
         if rng.random() < 0.12:
             return rng.choice((b"-1", b"536870912", b"abc", HUGE[0]))
         return b"%d" % rng.randrange(50)
+
+    def bitoffset(self):
+        rng = self.rng
+        if rng.random() < 0.1:
+            return rng.choice((b"-1", b"4294967296", b"abc", b"#1", HUGE[0]))
+        return b"%d" % rng.randrange(rng.choice((16, 400)))
+
+    def bit(self):
+        return self.rng.choice((b"0", b"1") * 8 + (b"2", b"-1", b"abc"))
+
+    def bits(self):
+        """The type of a bit field."""
+        good = (b"u1", b"i1", b"u4", b"i5", b"u8", b"i8", b"i16", b"u63", b"i64")
+        return self.rng.choice(good * 3 + (b"u64", b"i0", b"I8", b""))
+
+    def place(self):
+        """The offset of a bit field."""
+        return b"#%d" % self.rng.randint(-1, 9) if self.rng.random() < 0.3 else self.bitoffset()
 
     def count(self):
         rng = self.rng

@@ -1,5 +1,6 @@
 cloakroom_test(types_test
   SOURCES
+    bitmap_test.cc
     distinct_test.cc
     hash_test.cc
     key_test.cc

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/server_control.h"
+#include "store/base/number.h"
+#include "store/types/string.h"
+
+namespace cloakroom {
+
+/// The largest size that a string of about `size` bytes may reach. Reads proto-max-bulk-len only if
+/// it could matter: it cannot be set below 1 MiB.
+inline uint64_t LengthMax(const CommandContext& ctx, uint64_t size) {
+  constexpr uint64_t kLeast = 1 << 20;
+  constexpr int64_t kDefault = 512 << 20;
+  if (size <= kLeast) return kLeast;
+  int64_t limit = kDefault;
+  const auto text = ctx.server.ConfigGet("proto-max-bulk-len");
+  if (!text || !ParseInteger(*text, limit) || limit < 0) limit = kDefault;
+  return std::min(static_cast<uint64_t>(limit), kStringBytesMax);
+}
+
+}  // namespace cloakroom
