@@ -98,8 +98,13 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   shard.BeginTurn();
   DumpFile file(disk, path);
   TRY_VOID(file.Open());
-  RdbWriter writer(file,
-                   {.redis_version = kRedisVersion, .now = shard.now(), .ahead_ms = shard.ahead()});
+  const std::optional<RdbDialect> dialect =
+      DialectNeeded(shard.keys(), shard.now(),
+                    settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis);
+  RdbWriter writer(file, {.redis_version = kRedisVersion,
+                          .now = shard.now(),
+                          .ahead_ms = shard.ahead(),
+                          .field_deadlines = dialect});
   const uint64_t left_out = WriteState(writer, shard.keys(), shard.now());
   TRY_VOID(writer.Finish());
   TRY_VOID(file.Finish());
@@ -113,6 +118,9 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
         "\n{} sessions were left out: each would be a hash in database 0 whose name a key there "
         "has",
         left_out);
+  if (dialect)
+    said += fmt::format("\nHash fields have deadlines, so the file needs {} (option rdb-dialect)",
+                        settings.dumps_for_valkey ? "Valkey 9" : "Redis 7.4");
   std::puts(said.c_str());
   return {};
 }

@@ -69,7 +69,8 @@ struct ClientState {
   struct WatchedKey {
     uint32_t db;
     std::string key;
-    bool existed;  // whether the key existed at WATCH
+    bool existed;                         // whether the key existed at WATCH
+    TimeMs field_deadline = kNoDeadline;  // when the first of its hash fields expires
   };
   std::vector<WatchedKey> watched;
   size_t watched_memory_bytes = 0;  // about how much the watches take, here and in WatchTable

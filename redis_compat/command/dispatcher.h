@@ -198,10 +198,11 @@ class Dispatcher {
     uint64_t commands = 0;
     uint64_t error_replies = 0;
     std::map<std::string, uint64_t, std::less<>> errors;  // by the reply's first word
-    uint64_t expired_keys_before = 0;  // the keyspace's count of expired keys at the last reset
-    uint64_t freed_before = 0;         // its count of lazily freed objects at the last reset
-    int64_t longest_us = 0;            // duration of the slowest command
-    const Command* longest = nullptr;  // the slowest command
+    uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
+    uint64_t expired_fields_before = 0;  // its count of expired hash fields at the last reset
+    uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
+    int64_t longest_us = 0;              // duration of the slowest command
+    const Command* longest = nullptr;    // the slowest command
   };
   [[nodiscard]] const Counters& counters() const;
   /// Counts an error reply that the server has sent by itself, such as a protocol error.

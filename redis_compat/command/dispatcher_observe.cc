@@ -67,6 +67,7 @@ void Dispatcher::ResetStats() {
   impl_->counters = {};
   const Keyspace::Counters& counted = impl_->shard.keys().counters();
   impl_->counters.expired_keys_before = counted.expired_keys;
+  impl_->counters.expired_fields_before = counted.expired_fields;
   impl_->counters.freed_before = counted.freed_detached;
   impl_->lookups = {};
   impl_->shard.evictor().ResetCounters();

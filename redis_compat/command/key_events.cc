@@ -29,8 +29,10 @@ constexpr uint32_t kAll = [] {
   return bits;
 }();
 constexpr uint32_t kChannels = BitOf(EventClass::kKeyspace) | BitOf(EventClass::kKeyevent);
-constexpr uint32_t kObserved =
-    BitOf(EventClass::kExpired) | BitOf(EventClass::kEvicted) | BitOf(EventClass::kModule);
+// The classes of the events that an expiry causes. Hash fields cause `hexpired` and `del`.
+constexpr uint32_t kOfExpiry = BitOf(EventClass::kExpired) | BitOf(EventClass::kModule) |
+                               BitOf(EventClass::kHash) | BitOf(EventClass::kGeneric);
+constexpr uint32_t kObserved = kOfExpiry | BitOf(EventClass::kEvicted);
 
 constexpr std::string_view NameOf(SessionChange change) {
   switch (change) {
@@ -81,8 +83,7 @@ KeyEvents::~KeyEvents() {
 void KeyEvents::set_classes(uint32_t classes) {
   on_ = (classes & kChannels) != 0 && (classes & ~kChannels) != 0;
   pending_.set_classes(classes);
-  expiry_enabled_ =
-      on_ && (pending_.Wants(EventClass::kExpired) || pending_.Wants(EventClass::kModule));
+  expiry_enabled_ = on_ && (classes & kOfExpiry) != 0;
   const bool observes = on_ && (classes & kObserved) != 0;
   if (observes == observes_) return;
   observes_ = observes;
@@ -99,6 +100,11 @@ void KeyEvents::PublishPending(std::string& out, size_t shift) {
 
 void KeyEvents::KeyExpired(uint32_t db, std::string_view key) {
   Publish(EventClass::kExpired, "expired", db, key);
+}
+
+void KeyEvents::FieldsExpired(uint32_t db, std::string_view key, bool key_ends) {
+  Publish(EventClass::kHash, "hexpired", db, key);
+  if (key_ends) Publish(EventClass::kGeneric, "del", db, key);
 }
 
 void KeyEvents::KeyEvicted(uint32_t db, std::string_view key) {

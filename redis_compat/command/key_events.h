@@ -48,7 +48,7 @@ class KeyEvents final : public EventObserver {
     pending_.set_reply(reply);
     return &pending_;
   }
-  /// Whether anybody may receive events of expired keys or of sessions.
+  /// Whether anybody may receive events of expired keys or fields, or of sessions.
   [[nodiscard]] bool HasExpiryListeners() const { return expiry_enabled_ && HasListeners(); }
 
   /// Publishes the events of the list in order, and clears the list. `out` holds the reply, and has
@@ -58,6 +58,7 @@ class KeyEvents final : public EventObserver {
 
   // EventObserver
   void KeyExpired(uint32_t db, std::string_view key) override;
+  void FieldsExpired(uint32_t db, std::string_view key, bool key_ends) override;
   void KeyEvicted(uint32_t db, std::string_view key) override;
   void SessionChanged(std::string_view ns, const SessionHandle& handle,
                       SessionChange change) override;

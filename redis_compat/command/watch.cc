@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "store/keyspace/hash_value.h"
+
 namespace cloakroom {
 namespace {
 
@@ -27,9 +29,12 @@ void WatchTable::Watch(ClientState& client, std::string_view key) {
   if (it == keys.end()) it = keys.emplace(std::string(key), Watchers{}).first;
   for (const Watcher& watcher : it->second)
     if (watcher.client == &client) return;
-  const bool existed = Exists(client.db, key);
+  const Entry* const entry = shard_.keys().Find(client.db, shard_.keys().Ref(key), shard_.now());
+  const bool existed = entry != nullptr;
+  const bool is_hash = existed && entry->type() == ValueType::kHash;
   it->second.push_back({&client, existed});
-  client.watched.push_back({client.db, std::string(key), existed});
+  client.watched.push_back({client.db, std::string(key), existed,
+                            is_hash ? HashNextDeadline(*entry, shard_.now()) : kNoDeadline});
   client.watched_memory_bytes += kWatchBytes + 2 * key.size();
 }
 
@@ -51,6 +56,8 @@ void WatchTable::Unwatch(ClientState& client) {
 bool WatchTable::Broken(const ClientState& client) const {
   if (client.watch_dirty) return true;
   return std::any_of(client.watched.begin(), client.watched.end(), [this](const auto& watched) {
+    if (watched.field_deadline != kNoDeadline && watched.field_deadline <= shard_.now())
+      return true;
     return watched.existed && !Exists(watched.db, watched.key);
   });
 }

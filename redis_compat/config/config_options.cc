@@ -256,6 +256,8 @@ constexpr Option kOptions[] = {
     {"proto-max-bulk-len", "", kMemory, 0, "536870912", 1024 * 1024, kInt64Max, "",
      Number<&Settings::bulk_bytes_max>},
     {"rdb-del-sync-files", "", kBool, 0, "no"},
+    {"rdb-dialect", "", kChoice, 0, "redis", 0, 0, "redis valkey",
+     Number<&Settings::dumps_for_valkey>},
     {"rdb-save-incremental-fsync", "", kBool, 0, "yes"},
     {"rdbchecksum", "", kBool, kImmutable, "yes"},
     {"rdbcompression", "", kBool, 0, "yes", 0, 0, "", Compression},

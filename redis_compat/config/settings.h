@@ -72,7 +72,8 @@ struct Settings {
   std::string dump_file;  // dbfilename: the dump to import if the directory is empty
   std::string redis_log;  // appendfilename: the Redis log to import if `dir` is empty
   bool import_skips_other_types = false;
-  std::string backup_dir;  // where BACKUP writes
+  bool dumps_for_valkey = false;  // rdb-dialect
+  std::string backup_dir;         // where BACKUP writes
 
   uint64_t bulk_bytes_max = 0;          // proto-max-bulk-len
   uint64_t query_buffer_bytes_max = 0;  // client-query-buffer-limit

@@ -21,6 +21,14 @@ constexpr size_t kWalkedMax = 256;
 constexpr size_t kFewChanges = 256;
 constexpr TimeMs kSilenceMs = 1000;
 
+/// The text of an error that the Redis has answered, for the status.
+std::string_view RefusalText(std::string_view error) {
+  if (error.starts_with("ERR unknown command") &&
+      error.find(kExpireFieldCommand) != std::string_view::npos)
+    return "it cannot keep the deadlines that hash fields have here; Redis 7.4 and Valkey 9 can";
+  return ShownAnswer(error);
+}
+
 }  // namespace
 
 bool RedisCopier::HasWork() const { return changes_.any() || !large_.empty() || !walks_.empty(); }
@@ -135,6 +143,7 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   if (sent_.empty()) return Fail(Code::kInvalid, "it says unasked: {}", token.text);
   Transaction& transaction = sent_.front();
   if (transaction.executed) {
+    if (token.kind == '*' && token.number == 1) return {};  // HPEXPIRE's array: its element follows
     TakeResult(transaction, token);
     if (++transaction.replies < transaction.commands) return {};
     if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
@@ -144,7 +153,7 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   // The replies are that of MULTI, one for each queued command, and the array of EXEC.
   if (transaction.replies <= transaction.commands) {
     ++transaction.replies;
-    if (token.error() && transaction.error.empty()) transaction.error = ShownAnswer(token.text);
+    if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
     return {};
   }
   if (token.kind != '*' || token.number != transaction.commands)
@@ -162,7 +171,7 @@ void RedisCopier::TakeResult(Transaction& transaction, const ReplyToken& token) 
     for (const StateCommands::Guard& guard : guards) changes_.Add(guard.name);
     return;
   }
-  if (token.error() && transaction.error.empty()) transaction.error = ShownAnswer(token.text);
+  if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
   if (token.kind != ':' || token.number != 0) return;
   for (const StateCommands::Guard& guard : guards)
     if (guard.reply == transaction.replies) changes_.Add(guard.name);

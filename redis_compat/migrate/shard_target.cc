@@ -92,11 +92,7 @@ void ShardTarget::Commit(WriteBatch& batch) {
 void ShardTarget::EndFullSync(const RdbImport::Report& report) {
   skipped_.keys = report.other_keys;
   skipped_.description = DescribeOthers(report);
-  skipped_.hash_fields = report.fields_with_deadline;
   if (skipped_.keys > 0) Log(LogLevel::kWarning, "Left out: {}", skipped_.description);
-  if (skipped_.hash_fields > 0)
-    Log(LogLevel::kWarning, "Left out: {} hash fields with a deadline of their own",
-        skipped_.hash_fields);
   if (std::exchange(syncing_, false)) shard_.set_loading(false);
 }
 

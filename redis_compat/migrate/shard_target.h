@@ -40,9 +40,8 @@ class ShardTarget final : public MigrationTarget {
 
   /// What was left out since the last full sync began.
   struct Skipped {
-    uint64_t keys = 0;         // keys of the dump
-    std::string description;   // the first of these keys, by type
-    uint64_t hash_fields = 0;  // hash fields of the dump that have a deadline
+    uint64_t keys = 0;        // keys of the dump
+    std::string description;  // the first of these keys, by type
     uint64_t commands = 0;
     // Number of commands for at most kNamesMax names.
     std::map<std::string, uint64_t, std::less<>> by_name;

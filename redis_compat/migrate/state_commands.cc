@@ -5,6 +5,7 @@
 
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/format.h"
+#include "store/image/rdb_format.h"
 #include "store/image/rdb_session.h"
 #include "store/keyspace/hash_value.h"
 #include "store/keyspace/set_value.h"
@@ -54,6 +55,22 @@ void StateCommands::Expire(std::string_view key, TimeMs deadline) {
   if (deadline != kNoDeadline) Add({"PEXPIRE", key, std::to_string(deadline - now_)});
 }
 
+void StateCommands::AddField(const FieldValue& field) {
+  AddWord(field.field);
+  AddWord(field.value);
+  if (field.deadline != kNoDeadline) timed_.push_back(field);
+}
+
+/// Sends the deadlines of the fields that AddField has got.
+void StateCommands::ExpireFields(std::string_view key) {
+  constexpr TimeMs kClockSlackMs = 86'400'000;
+  const TimeMs left_max = kRedisFieldDeadlineMax - ToWall(now_, ahead_ms_) - kClockSlackMs;
+  for (const FieldValue& field : timed_)
+    Add({kExpireFieldCommand, key, std::to_string(std::min(field.deadline - now_, left_max)),
+         "FIELDS", "1", field.field});
+  timed_.clear();
+}
+
 void StateCommands::FlushDb(uint32_t db) {
   Select(db);
   Add({"FLUSHDB", "ASYNC"});
@@ -70,16 +87,14 @@ void StateCommands::PutKey(uint32_t db, const Entry& entry) {
   Add({"DEL", key});
   if (entry.type() == ValueType::kHash) {
     BeginMany("HSET", key);
-    HashForEach(entry, [this](std::string_view field, std::string_view value) {
-      AddWord(field);
-      AddWord(value);
-    });
+    HashForEach(entry, now_, [this](const FieldValue& field) { AddField(field); });
   } else {
     BeginMany("SADD", key);
     SetForEach(entry, [this](std::string_view member) { AddWord(member); });
   }
   EndMany();
   Expire(key, entry.deadline());
+  ExpireFields(key);
 }
 
 // As in a dump file, a key of database 0 that has the session's name takes precedence.
@@ -154,10 +169,12 @@ void StateCommands::PutChanged(const StatePart& part, const Entry& entry) {
 
 void StateCommands::PutElement(const StatePart& part, const Entry& entry) {
   if (entry.type() == ValueType::kHash) {
-    if (const std::optional<std::string_view> value = HashGet(entry, part.element))
-      Add({"HSET", part.key, part.element, *value});
-    else
-      Add({"HDEL", part.key, part.element});
+    const std::optional<FieldValue> field = HashFind(entry, part.element, now_);
+    if (!field) return Add({"HDEL", part.key, part.element});
+    BeginMany("HSET", part.key);
+    AddField(*field);
+    EndMany();
+    ExpireFields(part.key);
   } else if (entry.type() == ValueType::kSet) {
     Add({SetContains(entry, part.element) ? "SADD" : "SREM", part.key, part.element});
   }
@@ -188,16 +205,14 @@ bool StateCommands::PutPiece(const StatePart& part, Progress& progress) {
     BeginMany(hash ? "HSET" : "SADD", part.key);
     do {
       progress.at =
-          hash ? HashScan(*entry, progress.at,
-                          [this](std::string_view field, std::string_view value) {
-                            AddWord(field);
-                            AddWord(value);
-                          })
+          hash ? HashScan(*entry, now_, progress.at,
+                          [this](const FieldValue& field) { AddField(field); })
                : SetScan(*entry, progress.at, [this](std::string_view member) { AddWord(member); });
     } while (progress.at != 0 && many_.size() < kPieceBytes);
     EndMany();
   }
   if (first) Expire(part.key, entry->deadline());
+  ExpireFields(part.key);
   return progress.at == 0;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "store/keyspace/changed_parts.h"
+#include "store/keyspace/hash_value.h"
 #include "store/keyspace/keyspace.h"
 #include "store/sessions/session_value.h"
 
@@ -16,9 +17,12 @@ namespace cloakroom {
 /// The key in a Redis that marks a copy. Its value names the owner, the copier and the transaction.
 inline constexpr std::string_view kCopyMarker = "cloakroom:copy-out";
 
-/// One transaction that sends parts of the state to a Redis. Its commands are known to all versions
-/// since 4. Each of them sets a value instead of changing it, so it does no harm to send them
-/// again.
+/// The command that sends the deadline of a hash field. It needs Redis 7.4 or Valkey 9.
+inline constexpr std::string_view kExpireFieldCommand = "HPEXPIRE";
+
+/// One transaction that sends parts of the state to a Redis. Its other commands are known to all
+/// versions since 4. Each of them sets a value instead of changing it, so it does no harm to send
+/// them again.
 class StateCommands {
  public:
   /// Our database `db` is database `first_db + db` there. Entries that have expired by `now` are
@@ -71,7 +75,9 @@ class StateCommands {
   void Select(uint32_t db);
   void BeginMany(std::string_view command, std::string_view key);
   void AddWord(std::string_view word);
+  void AddField(const FieldValue& field);
   void EndMany();
+  void ExpireFields(std::string_view key);
   void Expire(std::string_view key, TimeMs deadline);
   void GuardKey(const StatePart& part, const Entry& entry);
   void PutChanged(const StatePart& part, const Entry& entry);
@@ -88,6 +94,7 @@ class StateCommands {
   // A command with many words, until their number is known.
   std::string many_;
   size_t many_words_ = 0;
+  std::vector<FieldValue> timed_;  // fields whose deadlines are not sent yet
   std::vector<Guard> guards_;
 };
 

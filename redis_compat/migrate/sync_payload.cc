@@ -56,8 +56,8 @@ Result<void> SyncPayload::CommitBatch(WriteBatch& batch) {
 
 bool SyncPayload::HasUnsupported() const {
   const RdbImport::Report& report = import_.report();
-  return report.other_keys > 0 || report.fields_with_deadline > 0 ||
-         reader_.counters().functions > 0 || reader_.counters().module_data > 0;
+  return report.other_keys > 0 || reader_.counters().functions > 0 ||
+         reader_.counters().module_data > 0;
 }
 
 /// The error that names everything unsupported, if that is refused.
@@ -70,9 +70,6 @@ Result<void> SyncPayload::Judge() const {
     text.append(text.empty() ? "" : "; ") += what;
   };
   if (report.other_keys > 0) add(DescribeOthers(report));
-  if (report.fields_with_deadline > 0)
-    add(fmt::format("{} hash fields with a deadline of their own, the first in key {}",
-                    report.fields_with_deadline, ShownKey(report.key_with_fields)));
   if (read.functions > 0) add(fmt::format("{} libraries of functions", read.functions));
   if (read.module_data > 0) add(fmt::format("{} data of modules", read.module_data));
   return Fail(

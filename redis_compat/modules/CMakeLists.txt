@@ -25,6 +25,8 @@ cloakroom_library(modules
     docs_syntax.cc
     dump.cc
     expiry.cc
+    field_options.cc
+    hash_deadlines.cc
     hashes.cc
     info.cc
     info_activity.cc

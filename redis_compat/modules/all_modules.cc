@@ -25,6 +25,7 @@ void RegisterAllModules(Registry& registry) {
   RegisterBitmaps(registry);
   RegisterLcs(registry);
   RegisterHashes(registry);
+  RegisterHashDeadlines(registry);
   RegisterSets(registry);
   RegisterSession(registry);
   RegisterScripting(registry);

@@ -26,6 +26,7 @@ void RegisterStrings(Registry& registry);
 void RegisterBitmaps(Registry& registry);
 void RegisterLcs(Registry& registry);
 void RegisterHashes(Registry& registry);
+void RegisterHashDeadlines(Registry& registry);
 void RegisterSets(Registry& registry);
 void RegisterSession(Registry& registry);
 void RegisterScripting(Registry& registry);

@@ -18,14 +18,16 @@ constexpr KeySpec kNone{};
 constexpr KeyFacts kKeyFacts[] = {
     {{"RO access", 1, false, 0, 1},
      kNone,
-     "dump expiretime get getrange hget hgetall hkeys hmget hrandfield hscan hvals pexpiretime "
+     "dump expiretime get getrange hexpiretime hget hgetall hkeys hmget hpexpiretime hpttl "
+     "hrandfield hscan httl hvals pexpiretime "
      "pttl smembers smismember srandmember sscan substr ttl"},
     {{"RW access update", 1, false, 0, 1},
      kNone,
-     "decr decrby getex getset hincrby hincrbyfloat incr incrby incrbyfloat move"},
+     "decr decrby getex getset hgetex hincrby hincrbyfloat incr incrby incrbyfloat move"},
     {{"RW update", 1, false, 0, 1},
      kNone,
-     "expire expireat hmset hset persist pexpire pexpireat setrange"},
+     "expire expireat hexpire hexpireat hmset hpersist hpexpire hpexpireat hset hsetex persist "
+     "pexpire pexpireat setrange"},
     {{"RO", 1, false, 0, 1}, kNone, "hexists hlen hstrlen scard sismember strlen type"},
     {{"RO", 2, false, 0, 1},
      kNone,
@@ -34,7 +36,7 @@ constexpr KeyFacts kKeyFacts[] = {
     {{"RW insert", 1, false, 0, 1}, kNone, "append hsetnx sadd"},
     {{"RO", 1, false, -1, 1}, kNone, "exists touch watch"},
     {{"RM delete", 1, false, -1, 1}, kNone, "del unlink"},
-    {{"RW access delete", 1, false, 0, 1}, kNone, "getdel spop"},
+    {{"RW access delete", 1, false, 0, 1}, kNone, "getdel hgetdel spop"},
     {{"RW delete", 1, false, 0, 1}, kNone, "hdel srem"},
     {{"OW update", 1, false, 0, 1}, kNone, "psetex restore setex"},
     {{"OW update", 1, false, 0, 1}, {"RO access", 2, false, -1, 1}, "sdiffstore sunionstore"},
@@ -71,7 +73,8 @@ constexpr TipFacts kTipFacts[] = {
     {"nondeterministic_output",
      "client|info client|list cluster|bumpepoch cluster|count-failure-reports "
      "cluster|getkeysinslot cluster|info cluster|links cluster|nodes cluster|replicas "
-     "cluster|shards cluster|slaves cluster|slots dump hrandfield hscan object|encoding "
+     "cluster|shards cluster|slaves cluster|slots dump hpttl hrandfield hscan httl "
+     "object|encoding "
      "object|freq object|idletime object|refcount pttl spop srandmember sscan time ttl"},
     {"request_policy:all_shards response_policy:all_succeeded",
      "flushall flushdb memory|purge ping"},

@@ -6,8 +6,10 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "store/image/rdb_dump.h"
+#include "store/keyspace/hash_value.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"
 
@@ -19,7 +21,11 @@ Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = ctx.FindForRead(ctx.Ref(args[1]));
   if (entry == nullptr) return reply.Null();
   std::string payload;
-  AppendDump(payload, *entry);
+  const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};
+  const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
+  AppendDump(payload, *entry, times,
+             is_timed && ctx.server.ConfigGet("rdb-dialect") == "valkey" ? RdbDialect::kValkey
+                                                                         : RdbDialect::kRedis);
   return reply.Bulk(payload);
 }
 
@@ -63,9 +69,12 @@ class RestoredValue final : public RdbSink {
     words_.insert(words_.end(), words.begin(), words.end());
     return {};
   }
-  // The fields would never expire, and nobody would notice.
-  Result<void> FieldWithDeadline(std::string_view, std::string_view, TimeMs) override {
-    return Fail(Code::kUnavailable, "hash fields with a deadline of their own are not supported");
+  Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
+                                 TimeMs deadline) override {
+    deadlines_.emplace_back(words_.size(), deadline);
+    words_.emplace_back(field);
+    words_.emplace_back(value);
+    return {};
   }
   Result<void> End() override { return {}; }
   Result<void> Other(const RdbKey&, std::string_view type) override {
@@ -84,7 +93,8 @@ class RestoredValue final : public RdbSink {
   }
 
   /// Replaces the entry at `found` by the value.
-  void Store(const LocatedKey& found, TimeMs deadline, WriteBatch& batch) const {
+  void Store(const LocatedKey& found, TimeMs deadline, CommandContext& ctx) const {
+    WriteBatch& batch = ctx.batch;
     if (kind_ == RdbKind::kString) return batch.PutString(found.db, found.key, words_[0], deadline);
     if (found.entry != nullptr) batch.Delete(found.db, found.key);
     const std::vector<std::string_view> views(words_.begin(), words_.end());
@@ -93,11 +103,17 @@ class RestoredValue final : public RdbSink {
     else
       batch.SetAdd(found.db, found.key, views);
     if (deadline != kNoDeadline) batch.SetDeadline(found.db, found.key, deadline);
+    std::vector<FieldDeadline> fields;
+    fields.reserve(deadlines_.size());
+    for (const auto& [word, wall] : deadlines_)
+      fields.push_back({words_[word], StorableDeadline(ctx.FromWall(wall))});
+    batch.HashSetDeadlines(found.db, found.key, fields);
   }
 
  private:
   RdbKind kind_ = RdbKind::kString;
   std::vector<std::string> words_;
+  std::vector<std::pair<size_t, TimeMs>> deadlines_;  // of fields, by their place in words_
 };
 
 /// Parses the payload, args[3]. Checks its checksum first, so that damage and a wrong format have
@@ -145,7 +161,7 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
     }
     return reply.Ok();
   }
-  value.Store(found, lasts ? kNoDeadline : StorableDeadline(deadline), ctx.batch);
+  value.Store(found, lasts ? kNoDeadline : StorableDeadline(deadline), ctx);
   ctx.restored_clock = ClockOf(ctx, options);
   ctx.Notify(EventClass::kNew, "new", key.bytes);
   ctx.Notify(EventClass::kGeneric, "restore", key.bytes);

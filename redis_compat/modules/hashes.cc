@@ -33,7 +33,7 @@ Result<size_t> SetFieldPairs(CommandContext& ctx, Args args) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
   ctx.NotifyNew(key, entry);
-  return SetFields({ctx.db(), key, entry}, args.From(2), ctx.batch);
+  return SetFields({ctx.db(), key, entry}, args.From(2), ctx.now, ctx.batch);
 }
 
 /// HSET key field value [field value ...] -> how many fields are new.
@@ -56,7 +56,7 @@ Result<void> HMSet(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HSetNx(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
-  const bool set = SetFieldIfAbsent({ctx.db(), key, entry}, args[2], args[3], ctx.batch);
+  const bool set = SetFieldIfAbsent({ctx.db(), key, entry}, args[2], args[3], ctx.now, ctx.batch);
   if (!set) return reply.Integer(0);
   ctx.NotifyNew(key, entry);
   TRY_VOID(reply.Integer(1));
@@ -67,7 +67,7 @@ Result<void> HSetNx(CommandContext& ctx, Args args, Reply& reply) {
 /// HGET key field -> the value, or nil.
 Result<void> HGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
-  return entry == nullptr ? reply.Null() : BulkOrNull(HashGet(*entry, args[2]), reply);
+  return entry == nullptr ? reply.Null() : BulkOrNull(HashGet(*entry, args[2], ctx.now), reply);
 }
 
 /// HMGET key field [field ...] -> a value or nil for each.
@@ -75,7 +75,7 @@ Result<void> HMGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   reply.Array(args.size() - 2);
   for (const std::string_view field : args.From(2)) {
-    TRY_VOID(entry == nullptr ? reply.Null() : BulkOrNull(HashGet(*entry, field), reply));
+    TRY_VOID(entry == nullptr ? reply.Null() : BulkOrNull(HashGet(*entry, field, ctx.now), reply));
   }
   return {};
 }
@@ -84,10 +84,10 @@ Result<void> HMGet(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HGetAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Map(0);
-  reply.Map(HashSize(*entry));
-  HashForEach(*entry, [&](std::string_view field, std::string_view value) {
-    reply.Bulk(field);
-    reply.Bulk(value);
+  reply.Map(HashSize(*entry, ctx.now));
+  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) {
+    reply.Bulk(pair.field);
+    reply.Bulk(pair.value);
   });
   return {};
 }
@@ -96,8 +96,8 @@ Result<void> HGetAll(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HKeys(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Array(0);
-  reply.Array(HashSize(*entry));
-  HashForEach(*entry, [&](std::string_view field, std::string_view) { reply.Bulk(field); });
+  reply.Array(HashSize(*entry, ctx.now));
+  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) { reply.Bulk(pair.field); });
   return {};
 }
 
@@ -105,8 +105,8 @@ Result<void> HKeys(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HVals(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Array(0);
-  reply.Array(HashSize(*entry));
-  HashForEach(*entry, [&](std::string_view, std::string_view value) { reply.Bulk(value); });
+  reply.Array(HashSize(*entry, ctx.now));
+  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) { reply.Bulk(pair.value); });
   return {};
 }
 
@@ -114,10 +114,10 @@ Result<void> HVals(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HDel(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
-  const size_t deleted = DeleteFields({ctx.db(), key, entry}, args.From(2), ctx.batch);
+  const size_t deleted = DeleteFields({ctx.db(), key, entry}, args.From(2), ctx.now, ctx.batch);
   if (deleted > 0) {
     ctx.Notify(EventClass::kHash, "hdel", key.bytes);
-    if (deleted == HashSize(*entry)) ctx.Notify(EventClass::kGeneric, "del", key.bytes);
+    if (deleted == HashSize(*entry, ctx.now)) ctx.Notify(EventClass::kGeneric, "del", key.bytes);
   }
   return reply.Integer(static_cast<int64_t>(deleted));
 }
@@ -125,19 +125,19 @@ Result<void> HDel(CommandContext& ctx, Args args, Reply& reply) {
 /// HEXISTS key field -> 1 or 0.
 Result<void> HExists(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
-  return reply.Integer(entry != nullptr && HashGet(*entry, args[2]) ? 1 : 0);
+  return reply.Integer(entry != nullptr && HashGet(*entry, args[2], ctx.now) ? 1 : 0);
 }
 
 /// HLEN key -> the number of fields.
 Result<void> HLen(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
-  return reply.Integer(entry == nullptr ? 0 : static_cast<int64_t>(HashSize(*entry)));
+  return reply.Integer(entry == nullptr ? 0 : static_cast<int64_t>(HashSize(*entry, ctx.now)));
 }
 
 /// HSTRLEN key field -> the length of the value, 0 if there is none.
 Result<void> HStrLen(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
-  const auto value = entry == nullptr ? std::nullopt : HashGet(*entry, args[2]);
+  const auto value = entry == nullptr ? std::nullopt : HashGet(*entry, args[2], ctx.now);
   return reply.Integer(value ? static_cast<int64_t>(value->size()) : 0);
 }
 
@@ -147,7 +147,7 @@ Result<void> HIncrBy(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
   TRY(const int64_t sum,
-      InRedisWords(IncrementField({ctx.db(), key, entry}, args[2], by, ctx.batch),
+      InRedisWords(IncrementField({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
                    kFieldIntegerErrors));
   ctx.NotifyNew(key, entry);
   TRY_VOID(reply.Integer(sum));
@@ -163,7 +163,7 @@ Result<void> HIncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
   TRY(const std::string sum,
-      InRedisWords(IncrementFieldFloat({ctx.db(), key, entry}, args[2], by, ctx.batch),
+      InRedisWords(IncrementFieldFloat({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
                    kFieldFloatErrors));
   ctx.NotifyNew(key, entry);
   TRY_VOID(reply.Bulk(sum));
@@ -207,10 +207,11 @@ Result<void> RandomPairs(CommandContext& ctx, Args args, Reply& reply) {
   if (count < 0) {
     const auto repeats = static_cast<uint64_t>(-count);
     writer.Header(repeats);
-    return WriteRepeated(repeats, reply, [&] { writer.Write(HashPick(*entry, ctx.random)); });
+    return WriteRepeated(repeats, reply,
+                         [&] { writer.Write(HashPick(*entry, ctx.now, ctx.random)); });
   }
   const std::vector<FieldValue> sample =
-      SampleFields({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.random);
+      SampleFields({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.now, ctx.random);
   writer.Header(sample.size());
   for (const FieldValue& pair : sample) writer.Write(pair);
   return {};
@@ -220,31 +221,34 @@ Result<void> RandomPairs(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HRandField(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2) return RandomPairs(ctx, args, reply);
   TRY(const Entry* entry, ReadHash(ctx, args));
-  return entry == nullptr ? reply.Null() : reply.Bulk(HashPick(*entry, ctx.random).field);
+  return entry == nullptr ? reply.Null() : reply.Bulk(HashPick(*entry, ctx.now, ctx.random).field);
 }
 
-/// HSCAN key cursor [MATCH pattern] [COUNT count] -> the next cursor, and fields with values.
+/// HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES] -> the next cursor, and fields with
+/// values.
 Result<void> HScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY(uint64_t cursor, ParseScanCursor(args[2]));
   TRY(const Entry* entry, ReadHash(ctx, args));
   std::vector<FieldValue> found;
+  bool with_values = true;
   if (entry == nullptr) {
     cursor = 0;
   } else {
-    TRY(const ScanOptions options, ParseScanOptions(args, 3, false));
+    TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kFields));
+    with_values = !options.no_values;
     cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
-      return HashScan(*entry, at, [&](std::string_view field, std::string_view value) {
+      return HashScan(*entry, ctx.now, at, [&](const FieldValue& pair) {
         ++visited;
-        if (options.Matches(field)) found.push_back({field, value});
+        if (options.Matches(pair.field)) found.push_back(pair);
       });
     });
   }
   reply.Array(2);
   reply.BulkInteger(static_cast<int64_t>(cursor));
-  reply.Array(found.size() * 2);
+  reply.Array(found.size() * (with_values ? 2 : 1));
   for (const FieldValue& pair : found) {
     reply.Bulk(pair.field);
-    reply.Bulk(pair.value);
+    if (with_values) reply.Bulk(pair.value);
   }
   return {};
 }
@@ -287,8 +291,8 @@ constexpr CommandSpec kHashes[] = {
      "Returns fields drawn at random; with a negative count they may repeat",
      "key [count [WITHVALUES]]", HRandField},
     {"hscan", -3, kReadonly, kFirstKey, "hash", "hash", "2.8.0",
-     "Returns the fields of a hash, some at each call", "key cursor [MATCH pattern] [COUNT count]",
-     HScan},
+     "Returns the fields of a hash, some at each call",
+     "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", HScan},
 };
 
 }  // namespace

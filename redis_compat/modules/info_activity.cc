@@ -76,6 +76,8 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("sync_full", replication.full_syncs);
   info.Field("sync_partial_ok", replication.partial_syncs);
   info.Field("sync_partial_err", replication.partial_refused);
+  info.Field("expired_subkeys",
+             ctx.keys.counters().expired_fields - counters.expired_fields_before);
   info.Field("expired_keys", expired);
   info.Field("expired_stale_perc", "0.00");
   info.Field("expired_time_cap_reached_count", metrics.loop.sweeps_cut);
@@ -136,9 +138,12 @@ void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   for (uint32_t db = 0; db < ctx.keys.databases(); ++db) {
     const size_t size = ctx.keys.OwnSize(db);
     if (size == 0) continue;
-    info.Field(fmt::format("db{}", db),
-               fmt::format("keys={},expires={},avg_ttl={}", size, ctx.keys.SizeWithDeadline(db),
-                           AverageTtlMs(ctx, db)));
+    std::string line = fmt::format("keys={},expires={},avg_ttl={}", size,
+                                   ctx.keys.SizeWithDeadline(db), AverageTtlMs(ctx, db));
+    // Redis 7.0 has no such part, so it stands only where it says something.
+    if (const size_t hashes = ctx.keys.SizeWithFieldDeadlines(db); hashes > 0)
+      line += fmt::format(",subexpiry={}", hashes);
+    info.Field(fmt::format("db{}", db), line);
   }
 }
 

@@ -19,6 +19,7 @@ std::string_view EncodingName(const Entry& entry) {
     case ValueType::kString:
       return StringEncoding(entry);
     case ValueType::kHash:
+      if (entry.encoding() == Encoding::kTimed) return "listpackex";
       return HashIsSmall(entry) ? "listpack" : "hashtable";
     case ValueType::kSet:
       return SetIsIntset(entry) ? "intset" : "hashtable";

@@ -42,7 +42,7 @@ bool Shows(const ScanOptions& options, const Entry& entry) {
 Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   constexpr int64_t kBucketsPerCount = 10;
   TRY(uint64_t cursor, ParseScanCursor(args[1]));
-  TRY(const ScanOptions options, ParseScanOptions(args, 2, true));
+  TRY(const ScanOptions options, ParseScanOptions(args, 2, Scanned::kKeys));
   int64_t buckets_left = 0;
   if (__builtin_mul_overflow(options.count, kBucketsPerCount, &buckets_left))
     buckets_left = std::numeric_limits<int64_t>::max();

@@ -15,7 +15,7 @@ Result<uint64_t> ParseScanCursor(std::string_view text) {
   return negative ? 0 - cursor : cursor;
 }
 
-Result<ScanOptions> ParseScanOptions(Args args, size_t from, bool takes_type) {
+Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned) {
   ScanOptions options;
   for (size_t i = from; i < args.size(); i += 2) {
     const bool has_value = i + 1 < args.size();
@@ -24,8 +24,11 @@ Result<ScanOptions> ParseScanOptions(Args args, size_t from, bool takes_type) {
       if (options.count < 1) return Fail(Code::kInvalid, "syntax error");
     } else if (has_value && args.Is(i, "MATCH")) {
       options.pattern = args[i + 1];
-    } else if (has_value && takes_type && args.Is(i, "TYPE")) {
+    } else if (has_value && scanned == Scanned::kKeys && args.Is(i, "TYPE")) {
       options.type = args[i + 1];
+    } else if (scanned == Scanned::kFields && args.Is(i, "NOVALUES")) {
+      options.no_values = true;
+      --i;  // it has no value
     } else {
       return Fail(Code::kInvalid, "syntax error");
     }

@@ -14,6 +14,7 @@ struct ScanOptions {
   int64_t count = 10;                    // at least 1
   std::optional<std::string_view> type;  // SCAN only
   std::optional<std::string_view> pattern;
+  bool no_values = false;  // HSCAN only
 
   [[nodiscard]] bool Matches(std::string_view text) const {
     return !pattern || *pattern == "*" || GlobMatch(*pattern, text, false);
@@ -28,8 +29,10 @@ inline constexpr uint64_t kScanCursorEnd = uint64_t{1} << 53;
 ///   errors  kInvalid  "invalid cursor"
 [[nodiscard]] Result<uint64_t> ParseScanCursor(std::string_view text);
 
-/// Parses [MATCH pattern] [COUNT count] and, if `takes_type`, [TYPE type], which begin at
-/// args[from]. A repeated option replaces the earlier one. Fails with Redis's errors.
-[[nodiscard]] Result<ScanOptions> ParseScanOptions(Args args, size_t from, bool takes_type);
+enum class Scanned : uint8_t { kKeys, kFields, kMembers };
+
+/// Parses [MATCH pattern] [COUNT count], for keys [TYPE type] and for fields [NOVALUES]. They begin
+/// at args[from]. A repeated option replaces the earlier one. Fails with Redis's errors.
+[[nodiscard]] Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned);
 
 }  // namespace cloakroom

@@ -153,7 +153,7 @@ Result<void> SScan(CommandContext& ctx, Args args, Reply& reply) {
   if (entry == nullptr) {
     cursor = 0;
   } else {
-    TRY(const ScanOptions options, ParseScanOptions(args, 3, false));
+    TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kMembers));
     cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
       return SetScan(*entry, at, [&](std::string_view member) {
         ++visited;

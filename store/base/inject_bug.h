@@ -18,6 +18,7 @@ enum class Bug : uint8_t {
   kLosesTombstones,         // an image leaves out sessions that ended and are not freed yet
   kKeepsMarkOutOfLog,       // the log on disk lacks the record that ends many sessions at once
   kFollowsWallClock,        // store time jumps when the wall clock is set ahead
+  kMissesExpiringFields,    // an image lacks fields of a hash that expire before its turn
   // Replication.
   kIgnoresEpoch,           // a replica continues after a record that is another one at the primary
   kSkipsRecord,            // a replica that continues misses one record

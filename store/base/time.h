@@ -13,6 +13,11 @@ inline constexpr TimeMs kNoDeadline = 0;
 /// The largest deadline an entry can hold: 48 bits of milliseconds, the year 10889.
 inline constexpr TimeMs kDeadlineMax = (int64_t{1} << 48) - 1;
 
+/// The earlier of two deadlines, of which either may be kNoDeadline.
+[[nodiscard]] constexpr TimeMs Earlier(TimeMs a, TimeMs b) {
+  return a == kNoDeadline || (b != kNoDeadline && b < a) ? b : a;
+}
+
 /// Converts an instant of the wall clock to a clock that is `ahead_ms` behind it. kNoDeadline and
 /// kDeadlineMax are no instants, and stay as they are.
 [[nodiscard]] constexpr TimeMs FromWall(TimeMs wall, TimeMs ahead_ms) {

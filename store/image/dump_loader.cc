@@ -57,13 +57,6 @@ Result<void> DumpLoader::LeaveOut(std::string_view found, std::string_view what)
 
 Result<void> DumpLoader::CheckKeys() const {
   const RdbImport::Report& report = import_.report();
-  if (report.fields_with_deadline > 0) {
-    const std::string what =
-        fmt::format("{} hash fields with a deadline of their own", report.fields_with_deadline);
-    TRY_VOID(LeaveOut(fmt::format("{}, the first in key {}, which would live for ever", what,
-                                  ShownKey(report.key_with_fields)),
-                      what));
-  }
   if (report.other_keys == 0) return {};
   const std::string others = DescribeOthers(report);
   return LeaveOut(fmt::format("keys that there is no type for here: {}", others), others);

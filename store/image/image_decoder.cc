@@ -44,6 +44,7 @@ Result<void> ImageDecoder::Item(ItemKind kind) {
       return UserMark();
     case ItemKind::kBytes:
     case ItemKind::kField:
+    case ItemKind::kTimedField:
     case ItemKind::kMember:
       return Part(kind);
     case ItemKind::kShape:
@@ -183,11 +184,13 @@ Result<void> ImageDecoder::Entry(bool large) {
 Result<void> ImageDecoder::Part(ItemKind kind) {
   const uint64_t number = in_.Varint();
   const std::string_view first = in_.Sized();
-  const std::string_view value = kind == ItemKind::kField ? in_.Sized() : std::string_view();
+  const bool is_field = kind == ItemKind::kField || kind == ItemKind::kTimedField;
+  const std::string_view value = is_field ? in_.Sized() : std::string_view();
+  const TimeMs deadline = kind == ItemKind::kTimedField ? Deadline() : kNoDeadline;
   if (!in_.ok()) return NotWellFormed();
   if (loader_ == nullptr) return {};
   if (kind == ItemKind::kBytes) return loader_->AddBytes(number, first);
-  if (kind == ItemKind::kField) return loader_->AddField(number, first, value);
+  if (is_field) return loader_->AddField(number, first, value, deadline);
   return loader_->AddMember(number, first);
 }
 

@@ -181,11 +181,13 @@ void ImageEncoder::OnBytes(uint64_t number, std::string_view bytes) {
   EndItem();
 }
 
-void ImageEncoder::OnField(uint64_t number, std::string_view name, std::string_view value) {
-  Begin(ItemKind::kField);
+void ImageEncoder::OnField(uint64_t number, std::string_view name, std::string_view value,
+                           TimeMs deadline) {
+  Begin(deadline == kNoDeadline ? ItemKind::kField : ItemKind::kTimedField);
   Number(number);
   AppendSized(items_, name);
   AppendSized(items_, value);
+  if (deadline != kNoDeadline) Deadline(deadline);
   EndItem();
 }
 

@@ -90,6 +90,7 @@ enum class ItemKind : uint8_t {
   kBytes = 10,
   kField = 11,
   kMember = 12,
+  kTimedField = 13,
 };
 
 }  // namespace cloakroom

@@ -9,6 +9,7 @@
 #include "store/image/rdb_encode.h"
 #include "store/image/rdb_format.h"
 #include "store/image/rdb_value.h"
+#include "store/keyspace/hash_value.h"
 
 namespace cloakroom {
 namespace {
@@ -23,11 +24,13 @@ uint16_t VersionOf(std::string_view payload) {
 
 }  // namespace
 
-void AppendDump(std::string& out, const Entry& entry) {
+void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect) {
   const size_t start = out.size();
-  out.push_back(static_cast<char>(RdbTypeOf(entry)));
-  AppendRdbValue(out, entry, [] {});
-  AppendInt(out, kRdbVersionWritten);
+  const uint8_t type = RdbTypeOf(entry, times.now, dialect);
+  out.push_back(static_cast<char>(type));
+  AppendRdbValue(out, entry, type, times, [] {});
+  AppendInt(out, HasFieldDeadlines(entry, times.now) ? RdbVersionForFieldDeadlines(dialect)
+                                                     : kRdbVersionWritten);
   AppendInt(out, Crc64(0, std::string_view(out).substr(start)));
 }
 

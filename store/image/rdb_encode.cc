@@ -1,5 +1,6 @@
 #include "store/image/rdb_encode.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "store/base/check.h"
@@ -57,15 +58,36 @@ bool AppendCompressed(std::string& out, std::string_view text) {
   return true;
 }
 
-void AppendListpack(std::string& out, const Entry& hash) {
+void AppendListpack(std::string& out, const Entry& hash, TimeMs now) {
   std::string packed;
   ListpackWriter writer(packed);
-  HashForEach(hash, [&](std::string_view field, std::string_view value) {
-    writer.Add(field);
-    writer.Add(value);
+  HashForEach(hash, now, [&](const FieldValue& each) {
+    writer.Add(each.field);
+    writer.Add(each.value);
   });
   writer.Finish();
   AppendRdbString(out, packed);
+}
+
+/// Appends a hash field by field. Redis has the earliest deadline first, and before each field its
+/// distance from that plus 1, or 0. Valkey has the deadline, or -1, behind each value.
+void AppendFields(std::string& out, const Entry& hash, uint8_t type, const RdbTimes& times,
+                  FunctionRef<void()> spill) {
+  const auto wall = [&times](TimeMs deadline) {
+    return std::min(ToWall(deadline, times.ahead_ms), kDeadlineMax);
+  };
+  const TimeMs first = wall(HashNextDeadline(hash, times.now));
+  if (type == kRdbRedisTimedHash) AppendInt(out, first);
+  AppendRdbLength(out, HashSize(hash, times.now));
+  HashForEach(hash, times.now, [&](const FieldValue& each) {
+    const bool timed = each.deadline != kNoDeadline;
+    if (type == kRdbRedisTimedHash)
+      AppendRdbLength(out, timed ? static_cast<uint64_t>(wall(each.deadline) - first + 1) : 0);
+    AppendRdbString(out, each.field);
+    AppendRdbString(out, each.value);
+    if (type == kRdbValkeyTimedHash) AppendInt(out, timed ? wall(each.deadline) : int64_t{-1});
+    spill();
+  });
 }
 
 /// Redis's intset differs from ours only in its head.
@@ -103,11 +125,13 @@ void AppendRdbString(std::string& out, std::string_view text) {
   out.append(text);
 }
 
-uint8_t RdbTypeOf(const Entry& entry) {
+uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect) {
   switch (entry.type()) {
     case ValueType::kString:
       return kRdbString;
     case ValueType::kHash:
+      if (HasFieldDeadlines(entry, now))
+        return dialect == RdbDialect::kValkey ? kRdbValkeyTimedHash : kRdbRedisTimedHash;
       return HashIsSmall(entry) && entry.value_size() <= kListpackBytesMax ? kRdbHashListpack
                                                                            : kRdbHash;
     case ValueType::kSet:
@@ -118,21 +142,19 @@ uint8_t RdbTypeOf(const Entry& entry) {
   }
 }
 
-void AppendRdbValue(std::string& out, const Entry& entry, FunctionRef<void()> spill) {
-  switch (RdbTypeOf(entry)) {
+void AppendRdbValue(std::string& out, const Entry& entry, uint8_t type, const RdbTimes& times,
+                    FunctionRef<void()> spill) {
+  switch (type) {
     case kRdbString:
       return AppendRdbString(out, entry.value());
     case kRdbHashListpack:
-      return AppendListpack(out, entry);
+      return AppendListpack(out, entry, times.now);
     case kRdbSetIntset:
       return AppendIntset(out, entry);
     case kRdbHash:
-      AppendRdbLength(out, HashSize(entry));
-      return HashForEach(entry, [&](std::string_view field, std::string_view value) {
-        AppendRdbString(out, field);
-        AppendRdbString(out, value);
-        spill();
-      });
+    case kRdbRedisTimedHash:
+    case kRdbValkeyTimedHash:
+      return AppendFields(out, entry, type, times, spill);
     default:
       AppendRdbLength(out, SetSize(entry));
       return SetForEach(entry, [&](std::string_view member) {

@@ -21,6 +21,10 @@ enum class RdbDialect : uint8_t { kRedis, kValkey };
 
 /// The version that we write. Redis 7.0 reads it.
 inline constexpr uint16_t kRdbVersionWritten = 10;
+/// The version that we write for Redis if hash fields have deadlines. Redis 7.4 reads it.
+inline constexpr uint16_t kRdbVersionWithFieldDeadlines = 12;
+/// The latest deadline that the commands of Redis give a hash field, in unix milliseconds.
+inline constexpr int64_t kRedisFieldDeadlineMax = (int64_t{1} << 46) - 1;
 /// The newest version that we read. Numbers keep their meaning. So we read files of versions from
 /// 13 on (Redis 8.6) if they have no newer types.
 inline constexpr uint16_t kRdbVersionMax = 15;
@@ -51,6 +55,8 @@ inline constexpr uint8_t kRdbSet = 2;
 inline constexpr uint8_t kRdbHash = 4;
 inline constexpr uint8_t kRdbSetIntset = 11;
 inline constexpr uint8_t kRdbHashListpack = 16;
+inline constexpr uint8_t kRdbValkeyTimedHash = 22;
+inline constexpr uint8_t kRdbRedisTimedHash = 24;
 
 /// A length whose two top bits are set is an encoded string. The other bits say how it is encoded.
 inline constexpr uint8_t kRdbInt8 = 0;

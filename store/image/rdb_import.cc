@@ -12,7 +12,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kNamedMax = 20;  // how many keys a description names
+constexpr size_t kNamedMax = 20;             // how many keys a description names
+constexpr size_t kTimedBytesMax = 64 << 10;  // of fields with deadlines, in one op
 
 }  // namespace
 
@@ -73,18 +74,39 @@ Result<void> RdbImport::Part(std::span<const std::string_view> words) {
   return CommitIfLarge();
 }
 
-Result<void> RdbImport::FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
+Result<void> RdbImport::FieldWithDeadline(std::string_view field, std::string_view value,
                                           TimeMs deadline) {
   if (expired_) return {};
-  if (options_.refuse_field_deadlines)
-    return Fail(Code::kUnavailable, "key {} has fields with a deadline of their own",
-                ShownKey(key_.key));
-  if (FromWall(deadline, options_.ahead_ms) <= options_.now) {
+  deadline = std::min(FromWall(deadline, options_.ahead_ms), kDeadlineMax);
+  if (deadline <= options_.now) {
     ++report_.expired_fields;
     return {};
   }
-  if (report_.fields_with_deadline++ == 0) report_.key_with_fields = key_.key;
+  if (timed_bytes_ >= kTimedBytesMax) {
+    AddTimedFields(kNoDeadline);
+    TRY_VOID(CommitIfLarge());
+  }
+  timed_words_.emplace_back(field);
+  timed_words_.emplace_back(value);
+  timed_deadlines_.push_back(deadline);
+  timed_bytes_ += field.size() + value.size() + sizeof(TimeMs);
   return {};
+}
+
+// Fields may have expired by the time of their record, and the hash with them. So the key gets its
+// deadline while it is sure to exist: after the last fields are set, and before they get theirs.
+void RdbImport::AddTimedFields(TimeMs key_deadline) {
+  const std::vector<std::string_view> words(timed_words_.begin(), timed_words_.end());
+  std::vector<FieldDeadline> deadlines;
+  deadlines.reserve(timed_deadlines_.size());
+  for (size_t i = 0; i < timed_deadlines_.size(); ++i)
+    deadlines.push_back({words[2 * i], timed_deadlines_[i]});
+  batch_.HashSet(key_.db, ref_, words);
+  if (key_deadline != kNoDeadline) batch_.SetDeadline(key_.db, ref_, key_deadline);
+  batch_.HashSetDeadlines(key_.db, ref_, deadlines);
+  timed_words_.clear();
+  timed_deadlines_.clear();
+  timed_bytes_ = 0;
 }
 
 Result<void> RdbImport::End() {
@@ -92,9 +114,11 @@ Result<void> RdbImport::End() {
     ++report_.expired_keys;
     return {};
   }
-  if (!made_) return {};  // all its fields have ended, or were left out
+  if (!made_ && timed_words_.empty()) return {};  // all its fields have ended
   ++report_.keys;
-  if (key_.kind != RdbKind::kString && key_.deadline != kNoDeadline)
+  if (!timed_words_.empty())
+    AddTimedFields(key_.deadline);
+  else if (key_.kind != RdbKind::kString && key_.deadline != kNoDeadline)
     batch_.SetDeadline(key_.db, ref_, key_.deadline);
   return CommitIfLarge();
 }

@@ -21,11 +21,10 @@ namespace cloakroom {
 class RdbImport final : public RdbSink {
  public:
   struct Options {
-    TimeMs now = 0;                       // keys and fields that had ended by then are left out
-    TimeMs ahead_ms = 0;                  // the clock that made the dump, less `now`
-    bool refuse_other_types = false;      // false: list and skip them
-    bool refuse_field_deadlines = false;  // false: count such fields and leave them out
-    size_t batch_bytes_max = 1 << 20;     // approximately: one string may be larger
+    TimeMs now = 0;                    // keys and fields that had ended by then are left out
+    TimeMs ahead_ms = 0;               // the clock that made the dump, less `now`
+    bool refuse_other_types = false;   // false: list and skip them
+    size_t batch_bytes_max = 1 << 20;  // approximately: one string may be larger
   };
   /// Commits the batch as a record and clears it. A large collection takes several records.
   using Commit = std::function<Result<void>(WriteBatch& batch)>;
@@ -48,8 +47,6 @@ class RdbImport final : public RdbSink {
     uint64_t other_keys = 0;
     std::map<std::string_view, uint64_t> other_types;  // how many keys of each
     std::vector<OtherKey> others;                      // the first kListedMax of them
-    uint64_t fields_with_deadline = 0;                 // left out, because they would live for ever
-    std::string key_with_fields;                       // the first key that had such a field
     uint64_t expired_fields = 0;
     std::optional<uint32_t> stream_db;  // of the first command after a dump to a replica
   };
@@ -66,6 +63,7 @@ class RdbImport final : public RdbSink {
 
  private:
   [[nodiscard]] Result<void> CommitIfLarge();
+  void AddTimedFields(TimeMs key_deadline);
 
   const Keyspace& keys_;
   const Options options_;
@@ -74,6 +72,10 @@ class RdbImport final : public RdbSink {
   Report report_;
   RdbKey key_;
   KeyRef ref_;
+  // The fields of the key that have deadlines, until they are added to the batch.
+  std::vector<std::string> timed_words_;
+  std::vector<TimeMs> timed_deadlines_;
+  size_t timed_bytes_ = 0;
   bool expired_ = false;
   bool made_ = false;  // a batch has something of the key
 };

@@ -42,7 +42,9 @@ Walker WalkerOf(RdbLayout layout) {
 }
 
 /// A field's deadline as we store deadlines. A value that makes no sense as a time is long past.
-TimeMs FieldDeadline(int64_t deadline) { return std::clamp<int64_t>(deadline, 1, kDeadlineMax); }
+TimeMs StorableFieldDeadline(int64_t deadline) {
+  return std::clamp<int64_t>(deadline, 1, kDeadlineMax);
+}
 
 }  // namespace
 
@@ -146,12 +148,12 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
   if (!cursor.ok()) return {};
 
   TimeMs deadline = kNoDeadline;
-  if (ending != -1) deadline = FieldDeadline(ending);
+  if (ending != -1) deadline = StorableFieldDeadline(ending);
   if (until != 0) {
     // Unsigned, so that hostile numbers wrap and do not overflow.
     const uint64_t before =
         layout_ == RdbLayout::kPairsTimes ? static_cast<uint64_t>(first_deadline_) - 1 : 0;
-    deadline = FieldDeadline(static_cast<int64_t>(before + until));
+    deadline = StorableFieldDeadline(static_cast<int64_t>(before + until));
   }
   return EmitField(field, value, deadline);
 }
@@ -203,7 +205,7 @@ Result<void> RdbValueReader::PackedElement(std::string_view element) {
   int64_t deadline = 0;
   if (!ParseInteger(element, deadline))
     return Malformed("expected the deadline of a field as a number");
-  return EmitField(field_, value_, deadline == 0 ? kNoDeadline : FieldDeadline(deadline));
+  return EmitField(field_, value_, deadline == 0 ? kNoDeadline : StorableFieldDeadline(deadline));
 }
 
 Result<void> RdbValueReader::EmitField(std::string_view field, std::string_view value,

@@ -6,6 +6,7 @@
 #include "store/base/coding.h"
 #include "store/image/crc64.h"
 #include "store/image/rdb_encode.h"
+#include "store/keyspace/hash_value.h"
 
 namespace cloakroom {
 namespace {
@@ -21,8 +22,14 @@ void AppendInt64(std::string& out, uint64_t value) {
 }  // namespace
 
 RdbWriter::RdbWriter(RdbOutput& output, const Origin& origin)
-    : output_(output), ahead_ms_(origin.ahead_ms) {
-  buffer_ = fmt::format("REDIS{:04}", kRdbVersionWritten);
+    : output_(output),
+      now_(origin.now),
+      ahead_ms_(origin.ahead_ms),
+      field_deadlines_(origin.field_deadlines) {
+  const uint16_t version =
+      field_deadlines_ ? RdbVersionForFieldDeadlines(*field_deadlines_) : kRdbVersionWritten;
+  buffer_ = field_deadlines_ == RdbDialect::kValkey ? fmt::format("VALKEY{:03}", version)
+                                                    : fmt::format("REDIS{:04}", version);
   Aux("redis-ver", origin.redis_version);
   Aux("redis-bits", "64");
   Aux("ctime", fmt::format("{}", ToWall(origin.now, ahead_ms_) / 1000));
@@ -46,8 +53,12 @@ void RdbWriter::SelectDb(uint32_t db, uint64_t keys, uint64_t with_deadline) {
 }
 
 void RdbWriter::Put(const Entry& entry) {
-  Head(RdbTypeOf(entry), entry.key(), entry.deadline());
-  AppendRdbValue(buffer_, entry, [this] { FlushFull(); });
+  // Invariant: the version of the file has the type. Why: a Redis would refuse the whole file.
+  CHECK(field_deadlines_ || !HasFieldDeadlines(entry, now_));
+  const uint8_t type = RdbTypeOf(entry, now_, field_deadlines_.value_or(RdbDialect::kRedis));
+  Head(type, entry.key(), entry.deadline());
+  AppendRdbValue(buffer_, entry, type, {.now = now_, .ahead_ms = ahead_ms_},
+                 [this] { FlushFull(); });
   FlushFull();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -19,7 +20,8 @@ class RdbOutput {
   virtual Result<void> Write(std::string_view bytes) = 0;
 };
 
-/// Writes a dump file of version 10, which Redis 7.0 and every later Redis and Valkey load. The
+/// Writes a dump file of version 10, which Redis 7.0 and every later Redis and Valkey load.
+/// Deadlines of hash fields need a later version, which only Redis or only Valkey loads. The
 /// bytes leave in parts of about kPartBytes, or of one string if that is larger.
 ///
 ///   RdbWriter writer(output, origin);
@@ -33,6 +35,8 @@ class RdbWriter {
     TimeMs now = 0;
     TimeMs ahead_ms = 0;      // the wall clock less store time
     uint64_t used_bytes = 0;  // memory in use
+    /// For whom deadlines of hash fields are written. No value: no field has one.
+    std::optional<RdbDialect> field_deadlines{};
   };
   static constexpr size_t kPartBytes = 64 * 1024;
 
@@ -48,8 +52,8 @@ class RdbWriter {
   /// about how many keys follow, and how many of them have a deadline.
   void SelectDb(uint32_t db, uint64_t keys, uint64_t with_deadline);
 
-  /// Writes a key with its deadline and value. Precondition: a string, hash or set whose key was
-  /// not written yet. O(size).
+  /// Writes a key with its deadline and value. Precondition: a string, hash or set that lives at
+  /// Origin::now, and whose key was not written yet. O(size).
   void Put(const Entry& entry);
 
   /// Begins a hash that is not an entry. Exactly `count` calls of Field must follow, at least one,
@@ -69,7 +73,9 @@ class RdbWriter {
   void Flush();
 
   RdbOutput& output_;
+  const TimeMs now_;
   const TimeMs ahead_ms_;
+  const std::optional<RdbDialect> field_deadlines_;
   std::string buffer_;
   uint64_t checksum_ = 0;  // of the bytes that have left the buffer
   uint64_t fields_left_ = 0;

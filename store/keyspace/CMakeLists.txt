@@ -4,16 +4,18 @@ cloakroom_library(keyspace
     collection.cc
     detached.cc
     hash_edit.cc
+    hash_edit_deadlines.cc
     hash_value.cc
     intset.cc
     keyspace.cc
     keyspace_apply.cc
     keyspace_capture.cc
     keyspace_digest.cc
+    keyspace_fields.cc
     keyspace_load.cc
     keyspace_room.cc
     keyspace_sweep.cc
     packed.cc
     set_edit.cc
     set_value.cc
-  DEPS base op table sessions)
+  DEPS base op table sessions absl::btree)

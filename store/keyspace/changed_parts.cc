@@ -129,7 +129,7 @@ void ChangedParts::WillApply(const Op& op) {
 
 /// Lists the changed part of a large value, or the whole key of a small one.
 void ChangedParts::NoteValue(const Op& op) {
-  const Entry* const entry = keys_.FindStored(op.db, keys_.Ref(op.key));
+  const Entry* const entry = keys_.Find(op.db, keys_.Ref(op.key), keys_.applied_time());
   StatePart part{.db = op.db, .key = op.key};
   if (entry == nullptr || !IsSentInParts(*entry)) return Add(part);
   switch (op.kind) {
@@ -144,6 +144,7 @@ void ChangedParts::NoteValue(const Op& op) {
       part.size_bytes = op.payload.size();
       break;
     case OpKind::kHashSet:
+    case OpKind::kHashDeadlines:
     case OpKind::kHashDelete:
     case OpKind::kSetAdd:
     case OpKind::kSetRemove:
@@ -151,6 +152,7 @@ void ChangedParts::NoteValue(const Op& op) {
       for (ElementReader elements(op.payload); elements.more();) {
         part.element = elements.Next();
         if (op.kind == OpKind::kHashSet) (void)elements.Next();  // skips the value
+        if (op.kind == OpKind::kHashDeadlines) (void)elements.NextDeadline();
         Add(part);
       }
       return;

@@ -27,14 +27,14 @@ void DetachedTables::Add(std::unique_ptr<Table> table, const Table::Memory& insi
 
 void DetachedTables::Add(std::unique_ptr<Collection> collection) {
   if (collection->table.captured()) {
-    inside_ += collection->table.memory();
+    inside_ += collection->memory();
     return held_collections_.push_back(std::move(collection));
   }
   if (collection->table.size() <= kFreeAtOnce) {
     freed_ += collection->table.size();
     return;
   }
-  inside_ += collection->table.memory();
+  inside_ += collection->memory();
   collections_.push_back(std::move(collection));
 }
 
@@ -78,16 +78,16 @@ void DetachedTables::FreeAll() {
 }
 
 size_t DetachedTables::DrainCollection(size_t budget) {
-  Table& table = collections_.back()->table;
-  const size_t before = table.size();
-  inside_ -= table.memory();
-  const bool done = table.Drain(budget, [](Entry*) {});
-  const size_t freed = before - table.size();
+  Collection& collection = *collections_.back();
+  const size_t before = collection.table.size();
+  inside_ -= collection.memory();
+  const bool done = collection.Drain(budget);
+  const size_t freed = before - collection.table.size();
   freed_ += freed;
   if (done)
     collections_.pop_back();
   else
-    inside_ += table.memory();
+    inside_ += collection.memory();
   return done ? std::clamp<size_t>(freed, 1, budget) : budget;
 }
 
@@ -97,7 +97,7 @@ size_t DetachedTables::DrainTable(size_t budget) {
   const bool done = table.Drain(budget, [this](Entry* entry) {
     if (entry->encoding() != Encoding::kTable) return;
     std::unique_ptr<Collection> collection = TakeCollection(*entry);
-    inside_ -= collection->table.memory();
+    inside_ -= collection->memory();
     Add(std::move(collection));
   });
   const size_t freed = before - table.size();

@@ -6,9 +6,6 @@
 namespace cloakroom {
 namespace {
 
-// No sweep compacts the insides of collections. So each removal compacts a little.
-constexpr size_t kCompactPerRemoval = 2;
-
 /// Sets a field in place, or adds it at the end. True: the field is new. O(size).
 bool PackedPut(std::string& packed, std::string_view field, std::string_view value) {
   PackedItem name, old;
@@ -41,6 +38,7 @@ void CollectionEdit::HashSet(ElementReader elements) {
     CHECK(entry_->type() == ValueType::kHash);
     if (entry_->encoding() == Encoding::kTable)
       return HashSetTable(*CollectionOf(*entry_), elements);
+    if (IsTimed(entry_->encoding())) return HashSetTimed(elements);
     if (Overwrite(elements)) return;
   }
   std::string& packed = context_.scratch;
@@ -58,7 +56,7 @@ void CollectionEdit::HashSet(ElementReader elements) {
     if (!fits || fields > limits.hash_entries_max) {
       Collection& collection = BecomeTable(ValueType::kHash);
       MoveToTable(packed, collection);
-      context_.inside += collection.table.memory();
+      context_.inside += collection.memory();
       return HashSetTable(collection, rest);
     }
   }
@@ -80,25 +78,27 @@ bool CollectionEdit::Overwrite(ElementReader elements) {
 }
 
 void CollectionEdit::HashSetTable(Collection& collection, ElementReader elements) {
-  context_.inside -= collection.table.memory();
+  context_.inside -= collection.memory();
   while (elements.more()) {
     const std::string_view field = elements.Next();
+    if (collection.RemoveIfDead(field, context_.now)) ++expired_;
     collection.Put(field, elements.Next());
   }
-  context_.inside += collection.table.memory();
+  context_.inside += collection.memory();
 }
 
 bool CollectionEdit::HashDelete(ElementReader elements) {
   CHECK(entry_ != nullptr && entry_->type() == ValueType::kHash);
+  if (IsTimed(entry_->encoding())) return HashDeleteTimed(elements);
   return entry_->encoding() == Encoding::kTable ? TableRemove(elements) : PackedRemove(elements, 2);
 }
 
 bool CollectionEdit::TableRemove(ElementReader elements) {
   Collection& collection = *CollectionOf(*entry_);
-  context_.inside -= collection.table.memory();
+  context_.inside -= collection.memory();
   for (; elements.more(); collection.table.Compact(kCompactPerRemoval))
     collection.Remove(elements.Next());
-  context_.inside += collection.table.memory();
+  context_.inside += collection.memory();
   return collection.table.size() > 0;
 }
 
@@ -130,10 +130,8 @@ void CollectionEdit::WriteBack(ValueType type, Encoding encoding) {
   std::memcpy(entry_->value_data(), value.data(), value.size());
 }
 
-/// Turns entry() into an empty collection, and creates the entry if absent. The elements are still
-/// in `scratch`.
-Collection& CollectionEdit::BecomeTable(ValueType type) {
-  auto* const collection = new Collection(context_.seed);
+Collection& CollectionEdit::BecomeTable(ValueType type, std::unique_ptr<Collection> given) {
+  auto* const collection = given != nullptr ? given.release() : new Collection(context_.seed);
   if (entry_ == nullptr) {
     entry_ = table_.Insert(key_, type, Encoding::kTable, sizeof(void*));
   } else {

@@ -10,29 +10,65 @@
 
 namespace cloakroom {
 
-/// Functions that read the hash in an entry of type kHash. A small hash is packed in order of
-/// insertion, as (varint size, field, varint size, value) pairs. A larger one is a Table of field
-/// -> value. Views are valid until the next Apply.
-[[nodiscard]] size_t HashSize(const Entry& entry);
-[[nodiscard]] std::optional<std::string_view> HashGet(const Entry& entry, std::string_view field);
-void HashForEach(const Entry& entry,
-                 FunctionRef<void(std::string_view field, std::string_view value)> visit);
-/// Visits all fields of a packed hash and returns 0, whatever the cursor. For a table, see
-/// Table::Scan.
-uint64_t HashScan(const Entry& entry, uint64_t cursor,
-                  FunctionRef<void(std::string_view field, std::string_view value)> visit);
+/// A field of a hash.
 struct FieldValue {
   std::string_view field;
   std::string_view value;
+  TimeMs deadline = kNoDeadline;
+
+  [[nodiscard]] bool LiveAt(TimeMs now) const { return deadline == kNoDeadline || now < deadline; }
 };
-/// A random field with its value. No stored hash is empty.
-[[nodiscard]] FieldValue HashPick(const Entry& entry, DrawBits draw);
+using VisitField = FunctionRef<void(const FieldValue&)>;
+
+/// The time for those who want all fields that are stored, dead or alive.
+inline constexpr TimeMs kBeforeAllDeadlines = 0;
+
+// Functions that read the hash in an entry of type kHash. A small hash is packed in order of
+// insertion: see packed.h, and timed_pack.h if a field has a deadline. A larger one is a
+// Collection. The functions leave out fields that are dead at `now`. Views are valid until the next
+// Apply or Sweep.
+
+/// O(size) for a packed hash. For a table O(fields that are dead and not freed yet).
+[[nodiscard]] size_t HashSize(const Entry& entry, TimeMs now);
+[[nodiscard]] std::optional<FieldValue> HashFind(const Entry& entry, std::string_view field,
+                                                 TimeMs now);
+[[nodiscard]] inline std::optional<std::string_view> HashGet(const Entry& entry,
+                                                             std::string_view field, TimeMs now) {
+  const std::optional<FieldValue> found = HashFind(entry, field, now);
+  return found ? std::optional(found->value) : std::nullopt;
+}
+void HashForEach(const Entry& entry, TimeMs now, VisitField visit);
+/// Visits all fields of a packed hash and returns 0, whatever the cursor. For a table, see
+/// Table::Scan.
+uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitField visit);
+/// A random field. Precondition: a field lives at `now`.
+[[nodiscard]] FieldValue HashPick(const Entry& entry, TimeMs now, DrawBits draw);
+/// The earliest deadline of the fields that live at `now`. kNoDeadline: none of them has one.
+[[nodiscard]] TimeMs HashNextDeadline(const Entry& entry, TimeMs now);
+[[nodiscard]] bool HashHasLiveField(const Entry& entry, TimeMs now);
+
 [[nodiscard]] inline bool HashIsPacked(const Entry& entry) {
   return entry.encoding() != Encoding::kTable;
 }
+/// Whether a packed hash has the form of timed_pack.h.
+[[nodiscard]] inline bool IsTimed(Encoding encoding) {
+  return encoding == Encoding::kTimed || encoding == Encoding::kTimedWide;
+}
 /// Whether Redis would store this hash packed too. See Encoding::kWide.
 [[nodiscard]] inline bool HashIsSmall(const Entry& entry) {
-  return entry.encoding() == Encoding::kPlain;
+  return entry.encoding() == Encoding::kPlain || entry.encoding() == Encoding::kTimed;
+}
+
+/// Whether `entry`, of any type, is a hash of which a field that lives at `now` has a deadline.
+[[nodiscard]] inline bool HasFieldDeadlines(const Entry& entry, TimeMs now) {
+  return entry.type() == ValueType::kHash && HashNextDeadline(entry, now) != kNoDeadline;
+}
+
+/// Whether the key of `entry`, of any type, exists at `now`. A hash ends with its last field.
+[[nodiscard]] inline bool KeyLives(const Entry& entry, TimeMs now) {
+  return entry.LiveAt(now) &&
+         (entry.type() != ValueType::kHash || entry.encoding() == Encoding::kPlain ||
+          HashHasLiveField(entry, now));
 }
 
 }  // namespace cloakroom

@@ -47,13 +47,15 @@ void Keyspace::Reset() {
 
 uint32_t Keyspace::databases() const { return static_cast<uint32_t>(impl_->databases.size()); }
 
+TimeMs Keyspace::applied_time() const { return impl_->time_ms; }
+
 KeyRef Keyspace::Ref(std::string_view key) const { return {key, impl_->Locate(key)}; }
 
 const Entry* Keyspace::Find(uint32_t db, const KeyRef& key, TimeMs now) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return nullptr;
   const Entry* const entry = table->Find(key);
-  return entry != nullptr && entry->LiveAt(now) ? entry : nullptr;
+  return entry != nullptr && KeyLives(*entry, now) ? entry : nullptr;
 }
 
 size_t Keyspace::Size(uint32_t db) const {
@@ -83,7 +85,7 @@ uint64_t Keyspace::Scan(uint32_t db, uint64_t cursor, TimeMs now,
   if (table == nullptr) return 0;
   if (impl_->own_slots != nullptr) return ScanSlots(db, *impl_->own_slots, cursor, now, visit);
   return table->Scan(cursor, [&](Entry& entry) {
-    if (entry.LiveAt(now)) visit(entry);
+    if (KeyLives(entry, now)) visit(entry);
   });
 }
 
@@ -92,7 +94,7 @@ uint64_t Keyspace::ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor,
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return 0;
   return table->ScanSlots(slots, false, impl_->hash_seed, cursor, [&](Entry& entry) {
-    if (entry.LiveAt(now)) visit(entry);
+    if (KeyLives(entry, now)) visit(entry);
   });
 }
 
@@ -102,7 +104,7 @@ uint64_t Keyspace::ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return impl_->sessions.AfterOwnRun(cursor);
   return table->ScanSlots(*impl_->own_slots, true, impl_->hash_seed, cursor, [&](Entry& entry) {
-    if (entry.LiveAt(now)) visit(entry);
+    if (KeyLives(entry, now)) visit(entry);
   });
 }
 
@@ -126,7 +128,7 @@ uint64_t Keyspace::ScanSlot(uint32_t db, uint32_t slot, uint64_t cursor, TimeMs 
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return 0;
   return table->ScanSlot(slot, cursor, [&](Entry& entry) {
-    if (entry.LiveAt(now)) visit(entry);
+    if (KeyLives(entry, now)) visit(entry);
   });
 }
 
@@ -139,12 +141,12 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
   };
   for (int tries = 0; tries < kPickTries; ++tries) {
     const Entry* const entry = table->Pick(draw);
-    if (entry != nullptr && entry->LiveAt(now) && is_own(*entry)) return entry;
+    if (entry != nullptr && KeyLives(*entry, now) && is_own(*entry)) return entry;
   }
   // Nearly all entries are dead and not freed yet. So take the first live one after a random place.
   const Entry* found = nullptr;
   const auto take_first = [&](Entry& entry) {
-    if (found == nullptr && entry.LiveAt(now) && is_own(entry)) found = &entry;
+    if (found == nullptr && KeyLives(entry, now) && is_own(entry)) found = &entry;
   };
   uint64_t cursor = draw() >> (64 - kCursorBits);
   do cursor = table->Scan(cursor, take_first);
@@ -218,7 +220,9 @@ Table::Memory Keyspace::memory(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return {};
   Table::Memory sum = table->memory();
-  sum += impl_->databases[db].inside;
+  const Impl::Database& database = impl_->databases[db];
+  sum += database.inside;
+  if (database.field_timers != nullptr) sum += database.field_timers->memory();
   return sum;
 }
 
@@ -233,6 +237,7 @@ MemoryUse Keyspace::Use() const {
     const Impl::Database& database = impl_->databases[db];
     const Table::Memory table = database.table->memory();
     use.used += table.InUse() + database.inside.InUse();
+    if (database.field_timers != nullptr) use.used += database.field_timers->memory().InUse();
     use.freeing += table.freeing_bytes;
   }
   return use;
@@ -243,6 +248,7 @@ size_t Keyspace::CountBlockBytes() const {
   for (const uint32_t db : impl_->used) {
     const Table& table = *impl_->databases[db].table;
     bytes += table.CountBlockBytes();
+    if (const auto& timers = impl_->databases[db].field_timers) bytes += timers->CountBlockBytes();
     uint64_t cursor = 0;
     do {
       cursor = table.Scan(cursor, [&bytes](Entry& entry) {
@@ -258,7 +264,7 @@ size_t Keyspace::EntryBytes(const Entry& entry) const {
   constexpr size_t kIndexBytes = 12;  // a place in the index, at its usual fill
   const size_t block = SlabHeap::RoundUp(entry.BlockBytes()) + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return block;
-  return block + sizeof(Collection) + CollectionOf(entry)->table.memory().Total();
+  return block + sizeof(Collection) + CollectionOf(entry)->memory().Total();
 }
 
 }  // namespace cloakroom

@@ -46,7 +46,8 @@ class KeyObserver {
 };
 
 /// The whole state of one shard: the databases and the sessions. Apply is the only function that
-/// changes it. Readers pass the time as `now`, and never get an entry whose deadline has passed.
+/// changes it. Readers pass the time as `now`, and never get an entry whose deadline has passed,
+/// or a hash whose fields have all expired.
 class Keyspace {
  public:
   Keyspace(uint32_t databases, uint64_t hash_seed);
@@ -67,6 +68,10 @@ class Keyspace {
   /// How many keys the database has, as DBSIZE counts them, including expired ones in memory.
   [[nodiscard]] size_t Size(uint32_t db) const;
   [[nodiscard]] size_t SizeWithDeadline(uint32_t db) const;
+  /// How many hashes have a field with a deadline, including expired ones in memory.
+  [[nodiscard]] size_t SizeWithFieldDeadlines(uint32_t db) const;
+  /// Whether any field that lives at `now` has a deadline. O(hashes with dead fields).
+  [[nodiscard]] bool AnyFieldHasDeadline(TimeMs now) const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   /// How many keys of `slot` the database has.
@@ -110,13 +115,16 @@ class Keyspace {
   void Apply(const RecordHeader& header, std::string_view ops,
              std::span<const Position> positions = {});
 
+  /// The time of the record that is being applied, or was applied last.
+  [[nodiscard]] TimeMs applied_time() const;
+
   /// Frees what is dead at `now`, and what was set aside, and compacts the tables. `now` is the
   /// time of the newest record. Takes about `budget` units of work. False: more is left to do.
   bool Sweep(TimeMs now, size_t budget);
   /// Marks pages that hardly change, so that later sweeps pack them more densely. Call it about ten
   /// times a second.
   void MarkStablePages();
-  /// The earliest deadline, or kNoDeadline.
+  /// The earliest deadline of a key, field or session, or kNoDeadline.
   [[nodiscard]] TimeMs NextDue() const;
 
   /// Frees at once what was set aside of the databases, for FLUSHALL SYNC. Sweep frees the sessions
@@ -139,6 +147,7 @@ class Keyspace {
 
   struct Counters {
     uint64_t expired_keys = 0;
+    uint64_t expired_fields = 0;
     uint64_t freed_detached = 0;
   };
   [[nodiscard]] const Counters& counters() const;

@@ -78,6 +78,8 @@ void Keyspace::Impl::ApplyToKey(const Op& op, const KeyRef& key) {
     case OpKind::kHashDelete:
     case OpKind::kSetRemove:
       return ShrinkCollection(op, key);
+    case OpKind::kHashDeadlines:
+      return SetFieldDeadlines(op, key);
     default:
       CHECK(!"an op that names one key");
   }
@@ -91,12 +93,12 @@ void Keyspace::Impl::PutString(const Op& op, const KeyRef& key, Encoding encodin
   Entry* entry = table.Find(key);
   if (entry != nullptr) {
     table.WillChange(key);
-    if (!entry->LiveAt(time_ms)) ReportExpired(database, key.bytes);
+    if (!KeyLives(*entry, time_ms)) ReportExpired(database, *entry, time_ms);
+    if (entry->type() != ValueType::kString) ReleaseValue(database, key, *entry);
     if (entry->value_size() > kCopyBytesMax && entry->value_size() != size) {
       table.Erase(key, entry);
       entry = nullptr;
     } else {
-      ReleaseValue(database, *entry);
       if (entry->value_size() != size) entry = table.Resize(key, entry, size);
       entry->set_type(ValueType::kString, encoding);
     }
@@ -183,12 +185,16 @@ void Keyspace::Impl::Rename(const Op& op, const KeyRef& key, const KeyRef& key2)
   source = from.table->Find(key);  // Insert may have moved it
   std::memcpy(made->value_data(), source->value().data(), source->value_size());
   if (source->encoding() == Encoding::kTable && &from != &to) {
-    const Table::Memory inside = CollectionOf(*source)->table.memory();
+    const Table::Memory inside = CollectionOf(*source)->memory();
     from.inside -= inside;
     to.inside += inside;
   }
   made->set_clock(source->clock());
   if (source->deadline() != kNoDeadline) to.table->SetDeadline(key2, made, source->deadline());
+  if (from.field_timers != nullptr) {
+    UpdateFieldTimer(to, key2, *made);
+    DropFieldTimer(from, key);
+  }
   from.table->Erase(key, from.table->Find(key));
   ReportTouched(op.db, key.bytes);
   ReportTouched(op.db2, key2.bytes);
@@ -209,10 +215,11 @@ void Keyspace::Impl::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
   if (source->encoding() == Encoding::kTable) {
     const Collection* const copy = CopyCollection(*CollectionOf(*source)).release();
     std::memcpy(made->value_data(), &copy, sizeof(void*));
-    to.inside += copy->table.memory();
+    to.inside += copy->memory();
   } else {
     std::memcpy(made->value_data(), source->value().data(), source->value_size());
   }
+  if (from.field_timers != nullptr) UpdateFieldTimer(to, key2, *made);
   InitClock(*made);
   if (source->deadline() != kNoDeadline) to.table->SetDeadline(key2, made, source->deadline());
   ReportTouched(op.db2, key2.bytes);
@@ -220,7 +227,7 @@ void Keyspace::Impl::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
 
 void Keyspace::Impl::GrowCollection(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
-  const CollectionEdit::Context context = EditContext(database);
+  const CollectionEdit::Context context = EditContext(database, time_ms);
   Entry* const old = Live(database, key);
   if (old != nullptr) database.table->WillChange(key);
   CollectionEdit edit(context, *database.table, key, old);
@@ -232,6 +239,10 @@ void Keyspace::Impl::GrowCollection(const Op& op, const KeyRef& key) {
     InitClock(*edit.entry());
   else
     UpdateClock(*edit.entry());
+  if (database.field_timers != nullptr) [[unlikely]] {
+    ReportExpiredFields(database, key.bytes, edit.expired(), false);
+    UpdateFieldTimer(database, key, *edit.entry());
+  }
   ReportTouched(op.db, key.bytes);
 }
 
@@ -240,11 +251,15 @@ void Keyspace::Impl::ShrinkCollection(const Op& op, const KeyRef& key) {
   Entry* const entry = Live(database, key);
   if (entry == nullptr) return;
   database.table->WillChange(key);
-  const CollectionEdit::Context context = EditContext(database);
+  const CollectionEdit::Context context = EditContext(database, time_ms);
   CollectionEdit edit(context, *database.table, key, entry);
   const bool any_left = op.kind == OpKind::kHashDelete ? edit.HashDelete(ElementReader(op.payload))
                                                        : edit.SetRemove(ElementReader(op.payload));
-  if (!any_left) Erase(database, key, edit.entry());
+  ReportExpiredFields(database, key.bytes, edit.expired(), false);
+  if (!any_left)
+    Erase(database, key, edit.entry());
+  else if (database.field_timers != nullptr)
+    UpdateFieldTimer(database, key, *edit.entry());
   ReportTouched(op.db, key.bytes);
 }
 
@@ -270,20 +285,32 @@ void Keyspace::Impl::SwapDb(uint32_t db, uint32_t db2) {
 Keyspace::Impl::Database& Keyspace::Impl::Writable(uint32_t db) {
   Database& database = databases[db];
   if (database.table == nullptr) [[unlikely]] {
-    const auto locate = [](const void* context, std::string_view key) {
-      return static_cast<const Impl*>(context)->Locate(key);
-    };
-    database.table = std::make_unique<Table>(
-        Table::Options{.compacts = true, .locate = locate, .context = this});
+    database.table = NewTable(true);
     used.push_back(db);
   }
   return database;
 }
 
+std::unique_ptr<Table> Keyspace::Impl::NewTable(bool count_slots) const {
+  const auto locate = [](const void* context, std::string_view key) {
+    return static_cast<const Impl*>(context)->Locate(key);
+  };
+  return std::make_unique<Table>(Table::Options{
+      .count_slots = count_slots, .compacts = true, .locate = locate, .context = this});
+}
+
+void Keyspace::Impl::ReportExpired(const Database& database, const Entry& entry, TimeMs now) {
+  if (entry.LiveAt(now))
+    return ReportExpiredFields(database, entry.key(), HashSize(entry, kBeforeAllDeadlines), true);
+  ++counters.expired_keys;
+  if (event_observer != nullptr) event_observer->KeyExpired(NumberOf(database), entry.key());
+}
+
 Entry* Keyspace::Impl::Live(Database& database, const KeyRef& key) {
   Entry* const entry = database.table->Find(key);
-  if (entry == nullptr || entry->LiveAt(time_ms) || InjectBug(Bug::kIgnoresDeadline)) return entry;
-  ReportExpired(database, key.bytes);
+  if (entry == nullptr || KeyLives(*entry, time_ms) || InjectBug(Bug::kIgnoresDeadline))
+    return entry;
+  ReportExpired(database, *entry, time_ms);
   Erase(database, key, entry);
   return nullptr;
 }
@@ -294,19 +321,24 @@ void Keyspace::Impl::Vacate(Database& database, const KeyRef& key) {
 
 void Keyspace::Impl::Erase(Database& database, const KeyRef& key, Entry* entry) {
   database.table->WillChange(key);
-  ReleaseValue(database, *entry);
+  ReleaseValue(database, key, *entry);
   database.table->Erase(key, entry);
 }
 
-void Keyspace::Impl::ReleaseValue(Database& database, const Entry& entry) {
+void Keyspace::Impl::ReleaseValue(Database& database, const KeyRef& key, const Entry& entry) {
+  if (entry.type() == ValueType::kHash) DropFieldTimer(database, key);
   if (entry.encoding() != Encoding::kTable) return;
   std::unique_ptr<Collection> collection = TakeCollection(entry);
-  database.inside -= collection->table.memory();
+  database.inside -= collection->memory();
   detached.Add(std::move(collection));
 }
 
-CollectionEdit::Context Keyspace::Impl::EditContext(Database& database) {
-  return {.limits = limits, .seed = hash_seed, .inside = database.inside, .scratch = scratch};
+CollectionEdit::Context Keyspace::Impl::EditContext(Database& database, TimeMs now) {
+  return {.limits = limits,
+          .seed = hash_seed,
+          .inside = database.inside,
+          .scratch = scratch,
+          .now = now};
 }
 
 }  // namespace cloakroom

@@ -18,9 +18,11 @@ constexpr size_t kPartBytes = 64 << 10;  // longer strings are handed out in par
 constexpr size_t kBytesAUnit = 1 << 10;  // of a string, for one unit of the budget
 constexpr size_t kElementsAtOnce = 64;   // a collection with no more elements is handed out at once
 
-void TakeElement(CaptureSink& sink, uint64_t number, ValueType type, const Entry& element) {
+void TakeElement(CaptureSink& sink, uint64_t number, ValueType type, const Entry& element,
+                 TimeMs time) {
+  if (!element.LiveAt(time)) return;
   if (type == ValueType::kHash)
-    sink.OnField(number, element.key(), element.value());
+    sink.OnField(number, element.key(), element.value(), element.deadline());
   else
     sink.OnMember(number, element.key());
 }
@@ -43,13 +45,15 @@ struct KeyspaceCapture::Impl {
 
   /// The members of a large collection.
   struct Inside final : TableCapture::Sink {
-    Inside(CaptureSink& to, uint64_t number_of, ValueType type_of, Collection& collection)
-        : sink(to), number(number_of), type(type_of), walk(collection.table, *this) {}
-    void Take(const Entry& element) override { TakeElement(sink, number, type, element); }
+    Inside(CaptureSink& to, uint64_t number_of, ValueType type_of, Collection& collection,
+           TimeMs at)
+        : sink(to), number(number_of), type(type_of), time(at), walk(collection.table, *this) {}
+    void Take(const Entry& element) override { TakeElement(sink, number, type, element, time); }
 
     CaptureSink& sink;
     const uint64_t number;
     const ValueType type;
+    const TimeMs time;
     TableCapture walk;
   };
 
@@ -85,8 +89,9 @@ struct KeyspaceCapture::Impl {
   }
 
   void TakeEntry(Database& database, const Entry& entry) {
-    if (!entry.LiveAt(time)) return;
+    if (!KeyLives(entry, time)) return;
     if (entry.encoding() == Encoding::kTable) return TakeCollection(database.db, entry);
+    if (IsTimed(entry.encoding())) return TakeTimed(database.db, entry);
     if (entry.value_size() <= kPartBytes || entry.type() != ValueType::kString)
       return sink.OnEntry(database.db, entry);
     Begin(database.db, entry, entry.value_size());
@@ -103,18 +108,25 @@ struct KeyspaceCapture::Impl {
     database.walk.Watch(position);
   }
 
+  void TakeTimed(uint32_t db, const Entry& entry) {
+    Begin(db, entry, HashSize(entry, time));
+    HashForEach(entry, time, [this](const FieldValue& field) {
+      sink.OnField(begun - 1, field.field, field.value, field.deadline);
+    });
+  }
+
   void TakeCollection(uint32_t db, const Entry& entry) {
     Collection& collection = *CollectionOf(entry);
     Table& table = collection.table;
-    Begin(db, entry, table.size());
+    Begin(db, entry, collection.CountLive(time));
     if (table.size() > kElementsAtOnce || table.memory().block_bytes > kPartBytes) {
-      insides.push_back(std::make_unique<Inside>(sink, begun - 1, entry.type(), collection));
+      insides.push_back(std::make_unique<Inside>(sink, begun - 1, entry.type(), collection, time));
       return;
     }
     uint64_t cursor = 0;
     do {
       cursor = table.Scan(cursor, [&](const Entry& element) {
-        TakeElement(sink, begun - 1, entry.type(), element);
+        TakeElement(sink, begun - 1, entry.type(), element, time);
       });
     } while (cursor != 0);
   }

@@ -91,12 +91,15 @@ class DigestSink final : public CaptureSink {
     AddBytes(large.key, large.done, bytes);
     Done(number, large, bytes.size());
   }
-  void OnField(uint64_t number, std::string_view name, std::string_view value) override {
+  void OnField(uint64_t number, std::string_view name, std::string_view value,
+               TimeMs deadline) override {
     Large& large = large_.at(number);
-    AddElement(large.key, name, value);
+    AddElement(large.key, name, value, deadline);
     Done(number, large, 1);
   }
-  void OnMember(uint64_t number, std::string_view member) override { OnField(number, member, {}); }
+  void OnMember(uint64_t number, std::string_view member) override {
+    OnField(number, member, {}, kNoDeadline);
+  }
 
  private:
   /// An entry whose value comes in parts.
@@ -120,8 +123,11 @@ class DigestSink final : public CaptureSink {
   void AddBytes(const Sum& key, uint64_t at, std::string_view bytes) {
     sum_ += form_.Begin(Part::kBytes).Of(key).Number(at).Text(bytes).sum();
   }
-  void AddElement(const Sum& key, std::string_view name, std::string_view value) {
-    sum_ += form_.Begin(Part::kElement).Of(key).Text(name).Text(value).sum();
+  void AddElement(const Sum& key, std::string_view name, std::string_view value,
+                  TimeMs deadline = kNoDeadline) {
+    form_.Begin(Part::kElement).Of(key).Text(name).Text(value);
+    if (deadline != kNoDeadline) form_.Time(deadline);
+    sum_ += form_.sum();
   }
   void Done(uint64_t number, Large& large, uint64_t size) {
     large.done += size;
@@ -173,9 +179,8 @@ void DigestSink::OnSession(const CapturedSession& session) {
 void DigestSink::OnEntry(uint32_t db, const Entry& entry) {
   const Sum key = AddKey(db, entry.key(), entry.type(), entry.deadline());
   if (entry.type() == ValueType::kHash)
-    HashForEach(entry, [&](std::string_view name, std::string_view value) {
-      AddElement(key, name, value);
-    });
+    HashForEach(entry, kBeforeAllDeadlines,
+                [&](const FieldValue& field) { AddElement(key, field.field, field.value); });
   else if (entry.type() == ValueType::kSet)
     SetForEach(entry, [&](std::string_view member) { AddElement(key, member, {}); });
   else

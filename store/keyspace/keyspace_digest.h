@@ -10,10 +10,10 @@
 namespace cloakroom {
 
 /// A digest of everything that readers can see in a keyspace at one moment, taken while the
-/// keyspace continues to change. It covers keys with their deadlines, sessions with all their
-/// parts, tombstones, marks and policies. It does not cover access clocks. Equal states have equal
-/// digests, in whatever order they were made and however they are stored. The digest of an empty
-/// keyspace is 0.
+/// keyspace continues to change. It covers keys and fields with their deadlines, sessions with all
+/// their parts, tombstones, marks and policies. It does not cover access clocks. Equal states have
+/// equal digests, in whatever order they were made and however they are stored. The digest of an
+/// empty keyspace is 0.
 class KeyspaceDigest {
  public:
   /// Begins a digest of the state as of `time`. The conditions of KeyspaceCapture hold here too.

@@ -17,11 +17,15 @@
 namespace cloakroom {
 
 /// The parts of a Keyspace. keyspace.cc reads them, keyspace_apply.cc applies ops to them, and
-/// keyspace_sweep.cc frees them. KeyspaceCapture, KeyspaceLoader and RoomPlan have access too.
+/// keyspace_sweep.cc frees them. keyspace_fields.cc keeps the deadlines of hash fields.
+/// KeyspaceCapture, KeyspaceLoader and RoomPlan have access too.
 struct Keyspace::Impl {
   struct Database {
     std::unique_ptr<Table> table;  // made by the first write, so an unused one costs 64 bytes
     Table::Memory inside;          // of all collections that its entries point to
+    /// The key of each hash whose fields have deadlines, with the earliest of them. Made with the
+    /// first one.
+    std::unique_ptr<Table> field_timers;
   };
 
   Impl(uint32_t database_count, uint64_t seed);
@@ -47,32 +51,38 @@ struct Keyspace::Impl {
   void Copy(const Op& op, const KeyRef& key, const KeyRef& key2);
   void GrowCollection(const Op& op, const KeyRef& key);    // kHashSet, kSetAdd
   void ShrinkCollection(const Op& op, const KeyRef& key);  // kHashDelete, kSetRemove
+  void SetFieldDeadlines(const Op& op, const KeyRef& key);
   void FlushDb(uint32_t db);
   void FlushAll();
   void SwapDb(uint32_t db, uint32_t db2);
 
   // Steps of several ops.
   Database& Writable(uint32_t db);
+  [[nodiscard]] std::unique_ptr<Table> NewTable(bool count_slots) const;
+  [[nodiscard]] uint32_t NumberOf(const Database& database) const {
+    return static_cast<uint32_t>(&database - databases.data());
+  }
   /// The entry of `key` that lives at time_ms, or nullptr. Erases a dead one first.
   Entry* Live(Database& database, const KeyRef& key);
   void Erase(Database& database, const KeyRef& key, Entry* entry);
   /// Erases the entry of `key`, if there is one.
   void Vacate(Database& database, const KeyRef& key);
-  /// Counts and reports an expiry. The entry is past its deadline, and about to be erased or
+  /// Counts and reports an expiry. The entry does not live at `now`, and is about to be erased or
   /// replaced.
-  void ReportExpired(const Database& database, std::string_view key) {
-    ++counters.expired_keys;
-    if (event_observer != nullptr) [[unlikely]]
-      event_observer->KeyExpired(static_cast<uint32_t>(&database - databases.data()), key);
-  }
+  void ReportExpired(const Database& database, const Entry& entry, TimeMs now);
+  void ReportExpiredFields(const Database& database, std::string_view key, size_t count,
+                           bool key_ends);
+  /// Makes the timer of `key` fit `entry`, whose fields may have changed.
+  void UpdateFieldTimer(Database& database, const KeyRef& key, const Entry& entry);
+  static void DropFieldTimer(Database& database, const KeyRef& key);
   void UseChangeObservers() {
     change_observer = change_observers.empty() ? nullptr : &change_observers;
     sessions.set_change_observer(change_observer);
   }
-  /// Sets aside the collection that `entry` points to, if it points to one.
-  void ReleaseValue(Database& database, const Entry& entry);
+  /// Sets aside the collection that `entry` points to, and drops the timer of its fields.
+  void ReleaseValue(Database& database, const KeyRef& key, const Entry& entry);
   void Detach(Database& database);
-  [[nodiscard]] CollectionEdit::Context EditContext(Database& database);
+  [[nodiscard]] CollectionEdit::Context EditContext(Database& database, TimeMs now);
   /// Sets the access clock of an entry that an op has changed. CommandContext sets it for reads.
   void UpdateClock(const Entry& entry) const {
     entry.set_clock(access.Overwritten(entry, time_ms));
@@ -93,6 +103,9 @@ struct Keyspace::Impl {
   size_t SweepDue(TimeMs now, size_t budget, bool& done);
   size_t FireDatabase(Database& database, TimeMs now, size_t budget, bool& done);
   size_t Compact(size_t budget, bool& done);
+  // Freeing hash fields. Each returns how much work it has done.
+  size_t FireFieldTimers(Database& database, TimeMs now, size_t slice, bool& done);
+  size_t FreeDeadFields(Database& database, const KeyRef& key, TimeMs now, size_t budget);
 
   const uint64_t hash_seed;
   std::vector<Database> databases;

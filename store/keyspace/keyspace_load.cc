@@ -2,11 +2,13 @@
 
 #include <cstring>
 #include <utility>
+#include <vector>
 
 #include "store/base/check.h"
 #include "store/keyspace/intset.h"
 #include "store/keyspace/keyspace_impl.h"
 #include "store/keyspace/packed.h"
+#include "store/keyspace/timed_pack.h"
 
 namespace cloakroom {
 namespace {
@@ -77,7 +79,8 @@ Result<void> KeyspaceLoader::Begin(const LargeEntry& entry) {
   const bool is_string = entry.type == ValueType::kString && IsText(entry.encoding);
   const bool is_collection = (entry.type == ValueType::kHash || entry.type == ValueType::kSet) &&
                              entry.encoding == Encoding::kTable;
-  if ((!is_string && !is_collection) || entry.size == 0 || entry.size > UINT32_MAX)
+  const bool is_timed = entry.type == ValueType::kHash && IsTimed(entry.encoding);
+  if ((!is_string && !is_collection && !is_timed) || entry.size == 0 || entry.size > UINT32_MAX)
     return Fail(Code::kDamaged, "a large value of {} makes no sense", entry.size);
   Large large;
   large.db = entry.db;
@@ -99,23 +102,43 @@ Result<KeyspaceLoader::Large*> KeyspaceLoader::Find(uint64_t number) {
 
 Result<void> KeyspaceLoader::AddBytes(uint64_t number, std::string_view bytes) {
   TRY(Large* const large, Find(number));
-  if (large->collection != nullptr || bytes.size() > large->size - large->bytes.size())
+  if (large->type != ValueType::kString || bytes.size() > large->size - large->bytes.size())
     return Fail(Code::kDamaged, "a part does not fit into the value {}", number);
   large->bytes += bytes;
   return large->bytes.size() == large->size ? End(number) : Result<void>();
 }
 
-Result<void> KeyspaceLoader::AddElement(uint64_t number, ValueType type, std::string_view name,
-                                        std::string_view value) {
+Result<void> KeyspaceLoader::AddElement(uint64_t number, ValueType type,
+                                        const FieldValue& element) {
   TRY(Large* const large, Find(number));
   if (large->type != type)
     return Fail(Code::kDamaged, "an element does not fit into the value {}", number);
-  Collection& collection = *large->collection;
-  const size_t before = collection.table.size();
-  collection.Put(name, value);
-  if (collection.table.size() == before)
-    return Fail(Code::kDamaged, "an element of the value {} comes twice", number);
-  return before + 1 == large->size ? End(number) : Result<void>();
+  if (!element.LiveAt(time_) || element.deadline > kDeadlineMax)
+    return Fail(Code::kDamaged, "a field has the deadline {}", element.deadline);
+  ++large->elements;
+  if (Collection* const collection = large->collection.get()) {
+    collection->Put(element.field, element.value, element.deadline);
+    if (collection->table.size() != large->elements)
+      return Fail(Code::kDamaged, "an element of the value {} comes twice", number);
+  } else {
+    AppendTimed(large->bytes, element);
+  }
+  return large->elements == large->size ? End(number) : Result<void>();
+}
+
+void KeyspaceLoader::InsertTimed(const Large& large) {
+  Keyspace::Impl& keys = *keys_.impl_;
+  Keyspace::Impl::Database& database = keys.Writable(large.db);
+  std::vector<FieldValue> fields;
+  TimedWalk walk(large.bytes);
+  for (FieldValue field; walk.Next(field);) fields.push_back(field);
+  const KeyRef key = keys_.Ref(large.key);
+  const CollectionEdit::Context context = keys.EditContext(database, time_);
+  CollectionEdit edit(context, *database.table, key, nullptr);
+  edit.HashLoad(fields, large.encoding == Encoding::kTimedWide);
+  keys.InitClock(*edit.entry());
+  database.table->SetDeadline(key, edit.entry(), large.deadline);
+  keys.UpdateFieldTimer(database, key, *edit.entry());
 }
 
 Result<void> KeyspaceLoader::End(uint64_t number) {
@@ -123,11 +146,17 @@ Result<void> KeyspaceLoader::End(uint64_t number) {
   Large& large = it->second;
   TRY_VOID(CheckNew(large.db, large.key, large.deadline));  // the key may be taken since Begin
   Stored stored{large.db, large.key, large.type, large.encoding, large.deadline, large.bytes};
-  const Collection* const collection = large.collection.release();
-  if (collection != nullptr)
+  if (IsTimed(large.encoding)) {
+    InsertTimed(large);
+  } else if (const Collection* const collection = large.collection.release()) {
     stored.value = {reinterpret_cast<const char*>(&collection), sizeof(void*)};
-  Insert(large.db, stored);
-  if (collection != nullptr) keys_.impl_->databases[large.db].inside += collection->table.memory();
+    const Entry* const entry = Insert(large.db, stored);
+    Keyspace::Impl::Database& database = keys_.impl_->databases[large.db];
+    database.inside += collection->memory();
+    keys_.impl_->UpdateFieldTimer(database, keys_.Ref(large.key), *entry);
+  } else {
+    Insert(large.db, stored);
+  }
   large_.erase(it);
   return {};
 }

@@ -34,7 +34,7 @@ size_t Allocated(size_t bytes) {
 size_t Held(const Entry& entry) {
   const size_t bytes = entry.BlockBytes() + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return bytes;
-  return bytes + sizeof(Collection) + CollectionOf(entry)->table.memory().InUse();
+  return bytes + sizeof(Collection) + CollectionOf(entry)->memory().InUse();
 }
 
 /// a - b, or 0 if `b` is larger.
@@ -55,7 +55,8 @@ size_t Known(const Op& op, const Entry& entry) {
       continue;
     }
     (void)elements.Next();
-    if (const auto value = HashGet(entry, name)) known += name.size() + value->size() + 2;
+    if (const auto value = HashGet(entry, name, kBeforeAllDeadlines))
+      known += name.size() + value->size() + 2;
   }
   return known;
 }
@@ -97,13 +98,15 @@ Keyspace::RoomPlan::Planned Keyspace::RoomPlan::Now(const Entry* entry) {
   const size_t held = Held(*entry);
   size_t members = 0;
   if (entry->type() != ValueType::kString && !is_table)
-    members = entry->type() == ValueType::kHash ? HashSize(*entry) : SetSize(*entry);
+    members =
+        entry->type() == ValueType::kHash ? HashSize(*entry, kBeforeAllDeadlines) : SetSize(*entry);
   return {.value = entry->value_size(),
           .holds = held,
           .reserved = held,
           .members = members,
           .is_table = is_table,
-          .armed = entry->deadline() != kNoDeadline};
+          .armed = entry->deadline() != kNoDeadline,
+          .timed = HasFieldDeadlines(*entry, kBeforeAllDeadlines)};
 }
 
 const Keyspace::RoomPlan::Planned* Keyspace::RoomPlan::Find(uint32_t db, const KeyRef& key) const {
@@ -142,6 +145,20 @@ void Keyspace::RoomPlan::Arm(Planned& at) {
   if (!std::exchange(at.armed, true)) bytes_ += kTimerBytes;
 }
 
+void Keyspace::RoomPlan::ArmFields(Planned& at, const KeyRef& key) {
+  if (!std::exchange(at.timed, true)) bytes_ += EntryRoom(key.bytes.size(), 0) + kTimerBytes;
+}
+
+void Keyspace::RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
+  Planned& at = Of(op.db, key);
+  if (at.holds == 0) return;
+  const size_t holds =
+      at.is_table ? at.holds + op.count * Collection::kDeadlineBytes
+                  : Allocated(at.holds + at.members + op.count * kVarintBytesMax) + kIndexBytes;
+  ArmFields(at, key);
+  Claim(at, holds, holds);
+}
+
 void Keyspace::RoomPlan::AddString(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
   size_t size = op.payload.size();
@@ -169,6 +186,7 @@ void Keyspace::RoomPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& 
   to.members = from.members;
   to.is_table = from.is_table;
   if (from.armed) Arm(to);
+  if (from.timed) ArmFields(to, key2);
   Claim(to, Entry::BlockBytes(key2.bytes.size(), to.value) + kIndexBytes + pointed_to,
         EntryRoom(key2.bytes.size(), to.value) + pointed_to);
   if (op.kind == OpKind::kRename) from = {};
@@ -193,6 +211,7 @@ size_t Keyspace::RoomPlan::RoomForElements(const Op& op, const KeyRef& key, cons
   // The integers of an intset may widen to eight bytes each, or become digits.
   size_t wide = old;
   if (op.kind == OpKind::kSetAdd) wide += 8 * op.count;
+  if (at.timed) wide += op.count;  // each field says whether it has a deadline
   if (op.kind == OpKind::kSetAdd && entry != nullptr && at.holds == Held(*entry)) wide += old;
   const size_t known = entry == nullptr ? 0 : Known(op, *entry);
   if (known >= bytes) return 0;
@@ -256,6 +275,8 @@ void Keyspace::RoomPlan::Add(std::string_view ops, std::span<const Position> pos
       AddDelete(op, known.Of(op.key));
     } else if (op.kind == OpKind::kHashSet || op.kind == OpKind::kSetAdd) {
       AddElements(op, known.Of(op.key));
+    } else if (op.kind == OpKind::kHashDeadlines) {
+      AddFieldDeadlines(op, known.Of(op.key));
     } else if (op.kind == OpKind::kPutString || op.kind == OpKind::kPutText ||
                op.kind == OpKind::kAppendString || op.kind == OpKind::kWriteString) {
       AddString(op, known.Of(op.key));

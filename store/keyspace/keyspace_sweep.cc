@@ -13,6 +13,7 @@ constexpr size_t kSlice = 64;  // units of work for one database before the next
 
 void Keyspace::Impl::Detach(Database& database) {
   detached.Add(std::move(database.table), database.inside);
+  detached.Add(std::move(database.field_timers), {});
   database = Database{};
 }
 
@@ -58,11 +59,13 @@ size_t Keyspace::Impl::FireDatabase(Database& database, TimeMs now, size_t budge
   size_t fired = 0;
   const bool all = table.FireDue(now, slice, [&](const KeyRef& key, Entry* entry) {
     ++fired;
-    ReportExpired(database, key.bytes);
+    ReportExpired(database, *entry, now);
     Erase(database, key, entry);
   });
   done = done && all;
-  return budget - (all ? std::min(slice, fired + 1) : slice);
+  size_t work = all ? std::min(slice, fired + 1) : slice;
+  if (database.field_timers != nullptr) work += FireFieldTimers(database, now, slice, done);
+  return budget - std::min(budget, work);
 }
 
 size_t Keyspace::Impl::Compact(size_t budget, bool& done) {
@@ -72,7 +75,9 @@ size_t Keyspace::Impl::Compact(size_t budget, bool& done) {
     for (size_t i = 0; i < used.size() && budget > 0; ++i) {
       Database& database = databases[used[(sweep_first + i) % used.size()]];
       const size_t slice = std::min(budget, kSlice);
-      const bool compact = database.table->Compact(slice);
+      bool compact = database.table->Compact(slice);
+      if (compact && database.field_timers != nullptr)
+        compact = database.field_timers->Compact(slice);
       budget -= compact ? 1 : slice;
       done = done && compact;
     }
@@ -81,15 +86,20 @@ size_t Keyspace::Impl::Compact(size_t budget, bool& done) {
 }
 
 void Keyspace::MarkStablePages() {
-  for (const uint32_t db : impl_->used) impl_->databases[db].table->MarkStablePages();
+  for (const uint32_t db : impl_->used) {
+    const Impl::Database& database = impl_->databases[db];
+    database.table->MarkStablePages();
+    if (database.field_timers != nullptr) database.field_timers->MarkStablePages();
+  }
   impl_->sessions.MarkStablePages();
 }
 
 TimeMs Keyspace::NextDue() const {
   TimeMs first = impl_->sessions.NextDue();
   for (const uint32_t db : impl_->used) {
-    const TimeMs due = impl_->databases[db].table->NextDue();
-    if (due != kNoDeadline && (first == kNoDeadline || due < first)) first = due;
+    const Impl::Database& database = impl_->databases[db];
+    first = Earlier(first, database.table->NextDue());
+    if (database.field_timers != nullptr) first = Earlier(first, database.field_timers->NextDue());
   }
   return first;
 }

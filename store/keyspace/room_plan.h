@@ -44,6 +44,7 @@ class Keyspace::RoomPlan {
     size_t members = 0;     // of a small collection, at most
     bool is_table = false;  // a large collection
     bool armed = false;
+    bool timed = false;  // a hash of which a field has a deadline
   };
 
   [[nodiscard]] static uint64_t IdOf(uint32_t db, const KeyRef& key);
@@ -55,6 +56,8 @@ class Keyspace::RoomPlan {
   /// Notes that `at` will hold `holds` bytes. If they exceed its reserve, it grows to `claimed`.
   void Claim(Planned& at, size_t holds, size_t claimed);
   void Arm(Planned& at);
+  void ArmFields(Planned& at, const KeyRef& key);
+  void AddFieldDeadlines(const Op& op, const KeyRef& key);
   void AddString(const Op& op, const KeyRef& key);
   void AddMove(const Op& op, const KeyRef& key, const KeyRef& key2);
   void AddDelete(const Op& op, const KeyRef& key);

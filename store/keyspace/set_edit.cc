@@ -81,7 +81,7 @@ void CollectionEdit::SetAdd(ElementReader elements) {
     if (!set.Add(elements.Next(), context_.limits.set_intset_entries_max)) {
       Collection& collection = BecomeTable(ValueType::kSet);
       set.MoveTo(collection);
-      context_.inside += collection.table.memory();
+      context_.inside += collection.memory();
       return SetAddTable(collection, rest);
     }
   }
@@ -89,9 +89,9 @@ void CollectionEdit::SetAdd(ElementReader elements) {
 }
 
 void CollectionEdit::SetAddTable(Collection& collection, ElementReader elements) {
-  context_.inside -= collection.table.memory();
+  context_.inside -= collection.memory();
   while (elements.more()) collection.Put(elements.Next(), {});
-  context_.inside += collection.table.memory();
+  context_.inside += collection.memory();
 }
 
 bool CollectionEdit::SetRemove(ElementReader elements) {

@@ -7,6 +7,7 @@
 
 #include "store/base/check.h"
 #include "store/base/random_bits.h"
+#include "store/keyspace/hash_value.h"
 #include "store/op/session_op.h"
 #include "store/sessions/event_observer.h"
 #include "store/sessions/session_space.h"
@@ -108,7 +109,7 @@ bool Evictor::IsProtected(const Position& position) const {
 }
 
 uint64_t Evictor::Score(const Entry& entry, TimeMs now) const {
-  if (!entry.LiveAt(now)) return std::numeric_limits<uint64_t>::max();
+  if (!KeyLives(entry, now)) return std::numeric_limits<uint64_t>::max();
   switch (options_.policy) {
     case EvictionPolicy::kVolatileLru:
     case EvictionPolicy::kAllKeysLru:
@@ -196,7 +197,7 @@ bool Evictor::EvictAny(TimeMs now, Commit commit) {
 void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
   const Entry* const entry = keys_.FindStored(db, key);
   // An entry past its deadline counts as expired, when the delete meets it.
-  const bool live = entry->LiveAt(now);
+  const bool live = KeyLives(*entry, now);
   if (live) ++counters_.evicted_keys;
   batch_.Delete(db, key);
   commit(batch_);

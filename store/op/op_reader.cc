@@ -57,6 +57,7 @@ void OpReader::ReadPayload(Op& op) {
       op.key2 = bytes_.Sized();
       break;
     case OpKind::kHashSet:
+    case OpKind::kHashDeadlines:
       ReadElements(op, 2);
       break;
     case OpKind::kHashDelete:
@@ -86,7 +87,13 @@ void OpReader::ReadElements(Op& op, uint32_t parts) {
   if (count == 0 || count > bytes_.left() / parts) return bytes_.Fail();
   op.count = static_cast<uint32_t>(count);
   const char* const start = bytes_.at();
-  for (uint64_t left = count * parts; left > 0 && bytes_.ok(); --left) (void)bytes_.Sized();
+  for (uint64_t left = count; left > 0 && bytes_.ok(); --left) {
+    (void)bytes_.Sized();
+    if (op.kind == OpKind::kHashDeadlines)
+      (void)ReadDeadline(bytes_);
+    else if (parts == 2)
+      (void)bytes_.Sized();
+  }
   op.payload = std::string_view(start, static_cast<size_t>(bytes_.at() - start));
 }
 

@@ -49,13 +49,15 @@ class OpReader {
   ByteReader bytes_;
 };
 
-/// The elements of kHashSet (field, value, field, ...), kHashDelete, kSetAdd and kSetRemove.
+/// The elements of kHashSet (field, value, field, ...), kHashDeadlines (field, deadline, field,
+/// ...), kHashDelete, kSetAdd and kSetRemove.
 class ElementReader {
  public:
   /// `payload` is that of an Op that an OpReader has checked.
   explicit ElementReader(std::string_view payload) : bytes_(payload) {}
   [[nodiscard]] bool more() const { return bytes_.left() > 0; }
   [[nodiscard]] std::string_view Next() { return bytes_.Sized(); }
+  [[nodiscard]] TimeMs NextDeadline() { return static_cast<TimeMs>(bytes_.Varint()); }
 
  private:
   ByteReader bytes_;

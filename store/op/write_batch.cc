@@ -92,6 +92,18 @@ void WriteBatch::HashSet(uint32_t db, const KeyRef& key,
   Elements(OpKind::kHashSet, db, key, fields_values.size() / 2, fields_values);
 }
 
+void WriteBatch::HashSetDeadlines(uint32_t db, const KeyRef& key,
+                                  std::span<const FieldDeadline> fields) {
+  if (fields.empty()) return;
+  Prefix(OpKind::kHashDeadlines, db, key, {fields.size()});
+  for (const FieldDeadline& each : fields) {
+    DCHECK(each.deadline >= 0 && each.deadline <= kDeadlineMax);
+    AppendSized(bytes_, each.field);
+    AppendVarint(bytes_, static_cast<uint64_t>(each.deadline));
+  }
+  beyond_ = kUnknownBytes;
+}
+
 void WriteBatch::HashDelete(uint32_t db, const KeyRef& key,
                             std::span<const std::string_view> fields) {
   Elements(OpKind::kHashDelete, db, key, fields.size(), fields);

@@ -14,6 +14,12 @@
 
 namespace cloakroom {
 
+/// A field of a hash and its deadline, which may be kNoDeadline.
+struct FieldDeadline {
+  std::string_view field;
+  TimeMs deadline = kNoDeadline;
+};
+
 /// The ops of one command, encoded as in the log. Handlers add ops. The dispatcher commits the
 /// batch if the handler succeeds, and drops it otherwise. Ops are applied in order. A handler that
 /// reads the keyspace does not see its own batch.
@@ -41,7 +47,10 @@ class WriteBatch {
   void Copy(uint32_t db, const KeyRef& key, uint32_t db2, const KeyRef& key2);
 
   /// Sets fields of the hash at `key`, which is created if absent: field, value, field, value, ...
+  /// The fields lose their deadlines.
   void HashSet(uint32_t db, const KeyRef& key, std::span<const std::string_view> fields_values);
+  /// Sets or removes deadlines of fields. Ignores absent fields, and an absent hash.
+  void HashSetDeadlines(uint32_t db, const KeyRef& key, std::span<const FieldDeadline> fields);
   /// Deletes fields, and ignores absent ones. Deletes a hash that is left empty.
   void HashDelete(uint32_t db, const KeyRef& key, std::span<const std::string_view> fields);
   /// Adds members to the set at `key`, which is created if absent.
@@ -66,7 +75,8 @@ class WriteBatch {
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
   /// How many bytes the ops may write or move: those of the batch, gaps that are filled, and
-  /// strings that must move to grow. A copy is of unknown size, and counts as very large.
+  /// strings that must move to grow. A copy and the timers of hash fields are of unknown size, and
+  /// count as very large.
   [[nodiscard]] size_t reach() const { return bytes_.size() + beyond_; }
   /// The positions of all keys in the batch, in order. kRename and kCopy have two; kFlushDb,
   /// kFlushAll and kSwapDb have none.

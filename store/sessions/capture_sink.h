@@ -53,12 +53,14 @@ class CaptureSink {
   /// All sessions of a user were revoked at `at`, which is remembered until `until`.
   virtual void OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) = 0;
   /// A key whose value is stored in its entry: a string, a packed hash or set, or an intset.
+  /// A hash whose fields have deadlines comes as a large entry instead, whatever its size.
   virtual void OnEntry(uint32_t db, const Entry& entry) = 0;
   virtual void OnLarge(const LargeEntry& entry) = 0;
   /// The next part of a large string. Parts come in order. Equal strings are cut at equal places.
   virtual void OnBytes(uint64_t number, std::string_view bytes) = 0;
-  /// One element of a large collection. The elements come in any order.
-  virtual void OnField(uint64_t number, std::string_view name, std::string_view value) = 0;
+  /// One element of a large collection. The elements of a table come in any order.
+  virtual void OnField(uint64_t number, std::string_view name, std::string_view value,
+                       TimeMs deadline) = 0;
   virtual void OnMember(uint64_t number, std::string_view member) = 0;
 };
 

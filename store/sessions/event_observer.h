@@ -27,6 +27,9 @@ class EventObserver {
   virtual ~EventObserver() = default;
   /// Called once for each key that is past its deadline when it is freed, or when an op meets it.
   virtual void KeyExpired(uint32_t db, std::string_view key) = 0;
+  /// Called when fields of a hash are freed that are past their deadlines.
+  ///   key_ends  they were its last fields. KeyExpired is not called then
+  virtual void FieldsExpired(uint32_t db, std::string_view key, bool key_ends) = 0;
   /// Called on a primary only.
   virtual void KeyEvicted(uint32_t db, std::string_view key) = 0;
   /// An end is reported when the session is freed. If one mark has ended many sessions, they are

@@ -24,7 +24,12 @@ class ElementsOp {
   ElementsOp& operator=(const ElementsOp&) = delete;
 
   void Add(std::string_view word) { words_.push_back(word); }
-  [[nodiscard]] size_t size() const { return words_.size(); }
+  void Add(const FieldValue& field) {
+    words_.insert(words_.end(), {field.field, field.value});
+    if (field.deadline != kNoDeadline) deadlines_.push_back({field.field, field.deadline});
+  }
+  /// Gives the key a deadline. It is set before those of the fields, which may end the key.
+  void set_deadline(TimeMs deadline) { deadline_ = deadline; }
 
  private:
   void Flush() {
@@ -33,6 +38,8 @@ class ElementsOp {
       out_.HashSet(db_, key_, words_);
     else
       out_.SetAdd(db_, key_, words_);
+    if (deadline_ != kNoDeadline) out_.SetDeadline(db_, key_, deadline_);
+    out_.HashSetDeadlines(db_, key_, deadlines_);
   }
 
   WriteBatch& out_;
@@ -40,12 +47,14 @@ class ElementsOp {
   const KeyRef key_;
   const bool hash_;
   std::vector<std::string_view> words_;
+  std::vector<FieldDeadline> deadlines_;
+  TimeMs deadline_ = kNoDeadline;
 };
 
 }  // namespace
 
 /// Says a whole key that is not sent in pieces.
-void StateOps::PutKey(uint32_t db, const Entry& entry, WriteBatch& out) {
+void StateOps::PutKey(uint32_t db, const Entry& entry, TimeMs now, WriteBatch& out) {
   const KeyRef key = keys_.Ref(entry.key());
   if (entry.type() == ValueType::kString) {
     if (entry.encoding() == Encoding::kPlain)
@@ -55,17 +64,12 @@ void StateOps::PutKey(uint32_t db, const Entry& entry, WriteBatch& out) {
     return;
   }
   out.Delete(db, key);
-  {
-    ElementsOp elements(out, db, key, entry.type() == ValueType::kHash);
-    if (entry.type() == ValueType::kHash)
-      HashForEach(entry, [&](std::string_view field, std::string_view value) {
-        elements.Add(field);
-        elements.Add(value);
-      });
-    else
-      SetForEach(entry, [&](std::string_view member) { elements.Add(member); });
-  }
-  if (entry.deadline() != kNoDeadline) out.SetDeadline(db, key, entry.deadline());
+  ElementsOp elements(out, db, key, entry.type() == ValueType::kHash);
+  elements.set_deadline(entry.deadline());
+  if (entry.type() == ValueType::kHash)
+    HashForEach(entry, now, [&](const FieldValue& field) { elements.Add(field); });
+  else
+    SetForEach(entry, [&](std::string_view member) { elements.Add(member); });
 }
 
 void StateOps::PutSession(const SessionKey& key, TimeMs now, WriteBatch& out) {
@@ -107,9 +111,9 @@ bool StateOps::Put(const StatePart& part, TimeMs now, WriteBatch& out) {
   }
   const bool large = IsSentInParts(*entry);
   if (!large)
-    PutKey(part.db, *entry, out);
+    PutKey(part.db, *entry, now, out);
   else if (part.kind != Kind::kKey)
-    PutChanged(part, *entry, out);
+    PutChanged(part, *entry, now, out);
   else
     return false;
   return true;
@@ -123,7 +127,8 @@ void StateOps::PutDeadline(const StatePart& part, bool is_final, TimeMs now, Wri
 }
 
 /// Says a changed part of a large value. PutDeadline says its deadline.
-void StateOps::PutChanged(const StatePart& part, const Entry& entry, WriteBatch& out) const {
+void StateOps::PutChanged(const StatePart& part, const Entry& entry, TimeMs now,
+                          WriteBatch& out) const {
   const KeyRef key = keys_.Ref(part.key);
   if (part.kind == Kind::kDeadline) return;
   if (part.kind == Kind::kBytes) {
@@ -133,12 +138,10 @@ void StateOps::PutChanged(const StatePart& part, const Entry& entry, WriteBatch&
   }
   const std::string_view element[] = {part.element};
   if (entry.type() == ValueType::kHash) {
-    if (const std::optional<std::string_view> value = HashGet(entry, part.element)) {
-      const std::string_view pair[] = {part.element, *value};
-      out.HashSet(part.db, key, pair);
-    } else {
+    if (const std::optional<FieldValue> field = HashFind(entry, part.element, now))
+      ElementsOp(out, part.db, key, true).Add(*field);
+    else
       out.HashDelete(part.db, key, element);
-    }
   } else if (entry.type() == ValueType::kSet) {
     if (SetContains(entry, part.element))
       out.SetAdd(part.db, key, element);
@@ -168,17 +171,17 @@ bool StateOps::PutPiece(const StatePart& part, Progress& progress, TimeMs now, W
   const bool hash = entry->type() == ValueType::kHash;
   size_t bytes = 0;
   ElementsOp elements(out, part.db, key, hash);
-  const auto add = [&](std::string_view word) {
-    elements.Add(word);
-    bytes += word.size();
+  const auto add_field = [&](const FieldValue& field) {
+    elements.Add(field);
+    bytes += field.field.size() + field.value.size();
+  };
+  const auto add_member = [&](std::string_view member) {
+    elements.Add(member);
+    bytes += member.size();
   };
   do {
-    progress.at = hash ? HashScan(*entry, progress.at,
-                                  [&](std::string_view field, std::string_view value) {
-                                    add(field);
-                                    add(value);
-                                  })
-                       : SetScan(*entry, progress.at, add);
+    progress.at = hash ? HashScan(*entry, now, progress.at, add_field)
+                       : SetScan(*entry, progress.at, add_member);
   } while (progress.at != 0 && bytes < kPieceBytes);
   return progress.at == 0;
 }

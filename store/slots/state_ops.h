@@ -39,8 +39,8 @@ class StateOps {
   void PutPolicy(std::string_view ns, WriteBatch& out) const;
 
  private:
-  void PutKey(uint32_t db, const Entry& entry, WriteBatch& out);
-  void PutChanged(const StatePart& part, const Entry& entry, WriteBatch& out) const;
+  void PutKey(uint32_t db, const Entry& entry, TimeMs now, WriteBatch& out);
+  void PutChanged(const StatePart& part, const Entry& entry, TimeMs now, WriteBatch& out) const;
   void PutRevoked(const StatePart& part, TimeMs now, WriteBatch& out) const;
 
   const Keyspace& keys_;

@@ -14,6 +14,7 @@ std::optional<ValueType> NeededType(OpKind kind) {
     case OpKind::kWriteString:
       return ValueType::kString;
     case OpKind::kHashSet:
+    case OpKind::kHashDeadlines:
     case OpKind::kHashDelete:
       return ValueType::kHash;
     case OpKind::kSetAdd:
@@ -28,6 +29,15 @@ std::vector<std::string_view> ElementsOf(const Op& op) {
   std::vector<std::string_view> elements;
   for (ElementReader reader(op.payload); reader.more();) elements.push_back(reader.Next());
   return elements;
+}
+
+std::vector<FieldDeadline> ShiftedDeadlinesOf(const Op& op, TimeMs shift) {
+  std::vector<FieldDeadline> fields;
+  for (ElementReader reader(op.payload); reader.more();) {
+    const std::string_view field = reader.Next();
+    fields.push_back({field, ShiftedTime(reader.NextDeadline(), shift)});
+  }
+  return fields;
 }
 
 /// Takes an op of a session: see TakeStateOp.
@@ -83,6 +93,9 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
       return true;
     case OpKind::kHashSet:
       out.HashSet(op.db, key, ElementsOf(op));
+      return true;
+    case OpKind::kHashDeadlines:
+      out.HashSetDeadlines(op.db, key, ShiftedDeadlinesOf(op, shift));
       return true;
     case OpKind::kHashDelete:
       out.HashDelete(op.db, key, ElementsOf(op));

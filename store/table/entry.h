@@ -26,7 +26,8 @@ enum class ValueType : uint8_t {
 ///   kTable   a pointer to a Collection, which the entry owns
 ///   kText    a string made by INCRBYFLOAT (OBJECT ENCODING never says int)
 ///   kWide    a packed hash that has or had a long field or value (OBJECT ENCODING says hashtable)
-enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide };
+///   kTimed, kTimedWide   as kPlain and kWide, for a packed hash of which a field has a deadline
+enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTimed, kTimedWide };
 
 /// One block of memory: header, key, value. Only a Table makes entries.
 ///

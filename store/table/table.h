@@ -24,7 +24,7 @@ class Table {
  public:
   struct Options {
     bool count_slots = true;  // count the entries of each slot (64 KiB once used)
-    bool expires = true;      // have an expiry wheel; false for the insides of collections
+    bool expires = true;      // have an expiry wheel; false: deadlines are only stored
     bool compacts = false;    // the owner calls Compact, so huge blocks may be freed in slices
     /// Computes the position of an entry's key. Needed when blocks move and segments split.
     Position (*locate)(const void* context, std::string_view key) = nullptr;

@@ -13,7 +13,7 @@ constexpr size_t kExpiryBatch = 32;
 }  // namespace
 
 void Table::SetDeadline(const KeyRef& key, Entry* entry, TimeMs deadline) {
-  CHECK(impl_->options.expires && deadline >= 0 && deadline <= kDeadlineMax);
+  CHECK(deadline >= 0 && deadline <= kDeadlineMax);
   const TimeMs old = entry->deadline();
   if (deadline == old) return;
   WillChange(key);
@@ -27,7 +27,7 @@ void Table::SetDeadline(const KeyRef& key, Entry* entry, TimeMs deadline) {
   }
   ++impl_->with_deadline;
   impl_->deadline_sum += static_cast<uint64_t>(deadline);
-  if (entry->armed() && deadline > old) return;
+  if (!impl_->options.expires || (entry->armed() && deadline > old)) return;
   entry->set_armed(true);
   if (!impl_->wheel) impl_->wheel = std::make_unique<ExpiryWheel>();
   impl_->AddTimer(TimerOf(key.position), deadline);

@@ -5,6 +5,7 @@ cloakroom_library(types
     distinct.cc
     far_login.cc
     hash.cc
+    hash_deadline.cc
     key.cc
     policy.cc
     session_create.cc

@@ -15,28 +15,34 @@
 namespace cloakroom {
 
 /// Every function below expects `at.entry` to be nullptr or of type kHash. Callers check it.
+/// Fields that are dead at `now` count as absent.
 
 /// Sets fields, and creates the hash if absent. If a field is given twice, its last value counts.
+/// The fields lose their deadlines.
 ///   fields_values  field, value, field, value, ...; at least one pair
 ///   returns        how many fields are new
 ///   cost           one lookup a pair
-size_t SetFields(const LocatedKey& at, std::span<const std::string_view> fields_values,
+size_t SetFields(const LocatedKey& at, std::span<const std::string_view> fields_values, TimeMs now,
                  WriteBatch& batch);
+
+/// Sets fields as SetFields does, but those that exist keep their deadlines.
+void ReplaceValues(const LocatedKey& at, std::span<const std::string_view> fields_values,
+                   TimeMs now, WriteBatch& batch);
 
 /// Sets `field` unless it exists. Returns whether it was set.
 bool SetFieldIfAbsent(const LocatedKey& at, std::string_view field, std::string_view value,
-                      WriteBatch& batch);
+                      TimeMs now, WriteBatch& batch);
 
 /// Deletes fields, and the whole hash if none is left. Returns how many of them existed.
-size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fields,
+size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fields, TimeMs now,
                     WriteBatch& batch);
 
-/// Adds `by` to the integer in `field`. An absent field counts as 0.
+/// Adds `by` to the integer in `field`, which keeps its deadline. An absent field counts as 0.
 ///   returns  the sum
 ///   errors   kInvalid     the value is not an integer in strict form
 ///            kOutOfRange  the sum does not fit 64 bits
 [[nodiscard]] Result<int64_t> IncrementField(const LocatedKey& at, std::string_view field,
-                                             int64_t by, WriteBatch& batch);
+                                             int64_t by, TimeMs now, WriteBatch& batch);
 
 /// Adds `by` to the floating-point number in `field`. An absent field counts as 0. Precondition:
 /// `by` is finite.
@@ -44,12 +50,13 @@ size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fiel
 ///   errors   kInvalid     the value is not a number
 ///            kOutOfRange  the sum is NaN or infinite
 [[nodiscard]] Result<std::string> IncrementFieldFloat(const LocatedKey& at, std::string_view field,
-                                                      long double by, WriteBatch& batch);
+                                                      long double by, TimeMs now,
+                                                      WriteBatch& batch);
 
 /// `count` different random pairs, or all of them if there are no more. Those of a packed hash come
 /// in its own order. The views are valid until the next Apply.
 ///   cost  O(count) for a small part of a large hash, else O(size)
-[[nodiscard]] std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count,
+[[nodiscard]] std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
                                                    DrawBits draw);
 
 }  // namespace cloakroom

@@ -3,24 +3,21 @@
 #include "store/base/check.h"
 
 namespace cloakroom {
-namespace {
 
-bool Allows(const DeadlineRule& rule, TimeMs current, TimeMs deadline) {
+bool DeadlineRule::Allows(TimeMs current, TimeMs deadline) const {
   const bool has = current != kNoDeadline;
-  if (rule.only_without && has) return false;
-  if (rule.only_with && !has) return false;
-  if (rule.only_later && (!has || deadline <= current)) return false;
-  if (rule.only_earlier && has && deadline >= current) return false;
+  if (only_without && has) return false;
+  if (only_with && !has) return false;
+  if (only_later && (!has || deadline <= current)) return false;
+  if (only_earlier && has && deadline >= current) return false;
   return true;
 }
-
-}  // namespace
 
 bool ExpireKey(const LocatedKey& at, TimeMs deadline, const DeadlineRule& rule, TimeMs now,
                WriteBatch& batch) {
   if (at.entry == nullptr) return false;
   deadline = StorableDeadline(deadline);
-  if (!Allows(rule, at.entry->deadline(), deadline)) return false;
+  if (!rule.Allows(at.entry->deadline(), deadline)) return false;
   if (deadline <= now) {
     batch.Delete(at.db, at.key);
   } else {

@@ -17,13 +17,15 @@ struct LocatedKey {
   const Entry* entry = nullptr;
 };
 
-/// When EXPIRE may change a deadline. Several rules can apply together. A key without a deadline
-/// counts as infinitely late.
+/// When EXPIRE or HEXPIRE may change a deadline. Several rules can apply together. A key without a
+/// deadline counts as infinitely late.
 struct DeadlineRule {
   bool only_without = false;  // NX: the key has none
   bool only_with = false;     // XX: the key has one
   bool only_later = false;    // GT: the new one is later
   bool only_earlier = false;  // LT: the new one is earlier
+
+  [[nodiscard]] bool Allows(TimeMs current, TimeMs deadline) const;
 };
 
 /// Gives a live key a deadline, if `rule` allows it. A deadline up to `now` deletes the key.

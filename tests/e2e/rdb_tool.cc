@@ -88,7 +88,10 @@ Result<void> Rewrite(const char* from, const char* to) {
   TRY_VOID(ReadFile(from, import));
   TRY_VOID(import.Finish());
   FileOutput output(to);
-  RdbWriter writer(output, {.redis_version = "7.0.15"});
+  RdbWriter writer(output,
+                   {.redis_version = "7.0.15",
+                    .now = log.now,
+                    .field_deadlines = DialectNeeded(log.keys, log.now, RdbDialect::kRedis)});
   WriteState(writer, log.keys, log.now);
   return writer.Finish();
 }

@@ -53,7 +53,9 @@ void Rewrite(std::string_view file) {
   KeyspaceLog log(kDatabases);
   if (!Import(file, log)) return;
   RdbText text;
-  RdbWriter writer(text, {.redis_version = "7.0.15"});
+  RdbWriter writer(text, {.redis_version = "7.0.15",
+                          .now = log.now,
+                          .field_deadlines = DialectNeeded(log.keys, log.now, RdbDialect::kRedis)});
   WriteState(writer, log.keys, log.now);
   CHECK(writer.Finish().has_value());
   KeyspaceLog again(kDatabases, 2);

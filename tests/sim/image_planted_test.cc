@@ -13,18 +13,26 @@ namespace {
 
 constexpr uint64_t kSeedsMax = 1000;
 
-TEST(ImagePlantedTest, APreImageThatIsMissedIsFound) {
-  injected_bug = Bug::kMissesPreImage;
+void ExpectFound(Bug bug, const char* name) {
+  injected_bug = bug;
   for (uint64_t seed = 1; seed <= kSeedsMax; ++seed) {
     const ImageRun run = SimulateImage(seed);
     if (run.problem.empty()) continue;
-    std::printf("PreImageMissed: found by seed %llu: %s\n", static_cast<unsigned long long>(seed),
+    std::printf("%s: found by seed %llu: %s\n", name, static_cast<unsigned long long>(seed),
                 run.problem.c_str());
     injected_bug = Bug::kNone;
     return;
   }
   injected_bug = Bug::kNone;
   FAIL() << "not found in " << kSeedsMax << " seeds";
+}
+
+TEST(ImagePlantedTest, APreImageThatIsMissedIsFound) {
+  ExpectFound(Bug::kMissesPreImage, "PreImageMissed");
+}
+
+TEST(ImagePlantedTest, FieldsThatExpireBeforeTheirTurnAreMissed) {
+  ExpectFound(Bug::kMissesExpiringFields, "ExpiringFieldsMissed");
 }
 
 // The simulation must find nothing without an injected bug. Otherwise any other fault of the

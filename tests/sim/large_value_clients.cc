@@ -26,11 +26,13 @@ void AddElement(ValueType type, const KeyRef& key, std::string_view name, std::s
     batch.SetAdd(kDb, key, std::span(words).first(1));
 }
 
-bool HasElements(const Entry& entry, const std::map<std::string, std::string>& elements) {
+bool HasElements(const Entry& entry, TimeMs now,
+                 const std::map<std::string, std::string>& elements) {
   const bool hash = entry.type() == ValueType::kHash;
-  return (hash ? HashSize(entry) : SetSize(entry)) == elements.size() &&
+  return (hash ? HashSize(entry, now) : SetSize(entry)) == elements.size() &&
          std::ranges::all_of(elements, [&](const auto& each) {
-           return hash ? HashGet(entry, each.first) == each.second : SetContains(entry, each.first);
+           return hash ? HashGet(entry, each.first, now) == each.second
+                       : SetContains(entry, each.first);
          });
 }
 
@@ -87,6 +89,7 @@ std::pair<std::string, std::string> LargeValueClients::DrawElement(ValueType typ
 
 LargeValueClients::Change LargeValueClients::Replace(Client& client) {
   client.ends_ms.reset();
+  client.fields_end_ms.clear();
   if (client.type == ValueType::kString) {
     client.text.assign(kStringBytes, static_cast<char>('a' + cluster_.random().Below(26)));
     return [&client](const KeyRef& key, TimeMs /*now*/, WriteBatch& batch) {
@@ -119,6 +122,16 @@ LargeValueClients::Change LargeValueClients::ChangePart(Client& client) {
     };
   }
   const auto element = DrawElement(client.type, random.Below(kElements + 30));
+  client.fields_end_ms.erase(element.first);
+  if (client.type == ValueType::kHash && client.elements.contains(element.first) &&
+      cluster_.OneIn(2)) {
+    const int64_t ends_ms = client.fields_end_ms[element.first] =
+        cluster_.Within(kHourMs) + kHourMs;
+    return [this, ends_ms, name = element.first](const KeyRef& key, TimeMs now, WriteBatch& batch) {
+      const FieldDeadline field[] = {{name, now + ends_ms - cluster_.now_ms()}};
+      batch.HashSetDeadlines(kDb, key, field);
+    };
+  }
   if (!cluster_.OneIn(4)) {
     client.elements[element.first] = element.second;
     return [type = client.type, element](const KeyRef& key, TimeMs /*now*/, WriteBatch& batch) {
@@ -148,14 +161,23 @@ void LargeValueClients::Compare(Client& client, const SlotsNode& node) {
     return;
   }
   if (entry == nullptr || entry->type() != client.type) return wrong("is lost");
-  const bool is_equal = client.type == ValueType::kString ? entry->value() == client.text
-                                                          : HasElements(*entry, client.elements);
+  const bool is_equal = client.type == ValueType::kString
+                            ? entry->value() == client.text
+                            : HasElements(*entry, now, client.elements);
   if (!is_equal) return wrong("has other contents than were promised");
-  const bool ends_in_time =
-      client.ends_ms
-          ? std::abs(entry->deadline() - now - (*client.ends_ms - cluster_.now_ms())) <= 10'000
-          : entry->deadline() == kNoDeadline;
-  if (!ends_in_time) return wrong("has another deadline than was promised");
+  const auto fits = [&](TimeMs deadline, std::optional<int64_t> ends_ms) {
+    return ends_ms ? std::abs(deadline - now - (*ends_ms - cluster_.now_ms())) <= 10'000
+                   : deadline == kNoDeadline;
+  };
+  if (!fits(entry->deadline(), client.ends_ms))
+    return wrong("has another deadline than was promised");
+  if (client.type == ValueType::kHash)
+    HashForEach(*entry, now, [&](const FieldValue& field) {
+      const auto at = client.fields_end_ms.find(std::string(field.field));
+      if (!fits(field.deadline,
+                at == client.fields_end_ms.end() ? std::nullopt : std::optional(at->second)))
+        wrong("has a field with another deadline than was promised");
+    });
   if (ShardOfEpoch(before) != node.shard_id() && IsSentInParts(*entry))
     cluster_.Count(SlotsEvent::kLargeMoved);
 }

@@ -13,7 +13,7 @@ namespace cloakroom {
 
 /// Three clients, who own a string, a hash and a set that are so large that they move in parts.
 /// Each changes parts of its value, most often while the slot moves, and repeats a change until it
-/// is promised. Each new primary or owner must have the whole value with its deadline.
+/// is promised. Each new primary or owner must have the whole value with its deadlines.
 class LargeValueClients final : public SlotsWorkload {
  public:
   explicit LargeValueClients(SlotsCluster& cluster);
@@ -32,8 +32,9 @@ class LargeValueClients final : public SlotsWorkload {
     uint32_t slot = 0;
     // The value after the change that is under way. Both are empty if it is absent.
     std::string text{};
-    std::map<std::string, std::string> elements{};  // members have empty values
-    std::optional<int64_t> ends_ms{};               // in virtual time
+    std::map<std::string, std::string> elements{};   // members have empty values
+    std::optional<int64_t> ends_ms{};                // in virtual time
+    std::map<std::string, int64_t> fields_end_ms{};  // of those fields that have a deadline
 
     Change change{};  // that is not promised yet
     SentCommand sent{};

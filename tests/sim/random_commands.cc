@@ -100,7 +100,15 @@ RandomCommands::Words RandomCommands::OnString() {
 }
 
 RandomCommands::Words RandomCommands::OnHash() {
-  switch (random_.Below(5)) {
+  const std::string span = std::to_string(1 + random_.Below(5000));
+  switch (random_.Below(9)) {
+    case 3:
+      return {"HSETEX", Key(),       "PX",    span,        "FIELDS",
+              "2",      Any(kNames), Value(), Any(kNames), Value()};
+    case 4:
+      return {"HPEXPIRE", Key(), span, "FIELDS", "2", Any(kNames), "m" + Number(1500)};
+    case 5:
+      return {"HGETEX", Key(), "PERSIST", "FIELDS", "1", Any(kNames)};
     case 0:
       return {"HDEL", Key(), Any(kNames), Any(kNames)};
     case 1:
@@ -179,6 +187,8 @@ RandomCommands::Words RandomCommands::Large() {
   if (Chance(20)) return {"SETRANGE", Key(), std::to_string(20'000 + random_.Below(60'000)), "x"};
   const bool set = Chance(50);
   Words words = {set ? "SADD" : "HSET", Key()};
+  if (!set && Chance(50))
+    words = {"HSETEX", Key(), "PX", std::to_string(1 + random_.Below(5000)), "FIELDS", "550"};
   for (uint64_t i = 0, first = random_.Below(1000); i < 550; ++i) {
     words.push_back("m" + std::to_string(first + i));
     if (!set) words.push_back(Number(1000));

@@ -11,8 +11,9 @@
 namespace cloakroom {
 
 /// An entry as text that does not depend on its encoding: "string <value>", "hash <f>=<v> ..." or
-/// "set <m> ...". Fields and members are sorted. "@<deadline>" follows if there is one.
-inline std::string DumpEntry(const Entry& entry) {
+/// "set <m> ...". Fields and members are sorted. "@<deadline>" follows if there is one, also
+/// behind the value of a field. Fields that are dead at `now` are left out.
+inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadlines) {
   std::string text;
   switch (entry.type()) {
     case ValueType::kString:
@@ -20,8 +21,9 @@ inline std::string DumpEntry(const Entry& entry) {
       break;
     case ValueType::kHash: {
       std::multimap<std::string, std::string> fields;
-      HashForEach(entry, [&](std::string_view field, std::string_view value) {
-        fields.emplace(field, value);
+      HashForEach(entry, now, [&](const FieldValue& each) {
+        std::string& value = fields.emplace(each.field, each.value)->second;
+        if (each.deadline != kNoDeadline) value += "@" + std::to_string(each.deadline);
       });
       text = "hash";
       for (const auto& [field, value] : fields) text += " " + field + "=" + value;
@@ -51,7 +53,7 @@ inline KeyspaceDump DumpKeyspace(const Keyspace& keys, TimeMs now) {
     uint64_t cursor = 0;
     do {
       cursor = keys.Scan(db, cursor, now, [&](const Entry& entry) {
-        dump[db].emplace(entry.key(), DumpEntry(entry));
+        dump[db].emplace(entry.key(), DumpEntry(entry, now));
       });
     } while (cursor != 0);
   }

@@ -44,6 +44,11 @@ struct KeyspaceLog {
     batch.HashDelete(db, keys.Ref(key), {fields.begin(), fields.size()});
     Apply();
   }
+  void ExpireField(std::string_view key, std::string_view field, TimeMs deadline) {
+    const FieldDeadline fields[] = {{field, deadline}};
+    batch.HashSetDeadlines(0, keys.Ref(key), fields);
+    Apply();
+  }
   void SetAdd(std::string_view key, Items members, uint32_t db = 0) {
     batch.SetAdd(db, keys.Ref(key), {members.begin(), members.size()});
     Apply();

@@ -21,6 +21,7 @@ struct KeyspaceModel {
     ValueType type = ValueType::kString;
     std::string text;
     std::map<std::string, std::string> fields;
+    std::map<std::string, TimeMs> field_deadlines;
     std::set<std::string> members;
     TimeMs deadline = kNoDeadline;
   };
@@ -28,7 +29,12 @@ struct KeyspaceModel {
 
   void DropDead(TimeMs now) {
     for (Database& database : databases) {
+      for (auto& item : database)
+        std::erase_if(item.second.field_deadlines, [&](const auto& field) {
+          return field.second <= now && item.second.fields.erase(field.first) == 1;
+        });
       std::erase_if(database, [now](const auto& item) {
+        if (item.second.type == ValueType::kHash && item.second.fields.empty()) return true;
         return item.second.deadline != kNoDeadline && item.second.deadline <= now;
       });
     }
@@ -42,7 +48,11 @@ struct KeyspaceModel {
         std::string text = value.type == ValueType::kString ? "string " + value.text
                            : value.type == ValueType::kHash ? "hash"
                                                             : "set";
-        for (const auto& [field, content] : value.fields) text += " " + field + "=" + content;
+        for (const auto& [field, content] : value.fields) {
+          text += " " + field + "=" + content;
+          if (const auto at = value.field_deadlines.find(field); at != value.field_deadlines.end())
+            text += "@" + std::to_string(at->second);
+        }
         for (const auto& member : value.members) text += " " + member;
         if (value.deadline != kNoDeadline) text += " @" + std::to_string(value.deadline);
         dump[db].emplace(key, text);
@@ -121,6 +131,7 @@ class KeyspacePlayer {
     if (kind < 7 && Is(ValueType::kString)) return Write();
     if (kind < 9 && exists) return SetDeadline();
     if (kind < 11 && exists) return RenameOrCopy();
+    if (kind < 13 && exists && Is(ValueType::kHash)) return SetFieldDeadlines();
     if (kind < 15 && Is(ValueType::kHash)) return HashOp();
     if (kind < 19 && Is(ValueType::kSet)) return SetOp();
     if (Below(whole_every) == 0) return WholeDatabases();
@@ -179,15 +190,36 @@ class KeyspacePlayer {
     if (!hash.fields.empty() && Below(3) == 0) {
       items.assign(names.begin(), names.end());
       log.batch.HashDelete(db_, Ref(), items);
-      for (const std::string& name : names) hash.fields.erase(name);
+      for (const std::string& name : names) {
+        hash.fields.erase(name);
+        hash.field_deadlines.erase(name);
+      }
       if (hash.fields.empty()) Database().erase(key_);
       return;
     }
     for (const std::string& name : names) {
       items.insert(items.end(), {name, text});
       hash.fields[name] = text;
+      hash.field_deadlines.erase(name);
     }
     log.batch.HashSet(db_, Ref(), items);
+  }
+  /// Names some fields that may be absent. Sometimes it names all, so that the hash ends by itself.
+  void SetFieldDeadlines() {
+    KeyspaceModel::Value& hash = Database()[key_];
+    std::vector<std::string> names = Names(false);
+    const bool all = Below(3) == 0;
+    if (all)
+      for (const auto& [name, text] : hash.fields) names.push_back(name);
+    std::vector<FieldDeadline> fields;
+    for (const std::string& name : names) {
+      const TimeMs deadline = all ? log.now + 1 + static_cast<TimeMs>(Below(300)) : Deadline();
+      fields.push_back({name, deadline});
+      hash.field_deadlines.erase(name);
+      if (deadline != kNoDeadline && hash.fields.contains(name))
+        hash.field_deadlines[name] = deadline;
+    }
+    log.batch.HashSetDeadlines(db_, Ref(), fields);
   }
   void SetOp() {
     const std::vector<std::string> names = Names(Below(3) > 0);

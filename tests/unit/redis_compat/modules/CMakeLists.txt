@@ -11,6 +11,7 @@ cloakroom_test(modules_test
     docs_syntax_test.cc
     dump_test.cc
     expiry_test.cc
+    hash_deadlines_test.cc
     hashes_test.cc
     info_sessions_test.cc
     key_events_test.cc

@@ -86,7 +86,7 @@ TEST_F(RdbImportTest, ALargeHashTakesSeveralRecords) {
   for (int i = 0; i < 5000; ++i) items.String("field" + std::to_string(i)).String("value");
   EXPECT_EQ(Import(items, {.batch_bytes_max = 10000}), "");
   EXPECT_GT(log.records.size(), 5U);
-  EXPECT_EQ(HashSize(*log.Find("h")), 5000U);
+  EXPECT_EQ(HashSize(*log.Find("h"), log.now), 5000U);
 }
 
 TEST_F(RdbImportTest, OtherTypesAreListedOrRefused) {
@@ -101,8 +101,7 @@ TEST_F(RdbImportTest, OtherTypesAreListedOrRefused) {
             "key ... of database 0 is a list, a type that is not supported");
 }
 
-// Without their deadlines, these fields would never expire.
-TEST_F(RdbImportTest, FieldsWithADeadlineAreLeftOutOrRefused) {
+TEST_F(RdbImportTest, FieldsKeepTheirDeadlinesAndDeadOnesAreLeftOut) {
   RdbBytes items = KeyBytes(24, "h").Int<int64_t>(log.now).Length(3);
   items.Length(0).String("a").String("1");
   items.Length(1).String("ended").String("2");
@@ -111,13 +110,9 @@ TEST_F(RdbImportTest, FieldsWithADeadlineAreLeftOutOrRefused) {
   items.Raw(KeyBytes(24, "all ended").Int<int64_t>(5).Length(1).Length(1).bytes);
   items.String("a").String("1");
   EXPECT_EQ(Import(items), "");
-  EXPECT_EQ(Value("h"), "hash a=1");
+  EXPECT_EQ(Value("h"), "hash a=1 b=3@" + std::to_string(log.now + 999));
   EXPECT_EQ(Value("all ended"), "none");
-  EXPECT_EQ(report.fields_with_deadline, 1U);
-  EXPECT_EQ(report.key_with_fields, "h");
   EXPECT_EQ(report.expired_fields, 2U);
-  EXPECT_EQ(Import(items, {.refuse_field_deadlines = true}),
-            "key ... has fields with a deadline of their own");
 }
 
 TEST_F(RdbImportTest, RefusesADatabaseThatIsNotThere) {

@@ -23,9 +23,12 @@ namespace {
 
 constexpr RdbWriter::Origin kOrigin{.redis_version = "7.0.15", .now = 1'700'000'000'000};
 
-RdbText WriteAll(const KeyspaceLog& log) {
+RdbText WriteAll(const KeyspaceLog& log, RdbDialect dialect = RdbDialect::kRedis) {
   RdbText text;
-  RdbWriter writer(text, kOrigin);
+  RdbWriter::Origin origin = kOrigin;
+  origin.now = log.now;
+  origin.field_deadlines = DialectNeeded(log.keys, log.now, dialect);
+  RdbWriter writer(text, origin);
   WriteState(writer, log.keys, log.now);
   EXPECT_TRUE(writer.Finish());
   return text;
@@ -105,6 +108,27 @@ TEST(RdbWriterTest, WhatIsWrittenReadsBack) {
   }
 }
 
+// Redis and Valkey write deadlines of fields differently. A file without any is for all versions.
+TEST(RdbWriterTest, DeadlinesOfFieldsChooseTheVersion) {
+  KeyspaceLog log;
+  for (int i = 0; i < 3000; ++i) {
+    const std::string field = "f" + std::to_string(i), key = i < 5 ? "small" : "large";
+    log.HashSet(key, {field, std::string(50, 'v')});
+    if (i % 4 != 0) log.ExpireField(key, field, log.now + 1 + i % 7 * 1000);
+  }
+  log.now += 1;
+  for (const auto& [dialect, magic] :
+       {std::pair(RdbDialect::kRedis, "REDIS0012"), std::pair(RdbDialect::kValkey, "VALKEY080")}) {
+    const std::string file = WriteAll(log, dialect).bytes;
+    EXPECT_EQ(file.substr(0, 9), magic);
+    EXPECT_EQ(ImportAll(file, log.now, 777), DumpKeyspace(log.keys, log.now));
+  }
+  log.now += 7000;
+  const std::string file = WriteAll(log, RdbDialect::kValkey).bytes;
+  EXPECT_EQ(file.substr(0, 9), "REDIS0010");
+  EXPECT_EQ(ImportAll(file, log.now, 777), DumpKeyspace(log.keys, log.now));
+}
+
 // DUMP writes each value by itself.
 TEST(RdbWriterTest, WhatIsDumpedReadsBack) {
   for (uint64_t seed = 1; seed <= SeedCount(20); ++seed) {
@@ -115,7 +139,7 @@ TEST(RdbWriterTest, WhatIsDumpedReadsBack) {
     do {
       cursor = log.keys.Scan(0, cursor, log.now, [&](const Entry& entry) {
         std::string dump;
-        AppendDump(dump, entry);
+        AppendDump(dump, entry, {.now = log.now}, RdbDialect::kRedis);
         ASSERT_TRUE(DumpIsIntact(dump)) << "seed " << seed;
         RdbBytes file;
         file.Raw("REDIS0010")
@@ -177,7 +201,7 @@ TEST(RdbDumpTest, DamageIsFound) {
   KeyspaceLog log;
   log.HashSet("h", {"field", "value"});
   std::string dump;
-  AppendDump(dump, *log.Find("h"));
+  AppendDump(dump, *log.Find("h"), {.now = log.now}, RdbDialect::kRedis);
   for (size_t at = 0; at < dump.size(); ++at)
     for (int bit = 0; bit < 8; ++bit) {
       std::string flipped = dump;

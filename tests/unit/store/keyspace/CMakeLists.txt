@@ -1,5 +1,6 @@
 cloakroom_test(keyspace_test SEEDED
   SOURCES
+    field_deadline_test.cc
     hash_value_test.cc
     keyspace_digest_test.cc
     keyspace_memory_test.cc

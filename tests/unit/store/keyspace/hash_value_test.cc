@@ -17,8 +17,8 @@ class HashValueTest : public testing::Test {
   [[nodiscard]] const Entry& Hash() const { return *log.Find("h"); }
   [[nodiscard]] std::string InOrder() const {
     std::string text;
-    HashForEach(Hash(), [&](std::string_view field, std::string_view value) {
-      text += std::string(field) + "=" + std::string(value) + " ";
+    HashForEach(Hash(), log.now, [&](const FieldValue& each) {
+      text += std::string(each.field) + "=" + std::string(each.value) + " ";
     });
     return text;
   }
@@ -39,11 +39,11 @@ TEST_F(HashValueTest, PackedKeepsTheOrderOfInsertion) {
   log.HashDelete("h", {"b", "absent", ""});
   log.HashSet("h", {"b", ""});
   EXPECT_EQ(InOrder(), "a=a longer value c=4 b= ");
-  EXPECT_EQ(HashSize(Hash()), 3U);
-  EXPECT_EQ(HashGet(Hash(), "b"), "");
-  EXPECT_EQ(HashGet(Hash(), "a"), "a longer value");
-  EXPECT_EQ(HashGet(Hash(), "A"), std::nullopt);
-  EXPECT_EQ(HashGet(Hash(), "4"), std::nullopt) << "a value is no field";
+  EXPECT_EQ(HashSize(Hash(), log.now), 3U);
+  EXPECT_EQ(HashGet(Hash(), "b", log.now), "");
+  EXPECT_EQ(HashGet(Hash(), "a", log.now), "a longer value");
+  EXPECT_EQ(HashGet(Hash(), "A", log.now), std::nullopt);
+  EXPECT_EQ(HashGet(Hash(), "4", log.now), std::nullopt) << "a value is no field";
   EXPECT_TRUE(HashIsPacked(Hash()));
 }
 
@@ -71,8 +71,9 @@ TEST_F(HashValueTest, TurnsIntoATableJustOverTheLimits) {
   EXPECT_TRUE(HashIsPacked(Hash())) << "no new field";
   SetMany(512, 513);
   EXPECT_FALSE(HashIsPacked(Hash()));
-  EXPECT_EQ(HashSize(Hash()), 513U);
-  for (int i = 0; i < 513; ++i) EXPECT_EQ(HashGet(Hash(), "field" + std::to_string(i)), "v");
+  EXPECT_EQ(HashSize(Hash(), log.now), 513U);
+  for (int i = 0; i < 513; ++i)
+    EXPECT_EQ(HashGet(Hash(), "field" + std::to_string(i), log.now), "v");
   for (int i = 1; i < 513; ++i) log.HashDelete("h", {"field" + std::to_string(i)});
   EXPECT_FALSE(HashIsPacked(Hash())) << "it never turns back";
   EXPECT_EQ(InOrder(), "field0=v ");
@@ -85,8 +86,8 @@ TEST_F(HashValueTest, TurnsIntoATableJustOverTheLimits) {
     Delete();
     log.HashSet("h", {"g", "1", wide, "v"});
     EXPECT_EQ(HashIsSmall(Hash()), size == 64) << "field of " << size;
-    EXPECT_EQ(HashGet(Hash(), wide), "v");
-    EXPECT_EQ(HashGet(Hash(), "g"), "1");
+    EXPECT_EQ(HashGet(Hash(), wide, log.now), "v");
+    EXPECT_EQ(HashGet(Hash(), "g", log.now), "1");
   }
 }
 
@@ -98,15 +99,15 @@ TEST_F(HashValueTest, AFewLongValuesStayPacked) {
   log.HashSet("h", {"a", "22"});
   log.HashSet("h", {"c", std::string(3000, 'y')});
   EXPECT_TRUE(HashIsPacked(Hash()));
-  EXPECT_EQ(HashGet(Hash(), "a"), "22");
-  EXPECT_EQ(HashGet(Hash(), "b"), page);
+  EXPECT_EQ(HashGet(Hash(), "a", log.now), "22");
+  EXPECT_EQ(HashGet(Hash(), "b", log.now), page);
   log.HashDelete("h", {"b", "c"});
   EXPECT_FALSE(HashIsSmall(Hash())) << "it never turns back";
   log.HashSet("h", {"b", page, "c", page, "d", page});
   EXPECT_FALSE(HashIsPacked(Hash()));
-  EXPECT_EQ(HashSize(Hash()), 4U);
-  EXPECT_EQ(HashGet(Hash(), "a"), "22");
-  EXPECT_EQ(HashGet(Hash(), "d"), page);
+  EXPECT_EQ(HashSize(Hash(), log.now), 4U);
+  EXPECT_EQ(HashGet(Hash(), "a", log.now), "22");
+  EXPECT_EQ(HashGet(Hash(), "d", log.now), page);
 }
 
 TEST_F(HashValueTest, FollowsItsLimits) {
@@ -114,7 +115,7 @@ TEST_F(HashValueTest, FollowsItsLimits) {
       .hash_entries_max = 2, .hash_value_bytes_max = 300, .set_intset_entries_max = 512};
   log.HashSet("h", {"f", std::string(300, 'x'), std::string(200, 'y'), "v"});
   EXPECT_TRUE(HashIsPacked(Hash()));
-  EXPECT_EQ(HashGet(Hash(), std::string(200, 'y')), "v");
+  EXPECT_EQ(HashGet(Hash(), std::string(200, 'y'), log.now), "v");
   log.HashSet("h", {"third", "v"});
   EXPECT_FALSE(HashIsPacked(Hash()));
   log.keys.packed_limits().hash_entries_max = 0;
@@ -125,9 +126,9 @@ TEST_F(HashValueTest, FollowsItsLimits) {
 TEST_F(HashValueTest, TableHoldsValuesOfAnySize) {
   SetMany(0, 200);
   log.HashSet("h", {"field7", std::string(100'000, 'x'), "field8", ""});
-  EXPECT_EQ(HashGet(Hash(), "field7"), std::string(100'000, 'x'));
-  EXPECT_EQ(HashGet(Hash(), "field8"), "");
-  EXPECT_EQ(HashSize(Hash()), 200U);
+  EXPECT_EQ(HashGet(Hash(), "field7", log.now), std::string(100'000, 'x'));
+  EXPECT_EQ(HashGet(Hash(), "field8", log.now), "");
+  EXPECT_EQ(HashSize(Hash(), log.now), 200U);
 }
 
 // One call returns a whole packed hash. A table takes several calls. Each field comes once if
@@ -139,9 +140,8 @@ TEST_F(HashValueTest, ScanVisitsEachFieldOnce) {
     std::map<std::string, int> seen;
     uint64_t cursor = 0;
     do {
-      cursor = HashScan(Hash(), cursor, [&](std::string_view field, std::string_view) {
-        ++seen[std::string(field)];
-      });
+      cursor = HashScan(Hash(), log.now, cursor,
+                        [&](const FieldValue& each) { ++seen[std::string(each.field)]; });
       EXPECT_LT(cursor, uint64_t{1} << 53) << "clients read cursors as doubles";
     } while (cursor != 0);
     EXPECT_EQ(seen.size(), static_cast<size_t>(count));
@@ -156,7 +156,7 @@ TEST_F(HashValueTest, PickReachesEveryField) {
     SeededRandom random(5);
     std::set<std::string> seen;
     for (int i = 0; i < 100 * count; ++i) {
-      const FieldValue picked = HashPick(Hash(), random);
+      const FieldValue picked = HashPick(Hash(), log.now, random);
       EXPECT_EQ(picked.value, "v");
       seen.emplace(picked.field);
     }

@@ -83,14 +83,19 @@ class RandomWrites {
     else
       log_.batch.SetAdd(db, key, views);
   }
+  /// Deletes some fields of a hash, at once or by deadlines.
   void TakeFrom(uint32_t db, const KeyRef& key, const Entry& entry) {
     if (entry.type() != ValueType::kHash) return;
     std::vector<std::string> fields;
-    HashForEach(entry, [&](std::string_view field, std::string_view) {
-      if (random_.Below(3) == 0) fields.emplace_back(field);
+    HashForEach(entry, log_.now, [&](const FieldValue& each) {
+      if (random_.Below(3) == 0) fields.emplace_back(each.field);
     });
     const std::vector<std::string_view> views(fields.begin(), fields.end());
-    if (!views.empty()) log_.batch.HashDelete(db, key, views);
+    if (random_.Below(3) == 0) return log_.batch.HashDelete(db, key, views);
+    std::vector<FieldDeadline> deadlines;
+    for (const std::string_view field : views)
+      deadlines.push_back({field, log_.now + 1 + Small(3000)});
+    log_.batch.HashSetDeadlines(db, key, deadlines);
   }
 
   KeyspaceLog& log_;

@@ -341,6 +341,7 @@ TEST_F(EvictorTest, KeysOfTheRunningCommandStay) {
 class EndCounter final : public EventObserver {
  public:
   void KeyExpired(uint32_t, std::string_view key) override { expired.emplace_back(key); }
+  void FieldsExpired(uint32_t, std::string_view, bool) override {}
   void KeyEvicted(uint32_t, std::string_view key) override { evicted.emplace_back(key); }
   void SessionChanged(std::string_view, const SessionHandle&, SessionChange) override {}
 

@@ -21,6 +21,7 @@ class Recorder final : public EventObserver {
   void KeyExpired(uint32_t db, std::string_view key) override {
     lines.push_back("expired " + std::to_string(db) + " " + std::string(key));
   }
+  void FieldsExpired(uint32_t, std::string_view, bool) override {}
   void KeyEvicted(uint32_t db, std::string_view key) override {
     lines.push_back("evicted " + std::to_string(db) + " " + std::string(key));
   }

@@ -14,19 +14,18 @@ namespace {
 class HashTest : public VerbFixture {
  protected:
   size_t Set(std::string_view key, const std::vector<std::string_view>& pairs) {
-    const size_t created = SetFields(At(key), pairs, batch);
+    const size_t created = SetFields(At(key), pairs, kNow, batch);
     Commit();
     return created;
   }
   size_t Delete(std::string_view key, const std::vector<std::string_view>& fields) {
-    return DeleteFields(At(key), fields, batch);
+    return DeleteFields(At(key), fields, kNow, batch);
   }
   std::map<std::string, std::string> All(std::string_view key) {
     std::map<std::string, std::string> all;
     if (const Entry* entry = At(key).entry; entry != nullptr) {
-      HashForEach(*entry, [&](std::string_view field, std::string_view value) {
-        all.emplace(field, value);
-      });
+      HashForEach(*entry, kNow,
+                  [&](const FieldValue& each) { all.emplace(each.field, each.value); });
     }
     return all;
   }
@@ -83,33 +82,34 @@ TEST_F(HashTest, DeletingNothingChangesNothing) {
 }
 
 TEST_F(HashTest, SetsIfAbsentOnlyThen) {
-  EXPECT_TRUE(SetFieldIfAbsent(At("h"), "a", "1", batch));
+  EXPECT_TRUE(SetFieldIfAbsent(At("h"), "a", "1", kNow, batch));
   Commit();
-  EXPECT_FALSE(SetFieldIfAbsent(At("h"), "a", "2", batch));
+  EXPECT_FALSE(SetFieldIfAbsent(At("h"), "a", "2", kNow, batch));
   EXPECT_TRUE(batch.empty());
   EXPECT_EQ(All("h")["a"], "1");
 }
 
 TEST_F(HashTest, IncrementsFromZeroAndRefusesWhatIsNoInteger) {
-  EXPECT_EQ(IncrementField(At("h"), "n", 5, batch).value(), 5);
+  EXPECT_EQ(IncrementField(At("h"), "n", 5, kNow, batch).value(), 5);
   Commit();
-  EXPECT_EQ(IncrementField(At("h"), "n", -7, batch).value(), -2);
+  EXPECT_EQ(IncrementField(At("h"), "n", -7, kNow, batch).value(), -2);
   Commit();
   EXPECT_EQ(All("h")["n"], "-2");
   Set("h", {"x", "007", "max", "9223372036854775807"});
-  EXPECT_EQ(IncrementField(At("h"), "x", 1, batch).error().code, Code::kInvalid);
-  EXPECT_EQ(IncrementField(At("h"), "max", 1, batch).error().code, Code::kOutOfRange);
+  EXPECT_EQ(IncrementField(At("h"), "x", 1, kNow, batch).error().code, Code::kInvalid);
+  EXPECT_EQ(IncrementField(At("h"), "max", 1, kNow, batch).error().code, Code::kOutOfRange);
   EXPECT_TRUE(batch.empty()) << "a refused verb must leave no op";
 }
 
 TEST_F(HashTest, IncrementsFloatsAsTheyAreStored) {
-  EXPECT_EQ(IncrementFieldFloat(At("h"), "x", 10.5L, batch).value(), "10.5");
+  EXPECT_EQ(IncrementFieldFloat(At("h"), "x", 10.5L, kNow, batch).value(), "10.5");
   Commit();
-  EXPECT_EQ(IncrementFieldFloat(At("h"), "x", 0.1L, batch).value(), "10.6");
+  EXPECT_EQ(IncrementFieldFloat(At("h"), "x", 0.1L, kNow, batch).value(), "10.6");
   Commit();
   Set("h", {"word", "abc", "big", "1.1e4932"});
-  EXPECT_EQ(IncrementFieldFloat(At("h"), "word", 1, batch).error().code, Code::kInvalid);
-  EXPECT_EQ(IncrementFieldFloat(At("h"), "big", 1.1e4932L, batch).error().code, Code::kOutOfRange);
+  EXPECT_EQ(IncrementFieldFloat(At("h"), "word", 1, kNow, batch).error().code, Code::kInvalid);
+  EXPECT_EQ(IncrementFieldFloat(At("h"), "big", 1.1e4932L, kNow, batch).error().code,
+            Code::kOutOfRange);
   EXPECT_TRUE(batch.empty());
 }
 
@@ -120,7 +120,7 @@ TEST_F(HashTest, SamplesDifferentFields) {
     const std::string key = "h" + std::to_string(size);
     Fill(key, size);
     for (const size_t count : {size_t{1}, size / 4, size / 2, size - 1, size, size + 10}) {
-      const std::vector<FieldValue> sample = SampleFields(At(key), count, random);
+      const std::vector<FieldValue> sample = SampleFields(At(key), count, kNow, random);
       std::set<std::string_view> fields;
       for (const FieldValue& pair : sample) fields.insert(pair.field);
       EXPECT_EQ(sample.size(), std::min(count, size)) << size;
@@ -133,7 +133,7 @@ TEST_F(HashTest, SamplesDifferentFields) {
 TEST_F(HashTest, SamplesAPackedHashInItsOrder) {
   Fill("h", 9);
   for (const size_t count : {2U, 5U, 9U}) {
-    const std::vector<FieldValue> sample = SampleFields(At("h"), count, random);
+    const std::vector<FieldValue> sample = SampleFields(At("h"), count, kNow, random);
     EXPECT_TRUE(std::is_sorted(sample.begin(), sample.end(), [](auto& a, auto& b) {
       return a.field < b.field;
     })) << count;
@@ -144,7 +144,7 @@ TEST_F(HashTest, EveryFieldHasItsChance) {
   Fill("h", 600);
   std::set<std::string> met;
   for (int round = 0; round < 4000 && met.size() < 600; ++round) {
-    for (const FieldValue& pair : SampleFields(At("h"), 10, random)) met.emplace(pair.field);
+    for (const FieldValue& pair : SampleFields(At("h"), 10, kNow, random)) met.emplace(pair.field);
   }
   EXPECT_EQ(met.size(), 600U);
 }

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "store/base/coding.h"
+#include "store/keyspace/hash_value.h"
+
+namespace cloakroom {
+
+/// A small hash of which a field has a deadline, as one run of bytes. Its fields follow one another
+/// as they were inserted:
+///
+///   varint size | name | varint size | value | varint deadline, 0: none
+///
+/// This form exists in memory only, so its bytes are trusted.
+///
+///   TimedWalk walk(packed);
+///   for (FieldValue field; walk.Next(field);) ...
+class TimedWalk {
+ public:
+  explicit TimedWalk(std::string_view packed) : bytes_(packed) {}
+
+  [[nodiscard]] bool Next(FieldValue& field) {
+    if (bytes_.left() == 0) return false;
+    field.field = bytes_.Sized();
+    field.value = bytes_.Sized();
+    field.deadline = static_cast<TimeMs>(bytes_.Varint());
+    return true;
+  }
+
+ private:
+  ByteReader bytes_;
+};
+
+inline void AppendTimed(std::string& packed, const FieldValue& field) {
+  AppendSized(packed, field.field);
+  AppendSized(packed, field.value);
+  AppendVarint(packed, static_cast<uint64_t>(field.deadline));
+}
+
+}  // namespace cloakroom
