@@ -121,6 +121,7 @@ endif()
 target_link_libraries(follow_tool PRIVATE cloakroom_migrate cloakroom_server cloakroom_modules
                                           cloakroom_uv)
 cloakroom_e2e(follow e2e)
+cloakroom_e2e(peers e2e)
 cloakroom_e2e(bench bench)
 
 add_subdirectory(tidy)

@@ -37,6 +37,7 @@ struct ClientState {
   bool unix_socket = false;
   bool no_evict = false;
   bool no_touch = false;
+  bool decides_expiry = false;       // a Redis that is followed: it deletes what has expired
   std::optional<TimeMs> lag_max_ms;  // CLIENT MAX-LAG; nullopt: replica-max-lag holds
   bool monitor = false;
   ReplyMode reply_mode = ReplyMode::kOn;

@@ -81,7 +81,12 @@ struct CommandContext {
   KeyEventList* events = nullptr;
 
   [[nodiscard]] uint32_t db() const { return client.db; }
-  [[nodiscard]] TimeMs FromWall(TimeMs wall) const { return cloakroom::FromWall(wall, ahead_ms); }
+  /// A time that the client has sent, in store time. For a client that decides expiry, none is
+  /// past.
+  [[nodiscard]] TimeMs FromWall(TimeMs wall) const {
+    const TimeMs time = cloakroom::FromWall(wall, ahead_ms);
+    return time <= now && client.decides_expiry ? now + 1 : time;
+  }
   [[nodiscard]] TimeMs ToWall(TimeMs time) const { return cloakroom::ToWall(time, ahead_ms); }
 
   /// `key` with its hash.

@@ -8,7 +8,9 @@ cloakroom_library(migrate
     command_stream.cc
     command_text.cc
     copier_link.cc
+    decided_conditions.cc
     follower_link.cc
+    left_out_keys.cc
     redis_copier.cc
     redis_copier_send.cc
     redis_follower.cc

@@ -20,6 +20,12 @@ constexpr size_t kIdBytes = 40;
 constexpr size_t kAnswerBytesMax = 8192;
 constexpr size_t kDumpBytes = size_t{64} << 10;  // of a dump, in one slice
 constexpr TimeMs kAckIntervalMs = 100;  // between two ACKs that the primary has not asked for
+// How often a damaged dump or stream is answered with a full sync. Damage that returns is no
+// chance.
+constexpr uint32_t kDamagesMax = 2;
+// Valkey sends a dump in the format of the version that its replica names. Without a version it
+// takes a format that has no deadlines of hash fields, and fails if it has such fields.
+constexpr std::string_view kValkeyVersion = "9.0.0";
 
 bool StartsWithAny(std::string_view line, std::initializer_list<std::string_view> starts) {
   return std::any_of(starts.begin(), starts.end(),
@@ -64,7 +70,9 @@ tl::unexpected<Error> RedisFollower::Failed(Error error) {
   if (state_ != State::kDump && state_ != State::kStream) return tl::unexpected(std::move(error));
   // After a partial dump or a damaged stream, only a full sync helps.
   if (state_ == State::kDump || error.code == Code::kInvalid) id_.clear();
-  if (error.code != Code::kInvalid) {
+  const bool repeats = error.code == Code::kInvalid && ++damages_ > kDamagesMax;
+  if (repeats) error.message += "; further full syncs have not helped";
+  if (error.code != Code::kInvalid || repeats) {
     state_ = State::kStopped;
     stop_reason_ = error.message;
   }
@@ -161,6 +169,7 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
     case Answer::kPort:
     case Answer::kAddress:
     case Answer::kCapabilities:
+    case Answer::kVersion:
       if (refused)
         Log(LogLevel::kVerbose, "The primary answers REPLCONF with: {}",
             ShownAnswer(line.substr(1)));
@@ -193,6 +202,8 @@ Result<void> RedisFollower::Handshake() {
   }
   expected_.push_back(Answer::kCapabilities);
   AppendCommand(output_, {"REPLCONF", "capa", "eof", "capa", "psync2"});
+  expected_.push_back(Answer::kVersion);
+  AppendCommand(output_, {"REPLCONF", "version", kValkeyVersion});
   return {};
 }
 

@@ -103,6 +103,7 @@ class RedisFollower {
     kPort,
     kAddress,
     kCapabilities,
+    kVersion,  // only Valkey knows it
     kPsync,
   };
 
@@ -131,6 +132,7 @@ class RedisFollower {
   std::unique_ptr<SyncPayload> payload_;
   CommandStream stream_;
   Counters counters_;
+  uint32_t damages_ = 0;  // how many dumps and streams were damaged
   TimeMs heard_ms_ = 0;
   TimeMs acked_ms_ = 0;        // when the offset was sent last
   uint64_t acked_offset_ = 0;  // the offset that was sent last

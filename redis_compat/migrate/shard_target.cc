@@ -3,12 +3,9 @@
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
-#include <vector>
 
 #include "redis_compat/command/error_reply.h"
-#include "store/base/check.h"
 #include "store/base/log.h"
-#include "store/base/number.h"
 #include "store/base/shown_text.h"
 
 namespace cloakroom {
@@ -19,16 +16,20 @@ namespace {
 constexpr TimeMs kSameClockMs = 500;
 // How many old entries to free for each record of a dump. A record has fewer new ones.
 constexpr size_t kFreeEach = 4096;
+// About how large the records are that delete the keys of slots.
+constexpr size_t kDeletionBytes = size_t{64} << 10;
 
 /// The first word after the name, which nearly always is a key. Errors show the beginning of a key,
 /// but never a value.
-std::string_view FirstKey(Args args) { return args.size() > 1 ? args[1] : std::string_view(); }
+std::optional<std::string_view> FirstKey(Args args) {
+  return args.size() > 1 ? std::optional(args[1]) : std::nullopt;
+}
 
 /// The error for a command that cannot be executed here. The copy would be wrong after it.
-tl::unexpected<Error> Refused(const StreamCommand& command, std::string_view key,
+tl::unexpected<Error> Refused(const StreamCommand& command, std::optional<std::string_view> key,
                               std::string_view why) {
   return Fail(Code::kUnavailable, "command {}{}{} (db {}) {}", command.args[0],
-              key.empty() ? "" : " of key ", key.empty() ? "" : ShownKey(key), command.db, why);
+              key ? " of key " : "", key ? ShownKey(*key) : "", command.db, why);
 }
 
 /// The error for EVAL, which a Redis below 7 sends if lua-replicate-commands is off.
@@ -47,8 +48,10 @@ ShardTarget::ShardTarget(Shard& shard, Dispatcher& dispatcher, const Options& op
       dispatcher_(dispatcher),
       options_(options),
       ahead_ms_(shard.ahead()),
-      flush_all_(dispatcher.registry().Find("flushall")) {
+      flush_all_(dispatcher.registry().Find("flushall")),
+      left_out_(shard) {
   client_.authenticated = true;
+  client_.decides_expiry = true;
   client_.address = "primary";
   shard_.set_time_held(true);
 }
@@ -103,15 +106,33 @@ void ShardTarget::AbortFullSync(bool retries) {
 
 /// Deletes the keys of all databases. Sessions stay.
 void ShardTarget::EndAllKeys() {
+  left_out_.Clear();
   keys().ForEachDatabase([this](uint32_t db) { batch_.FlushDb(db); });
   shard_.Commit(batch_);
 }
 
+/// Deletes the keys of `slots` in all databases.
+void ShardTarget::EndSlots(const SlotSet& slots) {
+  left_out_.ClearSlots(slots);
+  for (uint32_t db = 0; db < keys().databases(); ++db) {
+    if (keys().Size(db) == 0) continue;
+    uint64_t cursor = 0;
+    do {
+      cursor =
+          keys().ScanSlots(db, slots, cursor, shard_.newest().time_ms,
+                           [&](const Entry& entry) { batch_.Delete(db, keys().Ref(entry.key())); });
+      if (batch_.bytes().size() >= kDeletionBytes) shard_.Commit(batch_);
+    } while (cursor != 0);
+  }
+  if (!batch_.empty()) shard_.Commit(batch_);
+}
+
 /// The command that does here what `args` did in the Redis, or nullptr if there is none. A Redis
-/// has no sessions, and a script may change other keys here than it did there.
+/// has no sessions, its cluster is not ours, and a script may change other keys here than there.
 const Command* ShardTarget::Resolve(Args args) const {
   const Command* const found = dispatcher_.registry().Resolve(args);
   const bool foreign = found != nullptr && (found->full_name.starts_with("session.") ||
+                                            found->full_name.starts_with("cluster") ||
                                             (found->spec->flags & kRunsScripts) != 0);
   return foreign ? nullptr : found;
 }
@@ -123,119 +144,90 @@ void ShardTarget::Expect(StreamCommand& command) {
 }
 
 Result<void> ShardTarget::Execute(const StreamCommand& command) {
-  const Command* const found = Resolve(command.args);
-  if (found == nullptr) {
-    TRY_VOID(Admit(command));
-    return SkipUnsupported(command);
-  }
+  const Args args =
+      absolute_.Rewrite(decided_.Rewrite(command.args), ToWall(shard_.now(), ahead_ms_));
+  const Command* const found = Resolve(args);
+  if (found == nullptr) return TakeUnsupported(command);
   if ((found->spec->flags & kWrite) == 0) return {};  // a command that only reads
-  return Change(command, *found);
+  return Change(command, args, *found);
 }
 
 Result<void> ShardTarget::Admit(const StreamCommand& command) const {
-  if (Resolve(command.args) != nullptr) return {};
-  const UnsupportedCommand& unsupported = FindUnsupportedCommand(command.args);
-  if (unsupported.effect == UnsupportedCommand::Effect::kNothing) return {};
-  if (unsupported.effect == UnsupportedCommand::Effect::kScript) return RefuseScript(command);
+  using enum UnsupportedCommand::Effect;
+  const Args args = command.args;
+  const std::string_view name = DecidedConditions::PlainName(args[0]);
+  if (Resolve(name == args[0] ? args : Args({&name, 1})) != nullptr) return {};
+  const UnsupportedCommand& unsupported = FindUnsupportedCommand(args);
+  switch (unsupported.effect) {
+    case kNothing:
+      return {};
+    case kEmptiesSlots:
+      if (EmptiedSlots(args)) return {};
+      return Refused(command, std::nullopt, "names its slots in a way that is not known here");
+    case kScript:
+      return RefuseScript(command);
+    case kUnknown:
+      return Refused(command, FirstKey(args),
+                     "is not known here, so it can neither be executed nor left out");
+    default:
+      break;
+  }
   if (!options_.refuse_unsupported) return {};
-  if (unsupported.type.empty())
-    return Refused(command, FirstKey(command.args), "is not known here");
-  return Refused(command, WrittenKey(unsupported, command.args),
+  return Refused(command, WrittenKey(unsupported, args),
                  "is for a type that there is not here (" + std::string(unsupported.type) +
                      "); option import-other-types skip leaves such out");
 }
 
-Result<void> ShardTarget::Change(const StreamCommand& command, const Command& found) {
+/// Executes `args`, which are `command` in the form that `found` takes.
+Result<void> ShardTarget::Change(const StreamCommand& command, Args args, const Command& found) {
   if (&found == flush_all_) {
     EndAllKeys();
     return {};
   }
   if (command.db >= keys().databases())
     return Refused(
-        command, FirstKey(command.args),
+        command, FirstKey(args),
         "needs more than " + std::to_string(keys().databases()) + " databases (option databases)");
-  if (!options_.refuse_unsupported && SkipIfSourceMissing(command)) return {};
-  client_.db = command.db;
-  const Args args = absolute_.Rewrite(command.args, ToWall(shard_.now(), ahead_ms_));
-  const Command* const made =
-      args.words().data() == command.args.words().data() ? &found : Resolve(args);
-  CHECK(made != nullptr);
-  Result<void> done =
-      dispatcher_.ExecuteForPrimary(client_, args, *made, command.first_key, ahead_ms_);
-  if (done) return {};
-  if (!options_.refuse_unsupported && done.error().code == Code::kUnavailable &&
-      command.args.size() > 1) {  // its value has an unsupported type
-    CountSkipped(command.args);
-    EndKey(command.db, command.args[1]);
-    return {};
+  if (!options_.refuse_unsupported) {
+    const LeftOutKeys::Verdict verdict = left_out_.Take(command.db, args, *found.spec, ahead_ms_);
+    if (verdict.left_out) CountSkipped(command.args[0], verdict.left_out);
+    if (verdict.done) return {};
   }
-  return Refused(command, FirstKey(command.args), "fails here: " + ErrorLine(done.error()));
+  client_.db = command.db;
+  const Result<void> done =
+      dispatcher_.ExecuteForPrimary(client_, args, found, command.first_key, ahead_ms_);
+  if (done) return {};
+  return Refused(command, FirstKey(args), "fails here: " + ErrorLine(done.error()));
 }
 
-/// Handles a RENAME or COPY whose source does not exist here, because its type is unsupported:
-/// deletes the key at the destination. Returns false for any other command.
-bool ShardTarget::SkipIfSourceMissing(const StreamCommand& command) {
-  const Args args = command.args;
-  if (args.size() < 3) return false;
-  const bool copies = args.Is(0, "COPY");
-  if (!copies && !args.Is(0, "RENAME") && !args.Is(0, "RENAMENX")) return false;
-  if (keys().FindStored(command.db, keys().Ref(args[1])) != nullptr) return false;
-  int64_t db = command.db;
-  for (size_t i = 3; copies && i + 1 < args.size(); ++i)
-    if (args.Is(i, "DB")) static_cast<void>(ParseInteger(args[i + 1], db));
-  CountSkipped(args);
-  if (db >= 0 && db < keys().databases()) EndKey(static_cast<uint32_t>(db), args[2]);
-  return true;
-}
-
-/// Leaves out an unsupported command. The key or the fields that it writes are deleted, so that no
-/// old value stays.
-Result<void> ShardTarget::SkipUnsupported(const StreamCommand& command) {
+/// Brings about what is known of a command that cannot be executed here, if Admit allows it.
+Result<void> ShardTarget::TakeUnsupported(const StreamCommand& command) {
+  TRY_VOID(Admit(command));
   const UnsupportedCommand& unsupported = FindUnsupportedCommand(command.args);
   if (unsupported.effect == UnsupportedCommand::Effect::kNothing) return {};
-  CountSkipped(command.args);
-  if (command.db >= keys().databases()) return {};
-  if (unsupported.effect == UnsupportedCommand::Effect::kFields)
-    EndFields(command);
-  else if (const std::string_view key = WrittenKey(unsupported, command.args); !key.empty())
-    EndKey(command.db, key);
+  if (unsupported.effect == UnsupportedCommand::Effect::kEmptiesSlots) {
+    if (const std::optional<SlotSet> slots = EmptiedSlots(command.args)) EndSlots(*slots);
+    return {};
+  }
+  CountSkipped(command.args[0], WrittenKey(unsupported, command.args));
+  left_out_.Skip(command.db, command.args, unsupported);
   return {};
 }
 
-void ShardTarget::EndKey(uint32_t db, std::string_view key) {
-  const KeyRef ref = keys().Ref(key);
-  if (keys().FindStored(db, ref) == nullptr) return;
-  batch_.Delete(db, ref);
-  shard_.Commit(batch_);
-}
-
-/// Deletes the fields of NAME key ... FIELDS count field ... HSETEX has a value after each field.
-void ShardTarget::EndFields(const StreamCommand& command) {
-  const Args args = command.args;
-  const size_t stride = args.Is(0, "HSETEX") ? 2 : 1;
-  size_t at = 2;
-  while (at < args.size() && !args.Is(at, "FIELDS")) ++at;
-  std::vector<std::string_view> fields;
-  for (at += 2; at < args.size(); at += stride) fields.push_back(args[at]);
-  if (fields.empty()) return;
-  const KeyRef key = keys().Ref(args[1]);
-  const Entry* const entry = keys().FindStored(command.db, key);
-  if (entry == nullptr || entry->type() != ValueType::kHash) return;
-  batch_.HashDelete(command.db, key, fields);
-  shard_.Commit(batch_);
-}
-
-void ShardTarget::CountSkipped(Args args) {
+void ShardTarget::CountSkipped(std::string_view name, std::optional<std::string_view> key) {
   ++skipped_.commands;
-  const auto at = skipped_.by_name.find(args[0]);
+  std::string upper(name);
+  for (char& letter : upper)
+    if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
+  const auto at = skipped_.by_name.find(upper);
   if (at != skipped_.by_name.end()) {
     ++at->second;
     return;
   }
   if (skipped_.by_name.size() >= kNamesMax) return;
-  skipped_.by_name.emplace(args[0], 1);
-  Log(LogLevel::kWarning, "Left out: command {}, the first of key {}", args[0],
-      ShownKey(FirstKey(args)));
+  skipped_.by_name.emplace(upper, 1);
+  Log(LogLevel::kWarning, "Left out: command {}{}{}", upper, key ? ", the first of key " : "",
+      key ? ShownKey(*key) : "");
 }
 
 Result<void> ShardTarget::ExecuteTransaction(std::span<const StreamCommand> commands) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -10,6 +11,8 @@
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/migrate/absolute_expiry.h"
+#include "redis_compat/migrate/decided_conditions.h"
+#include "redis_compat/migrate/left_out_keys.h"
 #include "redis_compat/migrate/migration_target.h"
 #include "redis_compat/migrate/unsupported_commands.h"
 
@@ -65,16 +68,14 @@ class ShardTarget final : public MigrationTarget {
   void Publish(std::string_view channel, std::string_view message, bool sharded) override;
 
  private:
-  static constexpr size_t kNamesMax = 64;
+  static constexpr size_t kNamesMax = 256;
 
   [[nodiscard]] const Command* Resolve(Args args) const;
-  [[nodiscard]] Result<void> Change(const StreamCommand& command, const Command& found);
-  [[nodiscard]] Result<void> SkipUnsupported(const StreamCommand& command);
-  [[nodiscard]] bool SkipIfSourceMissing(const StreamCommand& command);
+  [[nodiscard]] Result<void> Change(const StreamCommand& command, Args args, const Command& found);
+  [[nodiscard]] Result<void> TakeUnsupported(const StreamCommand& command);
   void EndAllKeys();
-  void EndKey(uint32_t db, std::string_view key);
-  void EndFields(const StreamCommand& command);
-  void CountSkipped(Args args);
+  void EndSlots(const SlotSet& slots);
+  void CountSkipped(std::string_view name, std::optional<std::string_view> key);
 
   Shard& shard_;
   Dispatcher& dispatcher_;
@@ -83,7 +84,9 @@ class ShardTarget final : public MigrationTarget {
   const Command* const flush_all_;
   bool syncing_ = false;  // whether a full sync keeps the shard loading
   ClientState client_;
+  DecidedConditions decided_;
   AbsoluteExpiry absolute_;
+  LeftOutKeys left_out_;  // empty if unsupported types are refused
   WriteBatch batch_;
   Skipped skipped_;
   Published published_;

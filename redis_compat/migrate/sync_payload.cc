@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "store/base/log.h"
 #include "store/base/number.h"
 #include "store/base/shown_text.h"
 
@@ -108,6 +109,10 @@ Result<void> SyncPayload::FeedReader(std::string_view bytes) {
     TRY_VOID(Judge());
   if (reader_.done()) {
     TRY_VOID(import_.Finish());
+    const RdbReader::Counters& read = reader_.counters();
+    if (!refuse_unsupported_ && read.functions + read.module_data > 0)
+      Log(LogLevel::kWarning, "Left out: {} libraries of functions and {} data of modules",
+          read.functions, read.module_data);
     return Judge();
   }
   return frame_.size && read_ == *frame_.size ? reader_.Finish() : Result<void>();

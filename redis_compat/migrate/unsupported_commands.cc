@@ -3,90 +3,171 @@
 #include <algorithm>
 #include <iterator>
 
+#include "store/base/number.h"
+
 namespace cloakroom {
 namespace {
 
 using enum UnsupportedCommand::Effect;
 
-// Commands of Redis 6 to 8 and Valkey.
+// What Redis 6 to 8.8 and Valkey 7 to 9.1 send. They rewrite their other commands into these, or
+// into commands that there are here: BLPOP and LMPOP into LPOP, MIGRATE into DEL, INCREX into SET.
 constexpr UnsupportedCommand kUnsupported[] = {
-    {"lpush", kKey, "list"},
-    {"rpush", kKey, "list"},
-    {"lpushx", kKey, "list"},
-    {"rpushx", kKey, "list"},
-    {"lpop", kKey, "list"},
-    {"rpop", kKey, "list"},
-    {"lset", kKey, "list"},
-    {"linsert", kKey, "list"},
-    {"lrem", kKey, "list"},
-    {"ltrim", kKey, "list"},
-    {"rpoplpush", kKey, "list", 2},
-    {"lmove", kKey, "list", 2},
-    {"brpoplpush", kKey, "list", 2},
-    {"blmove", kKey, "list", 2},
-    {"sort", kKey, "list", UnsupportedCommand::kAfterStore},
-    {"zadd", kKey, "zset"},
-    {"zincrby", kKey, "zset"},
-    {"zrem", kKey, "zset"},
-    {"zremrangebyscore", kKey, "zset"},
-    {"zremrangebyrank", kKey, "zset"},
-    {"zremrangebylex", kKey, "zset"},
-    {"zpopmin", kKey, "zset"},
-    {"zpopmax", kKey, "zset"},
-    {"zunionstore", kKey, "zset"},
-    {"zinterstore", kKey, "zset"},
-    {"zdiffstore", kKey, "zset"},
-    {"zrangestore", kKey, "zset"},
-    {"geoadd", kKey, "zset"},
-    {"geosearchstore", kKey, "zset"},
-    {"georadius", kKey, "zset", UnsupportedCommand::kAfterStore},
-    {"georadiusbymember", kKey, "zset", UnsupportedCommand::kAfterStore},
-    {"xadd", kKey, "stream"},
-    {"xdel", kKey, "stream"},
-    {"xdelex", kKey, "stream"},
-    {"xack", kKey, "stream"},
-    {"xackdel", kKey, "stream"},
-    {"xclaim", kKey, "stream"},
-    {"xautoclaim", kKey, "stream"},
-    {"xgroup", kKey, "stream", 2},
-    {"xsetid", kKey, "stream"},
-    {"xtrim", kKey, "stream"},
-    {"xcfgset", kKey, "stream"},
-    {"setbit", kKey, "bitmap"},
-    {"bitfield", kKey, "bitmap"},
-    {"bitop", kKey, "bitmap", 2},
-    {"pfadd", kKey, "hyperloglog"},
-    {"pfmerge", kKey, "hyperloglog"},
-    {"pfdebug", kKey, "hyperloglog", 2},
-    {"pfcount", kNothing, "hyperloglog"},  // caches the count beside the value
-    {"hexpire", kFields, "field deadline"},
-    {"hpexpire", kFields, "field deadline"},
-    {"hexpireat", kFields, "field deadline"},
-    {"hpexpireat", kFields, "field deadline"},
-    {"hsetex", kFields, "field deadline"},
-    {"hpersist", kNothing, "field deadline"},
-    {"eval", kScript, "script"},
-    {"evalsha", kScript, "script"},
-    {"fcall", kScript, "function"},
-    {"function", kKey, "function", UnsupportedCommand::kNoKey},
+    {"lpush", kAdds, "list"},
+    {"rpush", kAdds, "list"},
+    {"lpushx", kAdds, "list"},
+    {"rpushx", kAdds, "list"},
+    {"lset", kAdds, "list"},
+    {"linsert", kAdds, "list"},
+    {"lpop", kTakes, "list"},
+    {"rpop", kTakes, "list"},
+    {"lrem", kTakes, "list"},
+    {"ltrim", kTakes, "list"},
+    {"rpoplpush", kMoves, "list", 2},
+    {"lmove", kMoves, "list", 2},
+    {"brpoplpush", kMoves, "list", 2},
+    {"blmove", kMoves, "list", 2},
+    {"sort", kStores, "list", 2, true},
+    {"zadd", kAdds, "zset"},
+    {"zincrby", kAdds, "zset"},
+    {"geoadd", kAdds, "zset"},
+    {"zrem", kTakes, "zset"},
+    {"zremrangebyscore", kTakes, "zset"},
+    {"zremrangebyrank", kTakes, "zset"},
+    {"zremrangebylex", kTakes, "zset"},
+    {"zpopmin", kTakes, "zset"},
+    {"zpopmax", kTakes, "zset"},
+    {"zunionstore", kStores, "zset"},
+    {"zinterstore", kStores, "zset"},
+    {"zdiffstore", kStores, "zset"},
+    {"zrangestore", kStores, "zset"},
+    {"geosearchstore", kStores, "zset"},
+    {"georadius", kStores, "zset", 6, true},
+    {"georadiusbymember", kStores, "zset", 5, true},
+    {"xadd", kAdds, "stream"},
+    {"xdel", kAdds, "stream"},
+    {"xdelex", kAdds, "stream"},
+    {"xack", kAdds, "stream"},
+    {"xackdel", kAdds, "stream"},
+    {"xnack", kAdds, "stream"},
+    {"xclaim", kAdds, "stream"},
+    {"xautoclaim", kAdds, "stream"},
+    {"xgroup", kAdds, "stream", 2},
+    {"xsetid", kAdds, "stream"},
+    {"xtrim", kAdds, "stream"},
+    {"xcfgset", kAdds, "stream"},
+    {"xidmprecord", kAdds, "stream"},
+    {"arset", kAdds, "array"},
+    {"armset", kAdds, "array"},
+    {"arinsert", kAdds, "array"},
+    {"arring", kAdds, "array"},
+    {"arseek", kAdds, "array"},
+    {"ardel", kTakes, "array"},
+    {"ardelrange", kTakes, "array"},
+    {"pfadd", kWritesString, "hyperloglog"},
+    {"pfmerge", kWritesString, "hyperloglog"},
+    {"pfdebug", kWritesString, "hyperloglog", 2},
+    {"pfcount", kNothing},  // caches the count beside the value
+    // The modules that come with Redis 8 and with Valkey. Each writes only keys of its own type.
+    {"vadd", kAdds, "vector set"},
+    {"vsetattr", kAdds, "vector set"},
+    {"vrem", kTakes, "vector set"},
+    {"json.", kTakes, "JSON"},
+    {"ts.", kAdds, "time series"},
+    {"bf.", kAdds, "filter"},
+    {"cf.", kAdds, "filter"},
+    {"cms.", kAdds, "sketch"},
+    {"topk.", kAdds, "sketch"},
+    {"tdigest.", kAdds, "sketch"},
+    // Other commands of the search module may write or delete hashes.
+    {"ft.create", kWritesNoKey, "search index"},
+    {"ft._createifnx", kWritesNoKey, "search index"},
+    {"ft.alter", kWritesNoKey, "search index"},
+    {"ft._alterifnx", kWritesNoKey, "search index"},
+    {"ft.aliasadd", kWritesNoKey, "search index"},
+    {"ft._aliasaddifnx", kWritesNoKey, "search index"},
+    {"ft.aliasdel", kWritesNoKey, "search index"},
+    {"ft._aliasdelifx", kWritesNoKey, "search index"},
+    {"ft.aliasupdate", kWritesNoKey, "search index"},
+    {"ft.dictadd", kWritesNoKey, "search index"},
+    {"ft.dictdel", kWritesNoKey, "search index"},
+    {"ft.synupdate", kWritesNoKey, "search index"},
+    {"ft.sugadd", kAdds, "suggestions"},
+    {"ft.sugdel", kTakes, "suggestions"},
+    {"function|flush", kNothing},
+    {"function", kWritesNoKey, "function"},
+    {"eval", kScript},
+    {"evalsha", kScript},
+    {"fcall", kScript},
+    // A node of a cluster tells its replicas of slots that move. Keys follow as commands.
+    {"cluster|setslot", kNothing},
+    {"cluster|syncslots", kNothing},
+    {"cluster|flushslot", kEmptiesSlots},
+    {"trimslots", kEmptiesSlots},
 };
 constexpr UnsupportedCommand kNone;
+constexpr UnsupportedCommand kNoFunctions{"function|restore", kNothing};
+constexpr size_t kEmptyPayloadBytes = 10;  // a version and a checksum
+
+bool IsNamed(Args args, std::string_view name) {
+  if (name.ends_with('.')) return EqualsIgnoreCase(args[0].substr(0, name.size()), name);
+  if (name.size() <= args[0].size() || name[args[0].size()] != '|')
+    return EqualsIgnoreCase(args[0], name);
+  return args.size() > 1 && EqualsIgnoreCase(args[0], name.substr(0, args[0].size())) &&
+         EqualsIgnoreCase(args[1], name.substr(args[0].size() + 1));
+}
+
+/// Adds the slots from `first` to `last`. Returns false if these words are no such range.
+bool AddSlots(std::string_view first, std::string_view last, SlotSet& slots) {
+  int64_t from = 0;
+  int64_t to = 0;
+  if (!ParseInteger(first, from) || !ParseInteger(last, to)) return false;
+  if (from < 0 || from > to || to >= kSlotCount) return false;
+  for (int64_t slot = from; slot <= to; ++slot) slots.set(static_cast<size_t>(slot));
+  return true;
+}
 
 }  // namespace
 
 const UnsupportedCommand& FindUnsupportedCommand(Args args) {
-  const auto* const found = std::find_if(
-      std::begin(kUnsupported), std::end(kUnsupported),
-      [&](const UnsupportedCommand& each) { return EqualsIgnoreCase(each.name, args[0]); });
+  // Redis sends its functions with each slot that it moves, even if it has none.
+  if (args.size() > 2 && IsNamed(args, kNoFunctions.name) && args[2].size() == kEmptyPayloadBytes)
+    return kNoFunctions;
+  const auto* const found =
+      std::find_if(std::begin(kUnsupported), std::end(kUnsupported),
+                   [&](const UnsupportedCommand& each) { return IsNamed(args, each.name); });
   return found == std::end(kUnsupported) ? kNone : *found;
 }
 
-std::string_view WrittenKey(const UnsupportedCommand& command, Args args) {
-  if (command.key != UnsupportedCommand::kAfterStore)
-    return command.key < args.size() ? args[command.key] : std::string_view();
-  for (size_t i = 2; i + 1 < args.size(); ++i)
-    if (args.Is(i, "STORE") || args.Is(i, "STOREDIST")) return args[i + 1];
-  return {};
+std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command, Args args) {
+  if (command.effect == kWritesNoKey || command.key >= args.size()) return std::nullopt;
+  if (!command.after_store) return args[command.key];
+  // The last STORE counts. A pattern or a key may be called "store", too.
+  std::optional<std::string_view> key;
+  for (size_t i = command.key; i + 1 < args.size(); ++i) {
+    if (args.Is(i, "STORE") || args.Is(i, "STOREDIST"))
+      key = args[++i];
+    else if (args.Is(i, "BY") || args.Is(i, "GET"))
+      ++i;
+  }
+  return key;
+}
+
+std::optional<SlotSet> EmptiedSlots(Args args) {
+  SlotSet slots;
+  if (args.size() < 3) return std::nullopt;
+  if (args.Is(1, "FLUSHSLOT")) {
+    const bool plain =
+        args.size() == 3 || (args.size() == 4 && (args.Is(3, "SYNC") || args.Is(3, "ASYNC")));
+    return plain && AddSlots(args[2], args[2], slots) ? std::optional(slots) : std::nullopt;
+  }
+  int64_t ranges = 0;
+  if (!args.Is(1, "RANGES") || !ParseInteger(args[2], ranges) || args.size() % 2 == 0 ||
+      static_cast<uint64_t>(ranges) != (args.size() - 3) / 2)
+    return std::nullopt;
+  for (size_t i = 3; i < args.size(); i += 2)
+    if (!AddSlots(args[i], args[i + 1], slots)) return std::nullopt;
+  return slots;
 }
 
 }  // namespace cloakroom

@@ -1,33 +1,44 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "redis_compat/command/args.h"
+#include "store/base/slot_set.h"
 
 namespace cloakroom {
 
-/// A command that a Redis may send to its replicas, and that ShardTarget cannot execute. A copy
-/// needs to know its effect.
+/// A command that a Redis may send to its replicas, and that is no command here. A copy needs to
+/// know its effect.
 struct UnsupportedCommand {
   enum class Effect : uint8_t {
-    kKey,      // writes a key, whose old value is wrong from then on
-    kFields,   // sets deadlines of fields of a hash
-    kScript,   // changes what its script says
-    kNothing,  // changes no key
+    kAdds,          // creates or changes a key of its type, which exists afterwards
+    kTakes,         // changes a key of its type, and deletes it if it is left empty
+    kMoves,         // takes from the key in word 1, and adds to the key in word 2
+    kStores,        // replaces a key of any type, with its deadline
+    kWritesString,  // creates or changes a string, in a way that we cannot compute
+    kWritesNoKey,   // changes something that is no key
+    kEmptiesSlots,  // deletes the keys of EmptiedSlots
+    kScript,        // changes what its script says
+    kNothing,       // changes no data
     kUnknown,
   };
-  std::string_view name;  // lower case
+  /// Lower case. "cluster|setslot" is a subcommand. "json." stands for all names that begin so.
+  std::string_view name;
   Effect effect = Effect::kUnknown;
-  std::string_view type;  // type of its key: "list", "zset", ...
-  uint8_t key = 1;        // index of the key that it writes, or one of these:
-  static constexpr uint8_t kAfterStore = 0;
-  static constexpr uint8_t kNoKey = 255;
+  std::string_view type{};   // type of its key: "list", "zset", ...
+  uint8_t key = 1;           // index of the key that it writes
+  bool after_store = false;  // whether options begin at `key` instead, and STORE names the key
 };
 
 /// The command that `args` name. Its effect is kUnknown if it is not listed.
 [[nodiscard]] const UnsupportedCommand& FindUnsupportedCommand(Args args);
-/// The key that the command writes, or empty if there is none.
-[[nodiscard]] std::string_view WrittenKey(const UnsupportedCommand& command, Args args);
+/// The key that the command writes, if there is one. The empty word is a key like any other.
+[[nodiscard]] std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command,
+                                                         Args args);
+/// The slots of "TRIMSLOTS RANGES count first last ..." (Redis) or "CLUSTER FLUSHSLOT slot [SYNC |
+/// ASYNC]" (Valkey). No value: the words are others.
+[[nodiscard]] std::optional<SlotSet> EmptiedSlots(Args args);
 
 }  // namespace cloakroom

@@ -16,6 +16,7 @@ cloakroom_library(modules
     command_facts.cc
     command_info.cc
     command_keys.cc
+    conditional_strings.cc
     config.cc
     connection.cc
     copy_out.cc

@@ -24,6 +24,7 @@ void RegisterAllModules(Registry& registry) {
   RegisterStrings(registry);
   RegisterBitmaps(registry);
   RegisterLcs(registry);
+  RegisterConditionalStrings(registry);
   RegisterHashes(registry);
   RegisterHashDeadlines(registry);
   RegisterSets(registry);

@@ -25,6 +25,7 @@ void RegisterCluster(Registry& registry);
 void RegisterStrings(Registry& registry);
 void RegisterBitmaps(Registry& registry);
 void RegisterLcs(Registry& registry);
+void RegisterConditionalStrings(Registry& registry);
 void RegisterHashes(Registry& registry);
 void RegisterHashDeadlines(Registry& registry);
 void RegisterSets(Registry& registry);

@@ -43,6 +43,7 @@ constexpr KeyFacts kKeyFacts[] = {
     {{"RO access", 1, false, 0, 1}, {"OW update", 2, false, 0, 1}, "copy"},
     {{"OW update", 1, false, -1, 2}, kNone, "mset"},
     {{"OW insert", 1, false, -1, 2}, kNone, "msetnx"},
+    {{"OW update", 1, true, 1, 2}, kNone, "msetex"},
     {{"RW access delete", 1, false, 0, 1}, {"OW update", 2, false, 0, 1}, "rename"},
     {{"RW access delete", 1, false, 0, 1}, {"OW insert", 2, false, 0, 1}, "renamenx"},
     {{"RW access update variable_flags", 1, false, 0, 1}, kNone, "bitfield set"},

@@ -1,10 +1,16 @@
 #include "redis_compat/modules/set_options.h"
 
+#include <fmt/format.h>
+
 #include <limits>
 #include <string_view>
 
+#include "store/base/hash.h"
+
 namespace cloakroom {
 namespace {
+
+constexpr size_t kDigestBytes = 16;
 
 struct ExpiryWord {
   std::string_view name;
@@ -40,18 +46,47 @@ bool TakeFlag(Args args, size_t i, SetOptionsOf command, SetOptions& options) {
   }
   if (args.Is(i, "NX")) return options.only_absent = !options.only_present;
   if (args.Is(i, "XX")) return options.only_present = !options.only_absent;
-  if (args.Is(i, "GET")) return options.get = true;
+  if (args.Is(i, "GET")) return options.get = command == SetOptionsOf::kSet;
   if (args.Is(i, "KEEPTTL")) return options.keep_deadline = !has_expiry;
   return false;
 }
 
+/// Parses word `i` if it is a condition on the value, with the word after it. As in Redis, it may
+/// not follow NX, XX or a condition of another kind.
+bool TakeCondition(Args args, size_t i, SetOptions& options) {
+  if (options.only_absent || options.only_present || i + 1 >= args.size()) return false;
+  const std::optional<ValueCondition> before = options.condition;
+  options.condition = ValueCondition::Parse(args, i);
+  return options.condition && (!before || (before->equal == options.condition->equal &&
+                                           before->by_digest == options.condition->by_digest));
+}
+
 }  // namespace
+
+std::optional<ValueCondition> ValueCondition::Parse(Args args, size_t i) {
+  const bool by_digest = args.Is(i, "IFDEQ") || args.Is(i, "IFDNE");
+  if (!by_digest && !args.Is(i, "IFEQ") && !args.Is(i, "IFNE")) return std::nullopt;
+  return ValueCondition{args.Is(i, "IFEQ") || args.Is(i, "IFDEQ"), by_digest, args[i + 1]};
+}
+
+Result<bool> ValueCondition::HoldsFor(std::string_view value) const {
+  if (!by_digest) return (value == word) == equal;
+  if (word.size() != kDigestBytes)
+    return Fail(Code::kInvalid, "must be exactly {} hexadecimal characters", kDigestBytes);
+  return EqualsIgnoreCase(ValueDigest(value), word) == equal;
+}
+
+std::string ValueDigest(std::string_view value) {
+  return fmt::format("{:0{}x}", HashBytes(value, 0), kDigestBytes);
+}
 
 Result<SetOptions> ParseSetOptions(Args args, size_t from, SetOptionsOf command) {
   SetOptions options;
   for (size_t i = from; i < args.size(); ++i) {
     if (TakeFlag(args, i, command, options)) continue;
-    if (!TakeExpiry(args, i, options)) return Fail(Code::kInvalid, "syntax error");
+    if (!TakeExpiry(args, i, options) &&
+        (command != SetOptionsOf::kSet || !TakeCondition(args, i, options)))
+      return Fail(Code::kInvalid, "syntax error");
     ++i;
   }
   return options;

@@ -2,6 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/context.h"
@@ -13,7 +16,22 @@ namespace cloakroom {
 /// What the number of an expiry option means: seconds or milliseconds, from now or since 1970.
 enum class ExpiryUnit : uint8_t { kNone, kSeconds, kMillis, kUnixSeconds, kUnixMillis };
 
-/// The options of SET and GETEX.
+/// A condition on the value of a string: IFEQ, IFNE, IFDEQ or IFDNE with the word after it.
+struct ValueCondition {
+  bool equal = true;       // IFEQ, IFDEQ
+  bool by_digest = false;  // IFDEQ, IFDNE
+  std::string_view word;
+
+  /// The condition whose name is args[i], or nullopt. Precondition: a word follows.
+  [[nodiscard]] static std::optional<ValueCondition> Parse(Args args, size_t i);
+  ///   errors  kInvalid  `word` does not have the length of a digest
+  [[nodiscard]] Result<bool> HoldsFor(std::string_view value) const;
+};
+
+/// The answer of DIGEST: the 64-bit XXH3 hash of `value`, as 16 hexadecimal digits.
+[[nodiscard]] std::string ValueDigest(std::string_view value);
+
+/// The options of SET, GETEX and MSETEX.
 struct SetOptions {
   bool only_absent = false;    // NX
   bool only_present = false;   // XX
@@ -22,9 +40,10 @@ struct SetOptions {
   bool persist = false;        // PERSIST
   ExpiryUnit unit = ExpiryUnit::kNone;
   size_t expiry_word = 0;  // index of the number after EX, PX, EXAT or PXAT
+  std::optional<ValueCondition> condition;
 };
 
-enum class SetOptionsOf : uint8_t { kSet, kGetEx };
+enum class SetOptionsOf : uint8_t { kSet, kGetEx, kMSetEx };
 
 /// Parses the options, which begin at args[from] and may have any order. Options that exclude each
 /// other, or that the command does not take, are a "syntax error".

@@ -1,13 +1,12 @@
-#include <algorithm>
 #include <limits>
 #include <string>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
-#include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/key_words.h"
 #include "redis_compat/modules/set_options.h"
+#include "redis_compat/modules/string_limit.h"
 #include "redis_compat/modules/sum_errors.h"
 #include "store/base/number.h"
 #include "store/types/distinct.h"
@@ -28,6 +27,15 @@ void NotifySetUnseen(const CommandContext& ctx, const KeyRef& key) {
     ctx.NotifyWrite(EventClass::kString, "set", key, ctx.FindNoEffects(key));
 }
 
+/// Whether SET may replace `entry`, which is nullptr if the key does not exist.
+Result<bool> MaySet(const SetOptions& options, const Entry* entry) {
+  if (entry == nullptr)
+    return !options.only_present && !(options.condition && options.condition->equal);
+  if (options.only_absent || !options.condition) return !options.only_absent;
+  TRY_VOID(CommandContext::Typed(entry, ValueType::kString));
+  return options.condition->HoldsFor(entry->value());
+}
+
 /// SET with options. The old value is looked up only if an option needs it.
 Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SetOptions options, ParseSetOptions(args, 3, SetOptionsOf::kSet));
@@ -37,7 +45,8 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   }
   const KeyRef key = ctx.Ref(args[1]);
   const bool look = options.get || options.only_absent || options.only_present ||
-                    options.keep_deadline || (deadline != kNoDeadline && deadline <= ctx.now);
+                    options.keep_deadline || options.condition ||
+                    (deadline != kNoDeadline && deadline <= ctx.now);
   const Entry* entry = nullptr;
   if (options.get) {
     TRY(entry, ctx.FindForRead(key, ValueType::kString));
@@ -47,8 +56,10 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   } else {
     ctx.TouchBeforeReplace(key);
   }
-  if ((options.only_absent && entry != nullptr) || (options.only_present && entry == nullptr))
-    return options.get ? Result<void>() : reply.Null();
+  if (look) {
+    TRY(const bool may, MaySet(options, entry));
+    if (!may) return options.get ? Result<void>() : reply.Null();
+  }
 
   if (options.keep_deadline && entry != nullptr) deadline = entry->deadline();
   SetString({ctx.db(), key, entry}, args[2], deadline, ctx.now, ctx.batch);
@@ -61,8 +72,8 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   return options.get ? Result<void>() : reply.Ok();
 }
 
-/// SET key value [NX | XX] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] -> OK, nil, or with
-/// GET the old value.
+/// SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
+/// [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] -> OK, nil, or with GET the old value.
 Result<void> Set(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return SetWithOptions(ctx, args, reply);
   const KeyRef key = ctx.Ref(args[1]);
@@ -192,18 +203,6 @@ Result<void> MSetNx(CommandContext& ctx, Args args, Reply& reply) {
   if (any) return reply.Integer(0);
   SetKeyPairs(ctx, args);
   return reply.Integer(1);
-}
-
-/// The largest size that a string of about `size` bytes may reach. Reads the option only if it
-/// could matter: it cannot be set below 1 MiB.
-uint64_t LengthMax(const CommandContext& ctx, uint64_t size) {
-  constexpr uint64_t kLeast = 1 << 20;
-  constexpr int64_t kDefault = 512 << 20;
-  if (size <= kLeast) return kLeast;
-  int64_t limit = kDefault;
-  const auto text = ctx.server.ConfigGet("proto-max-bulk-len");
-  if (!text || !ParseInteger(*text, limit) || limit < 0) limit = kDefault;
-  return std::min(static_cast<uint64_t>(limit), kStringBytesMax);
 }
 
 /// APPEND key value -> the new length.
@@ -354,7 +353,8 @@ const CommandSpec kStrings[] = {
      "Sets a string that expires after some milliseconds", "key milliseconds value", PSetEx},
     {"set", -3, kStore, kFirstKey, "string", "string", "1.0.0",
      "Sets a string, and replaces a value of any type",
-     "key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
+     "key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | "
+     "IFDNE ifdne-digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
      "PXAT unix-time-milliseconds | KEEPTTL]",
      Set},
     {"setex", 4, kStore, kFirstKey, "string", "string", "2.0.0",

@@ -17,9 +17,22 @@ namespace {
 constexpr size_t kVersionBytes = sizeof(uint16_t);
 constexpr size_t kChecksumBytes = sizeof(uint64_t);
 constexpr size_t kTailBytes = kVersionBytes + kChecksumBytes;
+constexpr uint16_t kUnsummedSince = 12;  // the first version whose payloads may lack a checksum
 
 uint16_t VersionOf(std::string_view payload) {
   return LoadInt<uint16_t>(payload.data() + payload.size() - kTailBytes);
+}
+
+/// The error for a payload whose first byte, `number`, is no type that we know.
+tl::unexpected<Error> NoType(uint8_t number, uint16_t version) {
+  // We know all types of the versions before this one.
+  constexpr uint16_t kNewerSince = 13;
+  if (version < kNewerSince)
+    return Fail(Code::kInvalid, "offset 0: expected a type of values, not {}", number);
+  if (number == kRdbKeyMetadata)
+    return Fail(Code::kUnavailable, "values with metadata of modules are not supported");
+  return Fail(Code::kUnavailable, "values of type {} of dump version {} are not supported", number,
+              version);
 }
 
 }  // namespace
@@ -40,19 +53,25 @@ bool DumpIsIntact(std::string_view payload) {
   const bool known = version <= kRdbVersionMax ||
                      (version >= kValkeyRdbVersionMin && version <= kValkeyRdbVersionMax);
   const size_t summed = payload.size() - kChecksumBytes;
-  return known && Crc64(0, payload.substr(0, summed)) == LoadInt<uint64_t>(payload.data() + summed);
+  // Redis 8.4 computes no checksum for the keys of a slot that it moves, and writes 0.
+  const auto stored = LoadInt<uint64_t>(payload.data() + summed);
+  const bool unsummed = stored == 0 && version >= kUnsummedSince;
+  return known && (unsummed || Crc64(0, payload.substr(0, summed)) == stored);
+}
+
+const RdbType* FindDumpType(std::string_view payload) {
+  if (payload.size() <= kTailBytes) return nullptr;
+  const bool valkey = VersionOf(payload) >= kValkeyRdbVersionMin;
+  return FindRdbType(static_cast<uint8_t>(payload[0]),
+                     valkey ? RdbDialect::kValkey : RdbDialect::kRedis);
 }
 
 Result<void> ReadDump(std::string_view payload, RdbSink& sink) {
   CHECK(payload.size() >= kTailBytes);
-  const RdbDialect dialect =
-      VersionOf(payload) >= kValkeyRdbVersionMin ? RdbDialect::kValkey : RdbDialect::kRedis;
   const std::string_view body = payload.substr(0, payload.size() - kTailBytes);
   if (body.empty()) return Fail(Code::kInvalid, "offset 0: expected a type of values");
-  const auto number = static_cast<uint8_t>(body[0]);
-  const RdbType* const type = FindRdbType(number, dialect);
-  if (type == nullptr)
-    return Fail(Code::kInvalid, "offset 0: expected a type of values, not {}", number);
+  const RdbType* const type = FindDumpType(payload);
+  if (type == nullptr) return NoType(static_cast<uint8_t>(body[0]), VersionOf(payload));
   const RdbKey key{.db = 0, .key = {}, .kind = type->kind};
   if (type->kind == RdbKind::kOther) return sink.Other(key, type->name);
 

@@ -5,6 +5,7 @@
 
 #include "store/base/result.h"
 #include "store/image/rdb_encode.h"
+#include "store/image/rdb_format.h"
 #include "store/image/rdb_sink.h"
 #include "store/table/entry.h"
 
@@ -15,13 +16,16 @@ namespace cloakroom {
 /// or Valkey 9, as `dialect` says. Precondition: a string, hash or set that lives. O(size).
 void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect);
 
-/// Whether `payload` has a right checksum and a version that we read.
+/// Whether `payload` has a version that we read, and a right checksum or none.
 [[nodiscard]] bool DumpIsIntact(std::string_view payload);
+
+/// The type of the value in `payload`, or nullptr if it does not begin with one that we know.
+[[nodiscard]] const RdbType* FindDumpType(std::string_view payload);
 
 /// Hands the value in `payload` to `sink`, as the value of a key without name and deadline.
 ///   precondition  DumpIsIntact(payload)
 ///   errors        kInvalid      malformed, with bytes left over, or an empty collection
-///                 kUnavailable  a release candidate has written it, and we cannot read it
+///                 kUnavailable  it has metadata of modules, or a type of a newer server
 ///                 and those of the sink
 [[nodiscard]] Result<void> ReadDump(std::string_view payload, RdbSink& sink);
 

@@ -25,8 +25,8 @@ inline constexpr uint16_t kRdbVersionWritten = 10;
 inline constexpr uint16_t kRdbVersionWithFieldDeadlines = 12;
 /// The latest deadline that the commands of Redis give a hash field, in unix milliseconds.
 inline constexpr int64_t kRedisFieldDeadlineMax = (int64_t{1} << 46) - 1;
-/// The newest version that we read. Numbers keep their meaning. So we read files of versions from
-/// 13 on (Redis 8.6) if they have no newer types.
+/// The newest version that we read. Numbers keep their meaning. So we read files of version 15
+/// (Redis 8.10) if they have only the types of version 14 (Redis 8.8).
 inline constexpr uint16_t kRdbVersionMax = 15;
 inline constexpr uint16_t kValkeyRdbVersionMin = 80;  // Valkey 9; older ones write version 11
 inline constexpr uint16_t kValkeyRdbVersionMax = 80;
@@ -34,7 +34,7 @@ inline constexpr uint16_t kRdbChecksumSince = 5;
 
 /// The first byte of an item that is not a key.
 enum class RdbOpcode : uint8_t {
-  kSlotImport = 243,   // Valkey: a slot being moved here. Redis: metadata of modules
+  kSlotImport = 243,   // Valkey: a slot being moved here. Redis: kRdbKeyMetadata
   kSlotInfo = 244,     // slot, keys, keys with a deadline
   kFunction = 245,     // the source of a library
   kOldFunction = 246,  // written only by release candidates of Redis 7.0
@@ -48,6 +48,10 @@ enum class RdbOpcode : uint8_t {
   kSelectDb = 254,
   kEof = 255,
 };
+
+/// Redis's opcode for what modules have attached to the next key: n (class u32, parts of a module).
+/// A dump payload may begin with it, too.
+inline constexpr uint8_t kRdbKeyMetadata = 243;
 
 /// The types that we write. Those that we read are in rdb_type.cc.
 inline constexpr uint8_t kRdbString = 0;
@@ -91,6 +95,9 @@ enum class RdbLayout : uint8_t {
   kStream1,        // see rdb_skip.cc
   kStream2,
   kStream3,
+  kStream4,
+  kStream5,
+  kArray,  // n, 0 or 1 and a cursor, then n times: index, tag, string or 8 bytes
   kModule,
   kUnreadable,  // only the module that wrote it knows where it ends
 };

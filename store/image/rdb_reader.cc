@@ -162,10 +162,10 @@ Result<void> RdbReader::Item(RdbCursor& cursor) {
 Result<void> RdbReader::Opcode(RdbOpcode opcode, RdbCursor& cursor) {
   switch (opcode) {
     case RdbOpcode::kSlotImport:
-      if (dialect_ != RdbDialect::kValkey)
-        return Fail(Code::kUnavailable, "offset {}: metadata of modules, which cannot be read",
-                    offset_);
-      SlotImport(cursor);
+      if (dialect_ == RdbDialect::kValkey)
+        SlotImport(cursor);
+      else
+        KeyMetadata(cursor);
       return {};
     case RdbOpcode::kSlotInfo:
       for (int i = 0; i < 3; ++i) cursor.SkipLength();
@@ -246,12 +246,21 @@ void RdbReader::SlotImport(RdbCursor& cursor) const {
   }
 }
 
+/// Begins to skip what modules have attached to the next key.
+void RdbReader::KeyMetadata(RdbCursor& cursor) {
+  const uint64_t classes = cursor.Length();
+  if (classes == 0) return;
+  skipper_.StartKeyMetadata(classes);
+  stage_ = Stage::kModuleAux;
+}
+
 Result<void> RdbReader::Key(uint8_t number, RdbCursor& cursor) {
   const RdbType* const type = FindRdbType(number, dialect_);
-  if (type == nullptr) {
-    cursor.Fail(offset_, fmt::format("a type of values or an opcode, not {}", number));
-    return {};
-  }
+  if (type == nullptr)
+    return Fail(Code::kUnavailable,
+                "offset {}: expected a type of values or an opcode, not {}; a newer server may "
+                "have written it, and it cannot be left out, because its end is not known",
+                offset_, number);
   const std::string_view key = cursor.String(decoded_[0]);
   if (!cursor.ok()) return {};
   key_bytes_.assign(key);

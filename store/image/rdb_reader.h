@@ -48,7 +48,7 @@ class RdbReader {
     uint64_t other_keys = 0;   // of types that we do not have
     uint64_t empty_keys = 0;   // skipped silently: old servers could save some
     uint64_t functions = 0;    // skipped libraries of functions
-    uint64_t module_data = 0;  // skipped data of modules that belong to no key
+    uint64_t module_data = 0;  // skipped data of modules that are no keys
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   /// The version in the file's first bytes. 0: they have not arrived yet.
@@ -67,6 +67,7 @@ class RdbReader {
   [[nodiscard]] Result<void> Aux(RdbCursor& cursor);
   [[nodiscard]] Result<void> Key(uint8_t number, RdbCursor& cursor);
   void SlotImport(RdbCursor& cursor) const;
+  void KeyMetadata(RdbCursor& cursor);
   void Checksum(RdbCursor& cursor);
   void EndKey();
   [[nodiscard]] std::string_view Expected() const;

@@ -34,10 +34,10 @@ constexpr RdbType kTypes[] = {
 constexpr uint8_t kDialectsPartAt = 22;
 
 constexpr RdbType kRedisTypes[] = {
-    {22, "hash", RdbKind::kHash, kPairsDeadlines},
-    {23, "hash", RdbKind::kHash, kListpackTriples},
-    {24, "hash", RdbKind::kHash, kPairsTimes},
-    {25, "hash", RdbKind::kHash, kListpackTriplesX},
+    {22, "hash", RdbKind::kHash, kPairsDeadlines}, {23, "hash", RdbKind::kHash, kListpackTriples},
+    {24, "hash", RdbKind::kHash, kPairsTimes},     {25, "hash", RdbKind::kHash, kListpackTriplesX},
+    {26, "stream", RdbKind::kOther, kStream4},     {27, "stream", RdbKind::kOther, kStream5},
+    {28, "array", RdbKind::kOther, kArray},
 };
 
 constexpr RdbType kValkeyTypes[] = {

@@ -261,11 +261,12 @@ class FollowTest(unittest.TestCase):
         client.call("SUNIONSTORE", "t new", "t small 1", "t small 2")
         client.call("ZUNIONSTORE", "t all", 1, "z large")
         client.call("SETBIT", "s1", 1, 1)
+        client.call("PFADD", "hyperloglog", "more")
         client.call("XADD", "x", "*", "f", "v")
         client.call("HSET", "h small 1", "f", "v")
         wait_for(lambda: in_sync(client))
         expected = contents(client)
-        del expected[0, b"s1"]  # no SETBIT: left out rather than wrong
+        del expected[0, b"hyperloglog"]  # no PFADD: left out rather than wrong
         found = contents(copy)
         self.assertEqual(sorted(found), sorted(expected))
         self.assertEqual(found, expected)

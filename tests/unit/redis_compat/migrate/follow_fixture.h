@@ -98,7 +98,7 @@ class FollowTest : public testing::Test {
   void ShakeHands() {
     Connect();
     Say("+PONG\r\n");
-    Say("-NOPERM no\r\n+OK\r\n+OK\r\n");  // then both are taken to have the same time
+    Say("-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n");  // then both are taken to have the same time
   }
   /// Follows the stream from byte `offset` on.
   void Sync(const RdbBytes& items = {}, uint64_t offset = 100) {

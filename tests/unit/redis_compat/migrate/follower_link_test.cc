@@ -39,7 +39,7 @@ class FollowerLinkTest : public FollowTest {
   SimPeerPtr Accept(const RdbBytes& items = {}) {
     SimPeerPtr peer = network->LetConnect();
     network->Settle();
-    peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+FULLRESYNC " + kHistory + " 100\r\n" +
+    peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n+FULLRESYNC " + kHistory + " 100\r\n" +
                SizedDump(items));
     network->Settle();
     return peer;
@@ -78,7 +78,7 @@ TEST_F(FollowerLinkTest, TellsHowFarTheDumpIs) {
   const SimPeerPtr peer = network->LetConnect();
   network->Settle();
   const std::string dump = SizedDump(OneKey("k", "v"));
-  peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+FULLRESYNC " + kHistory + " 100\r\n" +
+  peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n+FULLRESYNC " + kHistory + " 100\r\n" +
              dump.substr(0, dump.size() - 20));
   network->Settle();
   const FollowerLink::Status status = link->status();
@@ -105,7 +105,7 @@ TEST_F(FollowerLinkTest, TriesAgainASecondAfterAFailure) {
   network->Pass(1000);
   peer = network->LetConnect();
   network->Settle();
-  peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n");
+  peer->Send("+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n");
   network->Settle();
   const uint64_t next = 101 + Words({"SET", "a", "1"}).size();
   EXPECT_TRUE(peer->Take().ends_with(Words({"PSYNC", kHistory, std::to_string(next)})));

@@ -8,7 +8,8 @@ namespace {
 using State = RedisFollower::State;
 
 const std::string kHandshake = Words({"TIME"}) + Words({"REPLCONF", "listening-port", "7000"}) +
-                               Words({"REPLCONF", "capa", "eof", "capa", "psync2"});
+                               Words({"REPLCONF", "capa", "eof", "capa", "psync2"}) +
+                               Words({"REPLCONF", "version", "9.0.0"});
 
 TEST_F(FollowTest, ShakesHandsAsAReplicaOfRedisDoes) {
   Connect();
@@ -17,7 +18,7 @@ TEST_F(FollowTest, ShakesHandsAsAReplicaOfRedisDoes) {
   EXPECT_EQ(Sent(), kHandshake);
   Say("*2\r\n$10\r\n1700000000\r\n$6\r\n123456\r\n+OK\r\n");
   EXPECT_EQ(Sent(), "");
-  Say("+OK\r\n");
+  Say("+OK\r\n-ERR Unrecognized REPLCONF option: version\r\n");
   EXPECT_EQ(Sent(), Words({"PSYNC", "?", "-1"}));
 }
 
@@ -33,9 +34,11 @@ TEST_F(FollowTest, SendsUserPasswordAndAddress) {
   EXPECT_EQ(Sent(), Words({"AUTH", "ana", "secret"}) + Words({"TIME"}) +
                         Words({"REPLCONF", "listening-port", "7000"}) +
                         Words({"REPLCONF", "ip-address", "10.0.0.7"}) +
-                        Words({"REPLCONF", "capa", "eof", "capa", "psync2"}));
+                        Words({"REPLCONF", "capa", "eof", "capa", "psync2"}) +
+                        Words({"REPLCONF", "version", "9.0.0"}));
   // The handshake goes on if the primary does not know an option.
-  Say("+OK\r\n-NOPERM no\r\n+OK\r\n-ERR Unrecognized REPLCONF option: ip-address\r\n+OK\r\n");
+  Say("+OK\r\n-NOPERM no\r\n+OK\r\n-ERR Unrecognized REPLCONF option: ip-address\r\n+OK\r\n"
+      "+OK\r\n");
   EXPECT_EQ(Sent(), Words({"PSYNC", "?", "-1"}));
   Disconnect();
   follower->SetAuth("", "other");
@@ -46,7 +49,7 @@ TEST_F(FollowTest, SendsUserPasswordAndAddress) {
 
 // The message quotes the primary. These errors may go away, so the follower tries again.
 TEST_F(FollowTest, ReportsWhatThePrimaryRefuses) {
-  const std::string hands = "+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n";
+  const std::string hands = "+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n";
   for (const auto& [said, reported] : std::vector<std::pair<std::string, std::string>>{
            {"-LOADING Redis is loading\r\n", "answers PING with: LOADING Redis is loading"},
            {hands + "-NOMASTERLINK Can't SYNC\r\n", "cannot be followed yet: NOMASTERLINK Can't"},
@@ -74,9 +77,9 @@ TEST_F(FollowTest, ReportsWhatThePrimaryRefuses) {
 
 /// The whole life of a connection: newlines while the dump is prepared, the dump, the stream.
 std::string Life(const std::string& dump) {
-  return "+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n\n\n+FULLRESYNC " + kHistory + " 100\r\n\n\n" +
-         dump + Words({"SELECT", "2"}) + Words({"SET", "a", "1"}) + Words({"PING"}) +
-         Words({"MULTI"}) + Words({"INCR", "a"}) + Words({"SELECT", "3"}) +
+  return "+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n\n\n+FULLRESYNC " + kHistory +
+         " 100\r\n\n\n" + dump + Words({"SELECT", "2"}) + Words({"SET", "a", "1"}) +
+         Words({"PING"}) + Words({"MULTI"}) + Words({"INCR", "a"}) + Words({"SELECT", "3"}) +
          Words({"HSET", "h", "f", "v"}) + Words({"PUBLISH", "c", "m"}) + Words({"EXEC"}) +
          Words({"REPLCONF", "GETACK", "*"}) + Words({"SPUBLISH", "s", "m"}) +
          Words({"DEL", "gone"});
@@ -238,6 +241,29 @@ TEST_F(FollowTest, ADamagedDumpIsTriedAgain) {
   EXPECT_EQ(follower->state(), State::kDown);
 }
 
+// Each full sync costs the primary a fork, so they must not go on for ever.
+TEST_F(FollowTest, DamageThatReturnsStopsTheLink) {
+  for (const State after : {State::kDown, State::kDown, State::kStopped}) {
+    Disconnect();
+    ShakeHands();
+    Say("+FULLRESYNC " + kHistory + " 5\r\n" + SizedDump(RdbBytes{}.Byte(0).Byte(0x82)));
+    EXPECT_EQ(follower->state(), after);
+  }
+  EXPECT_TRUE(error.ends_with("0x82; further full syncs have not helped")) << error;
+  EXPECT_FALSE(h->shard.loading());
+}
+
+TEST_F(FollowTest, ATypeOfANewerServerStopsTheLinkAtOnce) {
+  for (const bool refuse : {true, false}) {
+    Begin(refuse);
+    ShakeHands();
+    Say("+FULLRESYNC " + kHistory + " 5\r\n" + SizedDump(OneKey("k", "v").Byte(30).String("new")));
+    EXPECT_NE(error.find("not 30; a newer server may have written it"), std::string::npos) << error;
+    EXPECT_EQ(follower->state(), State::kStopped);
+    EXPECT_EQ(h->shard.keys().Size(0), 0U);
+  }
+}
+
 TEST_F(FollowTest, RefusesADumpWithUnsupportedTypes) {
   RdbBytes items = OneKey("k", "v");
   items.Byte(1).String("list").Length(1).String("x");
@@ -355,7 +381,9 @@ TEST_F(FollowTest, ASilentPrimaryIsGivenUp) {
 TEST_F(FollowTest, TimesOfDayAreThePrimarys) {
   const TimeMs theirs = h->clock.WallMs() + 5 * 3'600'000;
   Connect();
-  Say("+PONG\r\n*2\r\n$10\r\n" + std::to_string(theirs / 1000) + "\r\n$1\r\n0\r\n+OK\r\n+OK\r\n");
+  Say("+PONG\r\n*2\r\n$10\r\n" + std::to_string(theirs / 1000) +
+      "\r\n$1\r\n0\r\n+OK\r\n+OK\r\n"
+      "+OK\r\n");
   const RdbBytes dumped =
       RdbBytes{}.Byte(254).Length(0).Byte(252).Int(theirs + 20'000).Byte(0).String("a").String("v");
   Say("+FULLRESYNC " + kHistory + " 100\r\n" + SizedDump(dumped));

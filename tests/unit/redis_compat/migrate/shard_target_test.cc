@@ -108,7 +108,8 @@ TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
            {{"ZADD", "z", "1", "m"}, "command ZADD of key ... (db 0) is for a type that there is"},
            {{"XGROUP", "CREATE", "xstream", "g", "$"}, "command XGROUP of key xs... (db 0)"},
            {{"SORT", "source", "STORE", "made"}, "command SORT of key m... (db 0)"},
-           {{"JSON.SET", "j", "."}, "command JSON.SET of key ... (db 0) is not known here"},
+           {{"JSON.SET", "j", "."}, "command JSON.SET of key ... (db 0) is for a type"},
+           {{"NEW.SET", "j", "."}, "command NEW.SET of key ... (db 0) is not known here"},
            {{"FUNCTION", "LOAD", "x"}, "command FUNCTION (db 0) is for a type"},
            {{"EVAL", "redis.call()", "0"}, "command EVAL has a script instead"},
            {{"EVALSHA", "e0e1f9fabfc9d4800c87", "0"}, "command EVALSHA has a script instead"},
@@ -138,32 +139,53 @@ TEST_F(ShardTargetTest, RefusesADatabaseThatDoesNotExist) {
   EXPECT_NE(Send({"SET", "k", "v"}).find("needs more than 16 databases"), std::string::npos);
 }
 
-// If a value of an unsupported type replaces a key, the old value must go.
-TEST_F(ShardTargetTest, SkippingKeepsNothingThatIsStale) {
-  Skip();
-  const auto again = [this] { EXPECT_EQ(Send({"SET", "k", "v"}), ""); };
-  again();
-  EXPECT_EQ(Send({"ZUNIONSTORE", "k", "1", "z"}), "");
-  EXPECT_EQ(Value("k"), "none");
-  again();
-  EXPECT_EQ(Send({"RENAME", "list", "k"}), "");
-  EXPECT_EQ(Value("k"), "none");
-  again();
-  EXPECT_EQ(Send({"COPY", "list", "k", "REPLACE"}), "");
-  EXPECT_EQ(Value("k"), "none");
-  again();
-  EXPECT_EQ(Send({"SETBIT", "k", "1", "1"}), "");
-  EXPECT_EQ(Value("k"), "none");
-  again();
-  EXPECT_EQ(Send({"LPUSH", "other", "x"}), "");
-  EXPECT_EQ(Send({"LPUSH", "other", "y"}), "");
-  EXPECT_EQ(Value("k"), "string v");
-  EXPECT_EQ(Send({"HSET", "h", "f", "1", "g", "2"}), "");
-  EXPECT_EQ(Send({"HPEXPIREAT", "h", "99999999999999", "FIELDS", "1", "f"}), "");
-  EXPECT_EQ(Value("h"), "hash g=2");
-  EXPECT_EQ(target->skipped().commands, 7U);
-  EXPECT_EQ(target->skipped().by_name.at("LPUSH"), 2U);
-  EXPECT_NE(Send({"EVAL", "x", "0"}), "") << "of a script nobody knows what it changes";
+// Nobody knows which keys such a command changes.
+TEST_F(ShardTargetTest, AnUnknownCommandIsNeverLeftOut) {
+  for (const std::string& command :
+       {Words({"NEWSET", "2", "a", "b"}), Words({"CLUSTER", "NEWFLUSH", "2"}),
+        Words({"FT.DROPINDEX", "2", "DD"}), Words({"EVAL", "x", "0"}),
+        Words({"TRIMSLOTS", "RANGES", "2", "0", "16383"}), Words({"CLUSTER", "FLUSHSLOT", "16384"}),
+        Words({"SET", "2", "w", "NEWOPTION"})}) {
+    Skip();
+    Send({"SET", "2", "v"});
+    Say(command);
+    EXPECT_EQ(follower->state(), RedisFollower::State::kStopped) << command;
+    EXPECT_EQ(Value("2"), "string v");
+  }
+}
+
+// The clock of the primary may be behind ours. What it still uses must not end here.
+TEST_F(ShardTargetTest, ADeadlineThatIsPastHereEndsNothing) {
+  EXPECT_EQ(Send({"SET", "a", "1", "PXAT", "5"}), "");
+  EXPECT_EQ(Send({"MSETEX", "2", "b", "1", "c", "1", "EXAT", "5"}), "");
+  EXPECT_EQ(Send({"PEXPIREAT", "c", "4"}), "");
+  h->clock.Advance(1);
+  for (const std::string_view key : {"a", "b", "c"}) {
+    EXPECT_EQ(Get(key), "$-1\r\n");
+    EXPECT_EQ(Send({"PERSIST", key}), "");
+    EXPECT_EQ(Value(key), "string 1");
+  }
+}
+
+TEST_F(ShardTargetTest, TakesWhatANodeOfAClusterSends) {
+  for (const std::string_view db : {"3", "0"}) {
+    Send({"SELECT", db});
+    Send({"MSET", "a", "15495", "b", "3300", "{b}2", "3300", "c", "7365", "d", "11298"});
+  }
+  EXPECT_EQ(Send({"CLUSTER", "SETSLOT", "3300", "MIGRATING", kHistory}), "");
+  EXPECT_EQ(Send({"CLUSTER", "SYNCSLOTS", "CONF", "ASM-TASK", "x"}), "");
+  EXPECT_EQ(Send({"FUNCTION", "RESTORE", FromHex("0e00 0102030405060708"), "REPLACE"}), "");
+  EXPECT_EQ(Send({"TRIMSLOTS", "RANGES", "2", "0", "3300", "15495", "15495"}), "");
+  EXPECT_EQ(Send({"cluster", "flushslot", "7365", "async"}), "");
+  for (const uint32_t db : {0U, 3U}) {
+    EXPECT_EQ(h->shard.keys().Size(db), 1U);
+    EXPECT_EQ(Value("d", db), "string 11298");
+  }
+  // The keys of a slot that arrives have no checksum.
+  const std::string payload = FromHex("00 0176 0c00 0000000000000000");
+  Say(Words({"MULTI"}) + Words({"RESTORE-ASKING", "e", "0", payload}) + Words({"EXEC"}));
+  EXPECT_EQ(error, "");
+  EXPECT_EQ(Value("e"), "string v");
 }
 
 }  // namespace

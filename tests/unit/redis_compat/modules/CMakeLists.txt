@@ -4,6 +4,7 @@ cloakroom_test(modules_test
     client_test.cc
     cluster_test.cc
     command_test.cc
+    conditional_strings_test.cc
     connection_test.cc
     copy_out_test.cc
     databases_test.cc

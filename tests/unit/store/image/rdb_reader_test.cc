@@ -85,8 +85,8 @@ TEST(RdbReaderTest, TellsDeadlinesOfFields) {
 TEST(RdbReaderTest, ReadsLaterVersionsAsFarAsTheirTypesAreKnown) {
   const RdbBytes known = Key(0, "k").String("v");
   EXPECT_EQ(Read(known, "REDIS0015"), Lines{"0 k string v"});
-  EXPECT_EQ(Read(Key(26, "stream"), "REDIS0013").at(0),
-            "refused: offset 9: expected a type of values or an opcode, not 26");
+  EXPECT_NE(Read(Key(30, "template"), "REDIS0015").at(0).find("not 30; a newer"),
+            std::string::npos);
 }
 
 // From version 12 on, Redis and Valkey use the same type numbers for different types.
@@ -96,8 +96,7 @@ TEST(RdbReaderTest, ReadsValkeysOwnForm) {
   items.Raw(Key(22, "hash").Length(2).String("f").String("v").Int<int64_t>(-1).bytes);
   items.String("g").String("w").Int<int64_t>(99);
   EXPECT_EQ(Read(items, "VALKEY080"), Lines{"0 hash hash g w(@99) f v"});
-  EXPECT_EQ(Read(items, "REDIS0012").at(0),
-            "refused: offset 9: metadata of modules, which cannot be read");
+  EXPECT_TRUE(Read(items, "REDIS0012").at(0).starts_with("refused"));
 }
 
 TEST(RdbReaderTest, TheAttributesOfAKeyApplyOnlyToThatKey) {
@@ -156,16 +155,21 @@ RdbBytes Stream(int type) {
     bytes.Length(busy ? 2 : 0);
     for (int i = 0; busy && i < 2; ++i) {
       bytes.String("consumer").Int<int64_t>(5);
-      if (type == 21) bytes.Int<int64_t>(6);
+      if (type >= 21) bytes.Int<int64_t>(6);
       bytes.Length(static_cast<uint64_t>(2 * i));
       for (int j = 0; j < 2 * i; ++j) bytes.Raw(id);
     }
+    if (type == 27) bytes.Length(busy ? 2 : 0).Raw(busy ? id + id : "");
   }
+  if (type < 26) return bytes;
+  bytes.Length(100).Length(100).Length(2).String("silent").Length(0).String("producer").Length(2);
+  for (int i = 0; i < 2; ++i) bytes.String("message").Length(uint64_t{1} << 40).Length(0);
+  bytes.Length(2).Length(0);
   return bytes;
 }
 
 TEST(RdbReaderTest, PassesOverStreamsOfEachForm) {
-  for (const int type : {15, 19, 21}) {
+  for (const int type : {15, 19, 21, 26, 27}) {
     RdbBytes items = Stream(type);
     items.Raw(Key(15, "empty").Length(0).Length(0).Length(0).Length(0).Length(0).bytes);
     items.Raw(Key(0, "after").String("v").bytes);
@@ -173,6 +177,30 @@ TEST(RdbReaderTest, PassesOverStreamsOfEachForm) {
                                   "0 after string v"}))
         << type;
   }
+}
+
+TEST(RdbReaderTest, PassesOverArrays) {
+  RdbBytes items = Key(28, "array").Length(4).Length(1).Length(70000);
+  items.Length(0).Length(3).String("short").Length(1).Length(1).Int<int64_t>(-1);
+  items.Length(2).Length(2).Raw("8 bytes.").Length(70000).Length(0).String("longer");
+  items.Raw(Key(28, "no cursor").Length(1).Length(0).Length(0).Length(3).String("x").bytes);
+  items.Raw(Key(0, "after").String("v").bytes);
+  EXPECT_EQ(Read(items), (Lines{"0 array passed over: array", "0 no cursor passed over: array",
+                                "0 after string v"}));
+  EXPECT_EQ(Read(Key(28, "k").Length(1).Length(0).Length(0).Length(4)),
+            Lines{"refused: offset 15: expected a kind of element of an array, not 4"});
+}
+
+// The metadata stand between the deadline of a key and its type.
+TEST(RdbReaderTest, KeepsAKeyWhoseMetadataItSkips) {
+  const RdbBytes deadline = RdbBytes{}.Byte(252).Int<int64_t>(1700000000123);
+  const std::string key = Key(0, "k").String("v").bytes;
+  RdbBytes items = deadline;
+  items.Byte(243).Length(2).Raw("AAAA").Length(5).String("opaque").Length(0);
+  items.Raw("BBBB").Length(2).Length(7).Length(0).Raw(key);
+  EXPECT_EQ(Read(items, "REDIS0013"), Read(RdbBytes(deadline).Raw(key)));
+  EXPECT_EQ(ReadRdb(RdbBytes{}.Raw("REDIS0013").Raw(items.bytes).End().bytes).counters.module_data,
+            1U);
 }
 
 TEST(RdbReaderTest, SkipsRecordsThatAreNoKeys) {
@@ -258,8 +286,9 @@ TEST(RdbReaderTest, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(ReadRdb("SOMETHING ELSE").error, "offset 0: expected REDIS or VALKEY and a version");
   EXPECT_EQ(ReadRdb("REDIS0099x").error, "dump file of version 99 of Redis, must be 1 to 15");
   const auto error = [](const RdbBytes& items) { return Read(items).at(0); };
-  EXPECT_EQ(error(RdbBytes{}.Byte(100)),
-            "refused: offset 9: expected a type of values or an opcode, not 100");
+  EXPECT_TRUE(error(RdbBytes{}.Byte(100))
+                  .starts_with("refused: offset 9: expected a type of values or an opcode, not "
+                               "100; a newer server"));
   EXPECT_EQ(error(Key(0, "k").Byte(0xC4)),
             "refused: offset 12: expected an encoding of strings, not 4");
   EXPECT_EQ(error(Key(4, "k").Byte(0xC0)),

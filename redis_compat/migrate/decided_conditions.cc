@@ -1,0 +1,77 @@
+#include "redis_compat/migrate/decided_conditions.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <initializer_list>
+
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+bool IsAny(Args args, size_t i, std::initializer_list<std::string_view> words) {
+  return std::any_of(words.begin(), words.end(), [&](auto word) { return args.Is(i, word); });
+}
+
+/// The index after the number at word `i` and the pairs that it counts. If there is no such number,
+/// the end of the words.
+size_t AfterPairs(Args args, size_t i) {
+  int64_t pairs = 0;
+  if (i >= args.size() || !ParseInteger(args[i], pairs) || pairs < 0 ||
+      static_cast<uint64_t>(pairs) > args.size())
+    return args.size();
+  return i + 1 + 2 * static_cast<size_t>(pairs);
+}
+
+/// An option among the words of a command.
+struct WordRun {
+  size_t end;  // the index after its last word
+  bool decided;
+};
+
+WordRun OptionAt(Args args, size_t i) {
+  if (IsAny(args, i, {"PXAT", "EXAT", "PX", "EX"})) return {i + 2, false};
+  if (args.Is(i, "FIELDS")) return {AfterPairs(args, i + 1), false};
+  if (IsAny(args, i, {"IFEQ", "IFNE", "IFDEQ", "IFDNE"})) return {i + 2, true};
+  return {i + 1, IsAny(args, i, {"NX", "XX", "GT", "LT", "FNX", "FXX", "GET"})};
+}
+
+}  // namespace
+
+std::string_view DecidedConditions::PlainName(std::string_view name) {
+  if (EqualsIgnoreCase(name, "HSETNX")) return "HSET";
+  return EqualsIgnoreCase(name, "RESTORE-ASKING") ? "RESTORE" : name;
+}
+
+Args DecidedConditions::Rewrite(Args args) {
+  if (args.size() < 4) return args;
+  if (IsAny(args, 0, {"SET", "PEXPIREAT", "EXPIREAT", "PEXPIRE", "EXPIRE"}))
+    return Options(args, 3);
+  if (args.Is(0, "HSETEX")) return Options(args, 2);
+  if (args.Is(0, "MSETEX")) return Options(args, AfterPairs(args, 1));
+  const std::string_view name = PlainName(args[0]);
+  if (name == args[0]) return args;
+  words_.assign(args.words().begin(), args.words().end());
+  words_[0] = name;
+  return Args(words_);
+}
+
+/// Removes the conditions among the options, which begin at word `from`.
+Args DecidedConditions::Options(Args args, size_t from) {
+  const auto words = args.words();
+  size_t copied = 0;  // the words before this one are in words_, or removed
+  words_.clear();
+  for (size_t i = from; i < args.size();) {
+    const WordRun option = OptionAt(args, i);
+    if (option.decided) {
+      for (; copied < i; ++copied) words_.push_back(words[copied]);
+      copied = option.end;
+    }
+    i = option.end;
+  }
+  if (copied == 0) return args;
+  for (; copied < args.size(); ++copied) words_.push_back(words[copied]);
+  return Args(words_);
+}
+
+}  // namespace cloakroom

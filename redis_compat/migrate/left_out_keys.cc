@@ -1,0 +1,204 @@
+#include "redis_compat/migrate/left_out_keys.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <limits>
+#include <utility>
+
+#include "store/base/number.h"
+#include "store/image/rdb_dump.h"
+
+namespace cloakroom {
+namespace {
+
+bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> names) {
+  return std::find(names.begin(), names.end(), name) != names.end();
+}
+
+/// Whether the command computes a string from its old value.
+bool EditsString(std::string_view name) {
+  return IsOneOf(name, {"append", "setrange", "setbit", "bitfield", "incr", "incrby", "decr",
+                        "decrby", "incrbyfloat"});
+}
+
+std::optional<uint32_t> DatabaseOf(std::string_view word) {
+  int64_t db = 0;
+  if (!ParseInteger(word, db) || db < 0 || db > std::numeric_limits<uint32_t>::max())
+    return std::nullopt;
+  return static_cast<uint32_t>(db);
+}
+
+}  // namespace
+
+const Entry* LeftOutKeys::Stored(uint32_t db, std::string_view key) const {
+  const Keyspace& keys = std::as_const(shard_).keys();
+  return db < keys.databases() ? keys.FindStored(db, keys.Ref(key)) : nullptr;
+}
+
+LeftOutKeys::Note LeftOutKeys::NoteOf(uint32_t db, std::string_view key) const {
+  const auto notes = notes_.find(db);
+  if (notes == notes_.end()) return {};
+  const auto found = notes->second.find(key);
+  return found == notes->second.end() ? Note{} : found->second;
+}
+
+/// Replaces the note of `key`. One that says nothing is not kept.
+void LeftOutKeys::Remember(uint32_t db, std::string_view key, const Note& note) {
+  if (note.is_string || note.deadline != kNoDeadline) {
+    notes_[db].insert_or_assign(std::string(key), note);
+    return;
+  }
+  const auto notes = notes_.find(db);
+  if (notes == notes_.end()) return;
+  if (const auto found = notes->second.find(key); found != notes->second.end())
+    notes->second.erase(found);
+  if (notes->second.empty()) notes_.erase(notes);
+}
+
+/// Deletes `key` here, and remembers `note` of it.
+void LeftOutKeys::LeaveOut(uint32_t db, std::string_view key, const Note& note) {
+  Remember(db, key, note);
+  if (Stored(db, key) == nullptr) return;
+  batch_.Delete(db, shard_.keys().Ref(key));
+  shard_.Commit(batch_);
+}
+
+/// Notes that `key` may have been left empty.
+void LeftOutKeys::Doubt(uint32_t db, std::string_view key) {
+  Note note = NoteOf(db, key);
+  note.deadline_in_doubt = note.deadline != kNoDeadline;
+  Remember(db, key, note);
+}
+
+/// The deadline for a time in a command. It is not past, because only the primary ends keys.
+TimeMs LeftOutKeys::StoreTime(std::string_view word, int64_t unit_ms, TimeMs ahead_ms) const {
+  int64_t time = 0;
+  if (!ParseInteger(word, time) || __builtin_mul_overflow(time, unit_ms, &time)) time = 0;
+  return std::clamp(FromWall(time, ahead_ms), shard_.newest().time_ms + 1, kDeadlineMax);
+}
+
+void LeftOutKeys::Dumped(uint32_t db, std::string_view key, TimeMs deadline) {
+  Remember(db, key, {.deadline = deadline});
+}
+
+void LeftOutKeys::ClearSlots(const SlotSet& slots) {
+  for (auto& [db, notes] : notes_)
+    std::erase_if(notes, [&](const auto& each) { return slots.test(SlotOf(each.first)); });
+}
+
+void LeftOutKeys::Skip(uint32_t db, Args args, const UnsupportedCommand& command) {
+  using enum UnsupportedCommand::Effect;
+  const std::optional<std::string_view> key = WrittenKey(command, args);
+  if (!key) return;
+  if (command.effect == kTakes || command.effect == kMoves) Doubt(db, args[1]);
+  if (command.effect == kStores) LeaveOut(db, *key, {});
+  if (command.effect != kWritesString || NoteOf(db, *key).is_string) return;
+  const Entry* const entry = Stored(db, *key);
+  LeaveOut(db, *key,
+           {.is_string = true, .deadline = entry == nullptr ? kNoDeadline : entry->deadline()});
+}
+
+LeftOutKeys::Verdict LeftOutKeys::Take(uint32_t db, Args args, const CommandSpec& spec,
+                                       TimeMs ahead_ms) {
+  const std::string_view name = spec.name;
+  if (args.size() == 3 && IsOneOf(name, {"pexpireat", "expireat"}))
+    return Expire(db, args[1], StoreTime(args[2], name == "expireat" ? 1000 : 1, ahead_ms));
+  if (args.size() == 2 && name == "persist") return Expire(db, args[1], kNoDeadline);
+  if (args.size() >= 3 && IsOneOf(name, {"rename", "renamenx", "copy", "move"}))
+    return Transfer(db, args, name);
+  if (args.size() >= 4 && name == "restore") return Restore(db, args, ahead_ms);
+  if (notes_.empty()) return {};
+  if (name == "flushdb") notes_.erase(db);
+  if (args.size() == 3 && name == "swapdb") SwapDatabases(args);
+  return Write(db, args, spec);
+}
+
+/// Takes a new deadline. The primary sends it only for a key that it has.
+LeftOutKeys::Verdict LeftOutKeys::Expire(uint32_t db, std::string_view key, TimeMs deadline) {
+  if (Stored(db, key) != nullptr) return {};
+  Remember(db, key, {.is_string = NoteOf(db, key).is_string, .deadline = deadline});
+  return {.done = true};
+}
+
+/// Takes RENAME, RENAMENX, COPY or MOVE.
+LeftOutKeys::Verdict LeftOutKeys::Transfer(uint32_t db, Args args, std::string_view name) {
+  const std::string_view to = name == "move" ? args[1] : args[2];
+  std::optional<uint32_t> to_db = name == "move" ? DatabaseOf(args[2]) : db;
+  for (size_t i = 3; name == "copy" && i + 1 < args.size(); ++i)
+    if (args.Is(i, "DB")) to_db = DatabaseOf(args[++i]);
+  if (!to_db) return {};
+  if (Stored(db, args[1]) != nullptr) {
+    Remember(*to_db, to, {});
+    return {};
+  }
+  const Note note = NoteOf(db, args[1]);
+  if (name != "copy") Remember(db, args[1], {});
+  LeaveOut(*to_db, to, note);
+  return {.done = true, .left_out = to};
+}
+
+LeftOutKeys::Verdict LeftOutKeys::Restore(uint32_t db, Args args, TimeMs ahead_ms) {
+  const RdbType* const type = FindDumpType(args[3]);
+  if (type == nullptr || type->kind != RdbKind::kOther) {
+    Remember(db, args[1], {});
+    return {};
+  }
+  LeaveOut(db, args[1],
+           {.deadline = args[2] == "0" ? kNoDeadline : StoreTime(args[2], 1, ahead_ms)});
+  return {.done = true, .left_out = args[1]};
+}
+
+/// Takes any other command. Mostly it replaces or deletes its keys, or shows that they had gone.
+LeftOutKeys::Verdict LeftOutKeys::Write(uint32_t db, Args args, const CommandSpec& spec) {
+  keys_.clear();
+  if (!FindKeys(spec, args, keys_) || keys_.empty()) return {};
+  const auto any_key = [&](size_t from, auto is) {
+    return std::any_of(keys_.begin() + static_cast<ptrdiff_t>(from), keys_.end(),
+                       [&](size_t i) { return is(NoteOf(db, args[i])); });
+  };
+  const auto is_string = [](const Note& note) { return note.is_string; };
+  const auto has_deadline = [](const Note& note) { return note.deadline != kNoDeadline; };
+  const std::string_view first = args[keys_[0]];
+  if (EditsString(spec.name) && any_key(0, is_string)) return {.done = true, .left_out = first};
+  if (spec.name == "bitop" && any_key(1, is_string)) {
+    LeaveOut(db, first, {.is_string = true});
+    return {.done = true, .left_out = first};
+  }
+  // Without conditions, KEEPTTL is the only option that can follow the last value.
+  const size_t option = keys_.back() + 2;
+  if (IsOneOf(spec.name, {"set", "msetex"}) && option < args.size() && args.Is(option, "KEEPTTL") &&
+      any_key(0, has_deadline))
+    return SetKeepingDeadlines(db, args);
+  for (const size_t i : keys_) Remember(db, args[i], {});
+  return {};
+}
+
+/// Sets each of keys_ to the word after it. A key whose deadline is in doubt is left out.
+LeftOutKeys::Verdict LeftOutKeys::SetKeepingDeadlines(uint32_t db, Args args) {
+  Verdict verdict{.done = true};
+  for (const size_t i : keys_) {
+    Note note = NoteOf(db, args[i]);
+    if (note.deadline_in_doubt) {
+      note.is_string = true;
+      Remember(db, args[i], note);
+      verdict.left_out = args[i];
+      continue;
+    }
+    const Entry* const entry = Stored(db, args[i]);
+    batch_.PutString(db, shard_.keys().Ref(args[i]), args[i + 1],
+                     entry == nullptr ? note.deadline : entry->deadline());
+  }
+  // The notes go last, because the command may name a key twice.
+  for (const size_t i : keys_)
+    if (!NoteOf(db, args[i]).deadline_in_doubt) Remember(db, args[i], {});
+  if (!batch_.empty()) shard_.Commit(batch_);
+  return verdict;
+}
+
+void LeftOutKeys::SwapDatabases(Args args) {
+  const std::optional<uint32_t> one = DatabaseOf(args[1]);
+  const std::optional<uint32_t> other = DatabaseOf(args[2]);
+  if (one && other) notes_[*one].swap(notes_[*other]);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,129 @@
+#include "redis_compat/migrate/left_out_keys.h"
+
+#include <sstream>
+
+#include "redis_compat/migrate/command_text.h"
+#include "tests/unit/redis_compat/migrate/follow_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+const std::string kFar = "4102444800000";
+
+class LeftOutKeysTest : public FollowTest {
+ protected:
+  void SetUp() override { Restart(); }
+  void Restart(const RdbBytes& items = {}) {
+    Begin(/*refuse=*/false);
+    Sync(items);
+  }
+  /// The primary sends commands, which have a " ; " between them.
+  void Send(const std::string& commands) {
+    std::istringstream in(commands + " ;");
+    std::vector<std::string> words;
+    std::string bytes;
+    for (std::string word; in >> word;) {
+      if (word != ";") {
+        words.push_back(word);
+        continue;
+      }
+      AppendCommand(bytes, std::vector<std::string_view>(words.begin(), words.end()));
+      words.clear();
+    }
+    Say(bytes);
+    EXPECT_EQ(error, "") << commands;
+  }
+  /// The value of k after `commands`, in an empty copy.
+  std::string After(const std::string& commands) {
+    Restart();
+    Send(commands);
+    return Value("k");
+  }
+};
+
+TEST_F(LeftOutKeysTest, AKeyThatIsReplacedGoes) {
+  for (const std::string command :
+       {"ZUNIONSTORE k 1 z", "RENAME list k", "COPY list k REPLACE", "PFADD k a", "PFMERGE k other",
+        "SORT list BY store GET store STORE other STORE k", "GEORADIUS z 1 2 3 km STOREDIST k",
+        "GEORADIUSBYMEMBER z store 3 km STORE k", "SELECT 1 ; COPY list k DB 0 REPLACE"}) {
+    EXPECT_EQ(After("SET k v ; " + command), "none") << command;
+    EXPECT_EQ(target->skipped().commands, 1U);
+  }
+}
+
+TEST_F(LeftOutKeysTest, TheEmptyNameIsAKey) {
+  Say(Words({"SET", "", "v"}) + Words({"ZUNIONSTORE", "", "1", "z"}));
+  EXPECT_EQ(Value(""), "none");
+}
+
+TEST_F(LeftOutKeysTest, OtherKeysStay) {
+  for (const std::string command :
+       {"LPUSH list k", "SORT list BY store STORE other", "SORT list STORE k STORE other",
+        "FT.CREATE k SCHEMA f TEXT", "ZUNIONSTORE z 1 k", "PFMERGE other k", "JSON.SET j $ k",
+        "VADD v VALUES 1 1 k", "ARSET array 0 k", "COPY list k DB 1", "FUNCTION DELETE k"})
+    EXPECT_EQ(After("SET k v ; " + command), "string v") << command;
+}
+
+TEST_F(LeftOutKeysTest, CountsCommandsByName) {
+  Send("LPUSH list x ; lpush list y ; ZADD z 1 m");
+  EXPECT_EQ(target->skipped().commands, 3U);
+  EXPECT_EQ(target->skipped().by_name.at("LPUSH"), 2U);
+}
+
+// The primary has found the key, although it is not here.
+TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
+  EXPECT_EQ(After("LPUSH k x ; SET k v XX"), "string v");
+  EXPECT_EQ(After("LPUSH k x ; MSETEX 1 k v XX"), "string v");
+  EXPECT_EQ(After("PFADD k x ; SET k v IFNE w"), "string v");
+}
+
+TEST_F(LeftOutKeysTest, NoPartOfAStringComesBack) {
+  for (const std::string commands :
+       {"PFADD k a ; APPEND k x", "PFADD k a ; SETRANGE k 3 x", "PFADD k a ; SETBIT k 3 1",
+        "PFADD h a ; RENAME h k ; APPEND k x", "PFADD h a ; SET k v ; BITOP OR k k h ; APPEND k x",
+        "SELECT 1 ; PFADD k a ; MOVE k 0 ; SELECT 0 ; APPEND k x",
+        "SELECT 1 ; PFADD k a ; SWAPDB 0 1 ; SELECT 0 ; APPEND k x"})
+    EXPECT_EQ(After(commands), "none") << commands;
+}
+
+TEST_F(LeftOutKeysTest, ANameIsFreeWhenItsKeyHasGone) {
+  for (const std::string command :
+       {"DEL other k", "FLUSHDB", "FLUSHALL", "RENAME k other", "MOVE k 1", "SWAPDB 0 1",
+        "ZUNIONSTORE k 1 none", "CLUSTER FLUSHSLOT 7629", "SET o v ; RENAME o k ; DEL k"})
+    EXPECT_EQ(After("PFADD k a ; " + command + " ; APPEND k x"), "string x") << command;
+}
+
+TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
+  const std::string expire = "PEXPIREAT k " + kFar;
+  for (const std::string& commands :
+       {"LPUSH k x ; " + expire + " ; LPUSH k y", "SET k v PXAT " + kFar + " ; PFADD k a",
+        "LPOP k ; " + expire, "PEXPIREAT list " + kFar + " ; COPY list k"}) {
+    EXPECT_EQ(After(commands + " ; SET k v KEEPTTL"), "string v @" + kFar) << commands;
+    EXPECT_EQ(After(commands + " ; MSETEX 2 k u k v KEEPTTL"), "string v @" + kFar) << commands;
+  }
+  for (const std::string command : {"PERSIST k", "DEL k", "ZUNIONSTORE k 1 z", "SET k u"})
+    EXPECT_EQ(After(expire + " ; " + command + " ; SET k v KEEPTTL"), "string v") << command;
+}
+
+// The list may have gone with its last element, and its deadline with it.
+TEST_F(LeftOutKeysTest, AKeyWhoseDeadlineIsInDoubtIsLeftOut) {
+  EXPECT_EQ(After("PEXPIREAT k " + kFar + " ; LPOP k ; MSETEX 2 k v o v KEEPTTL ; APPEND k x"),
+            "none");
+  EXPECT_EQ(Value("o"), "string v");
+  Send("SET k w");
+  EXPECT_EQ(Value("k"), "string w");
+}
+
+TEST_F(LeftOutKeysTest, ARestoredValueOfAnotherTypeIsLeftOut) {
+  const std::string list = FromHex("01 01 0178 0c00 0000000000000000");
+  Say(Words({"SET", "k", "v"}) + Words({"RESTORE", "k", kFar, list, "REPLACE", "ABSTTL"}));
+  EXPECT_EQ(Value("k"), "none");
+  Send("SET k v KEEPTTL");
+  EXPECT_EQ(Value("k"), "string v @" + kFar);
+  // A type of a newer server may be a hash, to which later commands add.
+  Say(Words({"RESTORE", "h", "0", FromHex("1d 00 0f00 0000000000000000")}));
+  EXPECT_NE(error.find("values of type 29 of dump version 15"), std::string::npos) << error;
+}
+
+}  // namespace
+}  // namespace cloakroom
