@@ -31,6 +31,8 @@ class MigrationTarget {
   virtual void SetPrimaryTime(TimeMs wall) = 0;
   /// The primary's wall clock less the time of records.
   [[nodiscard]] virtual TimeMs ahead_ms() const = 0;
+  /// The earliest deadline with which a key or a field waits for the primary to end it.
+  [[nodiscard]] virtual TimeMs deadline_min() const { return 1; }
 
   /// Whether the target accepts commands. If not, it is asked again in a later turn.
   [[nodiscard]] virtual bool Ready() const = 0;
@@ -48,6 +50,8 @@ class MigrationTarget {
   virtual void BeginFullSync() = 0;
   /// Commits the batch as one record, and clears it.
   virtual void Commit(WriteBatch& batch) = 0;
+  /// Notes a key of the dump whose type is unsupported. Its deadline is in the time of records.
+  virtual void LeftOut(const RdbKey& key) { static_cast<void>(key); }
   /// Ends a full sync that is complete. `report` tells what was left out.
   virtual void EndFullSync(const RdbImport::Report& report) = 0;
   /// Deletes all keys after an incomplete full sync. If `retries` is set, another full sync

@@ -92,6 +92,10 @@ void ShardTarget::Commit(WriteBatch& batch) {
   if (syncing_) shard_.keys().DrainDetached(kFreeEach);
 }
 
+void ShardTarget::LeftOut(const RdbKey& key) {
+  if (!options_.refuse_unsupported) left_out_.Dumped(key.db, key.key, key.deadline);
+}
+
 void ShardTarget::EndFullSync(const RdbImport::Report& report) {
   skipped_.keys = report.other_keys;
   skipped_.description = DescribeOthers(report);

@@ -54,11 +54,13 @@ class ShardTarget final : public MigrationTarget {
   // MigrationTarget
   void SetPrimaryTime(TimeMs wall) override;
   [[nodiscard]] TimeMs ahead_ms() const override { return ahead_ms_; }
+  [[nodiscard]] TimeMs deadline_min() const override { return shard_.newest().time_ms + 1; }
   [[nodiscard]] bool Ready() const override;
   [[nodiscard]] Result<bool> Release() override;
   [[nodiscard]] const Keyspace& keys() const override;
   void BeginFullSync() override;
   void Commit(WriteBatch& batch) override;
+  void LeftOut(const RdbKey& key) override;
   void EndFullSync(const RdbImport::Report& report) override;
   void AbortFullSync(bool retries) override;
   void Expect(StreamCommand& command) override;

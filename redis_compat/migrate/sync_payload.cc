@@ -17,9 +17,13 @@ namespace {
 constexpr size_t kBatchBytes = size_t{64} << 10;
 constexpr std::string_view kMarkWord = "EOF:";
 
-/// As in a replica of Redis, expired keys are imported. The primary ends them later.
-RdbImport::Options ImportOptions(const MigrationTarget& target) {
-  return {.now = 0, .ahead_ms = target.ahead_ms(), .batch_bytes_max = kBatchBytes};
+/// As in a replica of Redis, expired keys and fields are imported. The primary ends them later.
+RdbImport::Options ImportOptions(MigrationTarget& target) {
+  return {.now = 0,
+          .ahead_ms = target.ahead_ms(),
+          .batch_bytes_max = kBatchBytes,
+          .deadline_min = target.deadline_min(),
+          .left_out = [&target](const RdbKey& key) { target.LeftOut(key); }};
 }
 
 }  // namespace

@@ -39,12 +39,18 @@ Result<void> RdbImport::Aux(std::string_view name, std::string_view value) {
   return {};
 }
 
+/// Converts a deadline of the dump to the clock of `now`.
+TimeMs RdbImport::OwnDeadline(TimeMs dumped) const {
+  if (dumped == kNoDeadline) return kNoDeadline;
+  return std::clamp(FromWall(dumped, options_.ahead_ms), options_.deadline_min, kDeadlineMax);
+}
+
 Result<void> RdbImport::Begin(const RdbKey& key) {
   if (key.db >= keys_.databases())
     return Fail(Code::kOutOfRange, "database {}, must be below {} (option databases)", key.db,
                 keys_.databases());
   key_ = key;
-  key_.deadline = FromWall(key.deadline, options_.ahead_ms);
+  key_.deadline = OwnDeadline(key.deadline);
   expired_ = key_.deadline != kNoDeadline && key_.deadline <= options_.now;
   made_ = false;
   if (expired_) return {};
@@ -77,7 +83,7 @@ Result<void> RdbImport::Part(std::span<const std::string_view> words) {
 Result<void> RdbImport::FieldWithDeadline(std::string_view field, std::string_view value,
                                           TimeMs deadline) {
   if (expired_) return {};
-  deadline = std::min(FromWall(deadline, options_.ahead_ms), kDeadlineMax);
+  deadline = OwnDeadline(deadline);
   if (deadline <= options_.now) {
     ++report_.expired_fields;
     return {};
@@ -127,6 +133,9 @@ Result<void> RdbImport::Other(const RdbKey& key, std::string_view type) {
   if (options_.refuse_other_types)
     return Fail(Code::kUnavailable, "key {} of database {} is a {}, a type that is not supported",
                 ShownKey(key.key), key.db, type);
+  if (options_.left_out)
+    options_.left_out(
+        {.db = key.db, .key = key.key, .kind = key.kind, .deadline = OwnDeadline(key.deadline)});
   ++report_.other_keys;
   ++report_.other_types[type];
   if (report_.others.size() < kListedMax)

@@ -25,6 +25,9 @@ class RdbImport final : public RdbSink {
     TimeMs ahead_ms = 0;               // the clock that made the dump, less `now`
     bool refuse_other_types = false;   // false: list and skip them
     size_t batch_bytes_max = 1 << 20;  // approximately: one string may be larger
+    TimeMs deadline_min = 1;           // an earlier deadline becomes this one
+    /// Gets each key that is skipped, with its deadline by the clock of `now`.
+    std::function<void(const RdbKey& key)> left_out{};
   };
   /// Commits the batch as a record and clears it. A large collection takes several records.
   using Commit = std::function<Result<void>(WriteBatch& batch)>;
@@ -62,6 +65,7 @@ class RdbImport final : public RdbSink {
   Result<void> Other(const RdbKey& key, std::string_view type) override;
 
  private:
+  [[nodiscard]] TimeMs OwnDeadline(TimeMs dumped) const;
   [[nodiscard]] Result<void> CommitIfLarge();
   void AddTimedFields(TimeMs key_deadline);
 

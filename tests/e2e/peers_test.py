@@ -25,7 +25,7 @@ from peers import Contents, Load, contents, differences
 from resp import Connection
 
 RECORDED = pathlib.Path(__file__).with_name("recorded")
-SEED = int(os.environ.get("CLOAKROOM_SIM_SEED", 1))
+SEED = int(os.environ.get("CLOAKROOM_PEERS_SEED", 1))
 SKIP = ("--import-other-types", "skip")
 
 

@@ -105,6 +105,12 @@ TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
     EXPECT_EQ(After(expire + " ; " + command + " ; SET k v KEEPTTL"), "string v") << command;
 }
 
+TEST_F(LeftOutKeysTest, KnowsTheDeadlinesOfTheDump) {
+  Restart(RdbBytes{}.Byte(252).Int(std::stoll(kFar)).Byte(1).String("k").Length(1).String("x"));
+  Send("SET k v KEEPTTL");
+  EXPECT_EQ(Value("k"), "string v @" + kFar);
+}
+
 // The list may have gone with its last element, and its deadline with it.
 TEST_F(LeftOutKeysTest, AKeyWhoseDeadlineIsInDoubtIsLeftOut) {
   EXPECT_EQ(After("PEXPIREAT k " + kFar + " ; LPOP k ; MSETEX 2 k v o v KEEPTTL ; APPEND k x"),

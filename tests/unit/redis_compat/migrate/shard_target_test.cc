@@ -167,6 +167,35 @@ TEST_F(ShardTargetTest, ADeadlineThatIsPastHereEndsNothing) {
   }
 }
 
+// A dump has what has expired but is not ended yet. The primary may still use it.
+TEST_F(ShardTargetTest, FieldsEndOnlyWhenThePrimarySaysSo) {
+  RdbBytes items = RdbBytes{}.Byte(252).Int<int64_t>(5).Byte(0).String("k").String("v");
+  items.Byte(24).String("h").Int<int64_t>(5).Length(1).Length(1).String("a").String("1");
+  Begin();
+  Sync(items);
+  Send({"HSETEX", "h", "PXAT", "5", "FIELDS", "2", "b", "1", "c", "1"});
+  Send({"HSET", "h", "d", "1"});
+  Send({"HPEXPIREAT", "h", std::to_string(h->clock.WallMs() + 10), "FIELDS", "1", "d", "NX"});
+  h->clock.Advance(5000);
+  EXPECT_EQ(h->Run("HGETALL", "h"), "*0\r\n");
+  EXPECT_TRUE(h->shard.Sweep(1000));
+  EXPECT_EQ(Send({"RENAME", "h", "g"}), "");
+  EXPECT_EQ(Send({"HINCRBY", "g", "a", "1"}), "");
+  EXPECT_EQ(Send({"HSETEX", "g", "FNX", "KEEPTTL", "FIELDS", "1", "b", "3"}), "");
+  EXPECT_EQ(Send({"HDEL", "g", "c"}), "");
+  EXPECT_EQ(h->Run("HGETALL", "g"), "*0\r\n");
+  EXPECT_EQ(Send({"HPERSIST", "g", "FIELDS", "4", "a", "b", "c", "d"}), "");
+  EXPECT_EQ(Value("g"), "hash a=2 b=3 d=1");
+  EXPECT_EQ(Send({"PERSIST", "k"}), "");
+  EXPECT_EQ(Value("k"), "string v");
+}
+
+TEST_F(ShardTargetTest, TakesADeadlineOfAFieldThatOnlyValkeyAllows) {
+  EXPECT_EQ(Send({"HSETEX", "h", "PXAT", "9223372036854775807", "FIELDS", "1", "f", "v"}), "");
+  EXPECT_EQ(h->Run("HPEXPIRETIME", "h", "FIELDS", "1", "f"),
+            "*1\r\n:" + std::to_string(kDeadlineMax) + "\r\n");
+}
+
 TEST_F(ShardTargetTest, TakesWhatANodeOfAClusterSends) {
   for (const std::string_view db : {"3", "0"}) {
     Send({"SELECT", db});
