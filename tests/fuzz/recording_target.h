@@ -4,11 +4,13 @@
 #include <string>
 #include <string_view>
 
+#include "redis_compat/migrate/decided_conditions.h"
 #include "redis_compat/migrate/migration_target.h"
+#include "redis_compat/migrate/unsupported_commands.h"
 
 namespace cloakroom {
 
-/// Writes down what it is asked for.
+/// Writes down what it is asked for, and what the parsers of a copy make of each command.
 class RecordingTarget final : public MigrationTarget {
  public:
   void SetPrimaryTime(TimeMs wall) override { text += "time " + std::to_string(wall) + "\n"; }
@@ -26,7 +28,10 @@ class RecordingTarget final : public MigrationTarget {
   void AbortFullSync(bool retries) override { text += retries ? "abort\n" : "give up\n"; }
   Result<void> Execute(const StreamCommand& command) override {
     text += std::to_string(command.db);
-    for (const std::string_view word : command.args.words()) text.append(" ").append(word);
+    for (const std::string_view word : decided_.Rewrite(command.args).words())
+      text.append(" ").append(word);
+    text += WrittenKey(FindUnsupportedCommand(command.args), command.args).value_or("");
+    if (const auto slots = EmptiedSlots(command.args)) text += std::to_string(slots->count());
     text += "\n";
     return command.args.Is(0, "LPUSH") ? Fail(Code::kUnavailable, "a list") : Result<void>();
   }
@@ -50,6 +55,7 @@ class RecordingTarget final : public MigrationTarget {
 
  private:
   Keyspace keys_{4, 1};
+  DecidedConditions decided_;
 };
 
 }  // namespace cloakroom
