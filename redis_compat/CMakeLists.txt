@@ -10,8 +10,8 @@ add_subdirectory(cluster)
 add_subdirectory(server)
 
 find_package(spdlog REQUIRED)
-add_executable(cloakroom-server main.cc data_files.cc first_state.cc log_file.cc merge_backups.cc
-                                supervisor.cc)
+add_executable(cloakroom-server main.cc command_line.cc data_files.cc first_state.cc log_file.cc
+                                merge_backups.cc supervisor.cc)
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 if(NOT CLOAKROOM_SANITIZE)
   # First, so that malloc is jemalloc's in everything that follows.

@@ -6,6 +6,7 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
+#include <syslog.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -81,9 +82,25 @@ void WriteLine(LogLevel level, std::string_view line) {
                                     kMarks[static_cast<size_t>(level)], line);
 }
 
+void WriteLineAndSyslog(LogLevel level, std::string_view line) {
+  constexpr int kPriorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
+  WriteLine(level, line);
+  syslog(kPriorities[static_cast<size_t>(level)], "%.*s", static_cast<int>(line.size()),
+         line.data());
+}
+
+void OpenSyslog(const Settings& settings) {
+  constexpr int kFacilities[] = {LOG_USER,   LOG_LOCAL0, LOG_LOCAL1, LOG_LOCAL2, LOG_LOCAL3,
+                                 LOG_LOCAL4, LOG_LOCAL5, LOG_LOCAL6, LOG_LOCAL7};
+  static auto* const ident = new std::string;  // openlog keeps the pointer
+  *ident = settings.syslog_ident;
+  openlog(ident->c_str(), LOG_PID | LOG_NDELAY, kFacilities[settings.syslog_facility]);
+}
+
 }  // namespace
 
-Result<void> OpenLog(const std::string& path) {
+Result<void> OpenLog(const Settings& settings) {
+  const std::string& path = settings.log_file;
   spdlog::sink_ptr sink;
   if (path.empty()) {
     sink = std::make_shared<spdlog::sinks::stdout_sink_st>();
@@ -97,7 +114,8 @@ Result<void> OpenLog(const std::string& path) {
   logger->set_pattern("%P:M %d %b %Y %H:%M:%S.%e %v");
   logger->flush_on(spdlog::level::trace);
   spdlog::set_default_logger(std::move(logger));
-  SetLogSink(WriteLine);
+  if (settings.syslog) OpenSyslog(settings);
+  SetLogSink(settings.syslog ? WriteLineAndSyslog : WriteLine);
   return {};
 }
 

@@ -1,4 +1,4 @@
-// cloakroom-server: reads the command line, and connects the machine, the shard and the server.
+// cloakroom-server: connects the machine, the shard and the server.
 
 #include <fcntl.h>
 #include <limits.h>
@@ -20,14 +20,13 @@
 #include "redis_compat/admin/http_server.h"
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/versions.h"
+#include "redis_compat/command_line.h"
 #include "redis_compat/config/cluster_secrets.h"
-#include "redis_compat/config/cluster_settings.h"
+#include "redis_compat/config/config_arguments.h"
 #include "redis_compat/config/config_file.h"
-#include "redis_compat/config/config_text.h"
 #include "redis_compat/data_files.h"
 #include "redis_compat/first_state.h"
 #include "redis_compat/log_file.h"
-#include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/file_limit.h"
 #include "redis_compat/server/server.h"
 #include "redis_compat/supervisor.h"
@@ -55,128 +54,6 @@ const char* malloc_conf =
 
 namespace cloakroom {
 namespace {
-
-constexpr const char* kHelp =
-    "Usage: cloakroom-server [config-file | -] [--option value ...]\n"
-    "       cloakroom-server -v | --version\n"
-    "       cloakroom-server -h | --help\n"
-    "\n"
-    "A config file has one option a line, as in redis.conf; - reads it from standard input.\n"
-    "Options on the command line come after those of the file.\n"
-    "\n"
-    "To fill an empty data directory (--dir):\n"
-    "       --restore FILE               a backup, as BACKUP wrote it\n"
-    "       --merge-backup FILE --merge-backup FILE --into FILE\n"
-    "                                    makes one backup of those of several shards\n"
-    "       --restore-revoked yes        with --restore: ends the sessions of the\n"
-    "                                    backup. Otherwise sessions that were ended\n"
-    "                                    since the backup are live again\n"
-    "       --import-rdb FILE            a dump.rdb of Redis or Valkey\n"
-    "       --import-aof PATH            an append-only file: the manifest, its directory,\n"
-    "                                    or the single file of Redis 6\n"
-    "Files that a Redis has left in the directory are imported without an option.\n"
-    "\n"
-    "To go back to an earlier state, as far as the log reaches (log-keep):\n"
-    "       --recover-until TIME|SEQUENCE    a time as unix milliseconds, or in UTC as\n"
-    "                                    '2026-11-25 10:30:00'\n"
-    "\n"
-    "Tools, which run instead of the server:\n"
-    "       --export-rdb FILE            writes the state as a dump.rdb for redis-server 7, with\n"
-    "                                    --recover-until an earlier state; changes nothing else\n"
-    "       --check-log                  checks the log, and describes its contents\n"
-    "       --truncate-log-at SEQUENCE   deletes this record and all later ones\n"
-    "\n"
-    "Examples:\n"
-    "       cloakroom-server\n"
-    "       cloakroom-server /etc/cloakroom.conf --port 7000\n"
-    "       cloakroom-server --port 0 --unixsocket /run/cloakroom.sock --unixsocketperm 770\n"
-    "       cloakroom-server --requirepass secret --bind 10.0.0.1 -::1 --loglevel verbose\n";
-
-/// What the command line asks for. It contains passwords, so it must be on the heap: core dumps
-/// contain the stack, but not the heap.
-struct Invocation {
-  Server::Options server;
-  DataRequest data;
-};
-
-std::string AbsolutePath(const std::string& path) {
-  char* const resolved = realpath(path.c_str(), nullptr);
-  std::string absolute = resolved != nullptr ? resolved : path;
-  std::free(resolved);
-  return absolute;
-}
-
-/// The absolute path of a file that may not exist yet.
-std::string AbsoluteNewPath(const std::string& path) {
-  if (path.starts_with('/')) return path;
-  return AbsolutePath(".") + "/" + path;
-}
-
-/// Removes the options of DataRequest from `arguments`, and parses them. The options of the server
-/// stay.
-Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& request) {
-  std::vector<std::string> rest;
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& word = arguments[i];
-    if (word == "--check-log") {
-      request.check_log = true;
-      continue;
-    }
-    const bool known = word == "--restore" || word == "--restore-revoked" ||
-                       word == "--import-rdb" || word == "--import-aof" || word == "--export-rdb" ||
-                       word == "--recover-until" || word == "--truncate-log-at" ||
-                       word == "--merge-backup" || word == "--into";
-    if (!known) {
-      rest.push_back(word);
-      continue;
-    }
-    if (++i == arguments.size() || arguments[i].empty())  // such as "$FILE" that is not set
-      return Fail(Code::kInvalid, "{} needs a value", word);
-    const std::string& value = arguments[i];
-    if (word == "--restore") request.restore = AbsolutePath(value);
-    if (word == "--restore-revoked") {
-      request.restore_revoked = EqualsIgnoreCase(value, "yes");
-      if (!*request.restore_revoked && !EqualsIgnoreCase(value, "no"))
-        return Fail(Code::kInvalid, "--restore-revoked '{}', must be yes or no", value);
-    }
-    if (word == "--merge-backup") request.merge_backups.push_back(AbsolutePath(value));
-    if (word == "--into") request.merge_into = AbsoluteNewPath(value);
-    if (word == "--import-rdb") request.import_rdb = AbsolutePath(value);
-    if (word == "--import-aof") request.import_aof = AbsolutePath(value);
-    if (word == "--export-rdb") request.export_rdb = AbsoluteNewPath(value);
-    if (word == "--recover-until") {
-      Result<RecoverUntil> until = ParseRecoverUntil(value);
-      if (!until) return Fail(Code::kInvalid, "--recover-until {}", until.error().message);
-      request.until = *until;
-    }
-    int64_t number = 0;
-    if (word != "--truncate-log-at") continue;
-    if (!ParseInteger(value, number) || number <= 0)
-      return Fail(Code::kInvalid, "--truncate-log-at '{}' is no sequence number", value);
-    request.truncate_log_at = static_cast<uint64_t>(number);
-  }
-  arguments = std::move(rest);
-  return CheckDataRequest(request);
-}
-
-Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arguments) {
-  auto made = std::make_unique<Invocation>();
-  Invocation& invocation = *made;
-  TRY_VOID(TakeDataRequest(arguments, invocation.data));
-  std::string text;
-  if (!arguments.empty() && (arguments[0] == "-" || !arguments[0].starts_with('-'))) {
-    TRY(text, ReadConfigFile(arguments[0]));
-    if (arguments[0] != "-") invocation.server.config_file = AbsolutePath(arguments[0]);
-    arguments.erase(arguments.begin());
-  }
-  TRY(const std::string more, ArgumentsToConfigText(arguments));
-  text += "\n" + more;
-  TRY_VOID(ApplyConfigText(
-      text, [](const std::string& pattern) { return ReadIncludedFiles(pattern); },
-      invocation.server.config));
-  TRY_VOID(CheckClusterSettings(invocation.server.config.settings()));
-  return made;
-}
 
 Result<void> Daemonize() {
   const pid_t child = fork();
@@ -285,7 +162,7 @@ Result<void> PrepareProcess(const Settings& settings, const DataRequest& request
     TRY_VOID(ReadClusterSecrets(settings.cluster.secret_file));
   if (settings.daemonize && !supervisor.present()) TRY_VOID(Daemonize());
   TRY_VOID(lock.Take(settings, request));
-  TRY_VOID(OpenLog(settings.log_file));
+  TRY_VOID(OpenLog(settings));
   SetLogLevel(settings.log_level);
   std::signal(SIGPIPE, SIG_IGN);  // write() reports a closed connection
   std::signal(SIGHUP, SIG_IGN);
@@ -337,8 +214,6 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   ExitOnSignal();
   supervisor.Loading();
   const UvHugePages huge_pages(loop);
-  Registry registry;
-  RegisterAllModules(registry);
   Shard shard(clock, *random,
               {.databases = settings.databases, .backlog_bytes_max = 0});  // see Replication
   Persistence::Options kept = settings.persistence;
@@ -366,7 +241,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   invocation.server.directory = AbsolutePath(".");
   const auto server = std::make_unique<Server>(
       ServerEnv{clock, *random, loop, network, process, &disk}, std::move(invocation.server),
-      registry, shard, &persistence, replication.get(), cluster.get());
+      invocation.registry, shard, &persistence, replication.get(), cluster.get());
   AdminPages pages(clock, *server, server->dispatcher());
   HttpServer admin({clock, loop, network}, kAdminConnectionsMax,
                    [&pages](const HttpRequest& request) { return pages.Answer(request); });
@@ -405,7 +280,7 @@ int Main(std::vector<std::string> arguments) {
     return 0;
   }
   if (arguments.size() == 1 && (arguments[0] == "-h" || arguments[0] == "--help")) {
-    std::fputs(kHelp, stdout);
+    std::fputs(HelpText(), stdout);
     return 0;
   }
   const Result<std::unique_ptr<Invocation>> read = ReadCommandLine(std::move(arguments));
@@ -424,8 +299,14 @@ int Main(std::vector<std::string> arguments) {
     std::fprintf(stderr, "%s\n", ready.error().message.c_str());
     return 1;
   }
-  if (!invocation.data.is_tool())
+  if (!invocation.data.is_tool()) {
     Log(LogLevel::kNotice, "Cloakroom {} starting, pid {}", kCloakroomVersion, getpid());
+    if (settings.syslog)
+      Log(LogLevel::kNotice, "syslog-enabled: these lines also go to syslog, as {}",
+          settings.syslog_ident);
+    for (const ConfigReader::Remark& remark : invocation.remarks)
+      LogLine(remark.level, remark.text);
+  }
   if (const Result<void> served = Serve(invocation, supervisor, lock); !served) {
     Log(LogLevel::kWarning, "{}", served.error().message);
     return 1;

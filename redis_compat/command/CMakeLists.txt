@@ -10,6 +10,7 @@ cloakroom_library(command
     dispatcher_room.cc
     dispatcher_scripts.cc
     dispatcher_transaction.cc
+    edit_distance.cc
     error_reply.cc
     glob.cc
     key_events.cc

@@ -14,18 +14,19 @@ namespace {
 constexpr size_t kSlowLogWordsMax = 32;
 constexpr size_t kSlowLogWordBytesMax = 128;
 
-/// The words with secrets replaced. If the command has none, `storage` stays empty and nothing is
-/// copied.
+}  // namespace
+
 Args WithoutSecrets(const Command& command, Args args, std::vector<std::string>& storage,
                     std::vector<std::string_view>& words) {
   if (command.spec->redact == nullptr) return args;
   storage.assign(args.words().begin(), args.words().end());
+  // `redact` may look at the name, and the client may have used a new one.
+  storage[0] = (command.parent != nullptr ? *command.parent : command).spec->name;
   command.spec->redact(storage);
   words.assign(storage.begin(), storage.end());
+  words[0] = args[0];
   return Args(words);
 }
-
-}  // namespace
 
 std::string MonitorLine(const ClientState& client, uint32_t db, const Command& command, Args args,
                         TimeMs now) {

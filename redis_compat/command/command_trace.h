@@ -2,6 +2,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/client_state.h"
@@ -10,6 +11,12 @@
 #include "store/base/time.h"
 
 namespace cloakroom {
+
+/// The words with secrets replaced. They lie in `storage` and `words`. If the command has no
+/// secrets, nothing is copied.
+[[nodiscard]] Args WithoutSecrets(const Command& command, Args args,
+                                  std::vector<std::string>& storage,
+                                  std::vector<std::string_view>& words);
 
 /// How SLOWLOG and MONITOR show a command. Secret words are replaced.
 

@@ -252,7 +252,12 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) c
   Prepared prepared;
   prepared.command = impl_->registry.Resolve(args);
   prepared.db = client.db;
-  if (prepared.command == nullptr || client.in_multi) return prepared;
+  if (prepared.command == nullptr) [[unlikely]] {
+    if (client.is_forwarded && IsSentByNodes(args[0]))
+      prepared.command = impl_->registry.ResolveOriginal(args);
+    return prepared;
+  }
+  if (client.in_multi) return prepared;
   const CommandSpec& spec = *prepared.command->spec;
   const size_t at = FirstKeyAt(spec, args);
   if (at == 0) return prepared;

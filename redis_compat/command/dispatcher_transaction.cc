@@ -5,6 +5,7 @@
 
 #include "redis_compat/command/dispatcher_impl.h"
 #include "redis_compat/command/script_runner.h"
+#include "redis_compat/command/unknown_command.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -16,6 +17,9 @@ bool RunsInsideMulti(const Command& command) {
 
 void Dispatcher::Impl::Queue(ClientState& client, Args args, const Command& command,
                              std::string& out) {
+  // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
+  if (client.is_forwarded && registry.Resolve(args) == nullptr)
+    return Refuse(client, nullptr, UnknownCommand(registry, args), out);
   // EXEC will abort, so the queue is not needed.
   if (!client.multi_broken && !client.watch_dirty) {
     client.queued.emplace_back(args.words().begin(), args.words().end());

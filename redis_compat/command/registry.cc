@@ -1,5 +1,6 @@
 #include "redis_compat/command/registry.h"
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <utility>
@@ -62,9 +63,18 @@ std::unique_ptr<Command> MakeCommand(const CommandSpec& spec, const Command* par
   command->parent = parent;
   if (parent != nullptr) command->full_name = parent->full_name + "|";
   command->full_name += spec.name;
+  command->called = spec.name;
   for (const CommandSpec& sub : spec.subcommands)
     command->subcommands.push_back(MakeCommand(sub, command.get()));
   return command;
+}
+
+/// The subcommand of `command` that `args` name, or `command` if they need to name none.
+const Command* SubcommandOf(const Command* command, Args args) {
+  if (command == nullptr || command->subcommands.empty() || args.size() == 1) return command;
+  for (const auto& sub : command->subcommands)
+    if (EqualsIgnoreCase(sub->spec->name, args[1])) return sub.get();
+  return nullptr;
 }
 
 }  // namespace
@@ -83,15 +93,29 @@ struct Registry::Impl {
   };
   std::array<Known, 64> known;
 
+  struct Renamed {
+    std::string original;
+    std::string name;        // empty: it was removed
+    const Command* command;  // nullptr: only Redis has it
+  };
+  std::vector<Renamed> renamed;
+  std::vector<std::unique_ptr<Command>> removed;
+
+  /// The entry of `renamed` whose `field` is `name`, or nullptr.
+  [[nodiscard]] Renamed* RenamedWith(std::string Renamed::*field, std::string_view name) {
+    for (Renamed& each : renamed)
+      if (!name.empty() && EqualsIgnoreCase(each.*field, name)) return &each;
+    return nullptr;
+  }
   [[nodiscard]] const Command* Search(std::string_view name) const;
   void Insert(const Command* command) {
     const size_t mask = buckets.size() - 1;
-    size_t at = FoldedHash(command->spec->name) & mask;
+    size_t at = FoldedHash(command->called) & mask;
     while (buckets[at] != nullptr) at = (at + 1) & mask;
     buckets[at] = command;
   }
-  void Grow() {
-    buckets.assign(buckets.size() * 2, nullptr);
+  void Refill(size_t bucket_count) {
+    buckets.assign(bucket_count, nullptr);
     for (const auto& command : commands) Insert(command.get());
   }
 };
@@ -106,7 +130,7 @@ void Registry::Add(std::span<const CommandSpec> family) {
     impl_->names_bytes_max = std::max(impl_->names_bytes_max, spec.name.size());
     impl_->commands.push_back(MakeCommand(spec, nullptr));
     if (impl_->commands.size() * 2 > impl_->buckets.size())
-      impl_->Grow();
+      impl_->Refill(impl_->buckets.size() * 2);
     else
       impl_->Insert(impl_->commands.back().get());
   }
@@ -128,20 +152,64 @@ const Command* Registry::Impl::Search(std::string_view name) const {
   const size_t mask = buckets.size() - 1;
   for (size_t at = FoldedHash(name) & mask;; at = (at + 1) & mask) {
     const Command* command = buckets[at];
-    if (command == nullptr || EqualsIgnoreCase(command->spec->name, name)) return command;
+    if (command == nullptr || EqualsIgnoreCase(command->called, name)) return command;
   }
 }
 
 const Command* Registry::Resolve(Args args) const {
   if (args.size() == 0) return nullptr;
-  const Command* command = Find(args[0]);
-  if (command == nullptr || command->subcommands.empty() || args.size() == 1) return command;
-  for (const auto& sub : command->subcommands)
-    if (EqualsIgnoreCase(sub->spec->name, args[1])) return sub.get();
-  return nullptr;
+  return SubcommandOf(Find(args[0]), args);
 }
 
 const std::vector<std::unique_ptr<Command>>& Registry::commands() const { return impl_->commands; }
+
+void Registry::Rename(std::string_view name, std::string_view new_name) {
+  const Command* const command = Find(name);
+  CHECK(Find(new_name) == nullptr || Find(new_name) == command);
+  if (Impl::Renamed* const again = impl_->RenamedWith(&Impl::Renamed::name, name))
+    again->name = new_name;
+  else
+    impl_->renamed.push_back({std::string(name), std::string(new_name), command});
+  if (command == nullptr) return;
+  const auto owner = std::find_if(impl_->commands.begin(), impl_->commands.end(),
+                                  [command](const auto& each) { return each.get() == command; });
+  (*owner)->called = new_name;
+  if (new_name.empty()) {
+    impl_->removed.push_back(std::move(*owner));
+    impl_->commands.erase(owner);
+  }
+  impl_->names_bytes_max = std::max(impl_->names_bytes_max, new_name.size());
+  impl_->known = {};
+  impl_->Refill(impl_->buckets.size());
+}
+
+bool Registry::IsRenamed(std::string_view original) const {
+  return impl_->RenamedWith(&Impl::Renamed::original, original) != nullptr;
+}
+
+std::optional<std::string_view> Registry::OriginalName(std::string_view name) const {
+  const Impl::Renamed* const renamed = impl_->RenamedWith(&Impl::Renamed::name, name);
+  if (renamed == nullptr) return std::nullopt;
+  return renamed->original;
+}
+
+const Command* Registry::FindOriginal(std::string_view name) const {
+  const Impl::Renamed* const renamed = impl_->RenamedWith(&Impl::Renamed::original, name);
+  return renamed != nullptr ? renamed->command : Find(name);
+}
+
+const Command* Registry::ResolveOriginal(Args args) const {
+  if (args.size() == 0) return nullptr;
+  return SubcommandOf(FindOriginal(args[0]), args);
+}
+
+bool IsSentByNodes(std::string_view original) {
+  constexpr std::string_view kNames[] = {"client", "cluster", "exec",   "hello",
+                                         "multi",  "select",  "unwatch"};
+  return std::any_of(std::begin(kNames), std::end(kNames), [original](std::string_view name) {
+    return EqualsIgnoreCase(name, original);
+  });
+}
 
 bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys) {
   if (spec.find_keys != nullptr) return spec.find_keys(args, keys);

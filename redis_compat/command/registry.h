@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -119,11 +120,13 @@ struct Command {
   const CommandSpec* spec = nullptr;
   const Command* parent = nullptr;
   std::string full_name;  // "get", "client|id"
+  std::string called;     // its name for clients: that of its row, unless it was renamed
   mutable CommandStats stats;
   std::vector<std::unique_ptr<Command>> subcommands;
 };
 
-/// All commands by name.
+/// All commands by name. Clients know a renamed command only by its new name, and a removed one not
+/// at all. The original name is that of the row.
 class Registry {
  public:
   Registry();
@@ -134,13 +137,30 @@ class Registry {
   [[nodiscard]] const Command* Find(std::string_view name) const;
   /// The command or subcommand that `args` name, or nullptr.
   [[nodiscard]] const Command* Resolve(Args args) const;
-  /// All commands in order of registration.
+  /// All commands that clients can call, in order of registration.
   [[nodiscard]] const std::vector<std::unique_ptr<Command>>& commands() const;
+
+  /// Gives the command that is called `name` another name. An empty one removes the command. `name`
+  /// may be that of a command which only Redis has.
+  ///   precondition  no other command is called `new_name`
+  void Rename(std::string_view name, std::string_view new_name);
+  /// Whether the command with this original name was renamed or removed.
+  [[nodiscard]] bool IsRenamed(std::string_view original) const;
+  /// The original name of the command that was renamed to `name`, if there is one.
+  [[nodiscard]] std::optional<std::string_view> OriginalName(std::string_view name) const;
+  /// As Find, but an original name counts too, and comes first. Not for what clients send.
+  [[nodiscard]] const Command* FindOriginal(std::string_view name) const;
+  /// As Resolve, but an original name counts too, and comes first. Not for what clients send.
+  [[nodiscard]] const Command* ResolveOriginal(Args args) const;
 
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };
+
+/// Whether the nodes of a cluster send this command among the requests that they forward. They use
+/// its original name.
+[[nodiscard]] bool IsSentByNodes(std::string_view original);
 
 /// Appends the indexes of the key words of `args`. Returns false if `args` are wrong.
 bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys);

@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "redis_compat/command/command_trace.h"
+#include "redis_compat/command/dispatcher_impl.h"
 #include "redis_compat/command/secret_words.h"
 #include "store/base/format.h"
 
@@ -31,6 +34,8 @@ bool TakesSecrets(const CommandSpec& spec) {
 /// Whether `name` may be a misspelled command that takes secrets. For a family such as SESSION.*,
 /// the part before the dot decides.
 bool ResemblesSecret(const Registry& registry, std::string_view name) {
+  const Command* const renamed = registry.FindOriginal(name);
+  if (renamed != nullptr && TakesSecrets(*renamed->spec)) return true;
   const auto& commands = registry.commands();
   return std::any_of(commands.begin(), commands.end(), [name](const auto& command) {
     const std::string_view known = command->spec->name;
@@ -50,7 +55,13 @@ Error UnknownCommand(const Registry& registry, Args args) {
             fmt::format("unknown subcommand '{}'. Try {} HELP.",
                         is_url ? kRedacted : Quotable(args[1], kQuotedBytesMax), parent)};
   }
-  if (args.size() > 0 && ResemblesSecret(registry, args[0])) {
+  // The row of a command that was renamed still knows which words are secret.
+  std::vector<std::string> storage;
+  std::vector<std::string_view> shown;
+  const Command* const renamed = registry.ResolveOriginal(args);
+  if (renamed != nullptr && ArityFits(renamed->spec->arity, args.size())) {
+    args = WithoutSecrets(*renamed, args, storage, shown);
+  } else if (args.size() > 0 && ResemblesSecret(registry, args[0])) {
     // "AUTH secret" may have been sent as one word.
     const std::string_view name = args[0].substr(0, args[0].find_first_not_of(kNameChars));
     return {Code::kInvalid,

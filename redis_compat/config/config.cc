@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "redis_compat/command/args.h"
+#include "redis_compat/config/config_text.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -29,8 +30,7 @@ bool TakesWords(const Option& option) {
          option.kind == OptionKind::kPeer || option.kind == OptionKind::kPeers;
 }
 
-/// Splits the value of an option that was given as one text, such as a quoted one on a command
-/// line.
+/// Splits the value of an option that was given as one text, as for CONFIG SET.
 std::vector<std::string> WordsOf(const Option& option, const std::string& text) {
   return TakesWords(option) ? SplitAtBlanks(text) : std::vector{text};
 }
@@ -53,7 +53,23 @@ Config::Config() : values_(AllOptions().size()) {
 
 void Config::Assign(const Option& option, OptionValue value) {
   if (option.apply != nullptr) option.apply(settings_, value);
+  if (of_user_ && !of_user_->empty()) settings_.password = *of_user_;
   values_[IndexOf(option)] = std::move(value);
+}
+
+void Config::Change(const Option& option, OptionValue value) {
+  const bool differs = value.text != this->value(option).text;
+  if (differs) changed_.insert(&option);
+  // A tool that sets the empty requirepass which it has read must not remove a user's password.
+  if (of_user_ && option.name == "requirepass" && (differs || !value.text.empty()))
+    of_user_->hashes.clear();
+  Assign(option, std::move(value));
+}
+
+void Config::DirectDefaultUser(Passwords passwords) {
+  of_user_ = std::move(passwords);
+  const Option& required = *FindOption("requirepass");
+  Assign(required, value(required));
 }
 
 const OptionValue& Config::value(const Option& option) const { return values_[IndexOf(option)]; }
@@ -63,7 +79,9 @@ Result<void> Config::Direct(std::span<const std::string> words) {
   if (option == nullptr || words.size() < 2)
     return Fail(Code::kInvalid, "Bad directive or wrong number of arguments");
   std::vector<std::string> given(words.begin() + 1, words.end());
-  if (given.size() == 1) given = WordsOf(*option, given[0]);
+  // One word may hold all words, as in --save "60 1", or in --save '""' where no shell has run.
+  if (given.size() == 1 && TakesWords(*option))
+    if (auto inner = SplitWords(given[0]); inner && !inner->empty()) given = *std::move(inner);
   // Each `save` line adds rules. The first one replaces the default rules. An empty one removes
   // all.
   if (option->kind == OptionKind::kSaveRules) {
@@ -104,7 +122,7 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
     if (!value) return SetFailed(settings[i].first, value.error().message);
     read[i] = *std::move(value);
   }
-  for (size_t i = 0; i < options.size(); ++i) Assign(*options[i], std::move(read[i]));
+  for (size_t i = 0; i < options.size(); ++i) Change(*options[i], std::move(read[i]));
   return {};
 }
 
@@ -115,7 +133,7 @@ void Config::NoteReplicaOf(std::string_view host, uint16_t port) {
     value.number = port;
     value.text = fmt::format("{} {}", host, port);
   }
-  Assign(*FindOption("replicaof"), std::move(value));
+  Change(*FindOption("replicaof"), std::move(value));
 }
 
 void Config::NoteDirectory(std::string_view path) {
@@ -127,7 +145,7 @@ void Config::NoteDirectory(std::string_view path) {
 void Config::NoteCopyOut(std::string_view url) {
   OptionValue value;
   value.text = url;
-  Assign(*FindOption("copy-out"), std::move(value));
+  Change(*FindOption("copy-out"), std::move(value));
 }
 
 std::optional<std::string> Config::Get(std::string_view name) const {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,6 +29,12 @@ class Config {
   /// allowed, because the server has not started yet.
   [[nodiscard]] Result<void> Direct(std::span<const std::string> words);
 
+  /// Applies a line `user default`. Its passwords take the place of requirepass until CONFIG SET
+  /// changes that. If it has none, requirepass holds.
+  void DirectDefaultUser(Passwords passwords);
+  /// Whether DirectDefaultUser was called.
+  [[nodiscard]] bool has_default_user() const { return of_user_.has_value(); }
+
   /// CONFIG SET: sets all options, or none. The error has Redis's whole message.
   [[nodiscard]] Result<void> Set(const std::vector<std::pair<std::string, std::string>>& settings);
 
@@ -46,13 +53,18 @@ class Config {
   void ForEach(FunctionRef<void(std::string_view name, const std::string& value)> visit) const;
   /// The value of an option of AllOptions().
   [[nodiscard]] const OptionValue& value(const Option& option) const;
+  /// Whether a command has changed the option since the start.
+  [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
 
  private:
   void Assign(const Option& option, OptionValue value);
+  void Change(const Option& option, OptionValue value);
 
   std::vector<OptionValue> values_;  // one for each of AllOptions()
   Settings settings_;
-  bool save_given_ = false;  // whether a config file has set `save`
+  std::set<const Option*> changed_;
+  std::optional<Passwords> of_user_;  // those of the line `user default`
+  bool save_given_ = false;           // whether a config file has set `save`
 };
 
 }  // namespace cloakroom

@@ -5,8 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
+#include <utility>
 
 namespace cloakroom {
 namespace {
@@ -30,11 +33,13 @@ Result<std::string> ReadAll(int fd, const std::string& path) {
   }
 }
 
-Result<void> WriteAll(int fd, std::string_view text, const std::string& path) {
-  while (!text.empty()) {
-    const ssize_t put = ::write(fd, text.data(), text.size());
+/// Writes `text` at `offset`, and syncs the file.
+Result<void> WriteAll(int fd, size_t offset, std::string_view text, const std::string& path) {
+  for (size_t done = 0; done < text.size();) {
+    const ssize_t put =
+        ::pwrite(fd, text.data() + done, text.size() - done, static_cast<off_t>(offset + done));
     if (put >= 0)
-      text.remove_prefix(static_cast<size_t>(put));
+      done += static_cast<size_t>(put);
     else if (errno != EINTR)
       return Failed("can't write config file", path);
   }
@@ -42,14 +47,74 @@ Result<void> WriteAll(int fd, std::string_view text, const std::string& path) {
   return {};
 }
 
+std::string FolderOf(const std::string& path) {
+  const size_t slash = path.rfind('/');
+  return slash == std::string::npos ? "." : path.substr(0, slash);
+}
+
 /// Syncs the directory of `path`, without which a rename is not durable.
 void SyncFolderOf(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
-  const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int fd = ::open((FolderOf(path) + "/").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return;
   ::fsync(fd);
   ::close(fd);
+}
+
+/// The paths that `pattern` matches, in order.
+std::vector<std::string> PathsMatching(const std::string& pattern) {
+  glob_t found{};
+  std::vector<std::string> paths;
+  if (::glob(pattern.c_str(), 0, nullptr, &found) == 0)
+    paths.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  return paths;
+}
+
+std::vector<std::string> PathsOf(const Include& include) {
+  const std::string& pattern = include.pattern;
+  const bool is_glob = pattern.find_first_of("*?[") != std::string::npos;
+  std::vector<std::string> places = {pattern};
+  if (!pattern.starts_with('/')) {
+    if (!include.dir.empty()) places.push_back(include.dir + "/" + pattern);
+    if (!is_glob) places.push_back(FolderOf(include.from) + "/" + pattern);
+  }
+  for (const std::string& place : places) {
+    if (!is_glob && ::access(place.c_str(), F_OK) == 0) return {place};
+    if (!is_glob) continue;
+    if (std::vector<std::string> paths = PathsMatching(place); !paths.empty()) return paths;
+  }
+  if (is_glob) return {};
+  return {pattern};  // reading it gives the error
+}
+
+/// Gives an open file the content `text`. The file first grows by empty lines, so a full disk stops
+/// the work before an old byte is touched. It shrinks last, so no old line is left behind the new
+/// ones. After a failure the old content is written back.
+Result<void> Overwrite(int fd, std::string_view text, const std::string& path) {
+  TRY(const std::string old, ReadAll(fd, path));
+  std::string padded(text);
+  padded.resize(std::max(text.size(), old.size()), '\n');
+  Result<void> done = WriteAll(fd, old.size(), std::string(padded.size() - old.size(), '\n'), path);
+  if (done) {
+    done = WriteAll(fd, 0, padded, path);
+    if (!done) static_cast<void>(WriteAll(fd, 0, old, path));
+  }
+  // If this fails, the file only ends in empty lines.
+  if (::ftruncate(fd, static_cast<off_t>(done ? text.size() : old.size())) == 0) ::fsync(fd);
+  return done;
+}
+
+Result<void> WriteInPlace(const std::string& path, std::string_view text) {
+  const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
+  if (fd < 0) return Failed("can't write config file", path);
+  Result<void> done = Overwrite(fd, text, path);
+  ::close(fd);
+  return done;
+}
+
+/// Whether `error` says that a directory's entry cannot be made or replaced.
+bool IsPinned(int error) {
+  return error == EBUSY || error == EXDEV || error == EROFS || error == EACCES || error == EPERM;
 }
 
 }  // namespace
@@ -63,42 +128,46 @@ Result<std::string> ReadConfigFile(const std::string& path) {
   return text;
 }
 
-Result<std::string> ReadIncludedFiles(const std::string& pattern) {
-  if (pattern.find_first_of("*?[") == std::string::npos) return ReadConfigFile(pattern);
-  glob_t found{};
-  std::string text;
-  if (::glob(pattern.c_str(), 0, nullptr, &found) == 0) {
-    for (size_t i = 0; i < found.gl_pathc; ++i) {
-      Result<std::string> part = ReadConfigFile(found.gl_pathv[i]);
-      if (!part) {
-        ::globfree(&found);
-        return part;
-      }
-      text += *part;
-      text += '\n';
-    }
+Result<std::vector<ConfigFile>> ReadIncludedFiles(const Include& include) {
+  std::vector<ConfigFile> files;
+  for (std::string& path : PathsOf(include)) {
+    TRY(std::string text, ReadConfigFile(path));
+    files.push_back({std::move(path), std::move(text)});
   }
-  ::globfree(&found);
-  return text;
+  return files;
 }
 
 Result<void> ReplaceFile(const std::string& path, std::string_view text) {
+  const std::string target = AbsolutePath(path);
   struct stat old {};
-  const mode_t mode = ::stat(path.c_str(), &old) == 0 ? old.st_mode & 07777 : kNewFileMode;
-  std::string temporary = path + ".XXXXXX";
+  const bool exists = ::stat(target.c_str(), &old) == 0;
+  std::string temporary = target + ".XXXXXX";
   const int fd = ::mkostemp(temporary.data(), O_CLOEXEC);
+  if (fd < 0 && exists && IsPinned(errno)) return WriteInPlace(target, text);
   if (fd < 0) return Failed("can't create", temporary);
-  Result<void> written = WriteAll(fd, text, temporary);
-  if (written && ::fchmod(fd, mode) != 0) written = Failed("can't set the mode of", temporary);
+  // Only root can give a file away. Others may still be able to keep its group.
+  if (exists && ::fchown(fd, old.st_uid, old.st_gid) != 0)
+    static_cast<void>(!::fchown(fd, static_cast<uid_t>(-1), old.st_gid));
+  Result<void> written = WriteAll(fd, 0, text, temporary);
+  if (written && ::fchmod(fd, exists ? old.st_mode & 07777 : kNewFileMode) != 0)
+    written = Failed("can't set the mode of", temporary);
   ::close(fd);
-  if (written && ::rename(temporary.c_str(), path.c_str()) != 0)
-    written = Failed("can't rename over", path);
-  if (!written) {
-    ::unlink(temporary.c_str());
-    return written;
+  if (written && ::rename(temporary.c_str(), target.c_str()) == 0) {
+    SyncFolderOf(target);
+    return {};
   }
-  SyncFolderOf(path);
-  return {};
+  // The temporary file stays until then, so a crash leaves a whole copy.
+  if (written)
+    written = IsPinned(errno) ? WriteInPlace(target, text) : Failed("can't rename over", target);
+  ::unlink(temporary.c_str());
+  return written;
+}
+
+std::string AbsolutePath(const std::string& path) {
+  char* const resolved = realpath(path.c_str(), nullptr);
+  std::string absolute = resolved != nullptr ? resolved : path;
+  std::free(resolved);
+  return absolute;
 }
 
 }  // namespace cloakroom

@@ -34,8 +34,10 @@ enum class OptionKind : uint8_t {
 enum OptionFlag : uint32_t {
   kImmutable = 1 << 0,    // CONFIG SET refuses the option
   kProtected = 1 << 1,    // CONFIG SET refuses it, because it could give access to files
-  kOnlyDefault = 1 << 2,  // only the default value is supported
+  kOnlyDefault = 1 << 2,  // CONFIG SET refuses other values than the default; files cannot set them
   kFixed = 1 << 3,        // CONFIG SET accepts only the current value
+  kProtection = 1 << 4,   // with kOnlyDefault: another value in a file prevents the start
+  kNoEffect = 1 << 5,     // the value is only stored and shown
 };
 
 /// A parsed value: its canonical text, and its meaning.
@@ -50,15 +52,14 @@ struct OptionValue {
 /// All facts about an option.
 struct Option {
   std::string_view name;
-  std::string_view alias;  // its older name, or empty
+  std::string_view alias;  // its name in an older Redis or in Valkey, or empty
   OptionKind kind;
   uint32_t flags;
   std::string_view default_text;
   int64_t min = 0;
   int64_t max = 0;
   std::string_view choices = "";  // separated by blanks
-  /// Stores the value in the settings. nullptr: the value is only shown, because it tunes a feature
-  /// that is always off.
+  /// Stores the value in the settings. nullptr: it has no effect, or is looked up by its name.
   void (*apply)(Settings& settings, const OptionValue& value) = nullptr;
 };
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/config/passwords.h"
 #include "store/base/log.h"
 #include "store/env/network.h"
 #include "store/node/evictor.h"
@@ -51,18 +52,22 @@ struct Settings {
   int tcp_backlog = 0;
   std::string unix_socket;              // empty: none
   uint32_t unix_socket_mode = 0;        // 0: the umask decides
+  std::string unix_socket_group;        // empty: that of the process
   std::vector<std::string> admin_bind;  // where admin-port listens; as `bind`
   uint16_t admin_port = 0;              // metrics and health over HTTP; 0: off
   int tcp_keepalive_s = 0;              // 0: off
   int timeout_s = 0;                    // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
-  std::string password;  // empty: none required
+  Passwords password;  // of requirepass, or of the default user; empty: none required
   bool protected_mode = false;
 
   LogLevel log_level = LogLevel::kNotice;
   std::string log_file;  // empty: standard output
   std::string dir;       // the working directory of the process
+  bool syslog = false;   // log lines also go to syslog
+  std::string syslog_ident;
+  uint32_t syslog_facility = 0;  // 0: user; 1 to 8: local0 to local7
   bool daemonize = false;
   Supervision supervision = Supervision::kNone;
   std::string pid_file;

@@ -209,9 +209,10 @@ std::string Gathering::InOrder() const {
 
 // The cursor of a list of several shards has "shard:cursor" for each that has more, with commas
 // between them.
-std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, Args words) {
+std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, std::string_view command,
+                                                  Args words) {
   std::vector<std::string_view> its(words.words().begin(), words.words().end());
-  for (size_t i = 3; i + 1 < its.size() && words.Is(0, "SESSION.LIST"); i += 2) {
+  for (size_t i = 3; i + 1 < its.size() && command == "session.list"; i += 2) {
     if (!words.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
     const std::string name = std::to_string(shard) + ":";
     std::string_view rest = its[i + 1];

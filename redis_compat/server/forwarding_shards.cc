@@ -163,7 +163,7 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
     };
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
     bytes.clear();
-    AppendCommand(bytes, Gathering::WordsFor(shard, words));
+    AppendCommand(bytes, Gathering::WordsFor(shard, command.full_name, words));
     // To flush or to revoke twice does no harm.
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (of_data) ask(kOwners, all.ExpectOwners(), true);

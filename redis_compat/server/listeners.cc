@@ -53,10 +53,17 @@ Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port,
     const bool optional = host.starts_with('-');  // this machine may lack such an address
     address.host = optional ? host.substr(1) : host;
     Result<ListenerPtr> listener = network.Listen(address, accepted);
-    if (listener)
+    if (listener) {
       listeners.push_back(*std::move(listener));
-    else if (!optional || listener.error().code != Code::kUnavailable)
-      return tl::unexpected(Describe(address, std::move(listener).error()));
+      continue;
+    }
+    const bool absent = listener.error().code == Code::kUnavailable;
+    if (absent && optional) continue;
+    Error error = Describe(address, std::move(listener).error());
+    // The files of Redis 6.0 and older have "127.0.0.1 ::1" also on machines without IPv6.
+    const bool spare = settings.bind.size() > 1 && (host == "::1" || host == "::");
+    if (!absent || !spare) return tl::unexpected(std::move(error));
+    Log(LogLevel::kWarning, "{}: going on without IPv6", error.message);
   }
   return {};
 }
@@ -71,6 +78,7 @@ Result<std::vector<ListenerPtr>> OpenListeners(
   if (!settings.unix_socket.empty()) {
     address.path = settings.unix_socket;
     address.path_mode = settings.unix_socket_mode;
+    address.path_group = settings.unix_socket_group;
     Result<ListenerPtr> listener = network.Listen(address, accepted);
     if (!listener) return tl::unexpected(Describe(address, std::move(listener).error()));
     listeners.push_back(*std::move(listener));

@@ -7,7 +7,7 @@
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
-#include "redis_compat/config/config_text.h"
+#include "redis_compat/config/config_rewrite.h"
 #include "redis_compat/server/file_limit.h"
 #include "redis_compat/server/server.h"
 #include "store/base/log.h"
@@ -79,7 +79,8 @@ Result<void> Server::ConfigRewrite() {
   if (config_file_.empty())
     return Fail(Code::kUnavailable, "The server is running without a config file");
   TRY(const std::string old_text, ReadConfigFile(config_file_));
-  TRY_VOID(ReplaceFile(config_file_, RewriteConfigText(old_text, config_)));
+  TRY(const std::string text, RewriteConfigText(old_text, config_));
+  TRY_VOID(ReplaceFile(config_file_, text));
   return replication_ == nullptr ? Result<void>()
                                  : replication_->NoteConfigured(settings().replica_of);
 }
@@ -137,7 +138,8 @@ void Server::ApplyMemoryOptions() {
 Replication::Options Server::ReplicationOptions() const {
   const Settings& now = settings();
   Replication::Options options;
-  options.auth = {now.primary_user, now.primary_password};
+  // The link between two nodes of a cluster has proven who they are.
+  if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
   options.host = now.announce_host;
   options.port = now.announce_port != 0 ? now.announce_port : now.port;
   options.backlog_bytes_max = now.backlog_bytes_max;

@@ -24,14 +24,8 @@ void Server::ResetStats() {
   if (replication_ != nullptr) replication_->feeds().ResetCounters();
 }
 
-// Takes a time that depends on nothing but the length of the given password.
 bool Server::PasswordMatches(std::string_view password) const {
-  const std::string& wanted = settings().password;
-  if (wanted.empty()) return true;
-  unsigned difference = password.size() == wanted.size() ? 0 : 1;
-  for (size_t i = 0; i < password.size(); ++i)
-    difference |= static_cast<unsigned char>(password[i] ^ wanted[i % wanted.size()]);
-  return difference == 0;
+  return settings().password.empty() || settings().password.Has(password);
 }
 
 void Server::NoteFailedLogin(const ClientState& client) {

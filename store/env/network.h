@@ -82,10 +82,11 @@ using StreamPtr = std::unique_ptr<Stream, Closer>;
 
 /// Where to listen: a TCP address, or a unix socket.
 struct ListenAddress {
-  std::string host;        // numeric or a name; "*": all IPv4, "::*": all IPv6
-  uint16_t port = 0;       // 0: any free one
-  std::string path;        // not empty: a unix socket, which replaces an old one there
-  uint32_t path_mode = 0;  // permissions of the unix socket; 0: those of the umask
+  std::string host;          // numeric or a name; "*": all IPv4, "::*": all IPv6
+  uint16_t port = 0;         // 0: any free one
+  std::string path;          // not empty: a unix socket, which replaces an old one there
+  uint32_t path_mode = 0;    // permissions of the unix socket; 0: those of the umask
+  std::string path_group{};  // name of the unix socket's group; empty: that of the process
   int backlog = 511;
   bool optional = false;  // whoever listens goes on if this machine has no such address
 };

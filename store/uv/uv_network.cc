@@ -1,5 +1,6 @@
 #include "store/uv/uv_network.h"
 
+#include <grp.h>
 #include <netdb.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -183,6 +184,20 @@ Result<int> BindTcp(const ListenAddress& address) {
   return made.Release();
 }
 
+/// Gives a unix socket its group and its mode.
+Result<void> SetAccess(const ListenAddress& address) {
+  const char* const path = address.path.c_str();
+  if (!address.path_group.empty()) {
+    const group* const found = getgrnam(address.path_group.c_str());
+    if (found == nullptr) return Fail(Code::kInvalid, "there is no group {}", address.path_group);
+    if (lchown(path, static_cast<uid_t>(-1), found->gr_gid) != 0)
+      return Fail(Code::kInvalid, "group {}: {}", address.path_group, strerror(errno));
+  }
+  if (address.path_mode != 0 && chmod(path, static_cast<mode_t>(address.path_mode)) != 0)
+    return SystemError(errno);
+  return {};
+}
+
 /// A unix socket that is bound to its path. Replaces a socket that exists there.
 Result<int> BindUnix(const ListenAddress& address) {
   const std::string& path = address.path;
@@ -197,10 +212,9 @@ Result<int> BindUnix(const ListenAddress& address) {
   if (made.fd() < 0 ||
       bind(made.fd(), reinterpret_cast<const sockaddr*>(&where), sizeof where) != 0)
     return SystemError(errno);
-  if (address.path_mode != 0 && chmod(path.c_str(), static_cast<mode_t>(address.path_mode)) != 0) {
-    const int error = errno;
+  if (const Result<void> granted = SetAccess(address); !granted) {
     unlink(path.c_str());
-    return SystemError(error);
+    return tl::unexpected(granted.error());
   }
   return made.Release();
 }

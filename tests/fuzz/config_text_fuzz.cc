@@ -1,29 +1,47 @@
 // Any text is either applied or refused with a message; what was applied, rewritten and read again
-// gives the same options.
+// gives the same options and passwords.
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "redis_compat/config/config_text.h"
+#include "redis_compat/config/config_reader.h"
+#include "redis_compat/config/config_rewrite.h"
 #include "store/base/check.h"
+#include "tests/support/idle_commands.h"
+
+namespace cloakroom {
+namespace {
+
+Result<void> Apply(const std::string& text, Config& config) {
+  const std::unique_ptr<Registry> registry = MakeIdleCommands();
+  ConfigReader reader(config, *registry,
+                      [](const Include& /*include*/) { return std::vector<ConfigFile>(); });
+  TRY_VOID(reader.Read({"a.conf", text}));
+  TRY_VOID(reader.Finish());
+  return {};
+}
+
+}  // namespace
+}  // namespace cloakroom
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;
-  const std::string_view text(reinterpret_cast<const char*>(data), size);
-  const auto no_include = [](const std::string& path) -> Result<std::string> {
-    return Fail(Code::kInvalid, "no file {}", path);
-  };
+  const std::string text(reinterpret_cast<const char*>(data), size);
   Config config;
-  const Result<void> applied = ApplyConfigText(text, no_include, config);
+  const Result<void> applied = Apply(text, config);
   if (!applied) {
     CHECK(!applied.error().message.empty());
     return 0;
   }
-  const std::string rewritten = RewriteConfigText(text, config);
+  const Result<std::string> rewritten = RewriteConfigText(text, config);
+  CHECK(rewritten.has_value());
   Config again;
-  CHECK(ApplyConfigText(rewritten, no_include, again).has_value());
+  CHECK(Apply(*rewritten, again).has_value());
   config.ForEach(
       [&](std::string_view name, const std::string& value) { CHECK(again.Get(name) == value); });
+  CHECK(again.settings().password.hashes == config.settings().password.hashes);
   return 0;
 }

@@ -61,7 +61,8 @@ MAY_INCLUDE = {
 # Families that look after the server itself may also ask the node and the cluster.
 ADMIN_FAMILIES = ["cluster", "info", "replication", "server"]
 # The one place where uv, node and server meet.
-ASSEMBLY = ["redis_compat/main.cc", "redis_compat/data_files.h", "redis_compat/data_files.cc",
+ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",
+            "redis_compat/data_files.h", "redis_compat/data_files.cc",
             "redis_compat/first_state.h", "redis_compat/first_state.cc",
             "redis_compat/merge_backups.h", "redis_compat/merge_backups.cc"]
 

@@ -42,12 +42,29 @@ TEST_F(ConfigFileTest, ReplacingKeepsModeAndLeavesNothingBehind) {
   EXPECT_FALSE(ReplaceFile(Path("no/such/folder.conf"), "x"));
 }
 
-TEST_F(ConfigFileTest, AGlobNamesSeveralFiles) {
-  Write("1.conf", "port 1");
-  Write("2.conf", "port 2\n");
-  EXPECT_EQ(ReadIncludedFiles(Path("*.conf")).value(), "port 1\nport 2\n\n");
-  EXPECT_EQ(ReadIncludedFiles(Path("*.none")).value(), "");
-  EXPECT_FALSE(ReadIncludedFiles(Path("3.conf")));
+TEST_F(ConfigFileTest, ALinkStaysALink) {
+  Write("a.conf", "port 1\n");
+  std::filesystem::create_symlink("a.conf", Path("link.conf"));
+  ASSERT_TRUE(ReplaceFile(Path("link.conf"), "port 2\n"));
+  EXPECT_TRUE(std::filesystem::is_symlink(Path("link.conf")));
+  EXPECT_EQ(ReadConfigFile(Path("a.conf")).value(), "port 2\n");
+}
+
+TEST_F(ConfigFileTest, AnIncludeNamesFiles) {
+  const auto read = [](const Include& include) {
+    const Result<std::vector<ConfigFile>> files = ReadIncludedFiles(include);
+    if (!files) return std::string("error");
+    std::string texts;
+    for (const ConfigFile& file : *files) texts += file.text + ";";
+    return texts;
+  };
+  Write("1.part", "port 1");
+  Write("2.part", "port 2");
+  EXPECT_EQ(read({Path("*.part"), ".", ""}), "port 1;port 2;");
+  EXPECT_EQ(read({Path("*.none"), ".", ""}), "");
+  EXPECT_EQ(read({Path("3.part"), ".", ""}), "error");
+  EXPECT_EQ(read({"*.part", folder_, ""}), "port 1;port 2;");
+  EXPECT_EQ(read({"2.part", ".", Path("1.part")}), "port 2;");
 }
 
 }  // namespace

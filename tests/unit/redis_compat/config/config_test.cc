@@ -178,6 +178,9 @@ TEST(ConfigTest, SaveLinesAddUp) {
   ASSERT_EQ(config.settings().persistence.save_rules.size(), 2U);
   EXPECT_EQ(config.settings().persistence.save_rules[1].after_ms, 300'000);
   EXPECT_EQ(config.settings().persistence.save_rules[1].changes, 10U);
+  EXPECT_EQ(DirectError(config, {"save", "\"\""}), "") << "quotes that no shell has removed";
+  EXPECT_EQ(config.Get("save"), "");
+  EXPECT_EQ(DirectError(config, {"save", "1 1"}), "");
   EXPECT_EQ(DirectError(config, {"save", ""}), "");
   EXPECT_TRUE(config.settings().persistence.save_rules.empty());
   for (const std::string_view bad : {"900", "0 1", "-1 1", "900 x", "900 1 3"})

@@ -26,6 +26,14 @@ TEST_F(ServerTest, OptionalAddressesMayBeAbsent) {
   EXPECT_EQ(server->listeners().size(), 1U);
 }
 
+// Debian's files for Redis 5 and 6.0 name ::1 without a minus.
+TEST_F(ServerTest, IPv6MayBeAbsentBesideOtherAddresses) {
+  network.absent_hosts = {"::1"};
+  Start({{"bind", "127.0.0.1 ::1"}});
+  ASSERT_TRUE(started.has_value());
+  EXPECT_EQ(server->listeners().size(), 1U);
+}
+
 TEST_F(ServerTest, AnAddressThatMustBeThereIsNamedWhenItIsNot) {
   network.absent_hosts = {"10.1.2.3"};
   Start({{"bind", "10.1.2.3"}});

@@ -1,0 +1,60 @@
+#include "redis_compat/command/edit_distance.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "redis_compat/command/args.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kTypedBytesMax = 64;  // no name is longer
+constexpr size_t kStemBytesMin = 7;
+
+bool Same(char a, char b) { return EqualsIgnoreCase({&a, 1}, {&b, 1}); }
+
+size_t ErrorsMax(size_t letters) { return letters <= 5 ? 1 : letters <= 12 ? 2 : 3; }
+
+/// Whether one word is the beginning of the other, and long enough to mean something.
+bool ShareStem(std::string_view a, std::string_view b) {
+  const size_t bytes = std::min(a.size(), b.size());
+  return bytes >= kStemBytesMin && EqualsIgnoreCase(a.substr(0, bytes), b.substr(0, bytes));
+}
+
+}  // namespace
+
+// Computes the table row by row. The last row is that of the whole name.
+std::vector<size_t> EditDistances(std::string_view word, std::string_view name) {
+  std::vector<size_t> before;
+  std::vector<size_t> above(word.size() + 1);
+  for (size_t i = 0; i <= word.size(); ++i) above[i] = i;
+  for (size_t n = 1; n <= name.size(); ++n) {
+    std::vector<size_t> row{n};
+    for (size_t w = 1; w <= word.size(); ++w) {
+      const bool same = Same(name[n - 1], word[w - 1]);
+      size_t least = std::min({row[w - 1] + 1, above[w] + 1, above[w - 1] + (same ? 0 : 1)});
+      if (n > 1 && w > 1 && Same(name[n - 1], word[w - 2]) && Same(name[n - 2], word[w - 1]))
+        least = std::min(least, before[w - 2] + 1);
+      row.push_back(least);
+    }
+    before = std::exchange(above, std::move(row));
+  }
+  return above;
+}
+
+std::string_view NearestName(std::string_view word, const std::vector<std::string_view>& names) {
+  std::string typed(word.substr(0, kTypedBytesMax));
+  std::replace(typed.begin(), typed.end(), '_', '-');
+  std::string_view nearest;
+  size_t fewest = SIZE_MAX;
+  for (const std::string_view name : names) {
+    const size_t errors = EditDistances(typed, name).back();
+    if (errors >= fewest || (errors > ErrorsMax(typed.size()) && !ShareStem(typed, name))) continue;
+    nearest = name;
+    fewest = errors;
+  }
+  return nearest;
+}
+
+}  // namespace cloakroom

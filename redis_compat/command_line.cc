@@ -1,0 +1,141 @@
+#include "redis_compat/command_line.h"
+
+#include <utility>
+
+#include "redis_compat/config/cluster_settings.h"
+#include "redis_compat/config/config_arguments.h"
+#include "redis_compat/config/config_file.h"
+#include "redis_compat/modules/all_modules.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr const char* kHelp =
+    "Usage: cloakroom-server [config-file | -] [--option value ...]\n"
+    "       cloakroom-server -v | --version\n"
+    "       cloakroom-server -h | --help\n"
+    "\n"
+    "A config file has one option a line, as in redis.conf; - reads it from standard input.\n"
+    "Options on the command line come after those of the file.\n"
+    "\n"
+    "To fill an empty data directory (--dir):\n"
+    "       --restore FILE               a backup, as BACKUP wrote it\n"
+    "       --merge-backup FILE --merge-backup FILE --into FILE\n"
+    "                                    makes one backup of those of several shards\n"
+    "       --restore-revoked yes        with --restore: ends the sessions of the\n"
+    "                                    backup. Otherwise sessions that were ended\n"
+    "                                    since the backup are live again\n"
+    "       --import-rdb FILE            a dump.rdb of Redis or Valkey\n"
+    "       --import-aof PATH            an append-only file: the manifest, its directory,\n"
+    "                                    or the single file of Redis 6\n"
+    "Files that a Redis has left in the directory are imported without an option.\n"
+    "\n"
+    "To go back to an earlier state, as far as the log reaches (log-keep):\n"
+    "       --recover-until TIME|SEQUENCE    a time as unix milliseconds, or in UTC as\n"
+    "                                    '2026-11-25 10:30:00'\n"
+    "\n"
+    "Tools, which run instead of the server:\n"
+    "       --export-rdb FILE            writes the state as a dump.rdb for redis-server 7, with\n"
+    "                                    --recover-until an earlier state; changes nothing else\n"
+    "       --check-log                  checks the log, and describes its contents\n"
+    "       --truncate-log-at SEQUENCE   deletes this record and all later ones\n"
+    "\n"
+    "Examples:\n"
+    "       cloakroom-server\n"
+    "       cloakroom-server /etc/cloakroom.conf --port 7000\n"
+    "       cloakroom-server --port 0 --unixsocket /run/cloakroom.sock --unixsocketperm 770\n"
+    "       cloakroom-server --requirepass secret --bind 10.0.0.1 -::1 --loglevel verbose\n";
+
+/// The absolute path of a file that may not exist yet.
+std::string AbsoluteNewPath(const std::string& path) {
+  if (path.starts_with('/')) return path;
+  return AbsolutePath(".") + "/" + path;
+}
+
+/// Removes the options of DataRequest from `arguments`, and parses them. The options of the server
+/// stay.
+Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& request) {
+  std::vector<std::string> rest;
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    const std::string& word = arguments[i];
+    if (word == "--check-log") {
+      request.check_log = true;
+      continue;
+    }
+    const bool known = word == "--restore" || word == "--restore-revoked" ||
+                       word == "--import-rdb" || word == "--import-aof" || word == "--export-rdb" ||
+                       word == "--recover-until" || word == "--truncate-log-at" ||
+                       word == "--merge-backup" || word == "--into";
+    if (!known) {
+      rest.push_back(word);
+      continue;
+    }
+    if (++i == arguments.size() || arguments[i].empty())  // such as "$FILE" that is not set
+      return Fail(Code::kInvalid, "{} needs a value", word);
+    const std::string& value = arguments[i];
+    if (word == "--restore") request.restore = AbsolutePath(value);
+    if (word == "--restore-revoked") {
+      request.restore_revoked = EqualsIgnoreCase(value, "yes");
+      if (!*request.restore_revoked && !EqualsIgnoreCase(value, "no"))
+        return Fail(Code::kInvalid, "--restore-revoked '{}', must be yes or no", value);
+    }
+    if (word == "--merge-backup") request.merge_backups.push_back(AbsolutePath(value));
+    if (word == "--into") request.merge_into = AbsoluteNewPath(value);
+    if (word == "--import-rdb") request.import_rdb = AbsolutePath(value);
+    if (word == "--import-aof") request.import_aof = AbsolutePath(value);
+    if (word == "--export-rdb") request.export_rdb = AbsoluteNewPath(value);
+    if (word == "--recover-until") {
+      Result<RecoverUntil> until = ParseRecoverUntil(value);
+      if (!until) return Fail(Code::kInvalid, "--recover-until {}", until.error().message);
+      request.until = *until;
+    }
+    int64_t number = 0;
+    if (word != "--truncate-log-at") continue;
+    if (!ParseInteger(value, number) || number <= 0)
+      return Fail(Code::kInvalid, "--truncate-log-at '{}' is no sequence number", value);
+    request.truncate_log_at = static_cast<uint64_t>(number);
+  }
+  arguments = std::move(rest);
+  return CheckDataRequest(request);
+}
+
+/// Removes the names of configuration files from `arguments`, and returns them. The first argument
+/// may be a file. The first or the last one may be "-".
+std::vector<std::string> TakeConfigPaths(std::vector<std::string>& arguments) {
+  std::vector<std::string> paths;
+  if (!arguments.empty() && (arguments[0] == "-" || !arguments[0].starts_with('-'))) {
+    paths.push_back(arguments[0]);
+    arguments.erase(arguments.begin());
+  }
+  const size_t count = arguments.size();
+  const bool is_value = count > 1 && arguments[count - 2].starts_with("--");
+  if (count > 0 && arguments.back() == "-" && !is_value) {
+    paths.emplace_back("-");
+    arguments.pop_back();
+  }
+  return paths;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arguments) {
+  auto made = std::make_unique<Invocation>();
+  Invocation& invocation = *made;
+  TRY_VOID(TakeDataRequest(arguments, invocation.data));
+  RegisterAllModules(invocation.registry);
+  ConfigReader reader(invocation.server.config, invocation.registry, ReadIncludedFiles);
+  for (const std::string& path : TakeConfigPaths(arguments)) {
+    TRY(std::string text, ReadConfigFile(path));
+    if (path != "-") invocation.server.config_file = AbsolutePath(path);
+    TRY_VOID(reader.Read({path == "-" ? "standard input" : path, std::move(text)}));
+  }
+  TRY(std::string options, ArgumentsToConfigText(arguments));
+  TRY_VOID(reader.Read({"", std::move(options)}));
+  TRY(invocation.remarks, reader.Finish());
+  TRY_VOID(CheckClusterSettings(invocation.server.config.settings()));
+  return made;
+}
+
+const char* HelpText() { return kHelp; }
+
+}  // namespace cloakroom

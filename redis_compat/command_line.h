@@ -1,0 +1,31 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/registry.h"
+#include "redis_compat/config/config_reader.h"
+#include "redis_compat/data_files.h"
+#include "redis_compat/server/server.h"
+#include "store/base/result.h"
+
+namespace cloakroom {
+
+/// What the command line asks for. It contains passwords, so it must be on the heap: core dumps
+/// contain the stack, but not the heap.
+struct Invocation {
+  Server::Options server;
+  DataRequest data;
+  Registry registry;  // all commands, under the names that the configuration gives them
+  std::vector<ConfigReader::Remark> remarks;
+};
+
+/// Reads the arguments behind the program's name, and the configuration files that they name.
+[[nodiscard]] Result<std::unique_ptr<Invocation>> ReadCommandLine(
+    std::vector<std::string> arguments);
+
+/// The text for --help.
+[[nodiscard]] const char* HelpText();
+
+}  // namespace cloakroom

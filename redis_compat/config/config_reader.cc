@@ -1,0 +1,262 @@
+#include "redis_compat/config/config_reader.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/edit_distance.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/config/config_text.h"
+#include "redis_compat/config/default_user.h"
+#include "redis_compat/config/foreign_options.h"
+#include "redis_compat/config/renamed_commands.h"
+#include "store/base/utf8.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kIncludeDepthMax = 16;
+constexpr std::string_view kBadDirective = "Bad directive or wrong number of arguments";
+constexpr std::string_view kWrongCount = "wrong number of arguments";
+constexpr std::string_view kNoComment =
+    "A comment cannot stand behind a value. Give it a line of its own, or quote a value that "
+    "begins with #";
+
+bool IsOfName(char c) {
+  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
+}
+
+/// The first name in a line, whatever stands around it.
+std::string_view NameIn(std::string_view line) {
+  const auto from = std::find_if(line.begin(), line.end(), IsOfName);
+  return {from, std::find_if_not(from, line.end(), IsOfName)};
+}
+
+/// A line as an error may show it, because errors end up in logs. The value of an unknown directive
+/// may be secret.
+std::string Shown(std::string_view line) {
+  const std::string_view name = NameIn(line);
+  const bool known = FindOption(name) != nullptr || EqualsIgnoreCase(name, "include");
+  if (known && !IsSecretOption(name)) return std::string(line);
+  return fmt::format("{} {}", name, kRedacted);
+}
+
+/// The directive that `name` is, or is near to. Empty: there is none.
+std::string_view NearestDirective(std::string_view name) {
+  std::vector<std::string_view> names = {"include", "loadmodule", "rename-command", "user"};
+  for (const Option& option : AllOptions()) {
+    names.push_back(option.name);
+    if (!option.alias.empty()) names.push_back(option.alias);
+  }
+  for (const std::string_view foreign : ForeignOptionNames()) names.push_back(foreign);
+  return NearestName(name.substr(std::min(name.find_first_not_of('-'), name.size())), names);
+}
+
+/// What may be wrong with a line that was refused. Empty: nothing is known beyond the error.
+std::string HintFor(std::string_view line) {
+  if (line.starts_with(';') || line.starts_with("//")) return "A comment begins with #";
+  const std::string_view name = NameIn(line);
+  const std::string_view meant = NearestDirective(name);
+  if (!meant.empty() && !EqualsIgnoreCase(meant, name))
+    return fmt::format("Did you mean '{}'?", meant);
+  if (HasCommentBehind(line, 1)) return std::string(kNoComment);
+  if (meant.empty()) return {};
+  if (!line.starts_with(name)) return fmt::format("The line must begin with '{}'", meant);
+  const std::string_view rest = line.substr(name.size());
+  if (rest.empty()) return fmt::format("'{}' needs a value. An empty one is written \"\"", meant);
+  const std::string_view value = Trimmed(rest);
+  if (value.size() == rest.size() || value.starts_with("= ") || value.starts_with(": "))
+    return fmt::format("Only plain blanks may stand between '{}' and its value", meant);
+  if (value.find('#') != value.npos && !IsSecretOption(name)) return std::string(kNoComment);
+  if (value.find(" ;") != value.npos || value.find(" //") != value.npos)
+    return "A comment begins with #, on a line of its own";
+  return {};
+}
+
+}  // namespace
+
+Error ConfigReader::At(const Line& line, const Error& error) {
+  std::string text = "Reading the command line";
+  if (!line.path.empty())
+    text = fmt::format("Reading the configuration file, at line {} of {}", line.number, line.path);
+  if (!line.shown.empty()) text += fmt::format("\n>>> '{}'", line.shown);
+  return {error.code, text + "\n" + error.message};
+}
+
+void ConfigReader::Note(const Line& line, LogLevel level, const std::string& text) {
+  if (!remarked_.insert(text).second) return;
+  remarks_.push_back({level, line.path.empty()
+                                 ? "Command line: " + text
+                                 : fmt::format("{}, line {}: {}", line.path, line.number, text)});
+}
+
+Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
+  std::string_view rest = file.text;
+  for (int number = 1; !rest.empty(); ++number) {
+    const std::string_view raw = NextLine(rest);
+    line_ = {file.path, number, ""};
+    if (const std::string_view fault = EncodingFault(raw); !fault.empty())
+      return tl::unexpected(At(line_, {Code::kInvalid, std::string(fault)}));
+    const std::string_view text = Trimmed(raw);
+    if (text.empty() || text[0] == '#') continue;
+    line_.shown = Shown(text);
+    std::vector<ConfigFile> included;
+    if (Result<void> done = TakeLine(text, depth, included); !done) {
+      Error& error = done.error();
+      const bool may_be_typo = error.code == Code::kInvalid && error.message != kNoComment;
+      const std::string hint = may_be_typo ? HintFor(text) : "";
+      if (!hint.empty()) error.message += "\n" + hint;
+      return tl::unexpected(At(line_, error));
+    }
+    if (!IsUtf8(text))
+      Note(line_, LogLevel::kWarning,
+           fmt::format("the encoding of {} is not UTF-8, so its bytes are taken as they are",
+                       NameIn(text)));
+    for (const ConfigFile& each : included) TRY_VOID(ReadFile(each, depth + 1));
+  }
+  return {};
+}
+
+/// Applies a line that is no comment. For an `include`, it fills `included`.
+Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
+                                    std::vector<ConfigFile>& included) {
+  const std::optional<std::vector<std::string>> split = SplitWords(text);
+  if (!split) return Fail(Code::kInvalid, "Unbalanced quotes in configuration line");
+  const Words words = *split;
+  if (words.empty()) return {};
+  const auto is = [words](std::string_view name) { return EqualsIgnoreCase(words[0], name); };
+  if (is("sentinel"))
+    return Fail(Code::kUnavailable,
+                "Running as a Sentinel is not supported: this line is for redis-sentinel");
+  if (words.size() < 2 || (words.size() > 2 && words[1] == "="))
+    return Fail(Code::kInvalid, kBadDirective);
+  if (is("rename-command")) return TakeRename(words);
+  if (is("loadmodule")) {
+    loads_module_ = true;
+    Note(line_, LogLevel::kWarning,
+         fmt::format("loadmodule {} has no effect: there are no modules", words[1]));
+    return {};
+  }
+  const Option* const option = FindOption(words[0]);
+  if (option == nullptr && !is("user") && !is("include") && WhyForeign(words[0]).empty())
+    return TakeOther(words);
+  // An option with several values would take the words of a comment for values.
+  if (HasCommentBehind(text, 2)) return Fail(Code::kInvalid, kNoComment);
+  if (option != nullptr) return TakeOption(*option, words);
+  if (is("user")) return TakeUser(words);
+  if (!is("include")) {
+    Note(line_, LogLevel::kNotice,
+         fmt::format("{} has no effect: {}", words[0], WhyForeign(words[0])));
+    return {};
+  }
+  if (words.size() != 2) return Fail(Code::kInvalid, kWrongCount);
+  if (depth == kIncludeDepthMax)
+    return Fail(Code::kInvalid, "include goes deeper than {} files", kIncludeDepthMax);
+  TRY(included, read_include_({words[1], config_.settings().dir, line_.path}));
+  return {};
+}
+
+Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
+  const std::optional<std::string> substitute =
+      words.size() == 2 ? SubstituteValue(option, words[1]) : std::nullopt;
+  if (substitute) {
+    TRY_VOID(config_.Direct(std::vector{words[0], *substitute}));
+    Note(line_, LogLevel::kWarning,
+         fmt::format("{} '{}' is taken as '{}'", words[0], words[1], *substitute));
+    return {};
+  }
+  refusals_.erase(&option);
+  Result<void> done = config_.Direct(words);
+  if (!done && done.error().code == Code::kUnavailable && (option.flags & kOnlyDefault) != 0) {
+    if ((option.flags & kProtection) != 0) {
+      done.error().message += ". The server does not start without protection that is asked for";
+      refusals_.emplace(&option, At(line_, done.error()));
+    } else {
+      Note(line_, LogLevel::kWarning,
+           fmt::format("{} '{}' has no effect: the server behaves as with '{}'", words[0],
+                       fmt::join(words.subspan(1), " "), option.default_text));
+    }
+    return {};
+  }
+  if (done && (option.flags & kOnlyDefault) != 0)
+    Note(line_, LogLevel::kNotice,
+         fmt::format("{} has no effect: it is always '{}' here", words[0], option.default_text));
+  if (done && (option.flags & kNoEffect) != 0)
+    Note(line_, LogLevel::kNotice, fmt::format("{} has no effect here", words[0]));
+  if (option.name == "acl-pubsub-default") channels_default_given_ = true;
+  return done;
+}
+
+Result<void> ConfigReader::TakeUser(Words words) {
+  TRY(DefaultUser user, ReadUserLine(words));
+  user_ = line_;
+  user_has_password_ = !user.passwords.empty();
+  user_names_channels_ = user.names_channels;
+  config_.DirectDefaultUser(std::move(user.passwords));
+  return {};
+}
+
+Result<void> ConfigReader::TakeRename(Words words) {
+  if (words.size() != 3)
+    return Fail(Code::kInvalid, "{}: rename-command takes a command, and a new name or \"\"",
+                kWrongCount);
+  TRY(const std::string remark, RenameCommand(words[1], words[2], registry_));
+  if (!remark.empty()) Note(line_, LogLevel::kWarning, remark);
+  if (!replicate_renamed_ && registry_.IsRenamed("replicate")) replicate_renamed_ = line_;
+  return {};
+}
+
+/// Takes the option of a module, and refuses any other line.
+Result<void> ConfigReader::TakeOther(Words words) {
+  const std::string& name = words[0];
+  const bool is_bundled = IsOfBundledModule(name);
+  const bool is_dotted = name.find('.') != name.npos;  // module.option
+  // "ts-port" is a misspelled tls-port.
+  if ((!is_bundled && !is_dotted) || NameIn(name) != name || !NearestDirective(name).empty())
+    return Fail(Code::kInvalid, kBadDirective);
+  if (!is_bundled && !needs_module_)
+    needs_module_ = At(line_, {Code::kInvalid, std::string(kBadDirective)});
+  Note(line_, LogLevel::kNotice, fmt::format("{} has no effect: there are no modules", name));
+  return {};
+}
+
+/// Compares the line of the default user with the options that concern this user.
+Result<void> ConfigReader::CheckUser() {
+  if (!user_) return {};
+  if (!user_names_channels_) {
+    if (channels_default_given_ && config_.Get("acl-pubsub-default") == "resetchannels")
+      return tl::unexpected(At(*user_, {Code::kUnavailable,
+                                        "A default user without all channels (&*) is not "
+                                        "supported, and acl-pubsub-default gives it none"}));
+    Note(*user_, LogLevel::kWarning, "the default user may use all channels, as in Redis 6.0");
+  }
+  const std::string& required = config_.value(*FindOption("requirepass")).text;
+  if (required.empty()) return {};
+  if (!user_has_password_)
+    Note(*user_, LogLevel::kWarning, "nopass has no effect: requirepass asks for a password");
+  else if (!config_.settings().password.Has(required))
+    Note(*user_, LogLevel::kWarning,
+         "requirepass has no effect: this line gives the default user another password");
+  return {};
+}
+
+Result<std::vector<ConfigReader::Remark>> ConfigReader::Finish() {
+  if (needs_module_ && !loads_module_) return tl::unexpected(*needs_module_);
+  if (!refusals_.empty()) {
+    std::vector<std::string_view> all;
+    all.reserve(refusals_.size());
+    for (const auto& [option, error] : refusals_) all.push_back(error.message);
+    return Fail(Code::kUnavailable, "{}", fmt::join(all, "\n"));
+  }
+  TRY_VOID(CheckUser());
+  if (replicate_renamed_ && config_.settings().cluster.enabled)
+    return tl::unexpected(
+        At(*replicate_renamed_, {Code::kUnavailable,
+                                 "Renaming REPLICATE is not supported in a cluster, whose nodes "
+                                 "need it"}));
+  return std::move(remarks_);
+}
+
+}  // namespace cloakroom

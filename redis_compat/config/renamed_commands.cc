@@ -1,0 +1,92 @@
+#include "redis_compat/config/renamed_commands.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/command/edit_distance.h"
+#include "redis_compat/config/config_text.h"
+
+namespace cloakroom {
+namespace {
+
+// Commands of Redis and Valkey that may be missing here. A file may rename them. Any other unknown
+// name is a typing error, which would leave the command open that was meant.
+constexpr std::string_view kCommandsOfRedis =
+    "acl arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
+    "armget armset arnext arop arring arscan arseek arset asking bitcount bitfield "
+    "bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin "
+    "clusterscan commandlog delex delifeq digest fcall fcall_ro function geoadd geodist "
+    "geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
+    "geosearchstore getbit hexpire hexpireat hexpiretime hgetdel hgetex host: hotkeys "
+    "hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx latency lcs lindex "
+    "linsert llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim migrate "
+    "module msetex pfadd pfcount pfdebug pfmerge pfselftest post psync replconf "
+    "restore-asking rpop rpoplpush rpush rpushx setbit sflush sort sort_ro stralgo sync "
+    "trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem "
+    "vsetattr vsim xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup "
+    "xidmprecord xinfo xlen xnack xpending xrange xread xreadgroup xrevrange xsetid xtrim "
+    "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount "
+    "zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore "
+    "zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex "
+    "zrevrangebyscore zrevrank zscan zscore zunion zunionstore";
+
+// Commands of Redis, each with a command of Cloakroom that gives a client the same power.
+constexpr std::pair<std::string_view, std::string_view> kSamePower[] = {
+    {"bgsave", "BACKUP"}, {"migrate", "COPYOUT"}, {"psync", "REPLICATE"}, {"replicaof", "PROMOTE"},
+    {"save", "BACKUP"},   {"slaveof", "PROMOTE"}, {"sync", "REPLICATE"},
+};
+
+/// Whether a Redis or this server would know the name after the renamings so far.
+bool IsTaken(std::string_view name, const Registry& registry) {
+  if (registry.Find(name) != nullptr || registry.OriginalName(name)) return true;
+  const std::vector<std::string_view> others = NamesIn(kCommandsOfRedis);
+  return !registry.IsRenamed(name) &&
+         std::any_of(others.begin(), others.end(),
+                     [name](std::string_view other) { return EqualsIgnoreCase(other, name); });
+}
+
+tl::unexpected<Error> NoSuchCommand(std::string_view name, const Registry& registry) {
+  constexpr std::string_view kMessage = "No such command in rename-command";
+  if (registry.IsRenamed(name))
+    return Fail(Code::kInvalid, "{}: an earlier line has renamed '{}'", kMessage, name);
+  if (const size_t end = name.find_first_of("| "); end != name.npos)
+    return Fail(Code::kUnavailable, "Renaming a subcommand is not supported, only all of '{}'",
+                name.substr(0, end));
+  std::vector<std::string_view> names;
+  for (const auto& command : registry.commands()) names.push_back(command->spec->name);
+  for (const std::string_view other : NamesIn(kCommandsOfRedis)) names.push_back(other);
+  const std::string_view meant = NearestName(name, names);
+  if (meant.empty()) return Fail(Code::kInvalid, kMessage);
+  return Fail(Code::kInvalid, "{}: '{}'. Did you mean '{}'?", kMessage, name, meant);
+}
+
+}  // namespace
+
+Result<std::string> RenameCommand(std::string_view name, std::string_view new_name,
+                                  Registry& registry) {
+  if (!IsTaken(name, registry)) return NoSuchCommand(name, registry);
+  if (EqualsIgnoreCase(name, new_name)) return {};
+  if (IsTaken(new_name, registry))
+    return Fail(Code::kInvalid, "Target command name already exists");
+  const std::string original(registry.OriginalName(name).value_or(name));
+  if (IsSentByNodes(new_name) && !EqualsIgnoreCase(new_name, original))
+    return Fail(Code::kInvalid, "Target command name is reserved for the nodes of a cluster");
+  const bool exists = registry.Find(name) != nullptr;
+  registry.Rename(name, new_name);
+
+  std::string remark;
+  if (!exists) remark = fmt::format("rename-command {}: there is no such command here", original);
+  for (const auto& [of_redis, ours] : kSamePower)
+    if (EqualsIgnoreCase(original, of_redis) && !registry.IsRenamed(ours))
+      remark = fmt::format("rename-command {}: {} can do the same, unless it is renamed too",
+                           original, ours);
+  if (EqualsIgnoreCase(original, "auth") || EqualsIgnoreCase(original, "replicate"))
+    remark =
+        fmt::format("rename-command {}: replicas that send it cannot follow this server", original);
+  return remark;
+}
+
+}  // namespace cloakroom
