@@ -15,8 +15,8 @@ constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have 
 
 }  // namespace
 
-ImageEncoder::ImageEncoder(const ImageHeader& header, int zstd_level)
-    : time_(header.time_ms), out_(EncodeImageHeader(header)) {
+ImageEncoder::ImageEncoder(const ImageHeader& header, bool has_field_deadlines, int zstd_level)
+    : time_(header.time_ms), out_(EncodeImageHeader(header, has_field_deadlines)) {
   salt_ = ImageSalt(out_);
   if (zstd_level != 0) packer_.emplace(zstd_level);
 }

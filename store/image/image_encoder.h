@@ -17,7 +17,7 @@ namespace cloakroom {
 class ImageEncoder final : public CaptureSink {
  public:
   /// `zstd_level` 0: blocks are not compressed.
-  ImageEncoder(const ImageHeader& header, int zstd_level);
+  ImageEncoder(const ImageHeader& header, bool has_field_deadlines, int zstd_level);
 
   /// Ends the image: writes the last block and the end.
   void Finish();

@@ -6,6 +6,7 @@
 
 #include "store/image/image_encoder.h"
 #include "store/image/image_format.h"
+#include "store/keyspace/hash_value.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/keyspace_capture.h"
 
@@ -26,7 +27,8 @@ class ImageScan {
   /// must outlive it.
   ///   header  names the newest record, and a time that is not before that record's or any Sweep's
   ImageScan(Keyspace& keys, const ImageHeader& header, const Options& options)
-      : encoder_(header, options.zstd_level), capture_(keys, header.time_ms, encoder_) {}
+      : encoder_(header, keys.AnyFieldHasDeadline(kBeforeAllDeadlines), options.zstd_level),
+        capture_(keys, header.time_ms, encoder_) {}
 
   /// Scans about `units` entries, elements or KiB of large strings, about 1 us each. True: the
   /// whole image, with its end, is in the output.

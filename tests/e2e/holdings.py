@@ -47,6 +47,7 @@ class Holdings(unittest.TestCase):
     def store_keys(self, client: Connection, name: str) -> None:
         call_all(client, [("SET", f"string {name}", name, "EX", DAY_S),
                           ("HSET", f"hash {name}", "name", name), ("SADD", f"set {name}", name),
+                          ("HSETEX", f"hash {name}", "EX", DAY_S, "FIELDS", 1, "code", 1),
                           ("SELECT", 3), ("SET", name, "in 3"), ("SELECT", 0)])
         self.ends[f"string {name}"] = client.call("PEXPIRETIME", f"string {name}")
 
@@ -96,6 +97,10 @@ class Holdings(unittest.TestCase):
                 [name.encode(), name.encode(), [name.encode()], -1, b"OK", b"in 3", b"OK"])
         for key, end in self.ends.items():
             self.assert_near(client.call("PEXPIRETIME", key), end)
+            lasting, code = client.call("HPEXPIRETIME", key.replace("string", "hash", 1),
+                                        "FIELDS", 2, "name", "code")
+            self.assertEqual(lasting, -1)
+            self.assert_near(code, end)
 
     def check_sessions(self, client: Connection) -> None:
         for token, wanted in self.sessions.items():
