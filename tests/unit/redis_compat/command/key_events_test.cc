@@ -70,13 +70,13 @@ class KeyEventsTest : public ::testing::Test {
 
 TEST_F(KeyEventsTest, TheKeyspaceIsObservedOnlyWhileAClassNeedsIt) {
   EXPECT_EQ(shard.keys().event_observer(), nullptr);
-  for (const char* letters : {"x", "KE", "KEg$mn"}) {
+  for (const char* letters : {"x", "KE", "KEs$mn"}) {
     events.set_classes(*ParseEventClasses(letters));
     EXPECT_EQ(shard.keys().event_observer(), nullptr) << letters;
     EXPECT_FALSE(events.HasExpiryListeners());
   }
   EXPECT_NE(events.ListFor(reply), nullptr);
-  for (const char* letters : {"Ex", "Ke", "Ed", "KEA"}) {
+  for (const char* letters : {"Ex", "Ke", "Ed", "Kh", "Kg", "KEA"}) {
     events.set_classes(*ParseEventClasses(letters));
     EXPECT_EQ(shard.keys().event_observer(), &events) << letters;
   }

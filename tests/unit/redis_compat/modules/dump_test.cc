@@ -146,11 +146,6 @@ TEST_F(DumpTest, RefusesWhatIsNoValue) {
 TEST_F(DumpTest, NamesUnsupportedTypes) {
   EXPECT_EQ(Run("RESTORE", "a", "0", Payload(RdbBytes{}.Byte(1).Length(1).String("x"))),
             "-ERR values of type list are not supported\r\n");
-  EXPECT_EQ(
-      Run("RESTORE", "a", "0",
-          Payload(RdbBytes{}.Byte(24).Int<int64_t>(5).Length(1).Length(1).String("f").String("v"),
-                  12)),
-      "-ERR hash fields with a deadline of their own are not supported\r\n");
 }
 
 // Keys can be moved from Redis 7.2 to 8 and from Valkey.
