@@ -72,7 +72,7 @@ class DumpTest(InFolder):
         client = self.restart("--import-rdb", self.folder + "/dump.rdb")
         self.assertEqual(client.call("GET", "old"), b"1", "unless it is named")
 
-    def test_fields_that_would_live_for_ever_are_refused_or_left_out(self):
+    def test_fields_keep_their_deadlines(self):
         def text(word):
             return bytes([len(word)]) + word
 
@@ -82,12 +82,9 @@ class DumpTest(InFolder):
             b"REDIS0012" + bytes([24]) + text(b"h") + far + bytes([2])
             + bytes([1]) + text(b"short") + text(b"1") + bytes([0]) + text(b"long") + text(b"2")
             + bytes([255]) + bytes(8))
-        code, said = tool(self.folder, "--port", servers.free_port())
-        self.assertEqual(code, 1, said)
-        self.assertIn("1 hash fields with a deadline of their own, the first in key ...", said)
-        client = self.start("--import-other-types", "skip")
-        self.assertEqual(client.call("HGETALL", "h"), [b"long", b"2"])
-        self.assertIn("Left out: 1 hash fields", self.server.log())
+        client = self.start()
+        self.assertEqual(client.call("HPEXPIRETIME", "h", "FIELDS", 2, "short", "long"),
+                         [4102444800000, -1])
 
     def test_functions_and_data_of_modules_are_refused_or_left_out(self):
         with servers.redis() as redis:
