@@ -13,54 +13,14 @@
 
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
-#include "store/base/number.h"
 #include "store/image/image_files.h"
-#include "store/image/rdb_reader.h"
 #include "store/image/recovery.h"
+#include "store/node/dump_file.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDumpHeadBytes = 4096;
 constexpr int64_t kCopiedWithinS = 60;
-
-/// Reads when a dump file was saved. The file has that time before its first key.
-class SavedTime final : public RdbSink {
- public:
-  Result<void> Aux(std::string_view name, std::string_view value) override {
-    int64_t seconds = 0;
-    if (name == "ctime" && ParseInteger(value, seconds) && seconds > 0) seconds_ = seconds;
-    return {};
-  }
-  Result<void> Begin(const RdbKey& /*key*/) override { return StopReading(); }
-  Result<void> Part(std::span<const std::string_view> /*words*/) override { return StopReading(); }
-  Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
-                                 TimeMs /*deadline*/) override {
-    return StopReading();
-  }
-  Result<void> End() override { return StopReading(); }
-  Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override {
-    return StopReading();
-  }
-
-  /// Unix seconds. 0: the file has no time.
-  [[nodiscard]] int64_t seconds() const { return seconds_; }
-
- private:
-  static Result<void> StopReading() { return Fail(Code::kUnavailable, "no more is wanted"); }
-  int64_t seconds_ = 0;
-};
-
-Result<int64_t> ReadSavedTime(Disk& disk, const std::string& path) {
-  TRY(const DiskFilePtr file, disk.OpenNow(path, Disk::Mode::kRead));
-  std::string head(kDumpHeadBytes, '\0');
-  TRY(const size_t got, file->ReadNow(0, head));
-  SavedTime time;
-  RdbReader reader(time);
-  // Errors are reported when the whole file is read.
-  static_cast<void>(reader.Feed(std::string_view(head).substr(0, got)));
-  return time.seconds();
-}
 
 struct LastChange {
   int64_t seconds = 0;  // unix time of the file system
@@ -88,8 +48,9 @@ Result<std::string_view> PreferDump(Disk& disk, const std::string& dump, const A
                                     bool wants_log) {
   TRY(const LastChange last, FindLastChange(files.parts));
   if (last.size_bytes == 0) return "that is empty";
-  TRY(const int64_t saved, ReadSavedTime(disk, dump));
-  if (saved > last.seconds) return "that has not changed since the dump was saved";
+  TRY(const DumpHead head, ReadDumpHead(disk, dump));
+  if (head.is_own) return "the dump is of this server, which came after the Redis";
+  if (head.saved_s > last.seconds) return "that has not changed since the dump was saved";
   TRY(const LastChange copied, FindLastChange({dump}));
   const bool at_once = last.seconds - copied.seconds <= kCopiedWithinS;
   return !wants_log && at_once ? "appendonly is no, and both files are of one time" : "";
@@ -144,10 +105,24 @@ Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   return Fail(Code::kInvalid, "--restore: there is no image in the directory {}", path);
 }
 
-}  // namespace
+/// Has a dump file with an image restored as a backup, which brings its sessions back. Has any
+/// other dump file imported, even if --restore names it.
+Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState& first) {
+  const std::string path = first.backup.empty() ? first.dump : first.backup;
+  if (path.empty()) return {};
+  const Result<DumpHead> head = ReadDumpHead(disk, path);
+  if (!head || !head->is_dump) return {};  // whoever loads the file says what is wrong with it
+  first.backup.clear();
+  first.dump = path;
+  if (!head->has_image) return {};
+  Log(LogLevel::kNotice, "Restoring {}, a dump file with sessions", path);
+  first.dump.clear();
+  first.backup = directory + "/image-of-dump.tmp";
+  first.backup_is_copy = true;
+  return ExtractImage(disk, path, first.backup);
+}
 
-Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
-                                  const DataRequest& request) {
+Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataRequest& request) {
   const Persistence::Options& kept = settings.persistence;
   TRY(const bool empty, HasNoState(disk, kept.directory, kept.directory + "/" + kept.log_name));
   bool named = false;
@@ -186,6 +161,15 @@ Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
   if (has_dump && first.dump.empty()) Log(LogLevel::kNotice, "{} is ignored: {}", dump, reason);
   if (log && *log && first.commands.empty())
     Log(LogLevel::kNotice, "{} is ignored: {}", (*log)->path, reason);
+  return first;
+}
+
+}  // namespace
+
+Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
+                                  const DataRequest& request) {
+  TRY(FirstState first, ChooseFiles(disk, settings, request));
+  TRY_VOID(ReadDumpAsItIs(disk, settings.persistence.directory, first));
   return first;
 }
 

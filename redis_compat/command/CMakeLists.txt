@@ -14,6 +14,7 @@ cloakroom_library(command
     error_reply.cc
     glob.cc
     key_events.cc
+    latency.cc
     pubsub.cc
     queue_probe.cc
     redirection.cc

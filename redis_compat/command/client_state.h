@@ -40,6 +40,8 @@ struct ClientState {
   bool decides_expiry = false;       // a Redis that is followed: it deletes what has expired
   std::optional<TimeMs> lag_max_ms;  // CLIENT MAX-LAG; nullopt: replica-max-lag holds
   bool monitor = false;
+  bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
+  bool takes_dump = false;        // it has sent SYNC
   ReplyMode reply_mode = ReplyMode::kOn;
 
   // In a cluster

@@ -233,10 +233,8 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   ++counters.commands;
   ++command.stats.calls;
   command.stats.usec += static_cast<uint64_t>(duration_us);
-  if (duration_us > counters.longest_us) [[unlikely]] {
-    counters.longest_us = duration_us;
-    counters.longest = &command;
-  }
+  if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
+    NoteDuration(command, duration_us);
   Observe(client, db, args, command, duration_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts->EndCall();

@@ -17,6 +17,7 @@
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/undelivered_token.h"
+#include "store/base/function_ref.h"
 #include "store/node/shard.h"
 
 namespace cloakroom {
@@ -32,6 +33,8 @@ struct ScriptCall {
   bool reads_only = false;  // the script may not call commands that write
 };
 
+class LatencyEvents;
+class LatencyHistograms;
 class RemoteListeners;
 
 /// Executes commands. It finds the command, checks arity, authentication, MULTI and pause, and
@@ -176,6 +179,10 @@ class Dispatcher {
   [[nodiscard]] Result<void> MakeRoomForQueue(ClientState& client);
   /// Executes the client's queue as one record, writes the reply of EXEC, and ends MULTI.
   Result<void> ExecuteQueue(ClientState& client, Reply& reply);
+  /// Calls `change`, which gives this server another role. No record may be open then. So within a
+  /// transaction, the commands before and after it have a record each.
+  [[nodiscard]] Result<void> ChangeRole(const ClientState& client,
+                                        FunctionRef<Result<void>()> change);
 
   // For the scripting family.
 
@@ -205,6 +212,8 @@ class Dispatcher {
     const Command* longest = nullptr;    // the slowest command
   };
   [[nodiscard]] const Counters& counters() const;
+  [[nodiscard]] LatencyEvents& latency_events();
+  [[nodiscard]] const LatencyHistograms& latency_histograms() const;
   /// Counts an error reply that the server has sent by itself, such as a protocol error.
   void CountError(std::string_view reply);
   /// CONFIG RESETSTAT: resets these counters, those of lookups, and those of each command.

@@ -9,6 +9,7 @@
 
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/key_events.h"
+#include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/watch.h"
 
@@ -60,6 +61,8 @@ struct Dispatcher::Impl {
   std::string dropped;   // the reply to a command of a primary, which gets none
   LookupCounters lookups;
   Counters counters;
+  LatencyEvents latency_events;
+  LatencyHistograms latency_histograms;
   // One reading of the clock ends a command and starts the next. The first command after a Prepare
   // takes a reading of its own, because other work of the turn lies between.
   int64_t last_reading_us = 0;
@@ -120,6 +123,7 @@ struct Dispatcher::Impl {
   void Queue(ClientState& client, Args args, const Command& command, std::string& out);
   void Call(ClientState& client, Args args, const Command& command, const Prepared& prepared,
             std::string& out);
+  void NoteDuration(const Command& command, int64_t duration_us);
   void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
                int64_t duration_us);
   static void SetClock(const CommandContext& ctx, std::string_view key);

@@ -1,4 +1,4 @@
-// What INFO, SLOWLOG and MONITOR show of commands.
+// What INFO, LATENCY, SLOWLOG and MONITOR show of commands.
 
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/dispatcher_impl.h"
@@ -32,6 +32,22 @@ void Dispatcher::Impl::CountError(std::string_view reply) {
     ++it->second;
   else
     counters.errors.emplace(word, 1);
+}
+
+void Dispatcher::Impl::NoteDuration(const Command& command, int64_t duration_us) {
+  if (duration_us > counters.longest_us) {
+    counters.longest_us = duration_us;
+    counters.longest = &command;
+  }
+  latency_histograms.Add(command, duration_us);
+  if (latency_events.IsLong(duration_us))
+    latency_events.Add((command.spec->flags & kFast) != 0 ? "fast-command" : "command", duration_us,
+                       clock.WallMs() / 1000);
+}
+
+LatencyEvents& Dispatcher::latency_events() { return impl_->latency_events; }
+const LatencyHistograms& Dispatcher::latency_histograms() const {
+  return impl_->latency_histograms;
 }
 
 void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
@@ -70,6 +86,7 @@ void Dispatcher::ResetStats() {
   impl_->counters.expired_fields_before = counted.expired_fields;
   impl_->counters.freed_before = counted.freed_detached;
   impl_->lookups = {};
+  impl_->latency_histograms.Reset();
   impl_->shard.evictor().ResetCounters();
   for (const auto& command : impl_->registry.commands()) {
     command->stats = {};

@@ -70,6 +70,7 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
   Forget(client);  // before the commands run: they must not break the transaction's own watches
   client.in_exec = true;
   impl_->shard.OpenRecord();
+  const bool was_following = impl_->shard.following();
   static_cast<void>(reply.Array(queued.size()));
   std::vector<std::string_view> words;
   for (const std::vector<std::string>& command_words : queued) {
@@ -77,11 +78,26 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
     const Args args(words);
     const Command* command = impl_->registry.Resolve(args);
     CHECK(command != nullptr);  // it was found when it was queued
-    impl_->Call(client, args, *command, Prepared{}, reply.out());
+    // An earlier command of the queue may have made this server a replica.
+    std::optional<Error> refusal;
+    if (!was_following && impl_->shard.following()) [[unlikely]]
+      refusal = impl_->RoleRefusal(client, args, *command);
+    if (refusal)
+      impl_->Refuse(client, command, *std::move(refusal), reply.out());
+    else
+      impl_->Call(client, args, *command, Prepared{}, reply.out());
   }
   impl_->shard.CloseRecord();
   client.in_exec = false;
   return {};
+}
+
+Result<void> Dispatcher::ChangeRole(const ClientState& client, FunctionRef<Result<void>()> change) {
+  if (!client.in_exec) return change();
+  impl_->shard.CloseRecord();
+  Result<void> changed = change();
+  impl_->shard.OpenRecord();
+  return changed;
 }
 
 }  // namespace cloakroom

@@ -112,6 +112,9 @@ enum class PauseMode : uint8_t { kOff, kWrite, kAll };
 /// on disk. No image is saved if the log on disk holds the whole state.
 enum class ShutdownSave : uint8_t { kAsConfigured, kYes, kNo };
 
+/// What a save writes: an image, or also the dump file that dbfilename names.
+enum class SaveOf : uint8_t { kImage, kImageAndDump };
+
 /// What commands can ask of the server process. Server implements it, and FakeServerControl stands
 /// in for it in tests.
 class ServerControl {
@@ -168,13 +171,15 @@ class ServerControl {
   [[nodiscard]] virtual PersistenceStatus persistence_status() const = 0;
   /// Whether an image or a backup is under way. Only one can be at a time.
   [[nodiscard]] virtual bool IsSaving() const = 0;
-  /// Begins an image.
+  /// Begins a save.
   ///   returns  the number of the job, for SaveResult
   ///   errors   kSaving       an image or a backup is under way
   ///            kUnavailable  there is no disk
-  [[nodiscard]] virtual Result<uint64_t> BeginSave() = 0;
-  /// Begins an image, at once or when the one under way has ended. Returns whether it was at once.
-  [[nodiscard]] virtual Result<bool> ScheduleSave() = 0;
+  [[nodiscard]] virtual Result<uint64_t> BeginSave(SaveOf what) = 0;
+  /// Begins a save, at once or when the one under way has ended. Returns whether it was at once.
+  [[nodiscard]] virtual Result<bool> ScheduleSave(SaveOf what) = 0;
+  /// Sends the client a dump file, and then closes its connection.
+  virtual void SendDump(ClientState& client) = 0;
   /// Begins a backup in a file of backup-dir.
   ///   name     the name of the file; if `keep` is not 0, a pattern as DatedName reads it
   ///   keep     once the backup is safe, all but the newest `keep` files of the pattern are removed

@@ -74,7 +74,7 @@ struct Settings {
   int shutdown_timeout_s = 0;
 
   Persistence::Options persistence;
-  std::string dump_file;  // dbfilename: the dump to import if the directory is empty
+  std::string dump_file;  // dbfilename: what BGSAVE writes, and an empty directory imports
   std::string redis_log;  // appendfilename: the Redis log to import if `dir` is empty
   bool import_skips_other_types = false;
   bool dumps_for_valkey = false;  // rdb-dialect
@@ -95,6 +95,7 @@ struct Settings {
   uint32_t event_classes = 0;  // notify-keyspace-events: bits of EventClass
 
   int64_t slow_log_threshold_us = 0;  // negative: no slow log
+  int64_t latency_threshold_ms = 0;   // latency-monitor-threshold; 0: off
   TimeMs busy_reply_ms = 0;
   uint64_t script_bytes_max = 0;
   uint64_t slow_log_entries_max = 0;

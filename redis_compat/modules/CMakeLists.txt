@@ -37,10 +37,12 @@ cloakroom_library(modules
     info_replication.cc
     info_sessions.cc
     keys.cc
+    latency.cc
     lcs.cc
     memory.cc
     memory_doctor.cc
     memory_figures.cc
+    module.cc
     object.cc
     persistence.cc
     promote.cc
@@ -61,5 +63,6 @@ cloakroom_library(modules
     sets.cc
     slowlog.cc
     strings.cc
+    sync.cc
     transactions.cc
   DEPS command logins types keyspace topology op image base)

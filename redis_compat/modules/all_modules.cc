@@ -15,6 +15,9 @@ void RegisterAllModules(Registry& registry) {
   RegisterDump(registry);
   RegisterDebug(registry);
   RegisterMemory(registry);
+  RegisterLatency(registry);
+  RegisterModule(registry);
+  RegisterSync(registry);
   RegisterPersistence(registry);
   RegisterReplication(registry);
   RegisterPromote(registry);

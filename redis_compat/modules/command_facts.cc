@@ -68,11 +68,14 @@ constexpr TipFacts kTipFacts[] = {
     {"request_policy:all_nodes response_policy:agg_sum nondeterministic_output", "slowlog|len"},
     {"request_policy:all_nodes nondeterministic_output", "slowlog|get"},
     {"request_policy:all_nodes response_policy:all_succeeded",
-     "config|set script|flush script|load slowlog|reset"},
+     "config|set script|flush script|load slowlog|reset latency|reset"},
     {"request_policy:all_shards response_policy:one_succeeded", "script|kill"},
     {"request_policy:all_shards response_policy:agg_logical_and", "script|exists"},
+    {"nondeterministic_output request_policy:all_nodes response_policy:special",
+     "latency|doctor latency|graph latency|histogram latency|history latency|latest"},
+    {"request_policy:all_shards response_policy:agg_min", "wait waitaof"},
     {"nondeterministic_output",
-     "client|info client|list cluster|bumpepoch cluster|count-failure-reports "
+     "lastsave client|info client|list cluster|bumpepoch cluster|count-failure-reports "
      "cluster|getkeysinslot cluster|info cluster|links cluster|nodes cluster|replicas "
      "cluster|shards cluster|slaves cluster|slots dump hpttl hrandfield hscan httl "
      "object|encoding "
@@ -80,7 +83,8 @@ constexpr TipFacts kTipFacts[] = {
     {"request_policy:all_shards response_policy:all_succeeded",
      "flushall flushdb memory|purge ping"},
     {"nondeterministic_output_order",
-     "command command|docs command|info command|list hgetall hkeys hvals sdiff sinter smembers "
+     "module|list command command|docs command|info command|list hgetall hkeys hvals sdiff sinter "
+     "smembers "
      "sunion"},
     {"request_policy:multi_shard", "mget"},
     {"request_policy:multi_shard response_policy:agg_sum", "del exists touch unlink"},

@@ -47,13 +47,15 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
 
 /// How the command uses the key at word `i`.
 std::string_view UseOf(const Target& target, size_t i) {
-  if (target.command->full_name == "set") {
-    const auto words = target.words.From(std::min<size_t>(3, target.words.size()));
-    const bool get = std::any_of(words.begin(), words.end(), [](std::string_view word) {
-      return EqualsIgnoreCase(word, "GET");
-    });
-    return get ? "RW access update" : "OW update";
-  }
+  const auto has_word = [&target](size_t from, std::string_view wanted) {
+    const auto words = target.words.From(std::min(from, target.words.size()));
+    return std::any_of(words.begin(), words.end(),
+                       [wanted](std::string_view word) { return EqualsIgnoreCase(word, wanted); });
+  };
+  const std::string_view name = target.command->spec->name;
+  if (name == "set") return has_word(3, "GET") ? "RW access update" : "OW update";
+  if (name == "bitfield")
+    return has_word(2, "SET") || has_word(2, "INCRBY") ? "RW access update" : "RO access";
   std::string_view use;
   for (const KeySpec& spec : KeySpecsOf(*target.command))
     if (i >= static_cast<size_t>(spec.begin)) use = spec.flags;

@@ -30,6 +30,7 @@ constexpr Section kSections[] = {
     {"modules", true, InfoModules},
     {"commandstats", false, InfoCommandStats},
     {"errorstats", true, InfoErrorStats},
+    {"latencystats", false, InfoLatencyStats},
     {"cluster", true, InfoCluster},
     {"keyspace", true, InfoKeyspace},
     {"sessions", true, InfoSessions},

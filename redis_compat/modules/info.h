@@ -57,6 +57,7 @@ void InfoCpu(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoModules(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoCommandStats(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoErrorStats(CommandContext& ctx, const Facts& facts, InfoText& info);
+void InfoLatencyStats(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoCluster(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoKeyspace(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoSessions(CommandContext& ctx, const Facts& facts, InfoText& info);

@@ -58,7 +58,11 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
     info.Field("replica_held_back_records", status.received - status.newest);
     info.Field("replica_promoting", status.promoting ? 1 : 0);
   }
-  info.Field("slave_priority", ctx.server.ConfigGet("replica-priority").value_or("100"));
+  // Sentinel never promotes a replica of priority 0. During a full sync the old state is gone, and
+  // a promotion would give an empty primary. A delayed replica would refuse the promotion.
+  const bool unfit = ctx.dispatcher.shard().loading() || status.apply_delay_ms > 0;
+  info.Field("slave_priority",
+             unfit ? "0" : ctx.server.ConfigGet("replica-priority").value_or("100"));
   info.Field("slave_read_only", 1);
   info.Field("replica_announced", ctx.server.ConfigGet("replica-announced") == "no" ? 0 : 1);
 }

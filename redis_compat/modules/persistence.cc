@@ -8,10 +8,10 @@
 namespace cloakroom {
 namespace {
 
-/// SAVE -> OK when an image of the current state is safe on disk. Other clients are served
-/// meanwhile.
+/// SAVE -> OK when an image and the dump file are safe on disk. Other clients are served meanwhile.
 Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const bool saved, AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(); }));
+  TRY(const bool saved,
+      AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(SaveOf::kImageAndDump); }));
   return saved ? reply.Ok() : Result<void>();
 }
 
@@ -44,22 +44,22 @@ Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2 || (args.size() == 2 && !args.Is(1, "SCHEDULE")))
     return Fail(Code::kInvalid, "syntax error");
   if (args.size() == 1) {
-    TRY_VOID(ctx.server.BeginSave());
+    TRY_VOID(ctx.server.BeginSave(SaveOf::kImageAndDump));
     return reply.Simple("Background saving started");
   }
-  TRY(const bool now, ctx.server.ScheduleSave());
+  TRY(const bool now, ctx.server.ScheduleSave(SaveOf::kImageAndDump));
   return reply.Simple(now ? "Background saving started" : "Background saving scheduled");
 }
 
 /// BGREWRITEAOF -> a line, at once. Begins an image, after which the log can be cut. An image that
 /// is under way does not count, because it may lack the newest records.
 Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const bool now, ctx.server.ScheduleSave());
+  TRY(const bool now, ctx.server.ScheduleSave(SaveOf::kImage));
   return reply.Simple(now ? "Background append only file rewriting started"
                           : "Background append only file rewriting scheduled");
 }
 
-/// LASTSAVE -> when the newest image was safe on disk, in unix seconds. At first it is when the
+/// LASTSAVE -> when the newest save was safe on disk, in unix seconds. At first it is when the
 /// process began.
 Result<void> LastSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(ctx.server.persistence_status().last_save_ms / 1000);
@@ -79,7 +79,7 @@ void RegisterPersistence(Registry& registry) {
        "",
        "server",
        "1.0.0",
-       "Saves an image, and replies when it is on disk",
+       "Saves an image and the dump file, and replies when they are on disk",
        "",
        Save},
       {"bgsave",
@@ -89,7 +89,7 @@ void RegisterPersistence(Registry& registry) {
        "",
        "server",
        "1.0.0",
-       "Starts to save an image",
+       "Starts to save an image and the dump file",
        "[SCHEDULE]",
        BgSave},
       {"bgrewriteaof",
@@ -109,7 +109,7 @@ void RegisterPersistence(Registry& registry) {
        "admin dangerous",
        "server",
        "1.0.0",
-       "Returns the time of the newest image",
+       "Returns the time of the newest save",
        "",
        LastSave},
       {"backup",

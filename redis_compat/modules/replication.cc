@@ -14,10 +14,12 @@ namespace {
 
 using Link = ReplicationStatus::Link;
 
+Result<void> SetPrimary(CommandContext& ctx, std::string_view host, uint16_t port) {
+  return ctx.dispatcher.ChangeRole(ctx.client, [&] { return ctx.server.ReplicaOf(host, port); });
+}
+
 /// REPLICAOF host port | NO ONE -> OK
 Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
-  if (ctx.client.in_exec)
-    return Fail(Code::kInvalid, "REPLICAOF is not allowed inside a transaction");
   const ReplicationStatus before = ctx.server.replication_status();
   // If a failover has left it unclear which node is the primary, REPLICAOF decides it. This node is
   // a replica then.
@@ -25,7 +27,7 @@ Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
   if (fails_over && !before.is_replica)
     return Fail(Code::kInvalid, "REPLICAOF not allowed while failing over.");
   if (args.Is(1, "NO") && args.Is(2, "ONE")) {
-    if (before.is_replica) TRY_VOID(ctx.server.ReplicaOf("", 0));
+    if (before.is_replica) TRY_VOID(SetPrimary(ctx, "", 0));
     return reply.Ok();
   }
   TRY(const int64_t port, args.Integer(2, "Invalid master port"));
@@ -35,7 +37,7 @@ Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
   if (before.is_replica && !before.stopped && !fails_over && before.primary_host == args[1] &&
       before.primary_port == port)
     return reply.Simple("OK Already connected to specified master");
-  TRY_VOID(ctx.server.ReplicaOf(args[1], static_cast<uint16_t>(port)));
+  TRY_VOID(SetPrimary(ctx, args[1], static_cast<uint16_t>(port)));
   return reply.Ok();
 }
 
@@ -61,16 +63,21 @@ Result<FailoverRequest> ParseFailover(Args args) {
 }
 
 /// Why no replica can take over for this request. Empty: one can.
-std::string_view WhyNobodyTakesOver(const ReplicationStatus& status,
-                                    const FailoverRequest& request) {
+std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRequest& request) {
   bool is_replica = false;
   bool is_online = false;
+  std::string_view turned_away;
   for (const ReplicationStatus::Replica& replica : status.replicas) {
     if (request.target && *request.target != PeerAddress{replica.host, replica.port}) continue;
     is_replica = true;
     is_online = is_online || replica.online;
-    if (replica.can_take_over && (replica.online || !request.target)) return {};
+    if (!replica.can_take_over || (!replica.online && request.target)) continue;
+    turned_away = replica.turns_away;
+    if (turned_away.empty()) return {};
   }
+  if (!turned_away.empty())
+    return "FAILOVER is not possible, because this server could not log in to the new primary: " +
+           std::string(turned_away);
   if (!is_replica) return "FAILOVER target HOST and PORT is not a replica.";
   if (request.target && !is_online) return "FAILOVER target replica is not online.";
   return "FAILOVER needs a replica whose build knows how to take over: upgrade it first";
@@ -82,12 +89,10 @@ Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(
         Code::kUnavailable,
         "FAILOVER is not possible in a cluster: CLUSTER FAILOVER makes a replica the primary");
-  if (ctx.client.in_exec)
-    return Fail(Code::kInvalid, "FAILOVER is not allowed inside a transaction");
   if (args.size() == 2 && args.Is(1, "ABORT")) {
     if (ctx.server.replication_status().failover == FailoverState::kNone)
       return Fail(Code::kInvalid, "No failover in progress.");
-    TRY_VOID(ctx.server.AbortFailover());
+    TRY_VOID(ctx.dispatcher.ChangeRole(ctx.client, [&ctx] { return ctx.server.AbortFailover(); }));
     return reply.Ok();
   }
   TRY(const FailoverRequest request, ParseFailover(args));
@@ -100,7 +105,7 @@ Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
   if (request.forced && (request.timeout_ms == 0 || !request.target))
     return Fail(Code::kInvalid,
                 "FAILOVER with force option requires both a timeout and target HOST and IP.");
-  if (const std::string_view reason = WhyNobodyTakesOver(status, request); !reason.empty())
+  if (const std::string reason = WhyNobodyTakesOver(status, request); !reason.empty())
     return Fail(Code::kInvalid, "{}", reason);
   ctx.server.BeginFailover(request);
   return reply.Ok();

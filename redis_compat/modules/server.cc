@@ -39,7 +39,7 @@ Result<bool> SaveBehindLog(CommandContext& ctx, bool force) {
     ctx.waits = true;  // that image lacks the newest changes
     return false;
   }
-  Result<bool> saved = AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(); });
+  Result<bool> saved = AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(SaveOf::kImage); });
   if (saved) return saved;
   if (force) return true;
   return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");

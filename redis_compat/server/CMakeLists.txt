@@ -11,6 +11,8 @@ cloakroom_library(server
     connection.cc
     copy_out_jobs.cc
     dated_name.cc
+    dump_saves.cc
+    dump_transfers.cc
     failed_logins.cc
     file_limit.cc
     forwarded_requests.cc

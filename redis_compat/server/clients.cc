@@ -127,7 +127,8 @@ void Clients::Visit(Connection& connection, TimeMs now) {
     return;
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
-  const bool waits = connection.queue == Queue::kPaused || connection.forwarded_bytes > 0;
+  const bool waits = connection.queue == Queue::kPaused || connection.forwarded_bytes > 0 ||
+                     connection.client.takes_dump;
   if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
       !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
     Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);

@@ -4,15 +4,16 @@
 
 namespace cloakroom {
 
-void LoopMeter::AddUpkeep(int64_t began_us, int64_t ended_us) {
-  const int64_t span_us = ended_us - began_us;
+void LoopMeter::AddSlice(std::string_view event, int64_t span_us) {
+  if (events_ != nullptr && events_->IsLong(span_us)) [[unlikely]]
+    events_->Add(event, span_us, clock_.WallMs() / 1000);
   upkeep_us_ += span_us;
   metrics_.upkeep_sum_us += span_us;
   metrics_.upkeep_max_us = std::max(metrics_.upkeep_max_us, span_us);
 }
 
 void LoopMeter::AddSweep(int64_t began_us, int64_t ended_us, bool cut) {
-  AddUpkeep(began_us, ended_us);
+  AddSlice("expire-cycle", ended_us - began_us);
   metrics_.sweep_sum_us += ended_us - began_us;
   metrics_.sweeps_cut += cut ? 1 : 0;
 }

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
+#include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
 #include "store/env/clock.h"
 
@@ -21,7 +23,9 @@ class LoopMeter {
   /// How much work may lie between the last reading of the thread's processor time and a turn.
   static constexpr int64_t kMarkUs = 250;
 
-  explicit LoopMeter(Clock& clock) : clock_(clock) {}
+  /// `events` gets the slices of upkeep that took long. nullptr: nobody does.
+  explicit LoopMeter(Clock& clock, LatencyEvents* events = nullptr)
+      : clock_(clock), events_(events) {}
 
   /// Begins a turn if the loop has waited. Called for each event.
   void Wake() {
@@ -31,7 +35,7 @@ class LoopMeter {
   [[nodiscard]] int64_t since_us() const { return since_us_; }
 
   /// Counts a slice of upkeep in the current turn.
-  void AddUpkeep(int64_t began_us, int64_t ended_us);
+  void AddUpkeep(int64_t began_us, int64_t ended_us) { AddSlice("upkeep", ended_us - began_us); }
 
   /// Counts a slice of upkeep that swept the keyspace.
   ///   cut  whether the slice has ended with more to sweep
@@ -49,11 +53,13 @@ class LoopMeter {
  private:
   static constexpr int64_t kWaitUs = 5;  // processor time for going to sleep and waking up
 
+  void AddSlice(std::string_view event, int64_t span_us);
   void Begin(int64_t now_us);
   void NoteCpu(int64_t span_us);
   void Mark();
 
   Clock& clock_;
+  LatencyEvents* const events_;
   int64_t since_us_ = -1;  // -1: the loop waits
   int64_t waits_us_ = 0;   // when the last turn ended
   int64_t upkeep_us_ = 0;  // upkeep in the current turn

@@ -1,21 +1,25 @@
 #include "redis_compat/server/memory_meter.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cloakroom {
 
 MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Turn& turn,
-                         const Persistence* persistence, const Replication* replication)
+                         const Persistence* persistence, const Replication* replication,
+                         std::function<size_t()> dump_bytes)
     : process_(process),
       shard_(shard),
       turn_(turn),
       persistence_(persistence),
-      replication_(replication) {}
+      replication_(replication),
+      dump_bytes_(std::move(dump_bytes)) {}
 
 // While huge blocks are being freed, the allocator reports too much memory. So the last measurement
 // is used until they are gone.
 void MemoryMeter::Measure() {
-  io_buffer_bytes_ = (persistence_ == nullptr ? 0 : persistence_->BufferBytes()) + ReplicaBytes();
+  io_buffer_bytes_ =
+      (persistence_ == nullptr ? 0 : persistence_->BufferBytes()) + ReplicaBytes() + dump_bytes_();
   const Table::Memory tables = shard_.keys().memory();
   if (tables.freeing_bytes == 0) {
     const size_t allocated = process_.AllocatedBytes();

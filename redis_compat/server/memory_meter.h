@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "redis_compat/command/server_control.h"
@@ -17,9 +18,10 @@ namespace cloakroom {
 /// rest uses and tells the shard, because maxmemory limits both together.
 class MemoryMeter {
  public:
-  /// `persistence` and `replication` are nullptr if the server has none.
+  /// `persistence` and `replication` are nullptr if the server has none. `dump_bytes` returns the
+  /// memory of the dump files that are being written.
   MemoryMeter(const Process& process, Shard& shard, Turn& turn, const Persistence* persistence,
-              const Replication* replication);
+              const Replication* replication, std::function<size_t()> dump_bytes);
 
   /// Measures, and notes the peak. Called ten times a second. The first call also notes how much
   /// the server uses when it has just started. Takes some 10 us.
@@ -35,6 +37,7 @@ class MemoryMeter {
   Turn& turn_;
   const Persistence* const persistence_;
   const Replication* const replication_;
+  const std::function<size_t()> dump_bytes_;
   uint64_t io_buffer_bytes_ = 0;  // see MemoryMetrics::io_buffers
   uint64_t peak_bytes_ = 0;
   std::optional<uint64_t> startup_bytes_;

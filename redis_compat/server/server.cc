@@ -32,10 +32,11 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
       replication_(replication),
       cluster_(cluster),
       dispatcher_(registry, shard, *this, env.clock, env.random),
-      meter_(env.clock),
+      meter_(env.clock, &dispatcher_.latency_events()),
       turn_(dispatcher_, meter_, env.scheduler, *this, config_.settings(),
             [this](Connection& connection) {
               monitors_.Remove(connection);
+              dump_transfers_.Remove(connection);
               if (connection.route != nullptr) forwarding_->Leave(connection);
               clients_.Destroy(connection);
             }),
@@ -45,12 +46,15 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
       pause_(env.scheduler, [this] { turn_.ResumePaused(); }),
       waiting_(env.scheduler, [this] { turn_.ResumePaused(); }),
       housekeeping_timer_(env.scheduler.MakeTimer([this] { Housekeep(); })),
-      memory_meter_(env.process, shard, turn_, persistence, replication),
+      memory_meter_(env.process, shard, turn_, persistence, replication,
+                    [this] { return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes(); }),
       memory_return_(env.clock, env.scheduler, env.process, meter_),
       upkeep_(env.clock, meter_),
       sweeper_(env.clock, env.scheduler, shard, meter_, upkeep_),
       digest_(shard, persistence, [this] { turn_.ResumePaused(); }),
       backups_(env, config_.settings(), directory_, persistence, [this] { turn_.ResumePaused(); }),
+      dump_saves_(env, config_.settings(), shard, persistence, [this] { turn_.ResumePaused(); }),
+      dump_transfers_(env, config_.settings(), shard, persistence, turn_),
       login_key_(env, shard, dispatcher_, persistence),
       copy_out_(
           env, shard, replication, config_, run_id_, [this] { return StateSource(); },
@@ -127,6 +131,7 @@ Result<void> Server::BeginServing() {
   shard_.BeginTurn();
   if (std::exchange(serves_, true)) return cluster_->Reloaded();
   login_key_.EnsureKey();
+  dump_saves_.NoteImages();
   if (cluster_ != nullptr)
     TRY_VOID(cluster_->Begin(shard_, *replication_,
                              persistence_->log_counts() && !persistence_->state_given()));
@@ -155,6 +160,7 @@ bool Server::LoadSlice() {
 /// Called when an image or a backup has ended.
 void Server::JobEnded() {
   backups_.JobEnded();
+  dump_saves_.JobEnded();
   turn_.ResumePaused();
   sweeper_.SweepSoon();  // some entries were only kept for the image
   login_key_.EnsureKey();
@@ -204,6 +210,10 @@ bool Server::RunUpkeep() {
   if (persistence_ != nullptr && upkeep_.Run(served, [this] { return persistence_->Step(); }))
     more = true;
   if (!digest_.idle() && upkeep_.Run(served, [this] { return digest_.Step(kDigestUnits); }))
+    more = true;
+  if (!dump_saves_.idle() && upkeep_.Run(served, [this] { return dump_saves_.Step(); }))
+    more = true;
+  if (!dump_transfers_.idle() && upkeep_.Run(served, [this] { return dump_transfers_.Step(); }))
     more = true;
   const int64_t now_us = env_.clock.MonotonicUs();
   if (cluster_ != nullptr &&

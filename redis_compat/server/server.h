@@ -14,6 +14,8 @@
 #include "redis_compat/server/client_pause.h"
 #include "redis_compat/server/clients.h"
 #include "redis_compat/server/copy_out_jobs.h"
+#include "redis_compat/server/dump_saves.h"
+#include "redis_compat/server/dump_transfers.h"
 #include "redis_compat/server/failed_logins.h"
 #include "redis_compat/server/forwarding.h"
 #include "redis_compat/server/graceful_shutdown.h"
@@ -145,13 +147,14 @@ class Server final : public ServerControl, private PublishObserver {
   void FeedMonitors(std::string_view line) override { monitors_.Feed(line); }
   [[nodiscard]] PersistenceStatus persistence_status() const override;
   [[nodiscard]] bool IsSaving() const override;
-  [[nodiscard]] Result<uint64_t> BeginSave() override;
-  [[nodiscard]] Result<bool> ScheduleSave() override;
+  [[nodiscard]] Result<uint64_t> BeginSave(SaveOf what) override;
+  [[nodiscard]] Result<bool> ScheduleSave(SaveOf what) override;
+  void SendDump(ClientState& client) override;
   [[nodiscard]] Result<uint64_t> BeginBackup(std::string_view name, uint32_t keep) override {
     return backups_.Begin(name, keep);
   }
   [[nodiscard]] std::optional<Result<void>> SaveResult(uint64_t job) const override {
-    return backups_.JobResult(job);
+    return DumpSaves::IsOwnJob(job) ? dump_saves_.JobResult(job) : backups_.JobResult(job);
   }
   [[nodiscard]] uint64_t BeginDigest() override { return digest_.Ask(); }
   [[nodiscard]] std::optional<std::string> DigestResult(uint64_t number) const override;
@@ -254,6 +257,8 @@ class Server final : public ServerControl, private PublishObserver {
 
   // The state on disk and on other servers.
   Backups backups_;
+  DumpSaves dump_saves_;
+  DumpTransfers dump_transfers_;
   LoginKeyKeeper login_key_;
   std::unique_ptr<RedisPrimary> redis_;  // nullptr: the primary, if there is one, is no Redis
   CopyOutJobs copy_out_;

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "redis_compat/command/latency.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
@@ -111,6 +112,7 @@ void Server::ApplyOptions() {
   if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());
   if (redis_ != nullptr) redis_->SetAuth(now);
   dispatcher_.SetEventClasses(now.event_classes);
+  dispatcher_.latency_events().set_threshold_ms(now.latency_threshold_ms);
   ApplyMemoryOptions();
 }
 
@@ -140,6 +142,9 @@ Replication::Options Server::ReplicationOptions() const {
   Replication::Options options;
   // The link between two nodes of a cluster has proven who they are.
   if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
+  if (!options.auth.password.empty())
+    options.auth_mark = PasswordMark(std::vector{PasswordHash(options.auth.password)});
+  options.password_mark = PasswordMark(now.password.hashes);
   options.host = now.announce_host;
   options.port = now.announce_port != 0 ? now.announce_port : now.port;
   options.backlog_bytes_max = now.backlog_bytes_max;

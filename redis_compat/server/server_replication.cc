@@ -130,11 +130,12 @@ ReplicationStatus Server::replication_status() const {
     status.earlier_last = steps.back().first - 1;
   }
   const ReplicationFeeds& feeds = replication_->feeds();
-  feeds.ForEach([&status](const ReplicationFeeds::Replica& replica) {
+  feeds.ForEach([&](const ReplicationFeeds::Replica& replica) {
     status.replicas.push_back({replica.host, replica.port,
                                replica.state == PrimaryFeed::State::kRecords,
                                replica.state == PrimaryFeed::State::kWaiting, replica.ack.applied,
-                               replica.silent_ms / 1000, replica.version >= kTakeOverVersion});
+                               replica.silent_ms / 1000, replica.version >= kTakeOverVersion,
+                               replication_->WhyTurnedAwayBy(replica.ack)});
   });
   if (settings().replicas_min > 0 && settings().replicas_lag_max_s > 0)
     status.good_replicas =
@@ -145,6 +146,11 @@ ReplicationStatus Server::replication_status() const {
   status.partial_refused = feeds.counters().partial_refused;
   const ReplicaLink* const link = replication_->link();
   status.is_replica = replication_->is_replica();
+  if (!serves_ && link == nullptr && settings().replica_of) {  // the state is still being loaded
+    status.is_replica = true;
+    status.primary_host = settings().replica_of->host;
+    status.primary_port = settings().replica_of->port;
+  }
   if (link == nullptr) return status;
   status.is_replica = true;
   status.primary_host = link->primary().host;
@@ -183,6 +189,8 @@ Result<void> Server::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (replication_ == nullptr)
     return Fail(Code::kUnavailable, "this server has no network for that");
+  // A promotion begins a history, which must follow the whole state.
+  if (host.empty() && !serves_) return Fail(Code::kLoading, "");
   redis_.reset();
   if (host.empty())
     TRY_VOID(replication_->Promote());

@@ -53,16 +53,20 @@ void Server::StartMonitor(ClientState& client) {
 }
 
 PersistenceStatus Server::persistence_status() const {
-  if (persistence_ != nullptr) return persistence_->status();
+  if (persistence_ != nullptr) {
+    PersistenceStatus status = persistence_->status();
+    dump_saves_.Describe(status);
+    return status;
+  }
   PersistenceStatus status;
   status.last_save_ms = metrics_.started_ms;
   status.changes_since_save = shard_.changes();
   return status;
 }
 
-Result<uint64_t> Server::BeginSave() {
+Result<uint64_t> Server::BeginSave(SaveOf what) {
   if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
-  return persistence_->BeginImage();
+  return what == SaveOf::kImage ? persistence_->BeginImage() : dump_saves_.Begin();
 }
 
 bool Server::IsSaving() const {
@@ -71,9 +75,14 @@ bool Server::IsSaving() const {
   return status.saving || status.saving_backup;
 }
 
-Result<bool> Server::ScheduleSave() {
+Result<bool> Server::ScheduleSave(SaveOf what) {
   if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
-  return persistence_->ScheduleImage();
+  return what == SaveOf::kImage ? persistence_->ScheduleImage() : dump_saves_.Schedule();
+}
+
+void Server::SendDump(ClientState& client) {
+  client.takes_dump = true;
+  dump_transfers_.Add(*client.connection);
 }
 
 std::optional<std::string> Server::DigestResult(uint64_t number) const {

@@ -91,7 +91,7 @@ void Failover::AwaitSync() {
   feeds_.ForEach([&](const ReplicationFeeds::Replica& replica) {
     const PeerAddress address{replica.host, replica.port};
     const bool wanted = !request.target || *request.target == address;
-    if (!wanted || replica.version < kTakeOverVersion) return;
+    if (!wanted || replica.version < kTakeOverVersion || !node_.CanLogIn(replica.ack)) return;
     anybody = true;
     const bool on_disk = !disk_counts || replica.ack.disk == 0 || replica.ack.disk >= newest;
     if (!successor && replica.present && replica.ack.applied >= newest && on_disk)
@@ -99,7 +99,7 @@ void Failover::AwaitSync() {
   });
   if (successor && node_.RepliesAreSettled()) return AskToTakeOver(*successor);
   if (late) return End("no replica had everything in time");
-  if (!anybody && !request.forced) End("the replica is gone");
+  if (!anybody && !request.forced) End("the replica is gone, or would not let this node in");
 }
 
 void Failover::AskToTakeOver(const PeerAddress& replica) {

@@ -45,6 +45,8 @@ class Failover {
   class Node {
    public:
     virtual ~Node() = default;
+    /// Whether the replica that has sent this would let the node in, as far as it has told.
+    [[nodiscard]] virtual bool CanLogIn(const Ack& replica) const = 0;
     /// Makes a connection that asks `replica` to take over. See take_over_request().
     [[nodiscard]] virtual std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) = 0;
     /// Notes on disk that `replica` is asked to take over. Another start then asks it again.

@@ -21,10 +21,11 @@ struct SaveRule {
 /// `dump` and `commands` is set.
 struct FirstState {
   std::string backup;             // an image that BACKUP wrote
+  bool backup_is_copy = false;    // whether it was made for this start, which removes it
   bool ends_sessions = false;     // whether the sessions of the backup are ended
   std::string dump;               // a dump file of a Redis
   std::string commands;           // an append-only file of a Redis, or its manifest
-  bool found = false;             // whether the server found `dump` or `commands` by itself
+  bool found = false;             // whether the server found the state by itself
   bool skip_other_types = false;  // whether values are left out that the store has no type for
 };
 

@@ -235,8 +235,8 @@ bool Replication::Step() {
     // In a cluster, a copy confirms only what it still has if its process is killed.
     const uint64_t has =
         cluster_ && shard_.has_journal() ? shard_.Reached(AckLevel::kOs) : shard_.newest().sequence;
-    link_->Acknowledge(
-        {early ? link_->session()->primary_newest() : has, shard_.Reached(AckLevel::kDisk)});
+    link_->Acknowledge({early ? link_->session()->primary_newest() : has,
+                        shard_.Reached(AckLevel::kDisk), options_.password_mark});
   }
   if (failover_.Step()) more = true;
   AnswerTakeOverRequests();

@@ -24,6 +24,7 @@
 #include "store/node/replication_status.h"
 #include "store/node/shard.h"
 #include "store/node/store_clock.h"
+#include "store/replication/password_mark.h"
 #include "store/replication/replica_session.h"
 
 namespace cloakroom {
@@ -33,11 +34,13 @@ namespace cloakroom {
 class Replication final : public ReplicaTarget, private Failover::Node {
  public:
   struct Options {
-    ReplicaSession::Options auth;  // masteruser, masterauth
-    uint16_t port = 0;             // the port at which this node serves clients
-    std::string host;              // the address at which it does; empty: that of its connections
-    TimeMs timeout_ms = 60'000;    // repl-timeout: a connection ends after so long a silence
-    TimeMs heartbeat_ms = 100;     // the time between two messages of an idle primary
+    ReplicaSession::Options auth;               // masteruser, masterauth
+    uint64_t auth_mark = kNoPassword;           // of masterauth: see password_mark.h
+    uint64_t password_mark = kPasswordUnknown;  // of what this node asks of clients
+    uint16_t port = 0;                          // the port at which this node serves clients
+    std::string host;            // the address at which it does; empty: that of its connections
+    TimeMs timeout_ms = 60'000;  // repl-timeout: a connection ends after so long a silence
+    TimeMs heartbeat_ms = 100;   // the time between two messages of an idle primary
     /// The memory for records that replicas may need again. Nothing is kept before the first
     /// replica connects.
     uint64_t backlog_bytes_max = 1 << 20;
@@ -118,6 +121,10 @@ class Replication final : public ReplicaTarget, private Failover::Node {
   ///   precondition  failover() is not kNone
   ///   errors        those of the disk; then writes are still refused
   [[nodiscard]] Result<void> AbortFailover();
+  /// Why this node could not log in to the replica that has sent this. Empty: it could.
+  [[nodiscard]] std::string_view WhyTurnedAwayBy(const Ack& replica) const {
+    return WhyTurnedAway(options_.auth.user, options_.auth_mark, replica.password_mark);
+  }
   [[nodiscard]] FailoverState failover() const { return failover_.state(); }
 
   [[nodiscard]] Role role() const { return failover_.role(); }
@@ -221,6 +228,9 @@ class Replication final : public ReplicaTarget, private Failover::Node {
 
  private:
   // Failover::Node
+  [[nodiscard]] bool CanLogIn(const Ack& replica) const override {
+    return WhyTurnedAwayBy(replica).empty();
+  }
   [[nodiscard]] std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) override;
   [[nodiscard]] Result<void> NoteAsked(const PeerAddress& replica, bool forced) override;
   void NoteNotAsked() override;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "store/base/time.h"
@@ -39,7 +40,8 @@ struct ReplicationStatus {
     bool waits = false;  // for its image to begin
     uint64_t applied = 0;
     int64_t silent_s = 0;
-    bool can_take_over = false;  // it is new enough to know FAILOVER
+    bool can_take_over = false;     // it is new enough to know FAILOVER
+    std::string_view turns_away{};  // why this node could not log in there; empty: it could
   };
 
   bool is_replica = false;

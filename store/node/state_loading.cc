@@ -50,7 +50,9 @@ Result<void> StateLoading::Open() {
                                                   .offsets = kept_clock_.offsets,
                                                   .now = shard_.now(),
                                               });
-    TRY_VOID(kept_->Open());
+    const Result<void> opened = kept_->Open();
+    if (first.backup_is_copy) TRY_VOID(disk_.RemoveNow(first.backup));  // it stays open
+    TRY_VOID(opened);
   }
   began_us_ = told_us_ = clock_.MonotonicUs();
   status_.loading_since_ms = clock_.WallMs();
@@ -135,7 +137,8 @@ Result<void> StateLoading::EndKept() {
     Log(LogLevel::kNotice, "Went back to record {} of {} ms", recovered.newest.sequence,
         recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
   // The server that a backup was taken from may have continued. So this state begins a new history.
-  loaded_.needs_image = loaded_.is_given = loaded_.new_history || is_backup;
+  loaded_.needs_image = loaded_.new_history || is_backup;
+  loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
   is_old_state_ = recovered.went_back || is_backup;
   return {};
 }

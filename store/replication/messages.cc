@@ -107,6 +107,7 @@ void AppendAck(std::string& out, const Ack& ack) {
   const size_t start = OpenMessage(out, MessageKind::kAck);
   AppendVarint(out, ack.applied);
   AppendVarint(out, ack.disk);
+  if (ack.password_mark != 0) AppendVarint(out, ack.password_mark);
   CloseMessage(out, start);
 }
 
@@ -115,6 +116,7 @@ Result<Ack> DecodeAck(std::string_view payload) {
   Ack ack;
   ack.applied = in.Varint();
   ack.disk = in.Varint();
+  if (in.left() > 0) ack.password_mark = in.Varint();
   if (!in.ok()) return Malformed("acknowledgement");
   return ack;
 }

@@ -61,7 +61,8 @@ struct Hello {
 /// How far a replica has come.
 struct Ack {
   uint64_t applied = 0;
-  uint64_t disk = 0;  // the newest synced record; 0: it has no log on disk
+  uint64_t disk = 0;           // the newest synced record; 0: it has no log on disk
+  uint64_t password_mark = 0;  // see password_mark.h
 };
 
 /// The primary's answer to Hello: what follows, and the lineage of its records.

@@ -163,17 +163,42 @@ class FailoverTest(ReplicaCase):
         other.call("AUTH", "other")
         self.follow(other, server.port)
         self.wait_level(primary, other)
-        self.assertEqual(primary.call("FAILOVER"), b"OK")
-        self.assertEqual(primary.call("SET", "a", 1), b"OK")
+        primary.call("SET", "a", 1)
+        self.assertEqual(primary.call("WAIT", 1, 0), 1)  # the replica has told its password's mark
+        for user, password, reason in (("", "", "masterauth is not set"),
+                                       ("", "wrong", "masterauth is not the replica's password"),
+                                       ("ana", "other", "masteruser names another")):
+            primary.call("CONFIG", "SET", "masteruser", user, "masterauth", password)
+            for target in ((), ("TO", "127.0.0.1", other_server.port)):
+                self.assertIn(reason, primary.raw("FAILOVER", *target).decode())
+        other.call("CONFIG", "SET", "requirepass", "")
+        primary.call("CONFIG", "SET", "masteruser", "")
+        primary.call("SET", "a", 1)
+        self.assertEqual(primary.call("WAIT", 1, 0), 1)
+        self.assertIn(b"the replica has no password", primary.raw("FAILOVER"))
         self.assertTrue(self.ended(primary, "master"))
-        self.assertIn("NOAUTH", server.log())
-        primary.call("CONFIG", "SET", "masterauth", "other")
+        other.call("CONFIG", "SET", "requirepass", "other")
+        primary.call("SET", "a", 1)
+        self.assertEqual(primary.call("WAIT", 1, 0), 1)
         self.wait_level(primary, other)
         self.assertEqual(primary.call("FAILOVER"), b"OK")
         wait_for(lambda: self.ended(primary, "slave") and self.ended(other, "master"))
         self.assertEqual(info(primary)["master_port"], str(other_server.port))
         other.call("SET", "a", 2)
         self.wait_level(other, primary)
+
+    def test_a_replica_that_lets_the_primary_in_is_chosen(self):
+        server, primary = self.start()
+        _, locked = self.start("--requirepass", "other")
+        locked.call("AUTH", "other")
+        _, other = self.start()
+        for replica in (locked, other):
+            self.follow(replica, server.port)
+            self.wait_level(primary, replica)
+        primary.call("SET", "a", 1)
+        self.assertEqual(primary.call("WAIT", 2, 0), 2)
+        self.assertEqual(primary.call("FAILOVER"), b"OK")
+        wait_for(lambda: self.ended(primary, "slave") and self.ended(other, "master"))
 
     def doubtful(self, *arguments):
         """A primary that was killed when it had just asked its replica, and has come back."""

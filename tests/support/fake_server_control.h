@@ -127,8 +127,13 @@ class FakeServerControl final : public ServerControl {
   }
   [[nodiscard]] CopyStatus copy_status() const override { return copy; }
   [[nodiscard]] bool IsSaving() const override { return persisted.saving; }
-  [[nodiscard]] Result<uint64_t> BeginSave() override { return ++jobs; }
-  [[nodiscard]] Result<bool> ScheduleSave() override {
+  [[nodiscard]] Result<uint64_t> BeginSave(SaveOf what) override {
+    saved = what;
+    return ++jobs;
+  }
+  void SendDump(ClientState& client) override { client.takes_dump = true; }
+  [[nodiscard]] Result<bool> ScheduleSave(SaveOf what) override {
+    saved = what;
     if (persisted.saving) {
       persisted.save_scheduled = true;
       return false;
@@ -195,6 +200,7 @@ class FakeServerControl final : public ServerControl {
   CopyStatus copy;
   std::string copied_to;
   uint64_t jobs = 0;
+  std::optional<SaveOf> saved;                            // what the newest save was asked to write
   std::vector<std::pair<std::string, uint32_t>> backups;  // name and KEEP
   std::optional<Result<void>> job_result;                 // nullopt: the job is under way
   std::optional<std::string> digest;                      // nullopt: it is being taken

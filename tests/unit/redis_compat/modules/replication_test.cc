@@ -80,15 +80,15 @@ TEST_F(ReplicationFamilyTest, ReplicaOfRestartsAReplicationThatHasStopped) {
   EXPECT_EQ(h.Run("REPLICAOF", "10.0.0.1", "7000"), "+OK\r\n");
 }
 
-// The end of a failover may promote the server, which makes records of its own. That cannot happen
-// inside the record of a transaction.
-TEST_F(ReplicationFamilyTest, NoFailoverWithinATransaction) {
+// Valkey's Sentinel sends these in transactions.
+TEST_F(ReplicationFamilyTest, RolesChangeWithinATransaction) {
   AddReplica(7001, true, true);
-  for (const auto& words : {Words{"MULTI"}, Words{"FAILOVER"}, Words{"FAILOVER", "ABORT"}})
+  for (const auto& words : {Words{"MULTI"}, Words{"FAILOVER"}, Words{"FAILOVER", "ABORT"},
+                            Words{"SLAVEOF", "10.0.0.2", "7001"}})
     h.Run(words);
-  const std::string error = "-ERR FAILOVER is not allowed inside a transaction\r\n";
-  EXPECT_EQ(h.Run("EXEC"), "*2\r\n" + error + error);
-  EXPECT_TRUE(h.server.failovers.empty());
+  EXPECT_EQ(h.Run("EXEC"), "*3\r\n+OK\r\n+OK\r\n+OK\r\n");
+  EXPECT_EQ(h.server.failovers.size(), 1U);
+  EXPECT_TRUE(h.server.replicated.is_replica);
 }
 
 TEST_F(ReplicationFamilyTest, FailoverBeginsOnceAndIsAborted) {

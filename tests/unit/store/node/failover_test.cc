@@ -20,6 +20,7 @@ const PeerAddress kTarget{"10.0.0.2", 7001};
 
 /// Notes what a failover does to its node.
 struct FakeNode final : Failover::Node {
+  bool CanLogIn(const Ack& /*replica*/) const override { return true; }
   std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) override {
     asked = replica;
     return nullptr;

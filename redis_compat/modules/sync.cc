@@ -1,0 +1,67 @@
+// SYNC, PSYNC and REPLCONF: the part of Redis's replication with which tools fetch a dump file. No
+// changes follow the file, so a Redis that wants to be a replica gets none.
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/all_modules.h"
+
+namespace cloakroom {
+namespace {
+
+/// A replica goes on to SYNC after errors, so its connection is marked.
+Result<void> RefuseRedisReplica(CommandContext& ctx) {
+  ctx.client.is_redis_replica = true;
+  return Fail(Code::kUnavailable,
+              "A Redis cannot be a replica of Cloakroom. COPYOUT fills a Redis and keeps it up to "
+              "date, and redis-cli --rdb fetches a dump file");
+}
+
+/// REPLCONF option value [option value ...] -> OK for what a tool says before SYNC.
+Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() % 2 == 0) return Fail(Code::kInvalid, "syntax error");
+  for (size_t i = 1; i < args.size(); i += 2) {
+    if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;  // every Redis reads the file
+    if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
+    if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
+      return Fail(Code::kUnavailable, "There are no functions to put into a dump file");
+    for (const std::string_view of_replica :
+         {"LISTENING-PORT", "IP-ADDRESS", "ACK", "RDB-ONLY", "RDB-FILTER-ONLY"})
+      if (args.Is(i, of_replica)) return RefuseRedisReplica(ctx);
+    return Fail(Code::kInvalid, "Unrecognized REPLCONF option: {}", args[i]);
+  }
+  return reply.Ok();
+}
+
+/// PSYNC replicationid offset -> an error.
+Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
+  return RefuseRedisReplica(ctx);
+}
+
+/// SYNC -> a dump file, and the connection closes.
+Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
+  ClientState& client = ctx.client;
+  if (client.is_redis_replica) return RefuseRedisReplica(ctx);
+  if (client.monitor || client.subscribed())
+    return Fail(Code::kInvalid, "SYNC needs a connection that gets no messages");
+  client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
+  if (!client.takes_dump) ctx.server.SendDump(client);
+  return {};
+}
+
+constexpr uint32_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
+
+// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+constexpr CommandSpec kSyncCommands[] = {
+    {"sync", 1, kSyncAdmin, kNoKeys, "", "server", "1.0.0",
+     "Sends a dump file, and closes the connection", "", Sync},
+    {"psync", -3, kSyncAdmin, kNoKeys, "", "server", "2.8.0",
+     "Always fails, because a Redis cannot be a replica", "replicationid offset", PSync},
+    {"replconf", -1, kAdmin | kNoScript | kAnytime | kAllowBusy, kNoKeys, "", "server", "3.0.0",
+     "Prepares the connection for SYNC", "[option value ...]", ReplConf},
+};
+
+}  // namespace
+
+void RegisterSync(Registry& registry) { registry.Add(kSyncCommands); }
+
+}  // namespace cloakroom

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Redis Sentinel changes the roles of our servers. The Sentinel is the installed redis-server, and
+those of CLOAKROOM_PEERS if it names any."""
+
+import pathlib
+import unittest
+
+import peers
+from on_disk import wait_for
+from replicas import ReplicaCase, info
+from resp import Connection, ReplyError
+from sentinels import Watched
+
+
+def transaction(client: Connection, *commands: str) -> list[object]:
+    client.call("MULTI")
+    for command in commands:
+        client.call(*command.split())
+    return list(client.call("EXEC"))
+
+
+class Transactions(ReplicaCase):
+    def test_a_promotion_as_sentinel_sends_it(self) -> None:
+        server, primary = self.start()
+        other_server, other = self.start("--replicaof", "127.0.0.1", server.port)
+        self.wait_level(primary, other)
+        bystander = other_server.connect()
+        self.addCleanup(bystander.close)
+        self.assertEqual(bystander.call("HELLO", 3)[b"role"], b"replica")
+        replies = transaction(other, "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal",
+                              "CLIENT KILL TYPE pubsub")
+        self.assertIn("without a config file", str(replies.pop(1)))
+        self.assertEqual(replies, [b"OK", 1, 0])
+        self.assertTrue(bystander.at_end())
+        self.assertEqual(other.call("SET", "a", 1), b"OK")
+        self.assertEqual(other.call("HELLO", 3)[b"role"], b"master")
+
+    def test_no_write_follows_the_change_to_a_replica(self) -> None:
+        server, primary = self.start()
+        _, other = self.start()
+        primary.call("SET", "theirs", 1)
+        replies = transaction(other, "SET a 1", f"SLAVEOF 127.0.0.1 {server.port}", "SET b 1",
+                              "EVAL return(redis.call('SET','c',1)) 0", "EXISTS a b c")
+        for refused in replies[2:4]:
+            self.assertIsInstance(refused, ReplyError)
+            self.assertIn("READONLY", str(refused))
+        self.assertEqual(replies[:2] + replies[4:], [b"OK", b"OK", 1])
+        self.wait_level(primary, other)
+        self.assertEqual(other.call("DEBUG", "DIGEST"), primary.call("DEBUG", "DIGEST"))
+
+    def test_a_delayed_replica_is_no_candidate(self) -> None:
+        server, primary = self.start()
+        _, other = self.start("--replicaof", "127.0.0.1", server.port, "--replica-priority", 7)
+        self.wait_level(primary, other)
+        self.assertEqual(info(other)["slave_priority"], "7")
+        other.call("CONFIG", "SET", "replica-apply-delay", 60)
+        self.assertEqual(info(other)["slave_priority"], "0")
+
+
+class RealSentinel(unittest.TestCase):
+    def lose_the_primary(self, watched: Watched) -> None:
+        old = watched.primary()
+        token = watched.call(old, "SESSION.CREATE", "web", "ana")[1]
+        digest = watched.call(old, "DEBUG", "DIGEST")
+        for replica in watched.servers[1:]:
+            wait_for(lambda: watched.call(replica, "DEBUG", "DIGEST") == digest)
+        new = watched.kill_primary()
+        self.assertIn(b"ana", watched.call(new, "SESSION.GET", token))
+        self.assertEqual(watched.call(new, "SET", "later", 1), b"OK")
+        watched.restart(old)
+        for replica in watched.servers:
+            if replica is not new:
+                watched.wait_follows(replica, new)
+                wait_for(lambda: watched.call(replica, "GET", "later") == b"1")
+                if watched.files:
+                    self.assertIn(f"replicaof 127.0.0.1 {new.port}",
+                                  pathlib.Path(replica.folder, "redis.conf").read_text())
+        if watched.files:
+            self.assertNotIn("replicaof 127", pathlib.Path(new.folder, "redis.conf").read_text())
+
+    def test_the_primary_dies_and_returns(self) -> None:
+        self.lose_the_primary(Watched(self, password="secret"))
+
+    @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
+    def test_the_sentinels_of_peers(self) -> None:
+        for program in map(str, peers.programs()):
+            with self.subTest(program):
+                self.lose_the_primary(Watched(self, replicas=2, files=False, program=program))
+                watched = Watched(self, password="secret", program=program)
+                old = watched.primary()
+                # Valkey's Sentinel can have the primary hand its role over by FAILOVER.
+                new = watched.hand_over(*["COORDINATED"] * program.endswith("valkey-server"))
+                watched.wait_follows(old, new)
+                self.assertEqual(watched.call(new, "SET", "a", 1), b"OK")
+                wait_for(lambda: watched.call(old, "GET", "a") == b"1")
+
+
+if __name__ == "__main__":
+    unittest.main()
