@@ -175,7 +175,7 @@ const Command* FindByFullName(const Registry& registry, std::string_view name) {
   const Command* command = registry.Find(name.substr(0, bar));
   if (command == nullptr || bar == std::string_view::npos) return command;
   for (const auto& sub : command->subcommands)
-    if (EqualsIgnoreCase(sub->full_name, name)) return sub.get();
+    if (EqualsIgnoreCase(sub->spec->name, name.substr(bar + 1))) return sub.get();
   return nullptr;
 }
 

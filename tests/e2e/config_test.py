@@ -142,6 +142,7 @@ class Renamed(FileCase):
         self.assertEqual(client.call("my-CONFIG", "GET", "timeout"), [b"timeout", b"0"])
         self.assertEqual(client.call("COMMAND", "INFO", "flushall", "set"), [None, None])
         self.assertEqual(client.call("COMMAND", "INFO", "my-set")[0][0], b"set")
+        self.assertEqual(client.call("COMMAND", "INFO", "my-config|get")[0][0], b"config|get")
         self.assertNotIn(b"flushall", client.call("COMMAND", "LIST"))
         self.assertNotIn(b"my-", client.raw("COMMAND") + client.raw("INFO", "everything"))
         client.raw("my-SESSION.GET", "hunter2")
