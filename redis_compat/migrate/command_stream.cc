@@ -145,6 +145,7 @@ CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
   }
   // The words have their final place only after the whole group is parsed.
   for (Parsed& each : parsed_) {
+    words_.views[each.first_word] = target_.OriginalName(words_.views[each.first_word]);
     each.command = {db_, Args(std::span(words_.views).subspan(each.first_word, each.words)), {}};
     target_.Expect(each.command);
   }

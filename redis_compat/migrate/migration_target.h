@@ -59,6 +59,9 @@ class MigrationTarget {
   virtual void AbortFullSync(bool retries) = 0;
 
   // The commands after a full sync.
+  /// The original name of a command. A Redis with rename-command passes some commands on as its
+  /// clients have called them, and others under their original names.
+  [[nodiscard]] virtual std::string_view OriginalName(std::string_view name) const { return name; }
   /// Prepares for a command that will soon be executed, for example by prefetching. The database
   /// may still change.
   virtual void Expect(StreamCommand& command) { static_cast<void>(command); }

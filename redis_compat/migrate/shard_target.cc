@@ -48,7 +48,7 @@ ShardTarget::ShardTarget(Shard& shard, Dispatcher& dispatcher, const Options& op
       dispatcher_(dispatcher),
       options_(options),
       ahead_ms_(shard.ahead()),
-      flush_all_(dispatcher.registry().Find("flushall")),
+      flush_all_(dispatcher.registry().FindOriginal("flushall")),
       left_out_(shard) {
   client_.authenticated = true;
   client_.decides_expiry = true;
@@ -134,11 +134,15 @@ void ShardTarget::EndSlots(const SlotSet& slots) {
 /// The command that does here what `args` did in the Redis, or nullptr if there is none. A Redis
 /// has no sessions, its cluster is not ours, and a script may change other keys here than there.
 const Command* ShardTarget::Resolve(Args args) const {
-  const Command* const found = dispatcher_.registry().Resolve(args);
+  const Command* const found = dispatcher_.registry().ResolveOriginal(args);
   const bool foreign = found != nullptr && (found->full_name.starts_with("session.") ||
                                             found->full_name.starts_with("cluster") ||
                                             (found->spec->flags & kRunsScripts) != 0);
   return foreign ? nullptr : found;
+}
+
+std::string_view ShardTarget::OriginalName(std::string_view name) const {
+  return dispatcher_.registry().OriginalName(name).value_or(name);
 }
 
 void ShardTarget::Expect(StreamCommand& command) {

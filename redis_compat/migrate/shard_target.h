@@ -63,6 +63,7 @@ class ShardTarget final : public MigrationTarget {
   void LeftOut(const RdbKey& key) override;
   void EndFullSync(const RdbImport::Report& report) override;
   void AbortFullSync(bool retries) override;
+  [[nodiscard]] std::string_view OriginalName(std::string_view name) const override;
   void Expect(StreamCommand& command) override;
   [[nodiscard]] Result<void> Admit(const StreamCommand& command) const override;
   [[nodiscard]] Result<void> Execute(const StreamCommand& command) override;

@@ -205,6 +205,22 @@ class RecordedTest(PeersCase):
                                  self.ours("--import-aof", file.name, *SKIP)[1])
 
 
+class RenamedTest(PeersCase):
+    def test_commands_are_taken_under_both_names(self) -> None:
+        """A Redis sends what it has rewritten under the original name, and the rest as called."""
+        names = [word for name in ("SET", "DEL", "LPUSH")
+                 for word in ("--rename-command", name, f"my-{name}")]
+        redis, client = self.connected(servers.redis(*names, "--repl-diskless-sync", "no"))
+        client.call("my-SET", "old", "1")
+        _, copy = self.follow(redis.port, *SKIP, *names, "--rename-command", "FLUSHALL", "")
+        self.wait_for_offset(copy, 0)
+        for command in ("FLUSHALL", "my-SET a 1", "my-SET b 1 EX 1000", "my-SET c 1",
+                        "PEXPIRE c -1", "my-LPUSH d x", "my-SET d 1 XX"):
+            client.call(*command.split())
+        self.wait_for_offset(copy, int(replication(client)["master_repl_offset"]))
+        self.assertCountEqual(copy.call("KEYS", "*"), [b"a", b"b", b"d"])
+
+
 @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
 class RealPeersTest(PeersCase):
     def compare(self, primary: Connection, copy: Connection) -> None:
