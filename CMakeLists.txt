@@ -67,7 +67,7 @@ pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl libcrypto)
 
 # What nearly every file includes is compiled once: with gtest half of all compiling goes without.
-# Each file still names what it includes; lint looks at it without this.
+# Each file still names what it includes; `./dev lint all` looks at it without this.
 add_compile_definitions(_FILE_OFFSET_BITS=64)  # as hiredis asks for: it must be the same everywhere
 file(WRITE ${PROJECT_BINARY_DIR}/precompiled.cc "")
 function(cloakroom_precompiled name)
