@@ -49,7 +49,6 @@ Result<std::string_view> PreferDump(Disk& disk, const std::string& dump, const A
   TRY(const LastChange last, FindLastChange(files.parts));
   if (last.size_bytes == 0) return "that is empty";
   TRY(const DumpHead head, ReadDumpHead(disk, dump));
-  if (head.is_own) return "the dump is of this server, which came after the Redis";
   if (head.saved_s > last.seconds) return "that has not changed since the dump was saved";
   TRY(const LastChange copied, FindLastChange({dump}));
   const bool at_once = last.seconds - copied.seconds <= kCopiedWithinS;

@@ -8,9 +8,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDumpUnits = 16;                      // of one Step
-constexpr size_t kDumpPieceBytes = size_t{256} << 10;  // of one Take
-constexpr size_t kDumpShare = 4;  // a dump may use one part in so many of the memory in use
+constexpr size_t kDumpUnits = 16;  // of one Step
+constexpr size_t kDumpShare = 4;   // a dump may use one part in so many of the memory in use
 
 }  // namespace
 
@@ -59,16 +58,16 @@ Result<bool> DumpJob::Step() {
                 "given up, for it leaves too slowly for what changes meanwhile: {} bytes wait in "
                 "memory, at most {} may",
                 waiting, waiting_bytes_max_);
-  if (scan_->pending_bytes() >= 2 * kDumpPieceBytes) return false;
+  if (scan_->pending_bytes() >= 2 * BytePieces::kPieceBytes) return false;
   scan_->Step(kDumpUnits);
   if (scan_->scanned()) Release();
   return true;
 }
 
 std::string DumpJob::Take() {
-  if (scan_ == nullptr || (!scan_->scanned() && scan_->pending_bytes() < kDumpPieceBytes))
+  if (scan_ == nullptr || (!scan_->scanned() && scan_->pending_bytes() < BytePieces::kPieceBytes))
     return {};
-  return scan_->Take(kDumpPieceBytes);
+  return scan_->Take();
 }
 
 }  // namespace cloakroom

@@ -45,19 +45,20 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
       options_(options),
       time_(header.time_ms),
       image_(std::make_unique<ImageEncoder>(header, keys.AnyFieldHasDeadline(kBeforeAllDeadlines),
-                                            options.zstd_level)),
-      out_(fmt::format("REDIS{:04}", kRdbVersionWritten)) {
+                                            options.zstd_level)) {
+  std::string& head = out_.Tail();
+  head = fmt::format("REDIS{:04}", kRdbVersionWritten);
   if (keys.AnyFieldHasDeadline(time_)) {
     const bool for_valkey = options.dialect == RdbDialect::kValkey;
     const uint16_t version = RdbVersionForFieldDeadlines(options.dialect);
-    out_ = for_valkey ? fmt::format("VALKEY{:03}", version) : fmt::format("REDIS{:04}", version);
+    head = for_valkey ? fmt::format("VALKEY{:03}", version) : fmt::format("REDIS{:04}", version);
     hash_type_ = for_valkey ? kRdbValkeyTimedHash : kRdbRedisTimedHash;
   }
-  AppendAux(out_, "redis-ver", options.redis_version);
-  AppendAux(out_, "redis-bits", "64");
-  AppendAux(out_, "ctime", std::to_string(options.wall_ms / 1000));
-  AppendAux(out_, "aof-base", "0");
-  AppendAux(out_, kDumpMakerField, kCloakroomVersion);
+  AppendAux(head, "redis-ver", options.redis_version);
+  AppendAux(head, "redis-bits", "64");
+  AppendAux(head, "ctime", std::to_string(options.wall_ms / 1000));
+  AppendAux(head, "aof-base", "0");
+  AppendAux(head, kDumpMakerField, kCloakroomVersion);
   capture_ =
       std::make_unique<KeyspaceCapture>(keys, header.time_ms, static_cast<CaptureSink&>(*this));
   if (!has_sessions_) image_.reset();
@@ -77,21 +78,19 @@ void DumpScan::Step(size_t units) {
   CHECK(large_.empty());
   capture_.reset();
   image_.reset();
-  AppendOpcode(out_, RdbOpcode::kEof);
+  AppendOpcode(out_.Tail(), RdbOpcode::kEof);
 }
 
-std::string DumpScan::Take(size_t bytes_max) {
-  std::string bytes = out_.substr(taken_, bytes_max);
-  taken_ += bytes.size();
+std::string DumpScan::Take() {
+  std::string bytes = out_.Take();
   checksum_ = Crc64(checksum_, bytes);
   if (scanned() && pending_bytes() == 0 && !std::exchange(sealed_, true))
-    AppendInt(out_, checksum_);
-  if (taken_ >= pending_bytes()) out_ = out_.substr(std::exchange(taken_, 0));
+    AppendInt(out_.Tail(), checksum_);
   return bytes;
 }
 
 size_t DumpScan::MemoryBytes() const {
-  return out_.capacity() + held_.capacity() + part_.capacity() + large_bytes_ +
+  return out_.size() + held_.size() + part_.capacity() + large_bytes_ +
          session_names_.memory_bytes() + (image_ == nullptr ? 0 : image_->memory_bytes()) +
          (capture_ == nullptr ? 0 : capture_->memory_bytes());
 }
@@ -106,7 +105,7 @@ size_t DumpScan::WaitingBytes() const {
 
 void DumpScan::AddImage() {
   if (image_ != nullptr && image_->pending_bytes() > 0)
-    AppendAux(Whole(), kDumpImageField, image_->Take());
+    AppendAux(Whole().Tail(), kDumpImageField, image_->Take());
 }
 
 // Sessions
@@ -178,7 +177,7 @@ void DumpScan::AppendHead(std::string& out, uint8_t type, std::string_view key,
 
 std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, std::string_view key,
                                   TimeMs deadline) {
-  std::string& out = Whole();
+  std::string& out = Whole().Tail();
   if (std::exchange(selected_, db) != db) AppendSelect(out, db);
   AppendHead(out, type, key, deadline);
   return out;
@@ -203,10 +202,11 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
     type = kRdbString;
     largest_ = std::max<size_t>(largest_, entry.size);
   }
-  AppendSelect(large.bytes, entry.db);
-  AppendHead(large.bytes, type, entry.key, entry.deadline);
-  if (type == kRdbRedisTimedHash) AppendInt(large.bytes, Wall(time_));  // no deadline is earlier
-  AppendRdbLength(large.bytes, entry.size);
+  std::string& head = large.bytes.Tail();
+  AppendSelect(head, entry.db);
+  AppendHead(head, type, entry.key, entry.deadline);
+  if (type == kRdbRedisTimedHash) AppendInt(head, Wall(time_));  // no deadline is earlier
+  AppendRdbLength(head, entry.size);
   large_bytes_ += large.bytes.size();
 }
 
@@ -245,10 +245,10 @@ void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
     open_ = number;
     selected_.reset();
     large_bytes_ -= large.bytes.size();
-    out_ += std::exchange(large.bytes, {});
+    out_.Append(large.bytes);
   }
   const bool is_open = open_ == number;
-  (is_open ? out_ : large.bytes) += part;
+  (is_open ? out_ : large.bytes).Tail() += part;
   if (!is_open) large_bytes_ += part.size();
   large.size_bytes += part.size();
   largest_ = std::max(largest_, large.size_bytes);
@@ -256,10 +256,10 @@ void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
   if (large.left > 0) return;
   if (is_open) {
     open_.reset();
-    out_ += std::exchange(held_, {});
+    out_.Append(held_);
   } else {
     large_bytes_ -= large.bytes.size();
-    Whole() += large.bytes;
+    Whole().Append(large.bytes);
   }
   selected_.reset();
   large_.erase(found);

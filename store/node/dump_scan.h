@@ -13,6 +13,7 @@
 #include "store/image/rdb_format.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/keyspace_capture.h"
+#include "store/node/byte_pieces.h"
 #include "store/sessions/namespaces.h"
 #include "store/table/position_set.h"
 
@@ -44,10 +45,10 @@ class DumpScan final : private CaptureSink {
 
   /// Scans about `units` entries, elements or KiB of large strings.
   void Step(size_t units);
-  /// Takes the next bytes of the file, at most `bytes_max`.
-  [[nodiscard]] std::string Take(size_t bytes_max);
+  /// Takes the next piece of the file. Empty: none is pending.
+  [[nodiscard]] std::string Take();
   /// How many bytes wait to be taken. Changes of keys add to them.
-  [[nodiscard]] size_t pending_bytes() const { return out_.size() - taken_; }
+  [[nodiscard]] size_t pending_bytes() const { return out_.size(); }
   /// Whether the whole file is taken or pending. The keyspace is then free for another capture.
   [[nodiscard]] bool scanned() const { return capture_ == nullptr; }
 
@@ -59,7 +60,7 @@ class DumpScan final : private CaptureSink {
  private:
   /// An entry whose value comes in parts. In the file, nothing may stand between its parts.
   struct Large {
-    std::string bytes;  // not in the output yet
+    BytePieces bytes;   // not in the output yet
     uint64_t left = 0;  // bytes of a string, elements of a collection
     size_t size_bytes = 0;
   };
@@ -78,7 +79,7 @@ class DumpScan final : private CaptureSink {
   void OnMember(uint64_t number, std::string_view member) override;
 
   /// Where whole keys go.
-  [[nodiscard]] std::string& Whole() { return open_ ? held_ : out_; }
+  [[nodiscard]] BytePieces& Whole() { return open_ ? held_ : out_; }
   [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, std::string_view key,
                                         TimeMs deadline);
   void AppendHead(std::string& out, uint8_t type, std::string_view key, TimeMs deadline) const;
@@ -98,13 +99,12 @@ class DumpScan final : private CaptureSink {
   std::unordered_map<uint32_t, const Namespace*> namespaces_;
   PositionSet session_names_;  // the keys of database 0 so far that a session could have
 
-  std::string out_;
-  size_t taken_ = 0;                           // of out_
+  BytePieces out_;
   uint64_t checksum_ = 0;                      // of all that was taken
   std::unordered_map<uint64_t, Large> large_;  // those that lack parts
   size_t large_bytes_ = 0;                     // their bytes together
   std::optional<uint64_t> open_;               // the large entry with which out_ ends
-  std::string held_;                           // whole keys that wait for its end
+  BytePieces held_;                            // whole keys that wait for its end
   std::optional<uint32_t> selected_;           // the database at the end of Whole()
   std::string part_;                           // a buffer, kept for its memory
   size_t largest_ = 0;

@@ -28,10 +28,6 @@ def redis_cli(server, *words, stdin=b""):
     return done.stdout.decode("utf-8", "replace")
 
 
-# What INFO of redis-server has and ours has not, and why.
-SECTIONS_NOT_OURS = {"Latencystats": "no histogram of each command's times is kept"}
-
-
 def info_lines(server):
     """(section, name, value) of each line of INFO everything."""
     section = ""
@@ -216,7 +212,7 @@ class RedisCli(unittest.TestCase):
         terminal.type(" ")
         terminal.wait_for("ns user [IDLE ")
         terminal.type("\x15set k ")  # Ctrl-U: a new line
-        terminal.wait_for("value [NX|XX]")
+        terminal.wait_for("value [NX|XX")
         terminal.type("\x15help session.touch\r")
         terminal.wait_for("summary: ")
 
@@ -234,12 +230,11 @@ class RedisCli(unittest.TestCase):
             redis_cli(server, "set", "k", "v")
             redis_cli(server, "nope")
         ours, theirs = info_names(self.ours), info_names(self.theirs)
-        self.assertEqual({section for section in theirs if section not in ours},
-                         set(SECTIONS_NOT_OURS))
+        self.assertEqual(theirs.keys() - ours.keys(), set())
         for section in sorted(theirs.keys() & ours.keys()):
             with self.subTest(section):
                 missing = [name for name in theirs[section] if name not in ours[section]
-                           and not name.startswith("cmdstat_")]  # those that were called
+                           and not name.startswith(("cmdstat_", "latency_"))]  # of called commands
                 self.assertEqual(missing, [])
 
     def test_an_idle_server_sleeps(self):

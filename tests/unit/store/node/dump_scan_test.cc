@@ -46,7 +46,7 @@ TEST(DumpScanTest, TheFileIsTheStateOfItsBeginningWhateverChanges) {
       if (!scan.scanned())
         for (uint64_t i = 0; i < seed % 4; ++i) player.Step();
       scan.Step(1);
-      file += scan.Take(seed * 1000);
+      if (scan.scanned() || scan.pending_bytes() >= seed * 50'000) file += scan.Take();
     }
     const Result<KeyspaceDump> found = ImportDump(file, time);
     ASSERT_TRUE(found) << "seed " << seed << ": " << found.error().message;
@@ -67,7 +67,7 @@ TEST(DumpScanTest, LargeValuesLeaveAsTheyAreScanned) {
   while (!scan.scanned()) {
     scan.Step(16);
     ASSERT_LT(scan.MemoryBytes(), 512U << 10);
-    static_cast<void>(scan.Take(SIZE_MAX));
+    while (scan.pending_bytes() > 0) static_cast<void>(scan.Take());
   }
 }
 

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <string>
+#include <utility>
+
+namespace cloakroom {
+
+/// A queue of bytes in pieces. One string that grows would be copied again and again, megabytes in
+/// one turn.
+class BytePieces {
+ public:
+  static constexpr size_t kPieceBytes = size_t{256} << 10;
+
+  /// The piece to which the next bytes are appended. It is valid until the next call.
+  [[nodiscard]] std::string& Tail() {
+    if (tail_.size() >= kPieceBytes) CloseTail();
+    return tail_;
+  }
+  /// Moves all of `other` to the end. O(its pieces).
+  void Append(BytePieces& other) {
+    if (!other.closed_.empty()) CloseTail();
+    for (std::string& piece : other.closed_) closed_.push_back(std::move(piece));
+    other.closed_.clear();
+    closed_bytes_ += std::exchange(other.closed_bytes_, 0);
+    Tail() += std::exchange(other.tail_, {});
+  }
+  /// Takes the first piece. Empty: there are no bytes.
+  [[nodiscard]] std::string Take() {
+    if (closed_.empty()) return std::exchange(tail_, {});
+    std::string piece = std::move(closed_.front());
+    closed_.pop_front();
+    closed_bytes_ -= piece.size();
+    return piece;
+  }
+  [[nodiscard]] size_t size() const { return closed_bytes_ + tail_.size(); }
+
+ private:
+  void CloseTail() {
+    if (tail_.empty()) return;
+    tail_.shrink_to_fit();  // size() stands for the memory
+    closed_bytes_ += tail_.size();
+    closed_.push_back(std::exchange(tail_, {}));
+  }
+
+  std::deque<std::string> closed_;  // none is empty
+  size_t closed_bytes_ = 0;
+  std::string tail_;
+};
+
+}  // namespace cloakroom
