@@ -28,7 +28,8 @@ const std::set<std::string_view> kHere = {
     "pubsub",    "punsubscribe", "quit",         "readonly",   "readwrite", "replicaof",
     "replicate", "reset",        "role",         "save",       "script",    "select",
     "shutdown",  "slaveof",      "slowlog",      "ssubscribe", "subscribe", "sunsubscribe",
-    "time",      "unsubscribe"};
+    "time",      "unsubscribe",  "latency",      "module",     "psync",     "replconf",
+    "sync"};
 // Subcommands of these that are for the primary.
 const std::set<std::string_view> kForPrimary = {
     "memory|usage",  "object|encoding", "object|freq", "object|idletime", "object|refcount",
