@@ -145,7 +145,13 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
   if (!first.backup.empty() || request.until.sequence || request.until.time_ms) return first;
 
   const std::string dump = kept.directory + "/" + settings.dump_file;
-  TRY(const bool has_dump, FileExists(disk, dump));
+  TRY(const bool has_dump, settings.dump_file.empty() ? false : FileExists(disk, dump));
+  if (has_dump && !kept.save_rules.empty())
+    if (const Result<DumpHead> head = ReadDumpHead(disk, dump); head && !head->is_own)
+      Log(LogLevel::kWarning,
+          "{} is not this server's, and stays as it is until the first BGSAVE. A job that only "
+          "copies it saves no later change",
+          dump);
   Result<std::optional<AofFiles>> log =
       FindAof(disk, {kept.directory, kept.log_name, settings.redis_log});
   TRY(const bool replaced, WasReplaced(disk, kept.directory));

@@ -40,6 +40,7 @@ struct ClientState {
   bool decides_expiry = false;       // a Redis that is followed: it deletes what has expired
   std::optional<TimeMs> lag_max_ms;  // CLIENT MAX-LAG; nullopt: replica-max-lag holds
   bool monitor = false;
+  bool takes_end_mark = false;    // REPLCONF capa eof: a dump file may come without its size
   bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
   bool takes_dump = false;        // it has sent SYNC
   ReplyMode reply_mode = ReplyMode::kOn;

@@ -42,6 +42,10 @@ constexpr std::pair<std::string_view, std::string_view> kSamePower[] = {
 /// Whether a Redis or this server would know the name after the renamings so far.
 bool IsTaken(std::string_view name, const Registry& registry) {
   if (registry.Find(name) != nullptr || registry.OriginalName(name)) return true;
+  // The commands of the modules that come with Redis 8.
+  const std::string_view module = name.substr(0, name.find('.'));
+  for (const std::string_view each : {"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"})
+    if (module != name && EqualsIgnoreCase(module, each)) return !registry.IsRenamed(name);
   const std::vector<std::string_view> others = NamesIn(kCommandsOfRedis);
   return !registry.IsRenamed(name) &&
          std::any_of(others.begin(), others.end(),

@@ -59,8 +59,10 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
     info.Field("replica_promoting", status.promoting ? 1 : 0);
   }
   // Sentinel never promotes a replica of priority 0. During a full sync the old state is gone, and
-  // a promotion would give an empty primary. A delayed replica would refuse the promotion.
-  const bool unfit = ctx.dispatcher.shard().loading() || status.apply_delay_ms > 0;
+  // a promotion would give an empty primary. A delayed replica would refuse the promotion. One that
+  // has stopped following a Redis lacks all changes since.
+  const bool unfit =
+      ctx.dispatcher.shard().loading() || status.apply_delay_ms > 0 || status.stopped;
   info.Field("slave_priority",
              unfit ? "0" : ctx.server.ConfigGet("replica-priority").value_or("100"));
   info.Field("slave_read_only", 1);

@@ -20,6 +20,7 @@ Result<void> RefuseRedisReplica(CommandContext& ctx) {
 Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 == 0) return Fail(Code::kInvalid, "syntax error");
   for (size_t i = 1; i < args.size(); i += 2) {
+    if (args.Is(i, "CAPA") && args.Is(i + 1, "EOF")) ctx.client.takes_end_mark = true;
     if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;  // every Redis reads the file
     if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
     if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
@@ -43,6 +44,11 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
   if (client.is_redis_replica) return RefuseRedisReplica(ctx);
   if (client.monitor || client.subscribed())
     return Fail(Code::kInvalid, "SYNC needs a connection that gets no messages");
+  // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.
+  if (!client.takes_end_mark)
+    return Fail(Code::kUnavailable,
+                "The size of a dump file is not known before its end, so SYNC needs REPLCONF capa "
+                "eof. Use redis-cli 6 or later, or copy the file that BGSAVE writes");
   client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
   if (!client.takes_dump) ctx.server.SendDump(client);
   return {};

@@ -87,7 +87,9 @@ void DumpSaves::NoteImages() {
 /// Whether an image that nobody has asked for is followed by a dump file.
 bool DumpSaves::Renews() const {
   if (dump_failed_) return true;
-  if (settings_.persistence.save_rules.empty() || env_.disk == nullptr) return false;
+  if (settings_.persistence.save_rules.empty() || settings_.dump_file.empty() ||
+      env_.disk == nullptr)
+    return false;
   const Result<DumpHead> head = ReadDumpHead(*env_.disk, Path());
   return head && head->is_own && CheckName();
 }

@@ -105,6 +105,9 @@ class Disk {
   [[nodiscard]] virtual Result<void> RenameNow(const std::string& from, const std::string& to) = 0;
   [[nodiscard]] virtual Result<void> RemoveNow(const std::string& path) = 0;
   [[nodiscard]] virtual Result<void> SyncDirectoryNow(const std::string& directory) = 0;
+  /// Lets those read the file at `path` who may read the one at `model`, as far as the
+  /// process can. A disk without permissions does nothing.
+  virtual void ShareLikeNow(const std::string& /*path*/, const std::string& /*model*/) {}
   /// Makes a directory in an existing one. Succeeds if it exists already.
   [[nodiscard]] virtual Result<void> MakeDirectoryNow(const std::string& directory) = 0;
   /// The sorted names of the files in `directory`, without directories.

@@ -61,7 +61,7 @@ size_t Keyspace::Impl::FireFieldTimers(Database& database, TimeMs now, size_t sl
     due.emplace_back(key.bytes);
     timers.Erase(key, timer);
   });
-  size_t work = 1;
+  size_t work = 0;
   for (const std::string& name : due) {
     const KeyRef key{name, Locate(name)};
     work += FreeDeadFields(database, key, now, std::max<size_t>(slice / due.size(), 1));

@@ -42,12 +42,11 @@ size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
       Database& database = databases[used[(sweep_first + i) % used.size()]];
       budget = FireDatabase(database, now, budget, done);
     }
-    if (budget > 0) {
-      const size_t slice = std::min(budget, kSlice);
-      const bool sessions_done = sessions.Sweep(now, slice);
-      budget -= sessions_done ? 1 : slice;
-      done = done && sessions_done;
-    }
+    // The sessions get a unit even if idle databases have used up the budget.
+    const size_t slice = std::clamp<size_t>(budget, 1, kSlice);
+    const bool sessions_done = sessions.Sweep(now, slice);
+    budget -= std::min<size_t>(budget, sessions_done ? 1 : slice);
+    done = done && sessions_done;
     ++sweep_first;
   }
   return budget;

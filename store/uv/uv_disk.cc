@@ -130,6 +130,15 @@ Result<DiskFilePtr> UvDisk::OpenNow(const std::string& path, Mode mode) {
   return OpenFile(loop_, path, mode);
 }
 
+void UvDisk::ShareLikeNow(const std::string& path, const std::string& model) {
+  struct stat wanted {};
+  if (stat(model.c_str(), &wanted) != 0) return;
+  // What the model's group may do is not given to another group.
+  const bool has_group = chown(path.c_str(), static_cast<uid_t>(-1), wanted.st_gid) == 0;
+  const mode_t shared = wanted.st_mode & (has_group ? S_IRGRP | S_IROTH : S_IROTH);
+  static_cast<void>(chmod(path.c_str(), S_IRUSR | S_IWUSR | shared));
+}
+
 Result<void> UvDisk::RenameNow(const std::string& from, const std::string& to) {
   FinishChangesOf(from);
   FinishChangesOf(to);

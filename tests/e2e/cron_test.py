@@ -105,6 +105,8 @@ class Cron(InFolder):
         client = self.start("--save", "3600 1")
         self.background(client, "BGREWRITEAOF")
         self.assertEqual(self.file.read_bytes(), original, "nobody has asked for the file")
+        self.assertIn("stays as it is until the first BGSAVE", self.server.log())
+        self.file.chmod(0o640)
         self.background(client, "BGSAVE")
         self.assertIn("dump.rdb is the dump file of a Redis: renamed to", self.server.log())
         client.call("SET", "new", 1)
@@ -112,8 +114,13 @@ class Cron(InFolder):
         self.assertEqual(client.call("MGET", "old", "new"), [b"1", b"1"])
         self.background(client, "BGREWRITEAOF")  # each image renews the file
         self.assertEqual(self.in_redis(self.file).call("GET", "new"), b"1")
+        self.assertEqual(self.file.stat().st_mode & 0o777, 0o640, "a job may be of another user")
         self.assertEqual({path.name: path.read_bytes() for path in taken.parent.glob("dump.rdb.*")},
                          {"dump.rdb.redis": b"an earlier one", "dump.rdb.redis-2": original})
+
+    def test_without_a_name_there_is_no_file(self) -> None:
+        self.background(self.start("--dbfilename", ""), "BGSAVE")
+        self.assertFalse(self.file.exists())
 
     def test_a_file_that_cannot_be_written_is_no_save(self) -> None:
         client = self.start("--save", "3600 1")
@@ -162,6 +169,9 @@ class Cron(InFolder):
         client.call("SET", "long", random.Random(1).randbytes(20 << 20))  # more than sockets hold
         digest = client.call("DEBUG", "DIGEST")
         leaves, stays = self.server.connect(), self.server.connect()
+        self.assertIn(b"needs REPLCONF capa eof", leaves.raw("SYNC"))
+        for each in (leaves, stays):
+            each.call("REPLCONF", "capa", "eof")
         leaves.send("SYNC")
         leaves.socket.recv(1)
         stays.send("SYNC")

@@ -6,6 +6,7 @@ import pathlib
 import unittest
 
 import peers
+import servers
 from on_disk import wait_for
 from replicas import ReplicaCase, info
 from resp import Connection, ReplyError
@@ -55,6 +56,16 @@ class Transactions(ReplicaCase):
         self.assertEqual(info(other)["slave_priority"], "7")
         other.call("CONFIG", "SET", "replica-apply-delay", 60)
         self.assertEqual(info(other)["slave_priority"], "0")
+
+    def test_a_copy_that_has_stopped_following_is_no_candidate(self) -> None:
+        with servers.redis("--repl-diskless-sync-delay", 0) as redis:
+            theirs = redis.connect()
+            self.addCleanup(theirs.close)
+            _, copy = self.start("--replicaof", "127.0.0.1", redis.port)
+            wait_for(lambda: info(copy)["master_link_status"] == "up")
+            self.assertEqual(info(copy)["slave_priority"], "100")
+            theirs.call("RPUSH", "a list", 1)
+            wait_for(lambda: info(copy)["slave_priority"] == "0")
 
 
 class RealSentinel(unittest.TestCase):
