@@ -1,13 +1,14 @@
 # The library, for programs of others too: it needs nothing of the server, and throws as they do.
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
+find_package(OpenSSL 3 REQUIRED)
 if(NOT TARGET fmt::fmt)
   find_package(fmt REQUIRED)
 endif()
 if(NOT TARGET tl::expected)
   find_package(tl-expected REQUIRED)
 endif()
-add_library(cloakroom_client STATIC link.cc session_client.cc session_reply.cc)
+add_library(cloakroom_client STATIC link.cc session_client.cc session_reply.cc tls_socket.cc)
 add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
@@ -16,7 +17,8 @@ set_target_properties(cloakroom_client PROPERTIES
 target_include_directories(cloakroom_client PUBLIC
                            $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
                            $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/cloakroom>)
-target_link_libraries(cloakroom_client PUBLIC PkgConfig::HIREDIS tl::expected PRIVATE fmt::fmt)
+target_link_libraries(cloakroom_client PUBLIC PkgConfig::HIREDIS tl::expected
+                                       PRIVATE fmt::fmt OpenSSL::SSL)
 
 if(CLOAKROOM_INSTALL)
   set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME client)

@@ -2,6 +2,7 @@
 include(CMakeFindDependencyMacro)
 find_dependency(PkgConfig)
 find_dependency(fmt)
+find_dependency(OpenSSL 3)
 find_dependency(tl-expected)
 pkg_check_modules(HIREDIS QUIET IMPORTED_TARGET hiredis)
 if(NOT HIREDIS_FOUND)

@@ -142,10 +142,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
   std::string silent;
   for (const ClusterReport::Node& node : report.nodes) {
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
-    Endpoint there = endpoint;
-    there.host = node.host;
-    there.port = node.port;
-    there.socket.clear();
+    Endpoint there = EndpointOf(node, endpoint);
     Result<Link> other = Link::Open(there);
     const Result<ClusterReport> its_report =
         other ? AskReport(*other) : Result<ClusterReport>(Fail(Code::kUnavailable, ""));

@@ -2,6 +2,14 @@
 
 namespace cloakroom {
 
+// The main port of a node may be one without TLS. Its cluster-client-port has TLS if any port has.
+Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known) {
+  known.host = node.host;
+  known.port = known.tls && node.client_port != 0 ? node.client_port : node.port;
+  known.socket.clear();
+  return known;
+}
+
 Result<std::string> AskNode(Link& link, const std::vector<std::string>& words) {
   TRY(const ReplyPtr reply, link.Call(words));
   std::string text(reply->str == nullptr ? "" : reply->str, reply->len);

@@ -103,9 +103,7 @@ Result<void> StopMoves(Link& link) {
 /// Saves a backup of the shard whose primary is `node`.
 Result<std::string> BackUpShard(Endpoint endpoint, const ClusterReport::Shard& shard,
                                 const ClusterReport::Node& node, const std::string& name) {
-  endpoint.host = node.host;
-  endpoint.port = node.port;
-  endpoint.socket.clear();
+  endpoint = EndpointOf(node, endpoint);
   endpoint.timeout = {};  // it takes as long as the disk needs
   TRY(Link link, Link::Open(endpoint));
   const Result<std::string> saved = AskNode(link, {"BACKUP", name});

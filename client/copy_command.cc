@@ -19,7 +19,7 @@ constexpr const char* kHelp =
     "[--wait]\n"
     "cloakroom-cli [OPTIONS] copy-out --status | --stop [--now]\n"
     "Has the server copy all keys and sessions into a Redis or Valkey, as that server reaches it,\n"
-    "and keep them there as they are here, until it is stopped.";
+    "and keep them there as they are here, until it is stopped. rediss:// asks for TLS.";
 
 struct CopyArguments {
   std::string url;

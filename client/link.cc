@@ -2,11 +2,13 @@
 
 #include <sys/time.h>
 
+#include <array>
 #include <cstring>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "client/tls_socket.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -45,8 +47,13 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
   if (context->err != 0)
     return Fail(Code::kUnavailable, "cannot connect to {}: {}", where, context->errstr);
   if (bounded) redisSetTimeout(context, timeout);
+  if (endpoint.tls && !by_path) {
+    auto tls = TlsSocket::Open(context->fd, endpoint.host, *endpoint.tls);
+    if (!tls) return Fail(tls.error().code, "cannot connect to {}: {}", where, tls.error().message);
+    link.tls_.reset(tls->release());
+  }
 
-  if (!endpoint.password.empty()) {
+  if (!endpoint.password.empty() || !endpoint.user.empty()) {
     std::vector<std::string> words = {"AUTH"};
     if (!endpoint.user.empty()) words.push_back(endpoint.user);
     words.push_back(endpoint.password);
@@ -61,6 +68,10 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
 Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
 
 Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
+  if (tls_ != nullptr) {
+    TRY_VOID(SendOverTls(words));
+    return NextOverTls();
+  }
   if (context_->err != 0) return Fail(Code::kUnavailable, "connection lost: {}", context_->errstr);
   std::vector<const char*> starts;
   std::vector<size_t> sizes;
@@ -76,6 +87,7 @@ Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
 }
 
 Result<ReplyPtr> Link::Next() {
+  if (tls_ != nullptr) return NextOverTls();
   void* reply = nullptr;
   if (redisGetReply(context_.get(), &reply) != REDIS_OK) {
     const bool is_other = context_->err == REDIS_ERR_PROTOCOL;
@@ -83,6 +95,37 @@ Result<ReplyPtr> Link::Next() {
                 is_other ? "the port is not one for clients" : "connection lost", context_->errstr);
   }
   return ReplyPtr(static_cast<redisReply*>(reply));
+}
+
+void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
+
+/// A reply that comes late must not be taken for that of the next command.
+tl::unexpected<Error> Link::LoseTls(const std::string& reason) {
+  if (tls_lost_.empty()) tls_lost_ = reason;
+  return Fail(Code::kUnavailable, "{}", tls_lost_);
+}
+
+Result<void> Link::SendOverTls(std::span<const std::string> words) {
+  if (!tls_lost_.empty()) return LoseTls("");
+  std::string request = fmt::format("*{}\r\n", words.size());
+  for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  const Result<void> sent = tls_->Write(request);
+  if (!sent) return LoseTls("connection lost: " + sent.error().message);
+  return {};
+}
+
+Result<ReplyPtr> Link::NextOverTls() {
+  if (!tls_lost_.empty()) return LoseTls("");
+  redisReader* const reader = context_->reader;
+  std::array<char, 16 << 10> part;
+  void* reply = nullptr;
+  while (redisReaderGetReply(reader, &reply) == REDIS_OK) {
+    if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
+    const Result<size_t> size_bytes = tls_->Read(part);
+    if (!size_bytes) return LoseTls("connection lost: " + size_bytes.error().message);
+    if (redisReaderFeed(reader, part.data(), *size_bytes) != REDIS_OK) break;
+  }
+  return LoseTls(fmt::format("the port is not one for clients: {}", reader->errstr));
 }
 
 }  // namespace cloakroom

@@ -3,7 +3,9 @@
 #include <hiredis/hiredis.h>
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -11,15 +13,38 @@
 
 namespace cloakroom {
 
+class TlsSocket;
+
+/// How a connection speaks TLS. Files are in PEM format.
+struct TlsOptions {
+  /// What is asked of the server's certificate.
+  enum class Check : uint8_t {
+    kAuthorityAndName,  // an authority has signed it, and it names the server
+    kAuthority,         // an authority has signed it, for any name
+    kNothing,           // whoever is on the way can then read and change everything
+  };
+
+  // With neither of these, the authorities are those of the system.
+  std::string ca_file{};
+  std::string ca_folder{};  // prepared by `openssl rehash`
+
+  std::string cert_file{};  // the client's certificate; empty: it shows none
+  std::string key_file{};   // empty: the key is in cert_file
+  std::string key_password{};
+  std::string server_name{};  // empty: the host
+  Check check = Check::kAuthorityAndName;
+};
+
 /// The address of a server, and how to log in.
 struct Endpoint {
   std::string host = "127.0.0.1";
   int port = 6379;
   std::string socket{};    // path of a unix socket, which replaces host and port
-  std::string user{};      // needs a password; empty: the default user
-  std::string password{};  // empty: no AUTH
+  std::string user{};      // empty: the default user, or that of the certificate
+  std::string password{};  // empty, and no user: no AUTH
   int database = 0;
   std::chrono::milliseconds timeout{5000};  // for connecting, and for each reply; 0: no limit
+  std::optional<TlsOptions> tls{};          // nothing: in the clear, as a unix socket always is
 };
 
 struct FreeReply {
@@ -33,6 +58,7 @@ class Link {
  public:
   /// Connects, authenticates and selects the database.
   ///   errors  kUnavailable  no connection; the message has the address and the reason
+  ///           kInvalid      a file of TLS cannot be used; the message names it
   ///           kVerbatim     the server has refused AUTH or SELECT; the message is its error line
   [[nodiscard]] static Result<Link> Open(const Endpoint& endpoint);
 
@@ -50,8 +76,17 @@ class Link {
   struct FreeContext {
     void operator()(redisContext* context) const { redisFree(context); }
   };
+  struct FreeTls {
+    void operator()(TlsSocket* tls) const;
+  };
   explicit Link(redisContext* context) : context_(context) {}
+  [[nodiscard]] Result<void> SendOverTls(std::span<const std::string> words);
+  [[nodiscard]] Result<ReplyPtr> NextOverTls();
+  [[nodiscard]] tl::unexpected<Error> LoseTls(const std::string& reason);
+
   std::unique_ptr<redisContext, FreeContext> context_;
+  std::unique_ptr<TlsSocket, FreeTls> tls_;  // nullptr: hiredis reads and writes the socket
+  std::string tls_lost_;                     // why `tls_` is broken; empty: it is not
 };
 
 }  // namespace cloakroom

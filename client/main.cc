@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -64,6 +65,37 @@ void HidePasswords(std::span<char* const> arguments, std::string_view password) 
   }
 }
 
+/// The options of TLS, with the names that redis-cli gives them.
+struct TlsArguments {
+  bool on = false;
+  bool insecure = false;
+  TlsOptions options;
+
+  void AddTo(CLI::App& app) {
+    auto* const tls = app.add_flag("--tls", on, "Speak TLS");
+    app.add_option("--cacert", options.ca_file, "Authorities to trust; default: the system's")
+        ->needs(tls);
+    app.add_option("--cacertdir", options.ca_folder, "A folder of authorities")->needs(tls);
+    app.add_option("--cert", options.cert_file, "The certificate of this client")->needs(tls);
+    app.add_option("--key", options.key_file, "Its private key")->needs(tls);
+    app.add_option("--sni", options.server_name, "The name that the server's certificate must have")
+        ->needs(tls);
+    app.add_flag("--insecure", insecure, "Do not check the server's certificate")->needs(tls);
+  }
+
+  /// Certificates that were made for Redis often name no host, because redis-cli asks for none. But
+  /// the authorities of the system sign for anybody.
+  [[nodiscard]] std::optional<TlsOptions> Chosen() const {
+    if (!on) return std::nullopt;
+    TlsOptions chosen = options;
+    const bool own = !options.ca_file.empty() || !options.ca_folder.empty();
+    if (own && options.server_name.empty()) chosen.check = TlsOptions::Check::kAuthority;
+    if (insecure) chosen.check = TlsOptions::Check::kNothing;
+    if (const char* password = std::getenv("CLOAKROOM_KEY_PASS")) chosen.key_password = password;
+    return chosen;
+  }
+};
+
 int RunCommand(int argc, char** argv) {
   Endpoint endpoint;
   endpoint.timeout = {};  // a command may take long, and the user can interrupt it
@@ -96,12 +128,15 @@ int RunCommand(int argc, char** argv) {
       ->check(CLI::Range(0, 65535))
       ->capture_default_str();
   app.add_flag("--raw,!--no-raw", raw, "Bytes as they are; the default unless on a terminal");
+  TlsArguments tls;
+  tls.AddTo(app);
 
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kWrongUsage;
   }
+  endpoint.tls = tls.Chosen();
   const std::vector<std::string> words = app.remaining();
   HidePasswords({argv + 1, argv + argc}, endpoint.password);
   if (words.empty()) {

@@ -5,6 +5,7 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_arguments.h"
 #include "redis_compat/config/config_file.h"
+#include "redis_compat/config/tls_settings.h"
 #include "redis_compat/modules/all_modules.h"
 
 namespace cloakroom {
@@ -44,6 +45,8 @@ constexpr const char* kHelp =
     "       cloakroom-server\n"
     "       cloakroom-server /etc/cloakroom.conf --port 7000\n"
     "       cloakroom-server --port 0 --unixsocket /run/cloakroom.sock --unixsocketperm 770\n"
+    "       cloakroom-server --port 0 --tls-port 6379 --tls-cert-file server.crt \\\n"
+    "                        --tls-key-file server.key --tls-ca-cert-file ca.crt\n"
     "       cloakroom-server --requirepass secret --bind 10.0.0.1 -::1 --loglevel verbose\n";
 
 /// The absolute path of a file that may not exist yet.
@@ -132,6 +135,7 @@ Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arg
   TRY(std::string options, ArgumentsToConfigText(arguments));
   TRY_VOID(reader.Read({"", std::move(options)}));
   TRY(invocation.remarks, reader.Finish());
+  TRY_VOID(CheckTlsSettings(invocation.server.config.settings()));
   TRY_VOID(CheckClusterSettings(invocation.server.config.settings()));
   return made;
 }

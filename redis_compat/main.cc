@@ -1,6 +1,7 @@
 // cloakroom-server: connects the machine, the shard and the server.
 
 #include <fcntl.h>
+#include <fmt/ranges.h>
 #include <limits.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -29,6 +30,7 @@
 #include "redis_compat/log_file.h"
 #include "redis_compat/server/file_limit.h"
 #include "redis_compat/server/server.h"
+#include "redis_compat/server/server_tls.h"
 #include "redis_compat/supervisor.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
@@ -179,10 +181,11 @@ void ExitOnSignal() {
 }
 
 std::string Where(const Settings& settings) {
-  if (settings.port == 0) return "the unix socket " + settings.unix_socket;
-  std::string where = fmt::format("port {}", settings.port);
-  if (!settings.unix_socket.empty()) where += " and the unix socket " + settings.unix_socket;
-  return where;
+  std::vector<std::string> places;
+  if (settings.port != 0) places.push_back(fmt::format("port {}", settings.port));
+  if (settings.tls.port != 0) places.push_back(fmt::format("tls-port {}", settings.tls.port));
+  if (!settings.unix_socket.empty()) places.push_back("the unix socket " + settings.unix_socket);
+  return fmt::format("{}", fmt::join(places, " and "));
 }
 
 /// Listens at admin-port, if there is one.
@@ -212,6 +215,8 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   if (invocation.data.is_tool())
     return RunDataTool(disk, clock, *random, settings, invocation.data);
   ExitOnSignal();
+  const auto tls = std::make_unique<ServerTls>(clock, loop, network);
+  TRY_VOID(tls->Start(settings));
   supervisor.Loading();
   const UvHugePages huge_pages(loop);
   Shard shard(clock, *random,
@@ -232,18 +237,19 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
         "yes, or remove topology.0 and topology.1 to serve this data without the cluster",
         settings.persistence.directory, id);
   }
-  Network& replica_network = cluster == nullptr ? network : cluster->network();
+  Network& replica_network = cluster == nullptr ? tls->to_primary() : cluster->network();
   const auto replication =
       std::make_unique<Replication>(Replication::Env{clock, *random, loop, replica_network, &disk},
                                     shard, &persistence, Replication::Options{});
   invocation.server.supervisor = supervisor.name();
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
-  const auto server = std::make_unique<Server>(
-      ServerEnv{clock, *random, loop, network, process, &disk}, std::move(invocation.server),
-      invocation.registry, shard, &persistence, replication.get(), cluster.get());
+  const auto server =
+      std::make_unique<Server>(ServerEnv{clock, *random, loop, network, process, &disk, tls.get()},
+                               std::move(invocation.server), invocation.registry, shard,
+                               &persistence, replication.get(), cluster.get());
   AdminPages pages(clock, *server, server->dispatcher());
-  HttpServer admin({clock, loop, network}, kAdminConnectionsMax,
+  HttpServer admin({clock, loop, tls->for_admin()}, kAdminConnectionsMax,
                    [&pages](const HttpRequest& request) { return pages.Answer(request); });
   TRY_VOID(ListenForAdmin(server->settings(), admin));
   Result<void> ended;

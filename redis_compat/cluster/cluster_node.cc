@@ -11,6 +11,7 @@
 #include "redis_compat/command/cluster_names.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
+#include "redis_compat/config/tls_settings.h"
 #include "store/base/log.h"
 #include "store/cluster/shard_plan.h"
 #include "store/node/diverged_states.h"
@@ -51,10 +52,12 @@ uint32_t MemoryMib(uint64_t limit_bytes, const Process& process) {
 TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
   const ClusterSettings& cluster = settings.cluster;
   const auto or_else = [](uint16_t announced, uint16_t own) { return announced ? announced : own; };
+  const uint16_t for_tls = ClusterHasTls(settings) ? cluster.announce_tls_port : 0;
   return {.host = ClusterHostOf(settings),
-          .port = or_else(settings.announce_port, settings.port),
+          .port = or_else(settings.announce_port, MainPortOf(settings)),
           .link_port = or_else(cluster.announce_bus_port, ClusterPortOf(settings)),
-          .cluster_client_port = or_else(cluster.announce_port, ClusterClientPortOf(settings)),
+          .cluster_client_port =
+              or_else(or_else(for_tls, cluster.announce_port), ClusterClientPortOf(settings)),
           .witness = cluster.witness,
           .delayed = settings.apply_delay_s > 0,
           .memory_mib = MemoryMib(settings.memory_bytes_max, env_.process)};

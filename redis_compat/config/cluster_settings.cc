@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "redis_compat/command/cluster_names.h"
+#include "redis_compat/config/tls_settings.h"
 
 namespace cloakroom {
 namespace {
@@ -17,20 +18,26 @@ std::string_view ReachableAddress(const Settings& settings) {
   return {};
 }
 
+/// The port from which the other ports of a node are counted.
+uint16_t BasePort(const Settings& settings) {
+  return ClusterHasTls(settings) ? settings.tls.port : settings.port;
+}
+
 /// Checks a port that is `distance` above `port` unless the option `name` sets it.
 Result<void> CheckDistance(const Settings& settings, std::string_view name, uint16_t set,
                            uint32_t distance) {
-  const uint32_t port = settings.port + distance;
+  const uint32_t port = BasePort(settings) + distance;
   if (set != 0 || port <= UINT16_MAX) return {};
   return Fail(Code::kInvalid,
-              "{} would be {}, which is {} above port {} and too high: set it, or choose a lower "
+              "{} would be {}, which is {} above {} {} and too high: set it, or choose a lower "
               "port",
-              name, port, distance, settings.port);
+              name, port, distance, ClusterHasTls(settings) ? "tls-port" : "port",
+              BasePort(settings));
 }
 
 Result<void> CheckPorts(const Settings& settings) {
   const ClusterSettings& cluster = settings.cluster;
-  if (settings.port == 0 && cluster.port == 0)
+  if (BasePort(settings) == 0 && cluster.port == 0)
     return Fail(Code::kInvalid, "cluster-port must be set, because port is 0");
   TRY_VOID(CheckDistance(settings, "cluster-port", cluster.port, kClusterPortDistance));
   TRY_VOID(
@@ -42,19 +49,29 @@ Result<void> CheckPorts(const Settings& settings) {
     return Fail(Code::kInvalid,
                 "port {}, cluster-port {} and cluster-client-port {} must be three different ports",
                 settings.port, port, client_port);
+  if (const uint16_t tls = settings.tls.port; tls != 0 && (tls == port || tls == client_port))
+    return Fail(
+        Code::kInvalid,
+        "tls-port {}, cluster-port {} and cluster-client-port {} must be three different ports",
+        tls, port, client_port);
   return {};
 }
 
 }  // namespace
 
+bool ClusterHasTls(const Settings& settings) {
+  return settings.tls.cluster || HasOnlyTls(settings);
+}
+
 uint16_t ClusterPortOf(const Settings& settings) {
   if (settings.cluster.port != 0) return settings.cluster.port;
-  return static_cast<uint16_t>(settings.port + kClusterPortDistance);
+  return static_cast<uint16_t>(BasePort(settings) + kClusterPortDistance);
 }
 
 uint16_t ClusterClientPortOf(const Settings& settings) {
-  if (settings.cluster.client_port != 0 || settings.port == 0) return settings.cluster.client_port;
-  return static_cast<uint16_t>(settings.port + kClusterClientDistance);
+  if (settings.cluster.client_port != 0 || BasePort(settings) == 0)
+    return settings.cluster.client_port;
+  return static_cast<uint16_t>(BasePort(settings) + kClusterClientDistance);
 }
 
 std::string ClusterHostOf(const Settings& settings) {
@@ -93,6 +110,11 @@ Result<void> CheckClusterSettings(const Settings& settings) {
                 "and only a secret proves that they belong to the cluster. Make one with "
                 "cloakroom-cli cluster secret",
                 reachable);
+  if (cluster.secret_file.empty() && ClusterHasTls(settings))
+    return Fail(Code::kInvalid,
+                "cluster-secret-file is missing: with {} the nodes must speak TLS with each other, "
+                "and its key comes from the secret. Make one with cloakroom-cli cluster secret",
+                settings.tls.cluster ? "tls-cluster yes" : "port 0 and a tls-port");
   const std::string host = ClusterHostOf(settings);
   if (host == "*" || host == "::*" || host == "0.0.0.0" || host == "::")
     return Fail(

@@ -8,7 +8,11 @@
 
 namespace cloakroom {
 
+/// Whether a node must speak TLS with the others, and counts its ports from tls-port.
+[[nodiscard]] bool ClusterHasTls(const Settings& settings);
+
 /// The port on which a cluster's node listens for the others: cluster-port, or 10000 above `port`.
+/// If the cluster has TLS, tls-port takes the place of `port`, here and in ClusterClientPortOf.
 /// Precondition: CheckClusterSettings has succeeded.
 [[nodiscard]] uint16_t ClusterPortOf(const Settings& settings);
 

@@ -47,15 +47,25 @@ void Primary(Settings& settings, const OptionValue& value) {
   if (!value.words.empty())
     settings.replica_of = {value.words[0], static_cast<uint16_t>(value.number)};
 }
-/// Stores a text or a number of a cluster's node.
-template <auto Field>
-void OfCluster(Settings& settings, const OptionValue& value) {
-  auto& field = settings.cluster.*Field;
-  using Type = std::remove_reference_t<decltype(field)>;
+/// Stores a text or a number.
+template <typename Type>
+void Store(Type& field, const OptionValue& value) {
   if constexpr (std::is_same_v<Type, std::string>)
     field = value.text;
   else
     field = static_cast<Type>(value.number);
+}
+template <auto Field>
+void OfCluster(Settings& settings, const OptionValue& value) {
+  Store(settings.cluster.*Field, value);
+}
+template <auto Field>
+void OfTls(Settings& settings, const OptionValue& value) {
+  Store(settings.tls.*Field, value);
+}
+template <auto Identity, auto Field>
+void OfTlsIdentity(Settings& settings, const OptionValue& value) {
+  Store(settings.tls.*Identity.*Field, value);
 }
 void ClusterJoin(Settings& settings, const OptionValue& value) {
   settings.cluster.join.clear();
@@ -166,6 +176,8 @@ constexpr Option kOptions[] = {
     {"cluster-announce-ip", "", kHost, 0, "", 0, 0, "", OfCluster<&ClusterSettings::announce_ip>},
     {"cluster-announce-port", "", kInteger, 0, "0", 0, 65535, "",
      OfCluster<&ClusterSettings::announce_port>},
+    {"cluster-announce-tls-port", "", kInteger, 0, "0", 0, 65535, "",
+     OfCluster<&ClusterSettings::announce_tls_port>},
     {"cluster-client-port", "", kInteger, kImmutable, "0", 0, 65535, "",
      OfCluster<&ClusterSettings::client_port>},
     {"cluster-config-file", "", kText, kImmutable | kNoEffect, "nodes.conf"},
@@ -327,9 +339,40 @@ constexpr Option kOptions[] = {
      Number<&Settings::tcp_backlog>},
     {"tcp-keepalive", "", kInteger, 0, "300", 0, kIntMax, "", Number<&Settings::tcp_keepalive_s>},
     {"timeout", "", kInteger, 0, "0", 0, kIntMax, "", Number<&Settings::timeout_s>},
-    {"tls-cluster", "", kBool, kOnlyDefault | kProtection, "no"},
-    {"tls-port", "", kInteger, kOnlyDefault | kProtection, "0", 0, 65535},
-    {"tls-replication", "", kBool, kOnlyDefault | kProtection, "no"},
+    {"tls-auth-clients", "", kChoice, 0, "yes", 0, 0, "no yes optional",
+     OfTls<&TlsSettings::auth_clients>},
+    {"tls-auth-clients-user", "", kChoice, 0, "off", 0, 0, "off CN URI",
+     OfTls<&TlsSettings::user_from>},
+    {"tls-auto-reload-interval", "", kInteger, 0, "0", 0, kIntMax, "",
+     OfTls<&TlsSettings::reload_s>},
+    {"tls-ca-cert-dir", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::ca_folder>},
+    {"tls-ca-cert-file", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::ca_file>},
+    {"tls-cert-file", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::own, &TlsIdentity::cert_file>},
+    {"tls-ciphers", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::ciphers>},
+    {"tls-ciphersuites", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::cipher_suites>},
+    {"tls-client-cert-file", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::as_client, &TlsIdentity::cert_file>},
+    {"tls-client-key-file", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::as_client, &TlsIdentity::key_file>},
+    {"tls-client-key-file-pass", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::as_client, &TlsIdentity::key_password>},
+    {"tls-cluster", "", kBool, 0, "no", 0, 0, "", OfTls<&TlsSettings::cluster>},
+    {"tls-dh-params-file", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::dh_file>},
+    {"tls-key-file", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::own, &TlsIdentity::key_file>},
+    {"tls-key-file-pass", "", kText, 0, "", 0, 0, "",
+     OfTlsIdentity<&TlsSettings::own, &TlsIdentity::key_password>},
+    {"tls-port", "", kInteger, 0, "0", 0, 65535, "", OfTls<&TlsSettings::port>},
+    {"tls-prefer-server-ciphers", "", kBool, 0, "no", 0, 0, "",
+     OfTls<&TlsSettings::prefers_own_ciphers>},
+    {"tls-protocols", "", kText, 0, "", 0, 0, "", OfTls<&TlsSettings::protocols>},
+    {"tls-replication", "", kBool, 0, "no", 0, 0, "", OfTls<&TlsSettings::replication>},
+    {"tls-session-cache-size", "", kInteger, 0, "20480", 0, kIntMax, "",
+     OfTls<&TlsSettings::sessions_max>},
+    {"tls-session-cache-timeout", "", kInteger, 0, "300", 0, kIntMax, "",
+     OfTls<&TlsSettings::session_s>},
+    {"tls-session-caching", "", kBool, 0, "yes", 0, 0, "", OfTls<&TlsSettings::resumes>},
     {"tracking-table-max-keys", "", kInteger, kNoEffect, "1000000", 0, kInt64Max},
     {"unixsocket", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::unix_socket>},
     {"unixsocketgroup", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::unix_socket_group>},

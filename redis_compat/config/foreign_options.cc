@@ -14,18 +14,13 @@ struct ForeignGroup {
 };
 
 constexpr ForeignGroup kForeignGroups[] = {
-    {"TLS is off",
-     "tls-auth-clients tls-auth-clients-user tls-auto-reload-interval tls-ca-cert-dir "
-     "tls-ca-cert-file tls-cert-file tls-ciphers tls-ciphersuites tls-client-cert-file "
-     "tls-client-key-file tls-client-key-file-pass tls-dh-params-file tls-key-file "
-     "tls-key-file-pass tls-prefer-server-ciphers tls-protocols tls-session-cache-size "
-     "tls-session-cache-timeout tls-session-caching max-new-tls-connections-per-cycle "
-     "cluster-announce-tls-port cluster-announce-client-tls-port"},
+    {"connections with TLS are always accepted a few at a time",
+     "max-new-tls-connections-per-cycle"},
     {"the cluster works in its own way",
      "auto-failover-on-shutdown availability-zone cluster-allow-pubsubshard-when-down "
      "cluster-allow-replica-migration cluster-announce-client-ipv4 "
      "cluster-announce-client-ipv6 cluster-announce-client-port "
-     "cluster-announce-human-nodename cluster-blacklist-ttl "
+     "cluster-announce-client-tls-port cluster-announce-human-nodename cluster-blacklist-ttl "
      "cluster-compatibility-sample-ratio cluster-config-save-behavior cluster-databases "
      "cluster-link-sendbuf-limit cluster-manual-failover-timeout "
      "cluster-message-gossip-perc cluster-ping-interval cluster-preferred-endpoint-type "

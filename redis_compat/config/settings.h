@@ -34,11 +34,45 @@ struct ClusterSettings {
   std::string announce_ip;         // where others reach this node; empty: not told
   std::string announce_hostname;   // a name that is told in place of the address
   uint16_t announce_port = 0;      // for cluster-aware clients; 0: the one that listens
+  uint16_t announce_tls_port = 0;  // in place of announce_port, if the cluster has TLS
   uint16_t announce_bus_port = 0;  // for other nodes; 0: the one that listens
   bool witness = false;            // the node votes, but keeps no data
   uint32_t replicas = 1;           // of each shard of a new cluster: see ShardRules
   uint32_t shards = 0;  // at most so many in a new cluster; 0: as many as there are nodes for
   uint64_t migration_bandwidth = 0;  // bytes a second for slots that move; 0: no limit
+};
+
+/// A certificate and its key. Empty: there is none.
+struct TlsIdentity {
+  std::string cert_file;
+  std::string key_file;
+  std::string key_password;
+};
+
+/// The options tls-*. tls_settings.h says what follows from them. An empty text is not set.
+struct TlsSettings {
+  enum class AuthClients : uint8_t { kNo, kYes, kOptional };
+  /// Which name in the certificate of a client is that of its user.
+  enum class UserFrom : uint8_t { kOff, kCommonName, kUri };
+
+  uint16_t port = 0;  // 0: none
+  bool replication = false;
+  bool cluster = false;
+  TlsIdentity own;
+  TlsIdentity as_client;  // for connections that the server makes; none: `own`
+  std::string ca_file;
+  std::string ca_folder;
+  std::string dh_file;
+  AuthClients auth_clients = AuthClients::kYes;
+  UserFrom user_from = UserFrom::kOff;
+  std::string protocols;
+  std::string ciphers;
+  std::string cipher_suites;
+  bool prefers_own_ciphers = false;
+  bool resumes = false;  // tls-session-caching
+  uint32_t sessions_max = 0;
+  uint32_t session_s = 0;
+  uint32_t reload_s = 0;  // tls-auto-reload-interval; 0: never
 };
 
 /// The options in the types that the server uses. config_options.cc has a row for each option, with
@@ -48,7 +82,8 @@ struct Settings {
   /// Addresses to listen on: "127.0.0.1", "::1", "*" for all of IPv4, "::*" for all of IPv6. An
   /// address that begins with "-" may be unavailable. Empty: no TCP.
   std::vector<std::string> bind;
-  uint16_t port = 0;  // 0: no TCP
+  uint16_t port = 0;  // 0: no TCP in the clear
+  TlsSettings tls;
   int tcp_backlog = 0;
   std::string unix_socket;              // empty: none
   uint32_t unix_socket_mode = 0;        // 0: the umask decides

@@ -70,5 +70,6 @@ set(CPACK_DEBIAN_CLIENT_DESCRIPTION "C++ client library for Cloakroom's sessions
 Typed calls of the commands that create, read, rotate and revoke sessions on
 a Cloakroom server. It needs C++20. CMake finds it as Cloakroom, and
 pkg-config as cloakroom-client.")
-set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS "libexpected-dev, libfmt-dev, libhiredis-dev, pkg-config")
+set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS
+    "libexpected-dev, libfmt-dev, libhiredis-dev, libssl-dev, pkg-config")
 include(CPack)

@@ -54,7 +54,7 @@ class CopierLink final : private StreamEvents {
   [[nodiscard]] std::span<char> ReadSpace() override { return space_; }
   void Received(size_t size_bytes) override;
   void Ended() override { Gone("it closed the connection"); }
-  void Broken() override { Gone("the connection broke"); }
+  void Broken() override { Gone(stream_->failure()); }
   void Written() override { scheduler_.RequestTurn(); }
 
   void Connect();

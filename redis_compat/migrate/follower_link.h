@@ -87,7 +87,7 @@ class FollowerLink final : private StreamEvents {
   [[nodiscard]] std::span<char> ReadSpace() override;
   void Received(size_t size_bytes) override;
   void Ended() override { Gone("the primary closed the connection"); }
-  void Broken() override { Gone("the connection to the primary broke"); }
+  void Broken() override { Gone(stream_->failure()); }
   void Written() override { scheduler_.RequestTurn(); }
 
   void Connect();

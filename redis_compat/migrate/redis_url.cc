@@ -10,6 +10,7 @@ namespace cloakroom {
 namespace {
 
 constexpr std::string_view kScheme = "redis://";
+constexpr std::string_view kTlsScheme = "rediss://";
 constexpr uint16_t kPort = 6379;
 
 /// Parses the whole text as a number up to `max`.
@@ -81,13 +82,13 @@ Result<void> ReadAddress(std::string_view address, RedisUrl& url) {
 }  // namespace
 
 Result<RedisUrl> ParseRedisUrl(std::string_view text) {
-  if (text.starts_with("rediss://"))
-    return Fail(Code::kInvalid, "connections with TLS (rediss://) are not supported");
-  if (!text.starts_with(kScheme))
-    return Fail(Code::kInvalid,
-                "it must be of the form redis://[[user:]password@]host[:port][/db]");
-  text.remove_prefix(kScheme.size());
   RedisUrl url;
+  url.tls = text.starts_with(kTlsScheme);
+  if (!url.tls && !text.starts_with(kScheme))
+    return Fail(Code::kInvalid,
+                "it must be of the form redis://[[user:]password@]host[:port][/db], or rediss:// "
+                "for TLS");
+  text.remove_prefix((url.tls ? kTlsScheme : kScheme).size());
   const size_t at = text.rfind('@');
   if (at != std::string_view::npos) {
     TRY_VOID(ReadCredentials(text.substr(0, at), url));

@@ -22,12 +22,15 @@ uint16_t PortOption(const ServerControl& server, std::string_view name) {
 TopologyNode LoneNode(const ServerControl& server, NodeId id) {
   TopologyNode node;
   node.id = id;
-  node.port = PortOption(server, "port");
+  const uint16_t clear = PortOption(server, "port");
+  const uint16_t tls = PortOption(server, "tls-port");
+  node.port = clear != 0 ? clear : tls;
+  const uint16_t base = server.ConfigGet("tls-cluster") == "yes" ? tls : node.port;
   node.cluster_client_port = PortOption(server, "cluster-client-port");
-  if (node.cluster_client_port == 0 && node.port != 0)
-    node.cluster_client_port = static_cast<uint16_t>(node.port + kClusterClientDistance);
+  if (node.cluster_client_port == 0 && base != 0)
+    node.cluster_client_port = static_cast<uint16_t>(base + kClusterClientDistance);
   node.link_port = PortOption(server, "cluster-port");
-  if (node.link_port == 0) node.link_port = static_cast<uint16_t>(node.port + kClusterPortDistance);
+  if (node.link_port == 0) node.link_port = static_cast<uint16_t>(base + kClusterPortDistance);
   return node;
 }
 

@@ -54,6 +54,8 @@ void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
   CopyFact(facts, "executable", info);
   CopyFact(facts, "config_file", info);
   info.Field("io_threads_active", 0);
+  for (const auto& [name, value] : facts)
+    if (name.starts_with("tls_")) info.Field(name, value);
 }
 
 void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {

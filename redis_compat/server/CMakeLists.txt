@@ -39,12 +39,14 @@ cloakroom_library(server
     server_options.cc
     server_replication.cc
     server_requests.cc
+    server_tls.cc
     slow_log.cc
     sweeper.cc
+    tls_files.cc
     turn.cc
     turn_busy.cc
     turn_forward.cc
     turn_output.cc
     upkeep_slices.cc
     waiting_clients.cc
-  DEPS cluster_node config command migrate resp router node replication image env base)
+  DEPS cluster_node config command migrate resp router node replication image tls env base)

@@ -33,7 +33,8 @@ Clients::~Clients() {
   for (auto& [id, connection] : connections_) dispatcher_.Leave(connection->client);
 }
 
-void Clients::Accept(StreamPtr stream, bool cluster_aware) {
+void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
+  const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(speech);
   const size_t replicas = replication_ == nullptr ? 0 : replication_->feeds().size();
   const size_t files =
       connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
@@ -41,24 +42,32 @@ void Clients::Accept(StreamPtr stream, bool cluster_aware) {
   // The peer may be a replica. Its first request will show that.
   const size_t late = kReplicaFiles * (over_limit_.size() + 1);
   if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
-    static_cast<void>(stream->TryWrite(kTooManyClients));
+    if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
     ++turn_.counters().refused_connections;
     return;
   }
-  if (settings_.protected_mode && settings_.password.empty() && !stream->info().loopback) {
+  const bool denied =
+      settings_.protected_mode && settings_.password.empty() && !stream->info().loopback;
+  if (denied && !with_tls) {
     static_cast<void>(stream->TryWrite(kProtectedMode));
     ++turn_.counters().refused_connections;
     return;
   }
-  if (!full) ++turn_.counters().accepted_connections;
+  if (!full && !denied) ++turn_.counters().accepted_connections;
   stream->SetKeepAlive(settings_.tcp_keepalive_s);
+  if (with_tls)
+    stream = tls_->Accept(std::move(stream), speech,
+                          [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
   Connection& connection = Add(std::move(stream));
   connection.client.authenticated = settings_.password.empty();
   connection.client.cluster_aware = cluster_aware;
   connection.over_limit = full;
   if (full) over_limit_.push_back(&connection);
   Log(LogLevel::kVerbose, "Accepted {}", connection.client.address);
+  if (denied) turn_.RefuseConnection(connection, kProtectedMode);  // sent after the handshake
 }
+
+void Clients::Secured(uint64_t /*id*/, const TlsPeer& /*peer*/) {}
 
 Connection& Clients::Add(StreamPtr stream) {
   const uint64_t id = TakeId();
@@ -143,7 +152,7 @@ void Clients::RefuseOverLimit() {
     const TimeMs age_ms = now - client.created_ms;
     const bool unknown = client.commands > 0 && !client.authenticated;
     if (unknown || age_ms > (client.commands == 0 ? kSilentMs : kOverLimitMs))
-      turn_.RefuseConnection(*connection);
+      turn_.RefuseConnection(*connection, kTooManyClients);
   }
 }
 

@@ -13,6 +13,7 @@
 #include "redis_compat/config/settings.h"
 #include "redis_compat/server/client_greeting.h"
 #include "redis_compat/server/connection.h"
+#include "redis_compat/server/server_tls.h"
 #include "redis_compat/server/turn.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
@@ -31,17 +32,22 @@ namespace cloakroom {
 /// closes such a connection if its first request is not that of a replica.
 class Clients {
  public:
-  /// `replication` is nullptr if the server has none.
+  /// `replication` and `tls` are nullptr if the server has none.
   Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings,
-          const Replication* replication)
-      : turn_(turn), dispatcher_(dispatcher), settings_(settings), replication_(replication) {}
+          const Replication* replication, ServerTls* tls)
+      : turn_(turn),
+        dispatcher_(dispatcher),
+        settings_(settings),
+        replication_(replication),
+        tls_(tls) {}
   ~Clients();
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
-  /// Makes a client of a new connection, or refuses it.
+  /// Makes a client of a new connection, or refuses it. It counts from now on, also while its
+  /// TLS handshake is under way.
   ///   cluster_aware  see ClientState
-  void Accept(StreamPtr stream, bool cluster_aware = false);
+  void Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware);
   /// Makes a client of a channel that another node has opened for it. It is never refused.
   void AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
   /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
@@ -74,6 +80,7 @@ class Clients {
 
  private:
   Connection& Add(StreamPtr stream);
+  void Secured(uint64_t id, const TlsPeer& peer);
   void VisitSome();
   void Visit(Connection& connection, TimeMs now);
   void RefuseOverLimit();
@@ -82,6 +89,7 @@ class Clients {
   Dispatcher& dispatcher_;
   const Settings& settings_;
   const Replication* const replication_;
+  ServerTls* const tls_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by id, so the oldest is first
   std::vector<Connection*> over_limit_;                          // few, and not for long
   size_t forwarded_ = 0;                                         // see forwarded()

@@ -4,7 +4,9 @@
 
 #include <utility>
 
+#include "redis_compat/config/tls_settings.h"
 #include "redis_compat/migrate/redis_url.h"
+#include "redis_compat/server/server_tls.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -48,6 +50,12 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   if (const CopyStatus now = status(); now.active())
     return Fail(Code::kInvalid, "copying out to {} is under way; COPYOUT STOP ends it", now.target);
   TRY(RedisUrl to, ParseRedisUrl(url));
+  TRY_VOID(CheckCopyOutTls(config_.settings(), to.tls));
+  Network* network = &env_.network;
+  if (to.tls) {
+    if (env_.tls == nullptr) return Fail(Code::kUnavailable, "this server has no network for that");
+    TRY(network, env_.tls->ForCopyOut());
+  }
   CopierLink::Options options{
       .target = std::move(to.address), .copier = {}, .job = ++jobs_, .resumes = mode.resumes};
   RedisCopier::Options& copier = options.copier;
@@ -65,7 +73,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier.timeout_ms = TimeMs{config_.settings().replication_timeout_s} * 1000;
   env_.random.Fill(&copier.hash_seed, sizeof copier.hash_seed);
   copier_.reset();  // the keyspace reports its changes to one copier at a time
-  copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, env_.network, shard_.keys(),
+  copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, *network, shard_.keys(),
                                          std::move(options), [this] {
                                            if (!status().active()) config_.NoteCopyOut("");
                                            changed_();

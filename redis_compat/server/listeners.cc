@@ -5,10 +5,15 @@
 #include <utility>
 
 #include "redis_compat/command/args.h"
+#include "redis_compat/config/tls_settings.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
 namespace {
+
+// How many clients with TLS one poll accepts. A handshake takes as long as hundreds of commands,
+// and connected clients wait meanwhile.
+constexpr int kTlsAcceptBatch = 2;
 
 Error Describe(const ListenAddress& address, Error error) {
   error.message =
@@ -25,7 +30,8 @@ bool IsOfThisMachine(std::string_view host) {
 
 /// Names and addresses that are not plainly this machine's own count as others.
 void WarnWithoutPassword(const Settings& settings) {
-  if (!settings.password.empty() || settings.port == 0) return;
+  if (!settings.password.empty() || MainPortOf(settings) == 0) return;
+  if (settings.port == 0 && settings.tls.auth_clients == TlsSettings::AuthClients::kYes) return;
   std::string open;
   for (std::string_view host : settings.bind) {
     if (host.starts_with('-')) host.remove_prefix(1);
@@ -36,19 +42,20 @@ void WarnWithoutPassword(const Settings& settings) {
   if (open.empty()) return;
   Log(LogLevel::kWarning,
       "LISTENING BEYOND THIS MACHINE WITHOUT A PASSWORD, at {} port {}: {}. Set requirepass", open,
-      settings.port,
+      MainPortOf(settings),
       settings.protected_mode ? "protected-mode refuses other machines until there is one"
                               : "whoever can connect may read, change and end every session");
 }
 
 }  // namespace
 
-Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port,
+Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port, PortSpeech speech,
                       const std::function<void(StreamPtr stream)>& accepted,
                       std::vector<ListenerPtr>& listeners) {
   ListenAddress address;
   address.backlog = settings.tcp_backlog;
   address.port = port;
+  if (speech != PortSpeech::kClear && settings.tls.port != 0) address.batch = kTlsAcceptBatch;
   for (const std::string& host : settings.bind) {
     const bool optional = host.starts_with('-');  // this machine may lack such an address
     address.host = optional ? host.substr(1) : host;
@@ -72,7 +79,8 @@ Result<std::vector<ListenerPtr>> OpenListeners(
     Network& network, const Settings& settings,
     const std::function<void(StreamPtr stream)>& accepted) {
   std::vector<ListenerPtr> listeners;
-  if (settings.port != 0) TRY_VOID(ListenAt(network, settings, settings.port, accepted, listeners));
+  if (settings.port != 0)
+    TRY_VOID(ListenAt(network, settings, settings.port, PortSpeech::kClear, accepted, listeners));
   ListenAddress address;
   address.backlog = settings.tcp_backlog;
   if (!settings.unix_socket.empty()) {
@@ -83,7 +91,6 @@ Result<std::vector<ListenerPtr>> OpenListeners(
     if (!listener) return tl::unexpected(Describe(address, std::move(listener).error()));
     listeners.push_back(*std::move(listener));
   }
-  if (listeners.empty()) return Fail(Code::kInvalid, "Configured to not listen anywhere, exiting.");
   WarnWithoutPassword(settings);
   return listeners;
 }

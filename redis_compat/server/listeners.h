@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "redis_compat/config/settings.h"
+#include "redis_compat/server/server_tls.h"
 #include "store/base/result.h"
 #include "store/env/network.h"
 
@@ -12,13 +13,14 @@ namespace cloakroom {
 /// Listens at `port` on each address of `bind`, and adds the listeners to `listeners`.
 ///   errors  an address cannot be listened on
 [[nodiscard]] Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port,
+                                    PortSpeech speech,
                                     const std::function<void(StreamPtr stream)>& accepted,
                                     std::vector<ListenerPtr>& listeners);
 
-/// Listens at every address that `settings` name: `port` on each address of `bind`, and
-/// `unixsocket`. Warns if other machines can connect and there is no password.
+/// Listens at `port` on each address of `bind`, and at `unixsocket`. Warns if other machines can
+/// connect and there is no password.
 ///   accepted  gets each new connection
-///   errors    an address cannot be listened on, or there is none
+///   errors    an address cannot be listened on
 [[nodiscard]] Result<std::vector<ListenerPtr>> OpenListeners(
     Network& network, const Settings& settings,
     const std::function<void(StreamPtr stream)>& accepted);

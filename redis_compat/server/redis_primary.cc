@@ -3,6 +3,8 @@
 #include <string_view>
 #include <utility>
 
+#include "redis_compat/server/server_tls.h"
+
 namespace cloakroom {
 namespace {
 
@@ -31,8 +33,8 @@ FollowerLink::Options LinkOptions(const Replication& replication, const Settings
 RedisPrimary::RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispatcher,
                            Replication& replication, const Settings& settings)
     : target_(shard, dispatcher, TargetOptions(replication, settings)),
-      link_(env.clock, env.scheduler, env.network, target_, LinkOptions(replication, settings),
-            FollowerLink::Events{}) {
+      link_(env.clock, env.scheduler, env.tls != nullptr ? env.tls->to_primary() : env.network,
+            target_, LinkOptions(replication, settings), FollowerLink::Events{}) {
   target_.OnPublish(
       [&dispatcher](std::string_view channel, std::string_view message, bool sharded) {
         dispatcher.pubsub().Publish(channel, message, sharded);

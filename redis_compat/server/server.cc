@@ -6,6 +6,7 @@
 
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/migrate/aof_loader.h"
+#include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/env/process_id.h"
@@ -40,7 +41,7 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
               if (connection.route != nullptr) forwarding_->Leave(connection);
               clients_.Destroy(connection);
             }),
-      clients_(turn_, dispatcher_, config_.settings(), replication),
+      clients_(turn_, dispatcher_, config_.settings(), replication, env.tls),
       peers_(env.clock, shard, replication, clients_),
       monitors_(turn_),
       pause_(env.scheduler, [this] { turn_.ResumePaused(); }),
@@ -91,6 +92,7 @@ void Server::WirePersistence() {
 Server::~Server() {
   env_.scheduler.SetTurn({});
   listeners_.clear();
+  tls_listeners_.clear();
 }
 
 Result<void> Server::Start() {
@@ -99,18 +101,7 @@ Result<void> Server::Start() {
   if (const size_t limit = env_.process.CgroupMemoryBytes(); limit != 0)
     Log(LogLevel::kNotice, "The control group limits memory to {} bytes; maxmemory is {}", limit,
         now.memory_bytes_max == 0 ? "not set" : fmt::format("{} bytes", now.memory_bytes_max));
-  TRY(listeners_, OpenListeners(env_.network, now, [this](StreamPtr stream) {
-        meter_.Wake();
-        clients_.Accept(std::move(stream));
-      }));
-  if (cluster_ != nullptr && ClusterClientPortOf(now) != 0)
-    TRY_VOID(ListenAt(
-        env_.network, now, ClusterClientPortOf(now),
-        [this](StreamPtr stream) {
-          meter_.Wake();
-          clients_.Accept(std::move(stream), true);
-        },
-        listeners_));
+  TRY_VOID(Listen());
   if (persistence_ != nullptr && !persistence_->started()) {
     TRY_VOID(persistence_->Open());
     const int64_t began_us = env_.clock.MonotonicUs();
@@ -124,6 +115,33 @@ Result<void> Server::Start() {
     }
   }
   return BeginServing();
+}
+
+std::function<void(StreamPtr)> Server::Acceptor(PortSpeech speech, bool cluster_aware) {
+  return [this, speech, cluster_aware](StreamPtr stream) {
+    meter_.Wake();
+    clients_.Accept(std::move(stream), speech, cluster_aware);
+  };
+}
+
+Result<void> Server::Listen() {
+  const Settings& now = settings();
+  TRY(listeners_, OpenListeners(env_.network, now, Acceptor(PortSpeech::kClear, false)));
+  TRY(tls_listeners_, ListenAtTlsPort(now));
+  if (listeners_.empty() && tls_listeners_.empty())
+    return Fail(Code::kInvalid, "Configured to not listen anywhere, exiting.");
+  if (cluster_ == nullptr || ClusterClientPortOf(now) == 0) return {};
+  return ListenAt(env_.network, now, ClusterClientPortOf(now), PortSpeech::kAsOthers,
+                  Acceptor(PortSpeech::kAsOthers, true), listeners_);
+}
+
+Result<std::vector<ListenerPtr>> Server::ListenAtTlsPort(const Settings& settings) {
+  std::vector<ListenerPtr> listeners;
+  if (settings.tls.port == 0) return listeners;
+  CHECK(env_.tls != nullptr);
+  TRY_VOID(ListenAt(env_.network, settings, settings.tls.port, PortSpeech::kTls,
+                    Acceptor(PortSpeech::kTls, false), listeners));
+  return listeners;
 }
 
 /// Called when the state is loaded.
@@ -279,6 +297,7 @@ void Server::Stop() {
   if (stop_.began()) return;
   Log(LogLevel::kNotice, "Stopping: sending the last replies");
   listeners_.clear();
+  tls_listeners_.clear();
   turn_.StopExecuting();
   clients_.EndForwarded();
   stop_.Begin(int64_t{settings().shutdown_timeout_s} * 1'000'000);

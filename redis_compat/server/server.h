@@ -186,6 +186,9 @@ class Server final : public ServerControl, private PublishObserver {
   static constexpr TimeMs kHousekeepingMs = 100;
 
   // The start.
+  [[nodiscard]] Result<void> Listen();
+  [[nodiscard]] Result<std::vector<ListenerPtr>> ListenAtTlsPort(const Settings& settings);
+  [[nodiscard]] std::function<void(StreamPtr)> Acceptor(PortSpeech speech, bool cluster_aware);
   void WirePersistence();
   void WireReplication();  // in server_replication.cc
   void WireCluster();      // in server_cluster.cc
@@ -194,6 +197,11 @@ class Server final : public ServerControl, private PublishObserver {
   void GiveUp(const Error& error);
 
   // Options; in server_options.cc.
+  struct TlsChange {
+    ServerTls::Loaded certificates;
+    std::optional<std::vector<ListenerPtr>> listeners;  // nothing: tls-port stays
+  };
+  [[nodiscard]] Result<TlsChange> PrepareTls(const Settings& changed);
   void ApplyOptions();
   void ApplyMemoryOptions();
   [[nodiscard]] Replication::Options ReplicationOptions() const;
@@ -238,6 +246,7 @@ class Server final : public ServerControl, private PublishObserver {
 
   // Clients.
   std::vector<ListenerPtr> listeners_;
+  std::vector<ListenerPtr> tls_listeners_;  // those of tls-port, which CONFIG SET may replace
   std::unique_ptr<Forwarding> forwarding_;  // nullptr: this server is in no cluster
   Clients clients_;
   PeerNodes peers_;

@@ -9,6 +9,8 @@
 
 namespace cloakroom {
 
+class ServerTls;
+
 /// The machine, as the server and its parts get it.
 struct ServerEnv {
   Clock& clock;
@@ -16,7 +18,8 @@ struct ServerEnv {
   Scheduler& scheduler;
   Network& network;
   Process& process;
-  Disk* disk = nullptr;  // nullptr: the server keeps nothing on disk
+  Disk* disk = nullptr;      // nullptr: the server keeps nothing on disk
+  ServerTls* tls = nullptr;  // nullptr: the server cannot speak TLS
 };
 
 }  // namespace cloakroom

@@ -9,6 +9,7 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_rewrite.h"
+#include "redis_compat/config/tls_settings.h"
 #include "redis_compat/server/file_limit.h"
 #include "redis_compat/server/server.h"
 #include "store/base/log.h"
@@ -39,6 +40,13 @@ Result<std::vector<std::string>> ReadNewSecrets(
               kSecretFile, secrets.error().message);
 }
 
+/// The first option of TLS among `settings`. Empty: there is none.
+std::string_view FirstOfTls(const std::vector<std::pair<std::string, std::string>>& settings) {
+  for (const auto& [name, value] : settings)
+    if (EqualsIgnoreCase(std::string_view(name).substr(0, 4), "tls-")) return name;
+  return {};
+}
+
 }  // namespace
 
 std::optional<std::string> Server::ConfigGet(std::string_view name) const {
@@ -54,6 +62,14 @@ Result<void> Server::ConfigSet(const std::vector<std::pair<std::string, std::str
   Config changed = config_;
   TRY_VOID(changed.Set(settings));
   TRY(const std::vector<std::string> secrets, ReadNewSecrets(settings, changed.settings()));
+  std::optional<TlsChange> tls;
+  if (const std::string_view name = FirstOfTls(settings); !name.empty()) {
+    Result<TlsChange> prepared = PrepareTls(changed.settings());
+    if (!prepared)
+      return Fail(Code::kInvalid, "CONFIG SET failed (possibly related to argument '{}') - {}",
+                  name, prepared.error().message);
+    tls = *std::move(prepared);
+  }
   if (cluster_ != nullptr)
     if (const Result<void> fits = CheckClusterSettings(changed.settings()); !fits)
       return Fail(Code::kInvalid, "CONFIG SET failed - {}", fits.error().message);
@@ -70,10 +86,33 @@ Result<void> Server::ConfigSet(const std::vector<std::pair<std::string, std::str
     TRY_VOID(cluster_->SetSecrets(secrets));
     cluster_->SetOptions(changed.settings());
   }
+  if (tls) env_.tls->Use(std::move(tls->certificates));
+  if (tls && tls->listeners) tls_listeners_ = *std::move(tls->listeners);
   config_ = std::move(changed);
   ApplyOptions();
   login_key_.EnsureKey();
   return {};
+}
+
+/// Does all of a change of TLS that can fail. The files are read again even if their names stay.
+Result<Server::TlsChange> Server::PrepareTls(const Settings& changed) {
+  const Settings& now = settings();
+  if (env_.tls == nullptr) return Fail(Code::kUnavailable, "this server has no network for that");
+  if (HasOnlyTls(changed) != HasOnlyTls(now))
+    return Fail(Code::kInvalid,
+                "with port 0, tls-port decides whether anything is spoken in the clear. Only a "
+                "restart turns it on or off");
+  TRY_VOID(CheckTlsSettings(changed));
+  if (cluster_ != nullptr && (ClusterPortOf(changed) != ClusterPortOf(now) ||
+                              ClusterClientPortOf(changed) != ClusterClientPortOf(now)))
+    return Fail(Code::kInvalid,
+                "that would move cluster-port or cluster-client-port, which needs a restart");
+  TlsChange change;
+  TRY(change.certificates, env_.tls->Load(changed));
+  if (changed.tls.port != now.tls.port) {
+    TRY(change.listeners, ListenAtTlsPort(changed));
+  }
+  return change;
 }
 
 Result<void> Server::ConfigRewrite() {
@@ -146,7 +185,7 @@ Replication::Options Server::ReplicationOptions() const {
     options.auth_mark = PasswordMark(std::vector{PasswordHash(options.auth.password)});
   options.password_mark = PasswordMark(now.password.hashes);
   options.host = now.announce_host;
-  options.port = now.announce_port != 0 ? now.announce_port : now.port;
+  options.port = now.announce_port != 0 ? now.announce_port : ReplicationPortOf(now);
   options.backlog_bytes_max = now.backlog_bytes_max;
   options.timeout_ms = TimeMs{now.replication_timeout_s} * 1000;
   options.apply_delay_ms = TimeMs{now.apply_delay_s} * 1000;

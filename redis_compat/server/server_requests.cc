@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/config/tls_settings.h"
 #include "redis_compat/server/server.h"
 #include "store/base/log.h"
 
@@ -147,10 +148,11 @@ void Server::ForEachFact(FunctionRef<void(std::string_view name, std::string val
   visit("process_id", std::to_string(env_.process.id()));
   visit("process_supervised", std::string(supervisor_));
   visit("run_id", run_id_);
-  visit("tcp_port", std::to_string(settings().port));
+  visit("tcp_port", std::to_string(MainPortOf(settings())));
   visit("executable", executable_);
   visit("config_file", config_file_);
   visit("mem_allocator", env_.process.AllocatorName());
+  if (env_.tls != nullptr) env_.tls->ForEachFact(visit);
   if (replication_ != nullptr) visit("diverged_kept_in", replication_->diverged().kept());
 }
 

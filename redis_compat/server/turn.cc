@@ -159,7 +159,7 @@ void Turn::Admit(Connection& connection, size_t first_item) {
   });
   if (follows) return;
   items_.erase(first, items_.end());
-  RefuseConnection(connection);
+  RefuseConnection(connection, kTooManyClients);
 }
 
 void Turn::NoteServed(Connection& connection, bool fresh) {
@@ -350,10 +350,10 @@ void Turn::Close(Connection& connection) {
   scheduler_.RequestTurn();
 }
 
-void Turn::RefuseConnection(Connection& connection) {
+void Turn::RefuseConnection(Connection& connection, std::string_view error) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   ++counters_.refused_connections;
-  connection.output.Writer(pool_).append(kTooManyClients);
+  connection.output.Writer(pool_).append(error);
   CloseAfterReply(connection);
 }
 

@@ -113,8 +113,8 @@ class Turn final : public ConnectionEvents {
   void Close(Connection& connection);
   /// Closes a connection when its output has been sent.
   void CloseAfterReply(Connection& connection);
-  /// Answers a connection above maxclients with an error, and closes it.
-  void RefuseConnection(Connection& connection);
+  /// Answers a connection that may not stay with `error`, and closes it.
+  void RefuseConnection(Connection& connection, std::string_view error);
   /// Has a connection flushed at the end of the turn.
   void NeedsFlush(Connection& connection);
   /// Sends a message to a client, and closes the client if its output exceeds the limit. The client

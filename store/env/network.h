@@ -71,6 +71,9 @@ class Stream {
   /// Probes a TCP peer that has been silent for `seconds`. 0: never.
   virtual void SetKeepAlive(int seconds) = 0;
 
+  /// Why the stream is broken, for people. Precondition: the event Broken has come.
+  [[nodiscard]] virtual std::string failure() const { return "the connection broke"; }
+
   /// Closes the stream at once. Unsent bytes are lost. No event follows, and the pointer is
   /// invalid.
   virtual void Close() = 0;
@@ -89,6 +92,9 @@ struct ListenAddress {
   std::string path_group{};  // name of the unix socket's group; empty: that of the process
   int backlog = 511;
   bool optional = false;  // whoever listens goes on if this machine has no such address
+  // How many new peers one poll accepts. Accepting one costs more than a command, and connected
+  // peers must not wait for a storm of new ones.
+  int batch = 64;
 };
 
 /// Accepts connections until it is closed.
@@ -126,7 +132,7 @@ class Network {
  public:
   virtual ~Network() = default;
 
-  /// Listens at `address`. `accepted` gets each new stream, at most a batch of them in one poll.
+  /// Listens at `address`. `accepted` gets each new stream, at most `batch` of them in one poll.
   ///   errors  kUnavailable  this machine has no such address, or no such family
   ///           kInvalid      anything else, with the system's message
   [[nodiscard]] virtual Result<ListenerPtr> Listen(

@@ -85,7 +85,7 @@ class ReplicaLink final : public StreamEvents {
   [[nodiscard]] std::span<char> ReadSpace() override { return space_; }
   void Received(size_t size_bytes) override;
   void Ended() override { Lose("the primary closed the connection", End::kClosed); }
-  void Broken() override { Lose("the connection broke"); }
+  void Broken() override { Lose(stream_->failure()); }
   void Written() override { wake_(); }
 
  private:

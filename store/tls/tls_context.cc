@@ -1,6 +1,9 @@
 #include "store/tls/tls_context.h"
 
+#include <arpa/inet.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include <optional>
 #include <utility>
@@ -24,6 +27,37 @@ std::shared_ptr<SSL_CTX> CommonSettings() {
   return settings;
 }
 
+bool IsNumericHost(const std::string& host) {
+  in6_addr address{};
+  return inet_pton(AF_INET, host.c_str(), &address) == 1 ||
+         inet_pton(AF_INET6, host.c_str(), &address) == 1;
+}
+
+/// The whole text, also behind a zero byte.
+std::string Utf8Of(const ASN1_STRING* text) {
+  unsigned char* bytes = nullptr;
+  const int size_bytes = ASN1_STRING_to_UTF8(&bytes, text);
+  if (size_bytes < 0) return {};
+  std::string copy(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size_bytes));
+  OPENSSL_free(bytes);
+  return copy;
+}
+
+TlsPeer NamesOf(const X509* certificate) {
+  TlsPeer peer;
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0)
+    peer.common_name = Utf8Of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  auto* const names = static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+  for (int i = 0; i < sk_GENERAL_NAME_num(names); ++i)
+    if (const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names, i); name->type == GEN_URI)
+      peer.uris.push_back(Utf8Of(name->d.uniformResourceIdentifier));
+  GENERAL_NAMES_free(names);
+  ERR_clear_error();
+  return peer;
+}
+
 }  // namespace
 
 Result<TlsContext> TlsContext::WithKeys(std::span<const std::string> keys) {
@@ -37,16 +71,45 @@ Result<TlsContext> TlsContext::WithKeys(std::span<const std::string> keys) {
   SharedKeys::Install(settings.get(), keys);
   // A handshake by key costs no more than one by ticket.
   CHECK(SSL_CTX_set_num_tickets(settings.get(), 0) == 1);
-  return TlsContext(std::move(settings));
+  return TlsContext(std::move(settings), Proof::kKey);
 }
 
-SSL* TlsContext::NewConnection() const {
+Result<TlsContext> TlsContext::OfServer(const CertificateOptions& options) {
+  std::shared_ptr<SSL_CTX> settings = CommonSettings();
+  const Result<void> installed = InstallForServer(settings.get(), options);
+  ERR_clear_error();
+  TRY_VOID(installed);
+  return TlsContext(std::move(settings), Proof::kCertificate);
+}
+
+Result<TlsContext> TlsContext::OfClient(const CertificateOptions& options) {
+  std::shared_ptr<SSL_CTX> settings = CommonSettings();
+  const Result<void> installed = InstallForClient(settings.get(), options);
+  ERR_clear_error();
+  TRY_VOID(installed);
+  const bool own = options.authorities.given() || options.authority_folder.given();
+  return TlsContext(std::move(settings), own ? Proof::kCertificate : Proof::kCertificateOfHost);
+}
+
+SSL* TlsContext::NewConnection(const std::string& host) const {
   SSL* const connection = SSL_new(settings_.get());
   CHECK(connection != nullptr);
+  if (proof_ == Proof::kCertificateOfHost)
+    CHECK(!host.empty() && SSL_set1_host(connection, host.c_str()) == 1);
+  // A proxy in front of several servers chooses by this name. An address is not allowed here.
+  if (!host.empty() && !IsNumericHost(host)) SSL_set_tlsext_host_name(connection, host.c_str());
   return connection;
 }
 
-Result<TlsPeer> TlsContext::PeerOf(const SSL* connection) {
+Result<TlsPeer> TlsContext::PeerOf(const SSL* connection) const {
+  if (proof_ != Proof::kKey) {
+    const X509* const certificate = SSL_get0_peer_certificate(connection);
+    if (certificate == nullptr) return TlsPeer{};
+    // A resumed session is not verified again, and each resumption prolongs it.
+    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)
+      return Fail(Code::kUnavailable, "the peer's certificate is refused: it has expired");
+    return NamesOf(certificate);
+  }
   const std::optional<size_t> key = SharedKeys::UsedBy(connection);
   if (!key) return Fail(Code::kUnavailable, "the peer has not proved that it has the key");
   return TlsPeer{*key};

@@ -19,11 +19,15 @@ const char* Explained(int reason) {
       return "the peer does not speak TLS";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-      return "the peer does not speak TLS 1.3";
+      return "the two have no common version of TLS";
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
       return "the peer has refused the handshake: the two have no common key or cipher suite";
-    case SSL_R_CERTIFICATE_VERIFY_FAILED:
-      return "the peer has not proved who it is";
+    case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+      return "the peer has shown no certificate";
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+      return "the peer asks for a certificate, and was shown none";
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+      return "the peer does not trust the authority of the certificate that it was shown";
     case SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC:
       return "received bytes are not those that were sent";
     default:
@@ -37,6 +41,9 @@ std::string TakeTlsError(const SSL* connection) {
   const unsigned long first = ERR_peek_error();  // later ones only say what it has led to
   ERR_clear_error();
   if (SharedKeys::Unknown(connection)) return "the peer has offered a key that is not known here";
+  if (const long verdict = SSL_get_verify_result(connection); verdict != X509_V_OK)
+    return std::string("the peer's certificate is refused: ") +
+           X509_verify_cert_error_string(verdict);
   const bool of_tls = ERR_GET_LIB(first) == ERR_LIB_SSL;
   if (const char* const explained = of_tls ? Explained(ERR_GET_REASON(first)) : nullptr)
     return explained;

@@ -16,8 +16,9 @@ TlsLayer::TlsLayer(Scheduler& scheduler, uint32_t records_max, TimeMs handshake_
 
 TlsLayer::~TlsLayer() { CHECK(later_.empty()); }
 
-StreamPtr TlsLayer::Secure(StreamPtr plain, TlsSide side, const TlsContext& context, Done done) {
-  auto* const stream = new TlsStream(*this, std::move(plain), context, std::move(done));
+StreamPtr TlsLayer::Secure(StreamPtr plain, TlsSide side, const TlsContext& context, Done done,
+                           const std::string& host) {
+  auto* const stream = new TlsStream(*this, std::move(plain), context, std::move(done), host);
   stream->Begin(side);
   return StreamPtr(stream);
 }

@@ -5,6 +5,8 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "store/base/result.h"
@@ -18,7 +20,15 @@ namespace cloakroom {
 class TlsStream;
 
 /// The side that has connected is the client.
-enum class TlsSide : uint8_t { kClient, kServer };
+enum class TlsSide : uint8_t {
+  kClient,
+  kServer,
+  kServerOrClear,  // a server that also serves a client whose first byte is not that of TLS
+};
+
+/// The error of a handshake whose peer has left before its first byte.
+inline constexpr std::string_view kTlsPeerSaidNothing =
+    "the peer closed the connection before the TLS handshake";
 
 /// Puts TLS over the streams of a loop, and keeps what they share. It must outlive them.
 class TlsLayer {
@@ -37,19 +47,25 @@ class TlsLayer {
   TlsLayer(const TlsLayer&) = delete;
   TlsLayer& operator=(const TlsLayer&) = delete;
 
-  /// Returns a stream that speaks TLS 1.3 over `plain`, which has just been connected or accepted.
+  /// Returns a stream that speaks TLS over `plain`, which has just been connected or accepted.
   /// It keeps all promises of a Stream. In addition:
   ///
   /// - It begins the handshake at once, also while reading is stopped. Until the handshake has
   ///   ended, TryWrite takes nothing, and a Write waits.
   /// - `done` is called once, from the loop and before all other events. After an error, whose
   ///   message is for the log, the event Broken follows. `done` may close the stream.
-  /// - If the peer ends the connection without saying so in TLS, somebody else may have cut it. So
-  ///   that is Broken and not Ended.
+  /// - If the peer ends the connection without saying so in TLS, somebody else may have cut it.
+  ///   Between nodes that share a key, that is Broken. With certificates it is Ended, because many
+  ///   programs end so. Their protocols show by themselves whether a message is whole.
   /// - Close tells the peer that this was the end, unless bytes are lost or the plain stream takes
   ///   nothing at that moment. Then the peer gets Broken.
+  /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte. For
+  /// a
+  ///   peer without TLS, `done` gets a TlsPeer without names.
+  ///
+  /// `host` is that of TlsContext::NewConnection.
   [[nodiscard]] StreamPtr Secure(StreamPtr plain, TlsSide side, const TlsContext& context,
-                                 Done done);
+                                 Done done, const std::string& host = {});
 
  private:
   friend class TlsStream;

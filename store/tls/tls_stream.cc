@@ -20,6 +20,11 @@ constexpr size_t kPartBytes = 16 * kRecordBytes;
 // read from it.
 constexpr size_t kUnsentMax = size_t{64} << 10;
 
+/// Empties OpenSSL's queue of errors. Looking at an empty queue costs less than clearing it.
+void ForgetErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 }  // namespace
 
 /// While it exists, the stream may tell events. At its end the stream adapts to what they have
@@ -48,10 +53,11 @@ class TlsStream::FromLoop {
 void TlsStream::FreeConnection::operator()(SSL* connection) const { SSL_free(connection); }
 
 TlsStream::TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context,
-                     TlsLayer::Done done)
+                     TlsLayer::Done done, const std::string& host)
     : layer_(layer),
       wire_(std::move(plain)),
-      tls_(context.NewConnection()),
+      context_(context),
+      tls_(context.NewConnection(host)),
       done_(std::move(done)) {
   BIO* const bio = wire_.NewBio();
   SSL_set_bio(tls_.get(), bio, bio);  // takes over the one reference
@@ -59,15 +65,23 @@ TlsStream::TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context
 
 void TlsStream::Begin(TlsSide side) {
   wire_.plain().SetEvents(this);
-  limit_ = layer_.scheduler_.MakeTimer([this] { Break("the TLS handshake took too long"); });
-  limit_->Start(layer_.handshake_max_ms_);
-  if (side == TlsSide::kServer) {
-    SSL_set_accept_state(tls_.get());
-  } else {
+  if (side == TlsSide::kServerOrClear)
+    state_ = State::kUndecided;
+  else
+    BeginHandshake();
+  if (side == TlsSide::kClient) {
     SSL_set_connect_state(tls_.get());
     Handshake();
+  } else {
+    SSL_set_accept_state(tls_.get());
   }
   SetPlainReading();
+}
+
+void TlsStream::BeginHandshake() {
+  state_ = State::kHandshake;
+  limit_ = layer_.scheduler_.MakeTimer([this] { Break("the TLS handshake took too long"); });
+  limit_->Start(layer_.handshake_max_ms_);
 }
 
 void TlsStream::Resume() {
@@ -81,7 +95,9 @@ void TlsStream::Resume() {
 
 void TlsStream::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
+  heard_ = true;
   wire_.Offer({layer_.received_.data(), size_bytes});
+  if (state_ == State::kUndecided) Decide(layer_.received_[0]);
   if (state_ == State::kHandshake) Handshake();
   Deliver();
 }
@@ -89,8 +105,13 @@ void TlsStream::Received(size_t size_bytes) {
 void TlsStream::Ended() {
   const FromLoop from_loop(*this);
   if (ended_) return;
-  Break(state_ == State::kHandshake ? "the peer closed the connection during the TLS handshake"
-                                    : "the connection was cut: it has no TLS end");
+  if (!heard_) return Break(std::string(kTlsPeerSaidNothing));
+  if (state_ == State::kHandshake)
+    return Break("the peer closed the connection during the TLS handshake");
+  if (state_ != State::kOpen || context_.has_keys())
+    return Break("the connection was cut: it has no TLS end");
+  ended_ = true;
+  events_->Ended();
 }
 
 void TlsStream::Broken() {
@@ -106,15 +127,25 @@ void TlsStream::Written() {
 
 // Reading.
 
+void TlsStream::Decide(char first) {
+  if (first == SSL3_RT_HANDSHAKE) return BeginHandshake();
+  tls_.reset();
+  Open({});
+}
+
 void TlsStream::Handshake() {
-  ERR_clear_error();
+  ForgetErrors();
   const int result = SSL_do_handshake(tls_.get());
   const int error = SSL_get_error(tls_.get(), result);
   wire_.Flush();
   if (error == SSL_ERROR_WANT_READ) return;
   if (error != SSL_ERROR_NONE) return Break(TakeTlsError(tls_.get()));
-  const Result<TlsPeer> peer = TlsContext::PeerOf(tls_.get());
+  const Result<TlsPeer> peer = context_.PeerOf(tls_.get());
   if (!peer) return Break(peer.error().message);
+  Open(*peer);
+}
+
+void TlsStream::Open(const TlsPeer& peer) {
   state_ = State::kOpen;
   limit_.reset();
   if (const TlsLayer::Done done = std::exchange(done_, nullptr)) done(peer);
@@ -127,7 +158,9 @@ void TlsStream::Deliver() {
     const std::span<char> space = events_->ReadSpace();
     if (space.empty() || state_ != State::kOpen) return;
     size_t size_bytes = 0;
-    if (SSL_read_ex(tls_.get(), space.data(), space.size(), &size_bytes) != 1)
+    if (tls_ == nullptr)
+      size_bytes = wire_.Take(space);
+    else if (SSL_read_ex(tls_.get(), space.data(), space.size(), &size_bytes) != 1)
       return Break(TakeTlsError(tls_.get()));
     events_->Received(size_bytes);
   }
@@ -136,9 +169,10 @@ void TlsStream::Deliver() {
 /// Whether there are decrypted bytes. Decrypts the next record if necessary. So ReadSpace is only
 /// called for bytes that exist.
 bool TlsStream::Decrypt() {
+  if (tls_ == nullptr) return wire_.has_input();
   if (SSL_pending(tls_.get()) > 0) return true;
   if (!wire_.has_input()) return false;
-  ERR_clear_error();
+  ForgetErrors();
   char first = 0;
   const int result = SSL_peek(tls_.get(), &first, 1);
   const int error = SSL_get_error(tls_.get(), result);
@@ -150,7 +184,7 @@ bool TlsStream::Decrypt() {
     events_->Ended();
   } else {
     const std::string reason = TakeTlsError(tls_.get());
-    Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, reason);
+    if (context_.has_keys()) Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, reason);
     Break(reason);
   }
   return false;
@@ -169,10 +203,10 @@ void TlsStream::StopReading() {
 /// Nothing more is received while there are bytes that the user has not taken.
 void TlsStream::SetPlainReading() {
   const bool wanted = state_ == State::kOpen && reading_ && !ended_;
-  const bool waiting = wire_.has_input() || SSL_pending(tls_.get()) > 0;
+  const bool waiting = wire_.has_input() || (tls_ != nullptr && SSL_pending(tls_.get()) > 0);
   if (wanted && waiting) layer_.Later(*this);
   const bool taken = wire_.output_bytes() <= kUnsentMax;
-  const bool reading = state_ == State::kHandshake || (wanted && !waiting && taken);
+  const bool reading = opening() || (wanted && !waiting && taken);
   if (reading == std::exchange(plain_reading_, reading)) return;
   if (reading)
     wire_.plain().StartReading();
@@ -183,9 +217,15 @@ void TlsStream::SetPlainReading() {
 // Writing.
 
 bool TlsStream::Encrypt(std::string_view bytes) {
+  if (tls_ == nullptr) {
+    wire_.Put(bytes);
+    wire_.Flush();
+    return true;
+  }
   records_ += static_cast<uint32_t>((bytes.size() + kRecordBytes - 1) / kRecordBytes);
-  ERR_clear_error();
-  if (records_ > layer_.records_max_ &&
+  ForgetErrors();
+  // TLS 1.2 cannot replace a key.
+  if (records_ > layer_.records_max_ && SSL_version(tls_.get()) >= TLS1_3_VERSION &&
       SSL_key_update(tls_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
     records_ = 0;
   size_t size_bytes = 0;
@@ -220,7 +260,7 @@ size_t TlsStream::TryWrite(std::string_view bytes) {
 
 void TlsStream::Write(std::string bytes, size_t from) {
   CHECK(!writing_ && from < bytes.size());
-  if (state_ != State::kHandshake && state_ != State::kOpen) return;
+  if (!opening() && state_ != State::kOpen) return;
   const size_t ahead = std::min(ahead_bytes_, bytes.size() - from);
   ahead_bytes_ -= ahead;
   writing_ = true;
@@ -264,9 +304,9 @@ size_t TlsStream::Unwritten() const {
 /// Tells the user that the stream is broken, and the reason to whom it is for.
 void TlsStream::Break(const std::string& reason) {
   if (state_ == State::kBroken || state_ == State::kClosed) return;
+  failure_ = reason;
   if (!from_loop_) {
     state_ = State::kFailed;
-    failure_ = reason;
     return layer_.Later(*this);
   }
   state_ = State::kBroken;
@@ -282,10 +322,13 @@ void TlsStream::Break(const std::string& reason) {
 
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
-  if (state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy()) {
-    ERR_clear_error();
+  const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
+  if (whole && tls_ != nullptr) {
+    ForgetErrors();
     SSL_shutdown(tls_.get());
-    ERR_clear_error();
+    ForgetErrors();
+  } else if (tls_ != nullptr) {
+    SSL_set_shutdown(tls_.get(), SSL_SENT_SHUTDOWN);  // otherwise OpenSSL forgets the session
   }
   state_ = State::kClosed;
   layer_.Forget(*this);

@@ -19,7 +19,8 @@ namespace cloakroom {
 /// that were decrypted before, or an error. Then the layer resumes the stream from the loop.
 class TlsStream final : public Stream, private StreamEvents {
  public:
-  TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context, TlsLayer::Done done);
+  TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context, TlsLayer::Done done,
+            const std::string& host);
 
   /// Begins the handshake.
   void Begin(TlsSide side);
@@ -34,12 +35,14 @@ class TlsStream final : public Stream, private StreamEvents {
   void Write(std::string bytes, size_t from) override;
   [[nodiscard]] size_t Unwritten() const override;
   void SetKeepAlive(int seconds) override { wire_.plain().SetKeepAlive(seconds); }
+  [[nodiscard]] std::string failure() const override { return failure_; }
   void Close() override;
 
  private:
   friend class TlsLayer;
 
   enum class State : uint8_t {
+    kUndecided,  // the peer's first byte will show whether it speaks TLS
     kHandshake,
     kOpen,
     kFailed,  // within a call; the loop has yet to tell
@@ -57,7 +60,11 @@ class TlsStream final : public Stream, private StreamEvents {
   void Broken() override;
   void Written() override;
 
+  [[nodiscard]] bool opening() const { return state_ <= State::kHandshake; }
+  void Decide(char first);
+  void BeginHandshake();
   void Handshake();
+  void Open(const TlsPeer& peer);
   void Deliver();
   [[nodiscard]] bool Decrypt();
   [[nodiscard]] bool Encrypt(std::string_view bytes);
@@ -72,11 +79,12 @@ class TlsStream final : public Stream, private StreamEvents {
 
   TlsLayer& layer_;
   TlsWire wire_;
-  std::unique_ptr<ssl_st, FreeConnection> tls_;
+  const TlsContext context_;
+  std::unique_ptr<ssl_st, FreeConnection> tls_;  // nullptr: the peer speaks in the clear
   StreamEvents* events_ = nullptr;
   TlsLayer::Done done_;
   std::unique_ptr<Timer> limit_;  // of the handshake; nullptr after it
-  std::string failure_;           // why the state is kFailed
+  std::string failure_;           // why the state is kFailed or kBroken
 
   std::string write_;           // the present Write
   size_t encrypted_bytes_ = 0;  // of write_
@@ -90,6 +98,7 @@ class TlsStream final : public Stream, private StreamEvents {
   bool reading_ = false;
   bool writing_ = false;  // Written is yet to be told
   bool ended_ = false;    // by the peer
+  bool heard_ = false;    // the peer has sent a byte
 };
 
 }  // namespace cloakroom

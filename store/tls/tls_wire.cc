@@ -48,24 +48,30 @@ void TlsWire::Keep() {
   }
 }
 
+size_t TlsWire::Take(std::span<char> out) {
+  const size_t size_bytes = input_.copy(out.data(), out.size());
+  input_.remove_prefix(size_bytes);
+  return size_bytes;
+}
+
+void TlsWire::Put(std::string_view bytes) {
+  const bool direct = !gathering_ && output_.empty();
+  output_.append(bytes.substr(direct ? plain_->TryWrite(bytes) : 0));
+}
+
 int TlsWire::Read(BIO* bio, char* out, size_t size_bytes, size_t* read_bytes) {
-  std::string_view& input = static_cast<TlsWire*>(BIO_get_data(bio))->input_;
+  auto* const self = static_cast<TlsWire*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
-  if (input.empty()) {
+  if (!self->has_input()) {
     BIO_set_retry_read(bio);
     return 0;
   }
-  *read_bytes = input.copy(out, size_bytes);
-  input.remove_prefix(*read_bytes);
+  *read_bytes = self->Take({out, size_bytes});
   return 1;
 }
 
 int TlsWire::Write(BIO* bio, const char* bytes, size_t size_bytes, size_t* written_bytes) {
-  auto* const self = static_cast<TlsWire*>(BIO_get_data(bio));
-  const std::string_view all(bytes, size_bytes);
-  const bool direct = !self->gathering_ && self->output_.empty();
-  const size_t taken = direct ? self->plain_->TryWrite(all) : 0;
-  self->output_.append(all.substr(taken));
+  static_cast<TlsWire*>(BIO_get_data(bio))->Put({bytes, size_bytes});
   *written_bytes = size_bytes;
   return 1;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +30,10 @@ class TlsWire {
   /// Copies what was not read of the bytes on offer. They are offered on.
   void Keep();
   [[nodiscard]] bool has_input() const { return !input_.empty(); }
+  /// Moves bytes that are on offer into `out`, and returns how many.
+  [[nodiscard]] size_t Take(std::span<char> out);
+  /// Sends `bytes`, or keeps them until Flush.
+  void Put(std::string_view bytes);
 
   /// From now until Flush written bytes are gathered, about `size_bytes`. So Written will follow
   /// from the plain stream.

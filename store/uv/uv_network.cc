@@ -21,9 +21,6 @@
 namespace cloakroom {
 namespace {
 
-// How many new peers one poll accepts. Accepting one costs more than a command, and connected peers
-// must not wait for a storm of new ones.
-constexpr int kAcceptBatch = 64;
 constexpr TimeMs kPauseMs = 100;  // after the system had no resources for another peer
 
 tl::unexpected<Error> SystemError(int error) {
@@ -59,10 +56,12 @@ class Socket {
 class UvListener final : public Listener {
  public:
   /// Takes over the listening socket `fd`. `path` is that of a unix socket.
-  UvListener(UvLoop& loop, int fd, std::string path, std::function<void(StreamPtr)> accepted)
+  UvListener(UvLoop& loop, int fd, std::string path, int batch,
+             std::function<void(StreamPtr)> accepted)
       : loop_(loop),
         fd_(fd),
         path_(std::move(path)),
+        batch_(batch),
         accepted_(std::move(accepted)),
         resume_(loop.MakeTimer([this] { Resume(); })) {
     poll_.data = this;
@@ -113,7 +112,7 @@ class UvListener final : public Listener {
 
   // Peers that are not accepted now make the next poll return at once.
   void Incoming() {
-    for (int taken = 0; taken < kAcceptBatch && fd_ >= 0; ++taken) {
+    for (int taken = 0; taken < batch_ && fd_ >= 0; ++taken) {
       const int peer = accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
       if (peer >= 0) {
         is_short_ = false;
@@ -136,6 +135,7 @@ class UvListener final : public Listener {
   UvLoop& loop_;
   int fd_;
   const std::string path_;
+  const int batch_;
   std::function<void(StreamPtr)> accepted_;
   std::unique_ptr<Timer> resume_;
   uv_poll_t poll_{};
@@ -224,7 +224,7 @@ Result<int> BindUnix(const ListenAddress& address) {
 Result<ListenerPtr> UvNetwork::Listen(const ListenAddress& address,
                                       std::function<void(StreamPtr stream)> accepted) {
   TRY(const int fd, address.path.empty() ? BindTcp(address) : BindUnix(address));
-  auto* listener = new UvListener(loop_, fd, address.path, std::move(accepted));
+  auto* listener = new UvListener(loop_, fd, address.path, address.batch, std::move(accepted));
   const int error = listen(fd, address.backlog) == 0 ? listener->Start() : errno;
   if (error == 0) return ListenerPtr(listener);
   listener->Discard();

@@ -10,6 +10,7 @@ import textwrap
 import unittest
 
 import servers
+from certificates import TlsCase
 
 PROGRAM = pathlib.Path(__file__).with_name("login.cc")
 IN_CMAKE = """
@@ -29,13 +30,12 @@ def run(*command: object, cwd: pathlib.Path | None = None) -> str:
     return done.stdout
 
 
-class Install(unittest.TestCase):
-    folder: pathlib.Path
+class Install(TlsCase):
     prefix: pathlib.Path
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        super().setUpClass()
         build, first = cls.folder / "build", cls.folder / "first"
         run("cmake", "-S", servers.ROOT, "-B", build, "-G", "Ninja", "-DCLOAKROOM_SERVER=OFF",
             "-DCMAKE_BUILD_TYPE=Debug", f"-DCMAKE_INSTALL_PREFIX={first}")
@@ -46,6 +46,8 @@ class Install(unittest.TestCase):
     def check(self, program: pathlib.Path) -> None:
         with servers.cloakroom() as server:
             self.assertEqual(run(program, server.port), "ana has cart 3\n")
+        files = (self.ca.cert, self.ca.client.cert, self.ca.client.key)
+        self.assertEqual(run(program, self.start().port, *files), "ana has cart 3\n")
         failed = subprocess.run([program, str(server.port)], capture_output=True, text=True)
         self.assertLess(failed.returncode, 0, "it must abort")
         self.assertRegex(failed.stderr, "value of a failed result was read: cannot connect to "

@@ -22,7 +22,7 @@ class ReplyError(Exception):
 class Connection:
     """One blocking connection. `timeout` seconds bound every wait, so that a hang is a failure."""
 
-    def __init__(self, port=None, host="127.0.0.1", path=None, timeout=60):
+    def __init__(self, port=None, host="127.0.0.1", path=None, timeout=60, tls=None, session=None):
         if path is not None:
             self.socket = socket.socket(socket.AF_UNIX)
             self.socket.settimeout(timeout)
@@ -30,6 +30,8 @@ class Connection:
         else:
             self.socket = socket.create_connection((host, port), timeout)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls is not None:  # an ssl.SSLContext
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host, session=session)
         self.buffer = b""
         self.at = 0
 

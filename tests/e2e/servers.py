@@ -24,7 +24,8 @@ def free_port():
 class Server:
     """A server process, and connections to it. Use as a context manager."""
 
-    def __init__(self, command, port, folder, own_folder, host="127.0.0.1"):
+    def __init__(self, command, port, folder, own_folder, host="127.0.0.1", tls=None):
+        self.tls = tls  # the ssl.SSLContext of its clients
         self.port = port
         self.host = host
         self.folder = folder
@@ -63,7 +64,7 @@ class Server:
             shutil.rmtree(self.folder, ignore_errors=True)
 
     def connect(self, **options):
-        return Connection(self.port, self.host, **options)
+        return Connection(self.port, self.host, **{"tls": self.tls, **options})
 
     def log(self):
         with open(self.log_path, "rb") as file:

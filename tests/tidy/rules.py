@@ -54,7 +54,7 @@ MAY_INCLUDE = {
     "redis_compat/server": ["redis_compat/cluster", "redis_compat/config",
                             "redis_compat/command", "redis_compat/resp",
                             "redis_compat/migrate", "redis_compat/router", "store/node",
-                            "store/replication", "store/topology", "store/env"],
+                            "store/replication", "store/topology", "store/tls", "store/env"],
     "redis_compat": ["redis_compat/config/settings.h"],
     "client": ["store/ring", "redis_compat/resp", "store/uv/uv_random.h"],
 }
@@ -69,7 +69,7 @@ ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat
 # Which folder may see a library of the machine or of others.
 LIBRARY_HOME = {
     r"uv\.h|uv/.*": ["store/uv"],
-    r"openssl/ssl\.h": ["store/tls"],
+    r"openssl/ssl\.h": ["store/tls", "client"],
     r"hiredis/.*": ["client"],
     r"boost/(?:asio|beast)/.*": ["redis_compat/admin"],
     r"CLI/.*": ["client"],

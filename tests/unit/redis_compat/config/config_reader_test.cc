@@ -100,9 +100,9 @@ TEST_F(ConfigReaderTest, AnotherEncodingIsNamed) {
 
 TEST_F(ConfigReaderTest, AnOptionWithoutMeaningIsTakenAndLogged) {
   for (const std::string line :
-       {"lazyfree-lazy-expire yes", "io-threads 4", "activedefrag yes", "tls-port 0",
+       {"lazyfree-lazy-expire yes", "io-threads 4", "activedefrag yes",
         "shutdown-on-sigterm nosave now", "replica-read-only no", "list-max-ziplist-entries 512",
-        "locale-collate \"\"", "bio_cpulist 1,3", "tls-key-file-pass hunter2", "loadmodule a.so b",
+        "locale-collate \"\"", "bio_cpulist 1,3", "hash-seed hunter2", "loadmodule a.so b",
         "search-_numeric-compress no", "ts-num-threads 3", "rdma-bind 10.0.0.1 10.0.0.2"}) {
     ASSERT_EQ(Apply("\n" + line), "");
     EXPECT_THAT(logged, HasSubstr("a.conf, line 2: " + line.substr(0, line.find(' '))));
@@ -129,14 +129,13 @@ TEST_F(ConfigReaderTest, ValuesOfOtherVersionsAreReplaced) {
 }
 
 TEST_F(ConfigReaderTest, MissingProtectionPreventsTheStart) {
-  for (const std::string line : {"tls-port 6380", "tls-replication yes", "tls-cluster yes",
-                                 "aclfile users.acl", "sentinel monitor a 10.0.0.1 6379 2"}) {
+  for (const std::string line : {"aclfile users.acl", "sentinel monitor a 10.0.0.1 6379 2"}) {
     files["b.conf"] = "\n" + line;
     const std::string error = Apply("include b.conf\nport 1");
     EXPECT_THAT(error, HasSubstr("at line 2 of b.conf")) << line;
     EXPECT_THAT(error, HasSubstr("not supported")) << line;
   }
-  EXPECT_EQ(Apply("tls-port 6380\ntls-port 0"), "") << "the last line counts";
+  EXPECT_EQ(Apply("aclfile a\naclfile \"\""), "") << "the last line counts";
 }
 
 // Error messages end up in the logs of the process that starts the server.

@@ -20,11 +20,15 @@ TEST(RedisUrlTest, ReadsAllItsParts) {
   EXPECT_EQ(Read("redis://secret@host"), "|secret|host|6379|0");
   EXPECT_EQ(Read("redis://ana:s%40c%3Aret@host:1"), "ana|s@c:ret|host|1|0");
   EXPECT_EQ(Read("redis://:a@b@host"), "|a@b|host|6379|0");
+  EXPECT_EQ(Read("rediss://ana:pw@host:1/2"), "ana|pw|host|1|2");
+  EXPECT_TRUE(ParseRedisUrl("rediss://host")->tls);
+  EXPECT_FALSE(ParseRedisUrl("redis://host")->tls);
 }
 
 TEST(RedisUrlTest, SaysWhatIsWrongWithoutThePassword) {
-  EXPECT_EQ(Read("host:6379"), "it must be of the form redis://[[user:]password@]host[:port][/db]");
-  EXPECT_EQ(Read("rediss://host"), "connections with TLS (rediss://) are not supported");
+  EXPECT_EQ(
+      Read("host:6379"),
+      "it must be of the form redis://[[user:]password@]host[:port][/db], or rediss:// for TLS");
   EXPECT_EQ(Read("redis://"), "no host is named");
   EXPECT_EQ(Read("redis://caf\xE9"), "what it names is no host: it is not UTF-8");
   for (const char* const url : {"redis://host:0", "redis://host:70000", "redis://ana:secret"})

@@ -73,7 +73,7 @@ struct TlsEnd final : StreamEvents {
 /// A client and a server with TLS over a simulated connection, of which the test is the cable.
 class TlsPair {
  public:
-  TlsPair(const TlsContext& clients, const TlsContext& servers) {
+  TlsPair(const TlsContext& clients, const TlsContext& servers, TlsSide side = TlsSide::kServer) {
     const ConnectingPtr connecting = network.Connect({"10.0.0.2", 7000}, [&](Result<StreamPtr> to) {
       Begin(client, *std::move(to), TlsSide::kClient, clients);
     });
@@ -82,9 +82,7 @@ class TlsPair {
     address.port = 7000;
     const ListenerPtr listener =
         network
-            .Listen(
-                address,
-                [&](StreamPtr from) { Begin(server, std::move(from), TlsSide::kServer, servers); })
+            .Listen(address, [&](StreamPtr from) { Begin(server, std::move(from), side, servers); })
             .value();
     server.wire = network.Connect(7000, "10.0.0.1");
   }

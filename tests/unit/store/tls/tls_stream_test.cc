@@ -169,6 +169,29 @@ TEST_F(TlsStreamTest, ABrokenConnectionIsToldOnce) {
   EXPECT_EQ(client.events, "DB");
 }
 
+TEST(TlsOrClearTest, AClientThatBeginsWithTlsGetsIt) {
+  TlsPair pair(Context(), Context(), TlsSide::kServerOrClear);
+  pair.client.stream->Write("secret", 0);
+  pair.Run(1);
+  EXPECT_EQ(pair.server.received, "secret");
+}
+
+// A pool opens its connections long before it uses them.
+TEST(TlsOrClearTest, AClientInTheClearMayBeSilentAtFirst) {
+  TlsPair pair(Context(), Context(), TlsSide::kServerOrClear);
+  TlsEnd& server = pair.server;
+  server.space_bytes = 2;
+  server.stream->Write("early ", 0);
+  pair.clock.Advance(60'000);
+  for (int i = 0; i < 3; ++i) pair.network.Poll();
+  EXPECT_EQ(server.wire->from_server, "") << "it might be a client with TLS";
+  server.wire->Send("PING\r\n");
+  for (int i = 0; i < 3; ++i) pair.network.Poll();
+  EXPECT_EQ(server.received, "PING\r\n");
+  EXPECT_EQ(server.stream->TryWrite("PONG"), 4U);
+  EXPECT_EQ(server.wire->from_server, "early PONG");
+}
+
 // The cable is cut behind each byte that the client or the server sends: by an end or by a break.
 TEST(TlsHandshakeTest, ACutAnywhereBreaksBothEnds) {
   bool both_done = false;

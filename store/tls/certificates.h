@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+
+struct ssl_ctx_st;  // OpenSSL's SSL_CTX
+
+namespace cloakroom {
+
+/// A setting of TLS, with the words by which errors name it.
+struct TlsInput {
+  std::string name{};  // such as "tls-cert-file '/etc/server.crt'"; empty: there is no such setting
+  std::string text{};  // of a file: its contents
+
+  [[nodiscard]] bool given() const { return !name.empty(); }
+};
+
+/// What a server asks of its clients.
+enum class ClientCertificates : uint8_t {
+  kRequired,
+  kIgnored,
+  kOptional,  // a client may have none, but one that it shows must be valid
+};
+
+/// How one side of TLS connections proves who it is, and whom it trusts. Files are in PEM format.
+struct CertificateOptions {
+  TlsInput certificate{};  // the own one first, then those that lead to the authority
+  TlsInput key{};
+  std::string_view key_password{};
+
+  // With neither of these, a client trusts the authorities of the system.
+  TlsInput authorities{};
+  TlsInput authority_folder{};  // the path of a folder that `openssl rehash` has prepared
+
+  TlsInput protocols{};      // "TLSv1.2", "TLSv1.3" or both, separated by blanks
+  TlsInput ciphers{};        // of TLS 1.2, in OpenSSL's syntax
+  TlsInput cipher_suites{};  // of TLS 1.3
+
+  // Of a server alone.
+  ClientCertificates clients = ClientCertificates::kRequired;
+  TlsInput dh_parameters{};
+  bool prefers_own_ciphers = false;
+  bool resumes = true;        // clients may resume sessions
+  uint32_t sessions_max = 0;  // kept for clients of TLS 1.2 that take no tickets; 0: no limit
+  uint32_t session_s = 300;   // how long a session can be resumed
+};
+
+/// What people ask about a certificate.
+struct CertificateFacts {
+  std::string serial;  // in hex digits
+  TimeMs not_before_ms = 0;
+  TimeMs not_after_ms = 0;
+};
+
+/// Fills `settings` for a client or a server.
+///   errors  kInvalid  the message names the input and the cause
+[[nodiscard]] Result<void> InstallForClient(ssl_ctx_st* settings,
+                                            const CertificateOptions& options);
+[[nodiscard]] Result<void> InstallForServer(ssl_ctx_st* settings,
+                                            const CertificateOptions& options);
+
+/// The own certificate of `settings`. Nothing: there is none.
+[[nodiscard]] std::optional<CertificateFacts> OwnCertificateOf(const ssl_ctx_st* settings);
+
+}  // namespace cloakroom

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <functional>
+
+#include "store/env/network.h"
+#include "store/tls/tls_context.h"
+#include "store/tls/tls_layer.h"
+
+namespace cloakroom {
+
+/// A network whose connections speak TLS, for code that knows nothing of it. The owner chooses the
+/// settings anew for each connection.
+class TlsNetwork final : public Network {
+ public:
+  /// How a connection begins.
+  struct Choice {
+    const TlsContext* context = nullptr;  // nullptr: without TLS
+    TlsSide side = TlsSide::kClient;      // not kClient for those that are accepted
+  };
+  TlsNetwork(Network& plain, TlsLayer& layer, std::function<Choice()> choose)
+      : plain_(plain), layer_(layer), choose_(std::move(choose)) {}
+
+  /// `accepted` gets each stream before its handshake.
+  [[nodiscard]] Result<ListenerPtr> Listen(const ListenAddress& address,
+                                           std::function<void(StreamPtr stream)> accepted) override;
+  /// `done` gets the stream after its handshake, or the reason why that has failed.
+  [[nodiscard]] ConnectingPtr Connect(const PeerAddress& peer,
+                                      std::function<void(Result<StreamPtr>)> done) override;
+
+ private:
+  Network& plain_;
+  TlsLayer& layer_;
+  const std::function<Choice()> choose_;
+};
+
+}  // namespace cloakroom

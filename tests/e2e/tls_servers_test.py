@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""TLS between servers: replicas, a Sentinel, a Redis that is followed or copied to, a cluster."""
+
+import contextlib
+import os
+import subprocess
+import typing
+import unittest
+
+import servers
+from certificates import TlsCase
+from on_disk import wait_for
+from replicas import info
+from resp import Connection, ReplyError
+
+CLI = str(servers.BUILD / "cloakroom-cli")
+
+
+def call(server: servers.Server, *words: object) -> typing.Any:
+    with contextlib.closing(server.connect()) as client:
+        return info(client) if words == ("INFO",) else client.call(*words)
+
+
+def wait_follows(replica: servers.Server, primary: servers.Server) -> None:
+    wanted = {"master_port": str(primary.port), "master_link_status": "up"}
+
+    def follows() -> bool:
+        with contextlib.suppress(EOFError, OSError):  # a Sentinel closes all connections
+            return bool(wanted.items() <= call(replica, "INFO").items())
+        return False
+    wait_for(follows)
+
+
+class Replicas(TlsCase):
+    def test_failover_takes_tls_both_ways(self) -> None:
+        """One has no other port, and so needs no tls-replication."""
+        primary = self.start()
+        value = os.urandom(1 << 20)
+        call(primary, "SET", "before", value)
+        replica = self.start("--port", servers.free_port(), "--tls-replication", "yes",
+                             "--replicaof", "localhost", primary.port)
+        wait_follows(replica, primary)
+        self.assertIn(f"port={replica.port},", call(primary, "INFO")["slave0"])
+        call(primary, "FAILOVER")
+        wait_follows(primary, replica)
+        call(replica, "SET", "after", "1")
+        wait_for(lambda: call(primary, "GET", "after") == b"1")
+        self.assertTrue(call(replica, "GET", "before") == value)
+
+    def test_a_replica_tells_why_it_has_no_link(self) -> None:
+        primary = self.start()
+        plain = servers.free_port()
+        replica = self.start("--tls-client-cert-file", self.stranger.client.cert,
+                             "--tls-client-key-file", self.stranger.client.key, "--port", plain,
+                             "--tls-replication", "yes")
+        admin = self.enterContext(contextlib.closing(replica.connect()))
+        for words, said in ((("timeout", "0"), "does not trust the authority"),
+                            (("tls-ca-cert-file", self.stranger.cert), "certificate is refused"),
+                            (("tls-ca-cert-file", "", "tls-auth-clients", "no"), "is refused")):
+            admin.call("REPLICAOF", "NO", "ONE")
+            admin.call("CONFIG", "SET", *words)
+            admin.call("REPLICAOF", "127.0.0.1", primary.port)
+            wait_for(lambda: said in str(info(admin)))
+        self.assertEqual(call(primary, "INFO")["connected_slaves"], "0")
+
+    def test_a_sentinel_with_tls_changes_the_roles(self) -> None:
+        primary = self.start()
+        replica = self.start("--replicaof", "127.0.0.1", primary.port)
+        wait_follows(replica, primary)
+        port, file = servers.free_port(), self.folder / "sentinel.conf"
+        file.write_text(f"sentinel monitor s 127.0.0.1 {primary.port} 1\n")
+        sentinel = self.enterContext(servers.Server(
+            ["redis-server", str(file), "--sentinel", "--bind", "127.0.0.1", "--port", "0",
+             "--tls-port", str(port), "--tls-replication", "yes", *self.ca.server_options()],
+            port, str(self.folder), False, tls=primary.tls))
+
+        def begins() -> bool:
+            with contextlib.suppress(ReplyError):  # it does not know the replica yet
+                return bool(call(sentinel, "SENTINEL", "FAILOVER", "s"))
+            return False
+        wait_for(begins)
+        wait_for(lambda: "+promoted-slave" in sentinel.log())
+        self.assertEqual(call(replica, "INFO")["role"], "master")
+
+
+class WithRedis(TlsCase):
+    def test_a_redis_is_followed(self) -> None:
+        redis = self.start("--repl-diskless-sync-delay", 0, program="redis-server")
+        value = os.urandom(1 << 20)
+        call(redis, "SET", "before", value)
+        follower = self.start("--replicaof", "127.0.0.1", redis.port)
+        wait_follows(follower, redis)
+        call(redis, "SET", "after", "1")
+        wait_for(lambda: call(follower, "GET", "after") == b"1")
+        self.assertTrue(call(follower, "GET", "before") == value)
+
+    def test_a_copy_goes_out_by_rediss_alone(self) -> None:
+        redis = self.start(program="redis-server")
+        with self.assertRaisesRegex(ReplyError, "must begin with rediss://"):
+            call(self.start(), "COPYOUT", "START", f"redis://127.0.0.1:{redis.port}")
+        plain = self.enterContext(servers.cloakroom())
+        call(plain, "SET", "k", "v")
+        with self.assertRaisesRegex(ReplyError, "certificate is refused"):
+            call(plain, "COPYOUT", "START", f"rediss://127.0.0.1:{redis.port}")
+        call(plain, "CONFIG", "SET", *(w.removeprefix("--") for w in self.ca.server_options()))
+        call(plain, "COPYOUT", "START", f"rediss://127.0.0.1:{redis.port}")
+        call(plain, "COPYOUT", "WAIT")
+        self.assertEqual(call(redis, "GET", "k"), b"v")
+
+
+class Cluster(TlsCase):
+    def test_the_addresses_that_nodes_name_are_reached_with_tls(self) -> None:
+        """The second node also has a port in the clear."""
+        secret = self.folder / "secret"
+        secret.touch(0o600)
+        secret.write_text("s" * 32)
+        aware = [servers.free_port(), servers.free_port()]
+        nodes = [self.start("--cluster-enabled", "yes", "--cluster-secret-file", secret,
+                            "--cluster-replicas", 0, "--cluster-port", servers.free_port(),
+                            "--cluster-client-port", port, "--port", clear, "--appendonly", "yes")
+                 for port, clear in zip(aware, (0, servers.free_port()))]
+
+        def run(program: str, port: int, *words: str) -> str:
+            return subprocess.run([program, "-p", str(port), *self.ca.cli_options(), *words],
+                                  stdout=subprocess.PIPE, text=True, check=True, timeout=60).stdout
+        run(CLI, nodes[0].port, "cluster", "create")
+        run(CLI, nodes[0].port, "cluster", "add", f"127.0.0.1:{nodes[1].port}")
+        self.assertEqual({each[2][1] for each in call(nodes[1], "CLUSTER", "SLOTS")}, set(aware))
+        for port in aware:
+            for key in "abcdefgh":
+                self.assertEqual(run("redis-cli", port, "-c", "SET", key, "v"), "OK\n")
+        self.assertTrue(all(b"moved" in call(node, "INFO", "errorstats").lower() for node in nodes))
+        run(CLI, nodes[0].port, "cluster", "backup", "all")
+        with contextlib.closing(Connection(aware[1])) as client:
+            self.assertEqual(client.call("PING"), b"PONG")
+        with contextlib.closing(Connection(aware[0])) as client:
+            self.assertRaises((EOFError, ConnectionError), client.call, "PING")
+
+
+if __name__ == "__main__":
+    unittest.main()
