@@ -6,8 +6,8 @@ find_package(CLI11 REQUIRED)
 cloakroom_library(load
   SOURCES client.cc latency_histogram.cc latency_plot.cc load_run.cc plain_workloads.cc
           process_stats.cc reply_scanner.cc report.cc script_workloads.cc session_fields.cc session_workloads.cc
-          string_workloads.cc workload.cc zipf.cc
-  DEPS base script fmt::fmt PkgConfig::UV Boost::headers nlohmann_json::nlohmann_json)
+          string_workloads.cc tls_session.cc workload.cc zipf.cc
+  DEPS base script tls fmt::fmt PkgConfig::UV Boost::headers nlohmann_json::nlohmann_json)
 
 # CLI11 throws, so the reading of options alone is built with exceptions.
 cloakroom_library(load_options

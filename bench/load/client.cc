@@ -17,7 +17,10 @@ Client::Client(uv_loop_t& loop, ClientOwner& owner, ReadBuffer& buffer, uint32_t
   for (uint32_t lane = lanes; lane > 0; --lane) idle_.push_back(lane - 1);
 }
 
-void Client::Connect(const Endpoint& endpoint, const sockaddr* address, StageResult& result) {
+void Client::Connect(const Endpoint& endpoint, const sockaddr_storage& address,
+                     StageResult& result) {
+  endpoint_ = &endpoint;
+  address_ = address;
   result_ = &result;
   awaited_ = true;
   if (!endpoint.auth.empty()) {
@@ -27,6 +30,14 @@ void Client::Connect(const Endpoint& endpoint, const sockaddr* address, StageRes
     else
       AppendRequest(auth_, "AUTH", endpoint.auth.substr(0, blank), endpoint.auth.substr(blank + 1));
   }
+  authenticating_ = !auth_.empty();
+  out_ = auth_;
+  Open();
+}
+
+void Client::Open() {
+  const Endpoint& endpoint = *endpoint_;
+  const auto* const address = reinterpret_cast<const sockaddr*>(&address_);
   connect_.data = this;
   opened_ = true;
   if (endpoint.unix_path.empty()) {
@@ -42,15 +53,25 @@ void Client::Connect(const Endpoint& endpoint, const sockaddr* address, StageRes
   }
 }
 
+void Client::Reopen() {
+  connected_ = false;
+  authenticating_ = !auth_.empty();
+  out_ = auth_;
+  uv_close(&handle_.handle, [](uv_handle_t* handle) {
+    if (Client& self = Self(handle->data); !self.closed_) self.Open();
+  });
+}
+
 void Client::OnConnected(uv_connect_t* request, int status) {
   Client& self = Self(request->data);
   if (self.closed_) return;
   if (status != 0) return self.Fail("connect", status);
   uv_read_start(&self.handle_.stream, OnAllocate, OnRead);
-  if (self.auth_.empty()) return self.NotifyOwner();
-  self.authenticating_ = true;
-  self.out_ = self.auth_;
+  const Endpoint& endpoint = *self.endpoint_;
+  self.connected_ = true;
+  if (endpoint.tls) self.tls_.Begin(*endpoint.tls, endpoint.host, endpoint.resumes);
   self.Flush();
+  if (!self.active_ && !self.authenticating_ && !endpoint.tls) self.NotifyOwner();
 }
 
 void Client::Begin(const StagePlan& plan, StageResult& result) {
@@ -134,14 +155,17 @@ void Client::SendStep(uint32_t lane) {
 }
 
 void Client::Flush() {
-  if (out_.empty() || writing_ || closed_) return;
-  uv_buf_t rest = uv_buf_init(out_.data(), static_cast<unsigned>(out_.size()));
+  if (!connected_ || closed_) return;
+  if (endpoint_->tls) tls_.Send(out_, encrypted_);
+  std::string& out = endpoint_->tls ? encrypted_ : out_;
+  if (out.empty() || writing_) return;
+  uv_buf_t rest = uv_buf_init(out.data(), static_cast<unsigned>(out.size()));
   const int sent = uv_try_write(&handle_.stream, &rest, 1);
   if (sent < 0 && sent != UV_EAGAIN) return Fail("write", sent);
   if (sent > 0) result_->bytes_sent += static_cast<uint64_t>(sent);
-  if (sent == static_cast<int>(out_.size())) return out_.clear();
-  written_.swap(out_);
-  out_.clear();
+  if (sent == static_cast<int>(out.size())) return out.clear();
+  written_.swap(out);
+  out.clear();
   const size_t from = sent > 0 ? static_cast<size_t>(sent) : 0;
   rest = uv_buf_init(written_.data() + from, static_cast<unsigned>(written_.size() - from));
   result_->bytes_sent += rest.len;
@@ -162,6 +186,10 @@ void Client::OnWritten(uv_write_t* request, int status) {
 void Client::OnAllocate(uv_handle_t* handle, size_t, uv_buf_t* buffer) {
   Client& self = Self(handle->data);
   ReadBuffer& shared = self.buffer_;
+  if (self.endpoint_->tls) {
+    *buffer = uv_buf_init(shared.data(), static_cast<unsigned>(shared.size()));
+    return;
+  }
   // The unfinished reply goes before what is read next, with at least as much room after it.
   if (shared.size() < 2 * self.rest_.size()) shared.resize(2 * self.rest_.size());
   std::memcpy(shared.data(), self.rest_.data(), self.rest_.size());
@@ -173,12 +201,31 @@ void Client::OnRead(uv_stream_t* stream, ssize_t size, const uv_buf_t*) {
   Client& self = Self(stream->data);
   if (size == 0 || self.closed_) return;
   if (size < 0) return self.Fail("read", static_cast<int>(size));
-  if (self.active_) self.result_->bytes_received += static_cast<uint64_t>(size);
-  const std::string_view bytes(self.buffer_.data(), self.rest_.size() + static_cast<size_t>(size));
+  const auto size_bytes = static_cast<size_t>(size);
+  if (self.active_) self.result_->bytes_received += size_bytes;
+  if (self.endpoint_->tls)
+    self.TakeEncrypted({self.buffer_.data(), size_bytes});
+  else
+    self.TakePlain({self.buffer_.data(), self.rest_.size() + size_bytes});
+}
+
+void Client::TakeEncrypted(std::string_view bytes) {
+  const bool was_open = tls_.open();
+  if (const Result<void> done = tls_.Receive(bytes, rest_); !done)
+    return Fail(done.error().message, 0);
+  if (!was_open) Flush();
+  if (!was_open && tls_.open() && !active_ && !authenticating_) NotifyOwner();
+  if (!closed_ && !rest_.empty()) TakePlain(rest_);
+}
+
+void Client::TakePlain(std::string_view bytes) {
   size_t taken = 0;
-  if (!self.TakeReplies(bytes, taken)) return;
-  self.rest_.assign(bytes.substr(taken));
-  if (self.active_) self.Kick();
+  if (!TakeReplies(bytes, taken)) return;
+  rest_.assign(bytes.substr(taken));
+  if (!active_) return;
+  const bool between_flows = flights_.empty() && waiting_.empty();
+  if (plan_->reconnects && between_flows && !owner_.NoMoreFlows(uv_hrtime())) Reopen();
+  Kick();
 }
 
 bool Client::TakeReplies(std::string_view bytes, size_t& taken) {
@@ -207,7 +254,8 @@ void Client::TakeReply(std::string_view reply, uint64_t now_ns) {
   if (authenticating_) {
     authenticating_ = false;
     if (!scanner_.error().empty()) return Fail(scanner_.error(), 0);
-    return NotifyOwner();
+    if (!active_) NotifyOwner();
+    return;
   }
   if (flights_.empty()) {  // such as the error for too many clients
     const std::string_view error = scanner_.error();

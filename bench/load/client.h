@@ -4,12 +4,14 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "bench/load/reply_scanner.h"
 #include "bench/load/stage.h"
+#include "bench/load/tls_session.h"
 
 namespace cloakroom::bench {
 
@@ -17,8 +19,10 @@ namespace cloakroom::bench {
 struct Endpoint {
   std::string host = "127.0.0.1";
   int port = 6379;
-  std::string unix_path;  // not empty: connect there instead
-  std::string auth;       // password, or "user password"; empty: none
+  std::string unix_path;          // not empty: connect there instead
+  std::string auth;               // password, or "user password"; empty: none
+  std::optional<TlsContext> tls;  // nothing: in the clear
+  bool resumes = false;           // a new connection offers the TLS session of the one before
 };
 
 /// The read buffer that all clients of a run share. The run has one thread, which reads one client
@@ -52,7 +56,8 @@ class Client {
   Client& operator=(const Client&) = delete;
 
   /// Connects and authenticates, then calls OnClientDone(). Counts errors in `result`.
-  void Connect(const Endpoint& endpoint, const sockaddr* address, StageResult& result);
+  /// `endpoint` must outlive the client.
+  void Connect(const Endpoint& endpoint, const sockaddr_storage& address, StageResult& result);
 
   /// Runs flows of `plan` until the owner has no more, then calls OnClientDone(). Counts in
   /// `result`. Preconditions: the client is connected and not closed, and no stage is under way.
@@ -96,11 +101,17 @@ class Client {
     std::string unsent;            // commands of the step that wait for the reply to the one before
   };
 
+  /// Opens the socket.
+  void Open();
+  /// Closes the socket and opens another one. Steps wait meanwhile.
+  void Reopen();
   static void OnConnected(uv_connect_t* request, int status);
   static void OnAllocate(uv_handle_t* handle, size_t, uv_buf_t* buffer);
   static void OnRead(uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer);
   static void OnWritten(uv_write_t* request, int status);
 
+  void TakeEncrypted(std::string_view bytes);
+  void TakePlain(std::string_view bytes);
   /// Handles all whole replies in `bytes`, and sets `taken` to their length. Returns false if the
   /// connection failed.
   bool TakeReplies(std::string_view bytes, size_t& taken);
@@ -129,9 +140,12 @@ class Client {
     uv_tcp_t tcp;
     uv_pipe_t pipe;
   } handle_;
+  const Endpoint* endpoint_ = nullptr;
+  sockaddr_storage address_{};
   uv_connect_t connect_{};
   uv_write_t write_{};
   bool opened_ = false;
+  bool connected_ = false;
   bool closed_ = false;
   bool writing_ = false;
   bool authenticating_ = false;
@@ -141,6 +155,8 @@ class Client {
   std::string out_;      // bytes to write
   std::string written_;  // bytes that libuv is writing
   std::string rest_;     // the beginning of an incomplete reply
+  TlsSession tls_;
+  std::string encrypted_;  // bytes to write, with TLS
   ReplyScanner scanner_;
   std::vector<LaneState> lanes_;
   std::vector<uint32_t> idle_;     // lanes without a flow

@@ -104,7 +104,7 @@ Result<void> LoadRun::Connect() {
   awaited_ = setup_.clients;
   for (uint32_t i = 0; i < setup_.clients; ++i) {
     clients_.push_back(std::make_unique<Client>(loop_, *this, buffer_, setup_.lanes));
-    clients_.back()->Connect(setup_.endpoint, reinterpret_cast<const sockaddr*>(&address), result);
+    clients_.back()->Connect(setup_.endpoint, address, result);
   }
   uv_update_time(&loop_);
   uv_timer_start(

@@ -106,13 +106,16 @@ Result<void> Prepare(const Options& options, const LoadRun::Setup& setup, Worklo
 Result<StageResult> Measure(const Options& options) {
   WorkloadContext context{options.load, {}, TokenTable(0)};
   TRY(WorkloadPair pair, MakeWorkload(options.workload, context));
-  const LoadRun::Setup setup{
+  LoadRun::Setup setup{
       .endpoint = options.endpoint,
       .clients = options.clients,
       .lanes = options.pipeline,
       .timeout_ns = static_cast<uint64_t>(options.timeout_seconds * 1e9),
       .server = options.server,
       .progress = options.progress || (!options.quiet && isatty(STDERR_FILENO) != 0)};
+  if (options.tls) {
+    TRY(setup.endpoint.tls, LoadTls(options.tls_paths));
+  }
   TRY_VOID(Prepare(options, setup, pair, context));
   if (options.preload_only) return StageResult();
   LoadRun run(setup);
@@ -122,6 +125,7 @@ Result<StageResult> Measure(const Options& options) {
                  .sending = options.sending,
                  .await_each = options.await_each,
                  .flows = options.warmup,
+                 .reconnects = options.reconnect,
                  .must_succeed = true};
   if (options.warmup > 0) TRY_VOID(RunWhole(run, plan));
   plan.must_succeed = false;

@@ -54,6 +54,22 @@ void AddTargetOptions(CLI::App& app, Options& options) {
       ->capture_default_str();
   app.add_option("--unix", options.endpoint.unix_path, "Its unix socket, instead of host and port");
   app.add_option("--auth", options.endpoint.auth, "Password, or 'user password'");
+  auto* const tls = app.add_flag("--tls", options.tls, "Speak TLS");
+  app.add_option("--cacert", options.tls_paths.authority,
+                 "Authorities to trust (default: those of the system)")
+      ->needs(tls);
+  auto* const key = app.add_option("--key", options.tls_paths.key, "Private key of --cert");
+  app.add_option("--cert", options.tls_paths.certificate, "Certificate of the clients")
+      ->needs(tls)
+      ->needs(key);
+  key->needs("--cert");
+  auto* const reconnect =
+      app.add_flag("--reconnect", options.reconnect,
+                   "A new connection for each request, as PHP makes without persistent ones");
+  app.add_flag("--resume", options.endpoint.resumes,
+               "A new connection resumes the TLS session of the one before")
+      ->needs(tls)
+      ->needs(reconnect);
   app.add_option("--server-pid", options.server,
                  "Process id of the server: reports its processor time and memory")
       ->check(Between(1, 1 << 30));
@@ -250,6 +266,9 @@ Result<void> CheckOptions(const Options& options) {
   if (options.await_each && options.pipeline > 1)
     return Fail(Code::kInvalid,
                 "--await-each: a client that awaits each reply has no pipeline; use --pipeline 1");
+  if (options.reconnect && (options.rate > 0 || options.pipeline > 1))
+    return Fail(Code::kInvalid,
+                "--reconnect: a connection has one request; no --rate or --pipeline");
   if (options.json_file == "-" && options.svg_file == "-")
     return Fail(Code::kInvalid, "--json and --svg cannot both go to standard output");
   if (!options.token_file.empty() && !ShowsTokens(options))

@@ -15,6 +15,9 @@ namespace cloakroom::bench {
 /// All that the command line says.
 struct Options {
   Endpoint endpoint;
+  bool tls = false;
+  TlsPaths tls_paths;
+  bool reconnect = false;
   std::string workload = "get";
   WorkloadOptions load;
   uint32_t clients = 50;

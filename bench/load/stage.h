@@ -26,6 +26,7 @@ struct StagePlan {
   uint64_t flows = 0;         // the stage begins this many; 0: no limit
   uint64_t duration_ns = 0;   // flows may begin for this long, and may end later; 0: no limit
   double rate = 0;            // flows per second of an open loop; 0: a closed loop
+  bool reconnects = false;    // each flow has a new connection, which counts for its latency
   bool must_succeed = false;  // no flow begins after the first error
 };
 

@@ -312,6 +312,15 @@ class Tool(unittest.TestCase):
                 self.assertEqual(latency["count"], 100)
                 self.assertGreater(latency["mean"] * 100, measured["seconds"] * 1e6 / 2)
 
+    def test_each_request_can_have_a_connection_of_its_own(self):
+        with servers.cloakroom("--requirepass", "secret") as server:
+            measured, _ = self.measure(server, "--workload", "ping", "--reconnect", "--clients", 3,
+                                       "--requests", 60, "--auth", "secret")
+            self.assertEqual((measured["requests"], measured["errors"]), (60, {}))
+            with contextlib.closing(server.connect()) as client:
+                client.call("AUTH", "secret")
+                self.assertIn("calls=61,", info(client, "commandstats")["cmdstat_auth"])
+
     def test_passwords(self):
         with servers.cloakroom("--requirepass", "secret") as server:
             self.assertEqual(run(server, "--requests", 10, "--auth", "secret").returncode, 0)
@@ -367,7 +376,7 @@ class Orchestrator(unittest.TestCase):
     def test_rows_are_measured_kept_and_rendered(self):
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "RESULTS.md")
-            for row in ("get-p16", "rss-sessions", "full-sync"):
+            for row in ("get-p16", "rss-sessions", "full-sync", "tls-resume-mutual"):
                 done = self.run_bench(row, "--runs", 1, "--scale", 0.001, "--out", report)
                 self.assertEqual(done.returncode, 0, done.stderr)
             stored = json.loads((report.parent / "results" / "get-p16.json").read_text("utf-8"))
