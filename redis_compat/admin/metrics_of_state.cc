@@ -35,6 +35,23 @@ void AddSessionCounters(const std::vector<SessionSpace::CountedNamespace>& liste
   for (const auto& [ns, counts] : listed) text.Add(ns->counters.reuse, {{"namespace", ns->name}});
 }
 
+/// The parts of the quotas that this shard keeps. A namespace without such a limit has no line.
+void AddQuotas(const SessionSpace& space, const std::vector<SessionSpace::CountedNamespace>& listed,
+               MetricsText& text) {
+  const auto add = [&](uint64_t SessionQuota::*limit) {
+    for (const auto& [ns, counts] : listed)
+      if (const uint64_t part = space.PartOf(space.PolicyOf(ns).quota).*limit; part != 0)
+        text.Add(part, {{"namespace", ns->name}});
+  };
+  text.Begin(kGauge, "sessions_limit", "max-sessions of a namespace, or this shard's part of it.");
+  add(&SessionQuota::sessions);
+  text.Begin(kGauge, "sessions_memory_limit_bytes",
+             "max-memory of a namespace, or this shard's part of it.");
+  add(&SessionQuota::bytes);
+  text.Begin(kCounter, "session_quota_refusals_total", "Commands that a quota has refused.");
+  for (const auto& [ns, counts] : listed) text.Add(ns->counters.refused, {{"namespace", ns->name}});
+}
+
 /// How many records each replica is behind. Replicas can announce the same address: then the one
 /// that is further behind counts.
 void AddReplicas(const ReplicationStatus& status, MetricsText& text) {
@@ -94,6 +111,7 @@ void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(kGauge, "sessions_memory_bytes", "Memory of the sessions of a namespace.");
   for (const auto& [ns, counts] : listed) text.Add(counts.bytes, {{"namespace", ns->name}});
   AddSessionCounters(listed, text);
+  AddQuotas(space, listed, text);
 }
 
 void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {

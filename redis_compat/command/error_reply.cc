@@ -126,10 +126,11 @@ std::string_view ErrorWord(std::string_view reply) {
 
 std::span<const std::string_view> OwnErrorWords() {
   static constexpr std::string_view kWords[] = {
-      "BUSY",    "BUSYKEY",    "ERR",          "EXECABORT",   "LOADING",   "MASTERDOWN",
-      "MISCONF", "NOAUTH",     "NOPROTO",      "NOREPLICAS",  "NOSCRIPT",  "NOSESSION",
-      "NOTBUSY", "OOM",        "READONLY",     "REVOKED",     "SESSLIMIT", "STALE",
-      "TOOBIG",  "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGPASS", "WRONGTYPE"};
+      "BUSY",       "BUSYKEY",      "ERR",         "EXECABORT", "LOADING",
+      "MASTERDOWN", "MISCONF",      "NOAUTH",      "NOPROTO",   "NOREPLICAS",
+      "NOSCRIPT",   "NOSESSION",    "NOTBUSY",     "OOM",       "QUOTA",
+      "READONLY",   "REVOKED",      "SESSLIMIT",   "STALE",     "TOOBIG",
+      "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGPASS", "WRONGTYPE"};
   return kWords;
 }
 

@@ -68,11 +68,16 @@ void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Sessions");
   if (space.NamespaceCount() > listed.size())
     info.Field("namespaces_left_out", space.NamespaceCount() - listed.size());
-  for (const auto& [ns, counts] : listed)
-    info.Field(FieldNameOf(ns->name),
-               fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,
-                           counts.anonymous, ns->counters.created, ns->counters.expired,
-                           ns->counters.revoked));
+  for (const auto& [ns, counts] : listed) {
+    const SessionCounters& counters = ns->counters;
+    std::string figures =
+        fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,
+                    counts.anonymous, counters.created, counters.expired, counters.revoked);
+    if (const SessionQuota quota = space.PartOf(space.PolicyOf(ns).quota); quota.any())
+      AppendFormat(figures, ",evicted={},refused={},bytes={},max_sessions={},max_memory={}",
+                   counters.evicted, counters.refused, counts.bytes, quota.sessions, quota.bytes);
+    info.Field(FieldNameOf(ns->name), figures);
+  }
 }
 
 }  // namespace cloakroom

@@ -4,7 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/dispatcher.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/session_args.h"
 #include "redis_compat/modules/session_map.h"
 #include "redis_compat/modules/session_modules.h"
@@ -19,6 +21,18 @@ namespace {
 /// made room before.
 bool MemoryIsFull(const CommandContext& ctx) {
   return !ctx.client.in_exec && ctx.dispatcher.shard().evictor().IsStuck();
+}
+
+/// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
+Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
+  constexpr uint32_t kFirstBuild = 3;  // see kNodeBuild
+  const ClusterControl* const cluster = ctx.server.cluster();
+  if (cluster == nullptr || cluster->topology() == nullptr) return {};
+  for (const TopologyNode& node : cluster->topology()->nodes)
+    if (node.build < kFirstBuild)
+      return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
+                  node.host);
+  return {};
 }
 
 /// Writes a session of a list. The token is never shown.
@@ -165,7 +179,9 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
       items.push_back(name);
       items.push_back(args[i + 1]);
     }
+    const bool had_quota = policy.quota.any();
     TRY_VOID(SetPolicyItems(policy, items));
+    if (policy.quota.any() && !had_quota) TRY_VOID(CheckNodesKnowQuotas(ctx));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.dispatcher.shard().has_journal())
       return Fail(
@@ -197,7 +213,7 @@ Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply)
 }
 
 /// SESSION.STATS [ns] -> live, anonymous, bytes; and since this process started created, destroyed,
-/// expired, evicted, revoked and reuse.
+/// expired, evicted, revoked, reuse and refused.
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2)
     return Fail(Code::kInvalid, "unknown option '{}', a namespace is all it takes", Shown(args[2]));
@@ -221,7 +237,8 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
                                                         {"expired", counters.expired},
                                                         {"evicted", counters.evicted},
                                                         {"revoked", counters.revoked},
-                                                        {"reuse", counters.reuse}};
+                                                        {"reuse", counters.reuse},
+                                                        {"refused", counters.refused}};
   reply.Map(std::size(rows));
   for (const auto& [name, value] : rows) {
     reply.Bulk(name);

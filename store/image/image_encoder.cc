@@ -5,8 +5,11 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/keyspace/hash_value.h"
+#include "store/keyspace/keyspace.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_shape.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -15,8 +18,12 @@ constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have 
 
 }  // namespace
 
-ImageEncoder::ImageEncoder(const ImageHeader& header, bool has_field_deadlines, int zstd_level)
-    : time_(header.time_ms), out_(EncodeImageHeader(header, has_field_deadlines)) {
+bool NeedsNewestFormat(const Keyspace& keys) {
+  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().HasQuotas();
+}
+
+ImageEncoder::ImageEncoder(const ImageHeader& header, bool newest_format, int zstd_level)
+    : time_(header.time_ms), out_(EncodeImageHeader(header, newest_format)) {
   salt_ = ImageSalt(out_);
   if (zstd_level != 0) packer_.emplace(zstd_level);
 }

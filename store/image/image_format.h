@@ -23,13 +23,12 @@ struct ImageHeader {
   TimeMs clock_skew_ms = 0;  // the machine's own wall clock less the one that clients see
 };
 
-/// The newest format. An image without deadlines of hash fields has format 1, so that older builds
-/// read it.
+/// The newest format. An image without deadlines of hash fields and without quotas has format 1, so
+/// that older builds read it.
 inline constexpr uint32_t kImageVersion = 2;
 inline constexpr size_t kImageHeaderBytes = 96;
 
-[[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header,
-                                            bool has_field_deadlines = false);
+[[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header, bool newest_format = false);
 
 /// Reads the header at the beginning of `bytes`.
 ///   errors  kUnavailable  a newer build has written it

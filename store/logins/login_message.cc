@@ -15,11 +15,9 @@ constexpr uint64_t kHasCap = 2;
 constexpr uint64_t kHasAuthWall = 4;  // it stands behind the op, where build 1 passes over it
 
 // The refusals that clients know by their own error words. Their numbers are part of the protocol.
-constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},
-                                                   {2, Code::kSessionLimit},
-                                                   {3, Code::kNoSession},
-                                                   {4, Code::kUnavailable},
-                                                   {5, Code::kNoMemory}};
+constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},   {2, Code::kSessionLimit},
+                                                   {3, Code::kNoSession}, {4, Code::kUnavailable},
+                                                   {5, Code::kNoMemory},  {6, Code::kVerbatim}};
 
 uint64_t NumberOf(Code code) {
   for (const auto& [number, each] : kRefusals)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <optional>
 #include <utility>
 
 #include "store/base/check.h"
@@ -91,7 +92,7 @@ bool Evictor::EvictOne(TimeMs now, Commit commit) {
     case EvictionPolicy::kVolatileRandom:
       return EvictAny(now, commit);
     case EvictionPolicy::kSessionsAnonymousFirst:
-      return EvictSession(now, commit);
+      return EvictCrowded(now, commit) || EvictSession(now, commit);
     default:
       return EvictBest(now, commit);
   }
@@ -239,12 +240,33 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
         found.old_token || !found.view.anonymous() ||
         SessionSpace::LastUse(*found.entry, found.view, now) != used_then)
       continue;
-    Add(batch_, SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(found.view)});
-    commit(batch_);
-    ++counters_.evicted_keys;
+    EndSession(key, found.view, now, commit);
     return true;
   }
   return true;  // all candidates were outdated; others are searched
+}
+
+// A namespace that wants more than its quota loses its visitors before any other namespace does.
+bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
+  const SessionSpace& sessions = keys_.sessions();
+  const Namespace* const ns = sessions.Crowded(now);
+  if (ns == nullptr || ns->counts.anonymous == 0) return false;
+  std::optional<SessionKey> oldest;
+  sessions.OldestVisitors(*ns, now, [&](const SessionKey& key) {
+    if (!IsProtected(key.position())) oldest = key;
+    return !oldest;
+  });
+  if (!oldest) return false;
+  sessions.NoteCrowded(*ns, now);  // only these evictions keep it below its quota
+  EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
+  return true;
+}
+
+void Evictor::EndSession(const SessionKey& key, const SessionView& session, TimeMs now,
+                         Commit commit) {
+  Add(batch_, SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(session)});
+  commit(batch_);
+  ++counters_.evicted_keys;
 }
 
 // How long the token of an evicted session stays a tombstone. A flood of sessions must not fill

@@ -100,6 +100,8 @@ class Evictor {
   [[nodiscard]] bool EvictBest(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictAny(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictSession(TimeMs now, Commit commit);
+  [[nodiscard]] bool EvictCrowded(TimeMs now, Commit commit);
+  void EndSession(const SessionKey& key, const SessionView& session, TimeMs now, Commit commit);
   /// How long the token of an evicted session stays a tombstone.
   [[nodiscard]] TimeMs TombstoneMs(const SessionView& session) const;
   void Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit);

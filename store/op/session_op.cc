@@ -260,6 +260,9 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             policy.strict_login ? 1 : 0, policy.ack_timeout_ms, static_cast<TimeMs>(policy.preset),
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
+  if (!policy.quota.any()) return;  // builds without quotas can read such a policy
+  AppendVarint(out, policy.quota.sessions);
+  AppendVarint(out, policy.quota.bytes);
 }
 
 bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
@@ -280,7 +283,12 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   policy.preset = static_cast<PolicyPreset>(ReadEnum(bytes, 3));
   policy.ack = static_cast<PolicyAck>(ReadEnum(bytes, 4));
   policy.ack_replicas = policy.ack == PolicyAck::kReplicas ? ReadU32(bytes) : 0;
-  return Done(bytes);
+  SessionQuota& quota = policy.quota = {};
+  if (Done(bytes)) return true;
+  quota.sessions = bytes.Varint();
+  quota.bytes = bytes.Varint();
+  return Done(bytes) && quota.any() && quota.sessions <= kQuotaSessionsMax &&
+         quota.bytes <= kQuotaBytesMax;
 }
 
 void Add(WriteBatch& batch, const SessionPolicyOp& op) {

@@ -132,7 +132,7 @@ struct SessionMarkNamespaceOp {
 
 /// Sets the whole policy of a namespace. The op's key is the namespace.
 ///   the numbers of SessionPolicy in order, then strict_login, ack_timeout, preset and ack;
-///   after kReplicas, how many replicas
+///   after kReplicas, how many replicas; if there is a quota, its sessions and its bytes
 struct SessionPolicyOp {
   std::string_view ns;
   SessionPolicy policy;

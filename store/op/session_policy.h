@@ -23,6 +23,17 @@ enum class PolicyAck : uint8_t { kServer = 0, kMemory = 1, kOs = 2, kDisk = 3, k
 inline constexpr uint32_t kAckReplicasMax = 100;
 enum class PolicyPreset : uint8_t { kNone = 0, kAal1 = 1, kAal2 = 2, kAal3 = 3 };
 
+/// What all sessions of a namespace may take together. 0: no limit.
+struct SessionQuota {
+  uint64_t sessions = 0;
+  uint64_t bytes = 0;
+
+  [[nodiscard]] bool any() const { return (sessions | bytes) != 0; }
+  friend bool operator==(const SessionQuota&, const SessionQuota&) = default;
+};
+inline constexpr uint64_t kQuotaSessionsMax = 1'000'000'000'000;
+inline constexpr uint64_t kQuotaBytesMax = uint64_t{1} << 48;
+
 /// The rules for the sessions of a namespace. The numbers of the enums are logged: never reuse one.
 /// The defaults below hold for `default` if a log begins without others, so they never change.
 struct SessionPolicy {
@@ -42,6 +53,7 @@ struct SessionPolicy {
   uint32_t ack_replicas = 0;          // with kReplicas, 1 to kAckReplicasMax; else 0
   TimeMs ack_timeout_ms = kSecondMs;  // for replicas; 0: no limit
   PolicyPreset preset = PolicyPreset::kNone;
+  SessionQuota quota{};
 
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };

@@ -10,6 +10,7 @@ cloakroom_library(sessions
     session_load.cc
     session_marks.cc
     session_place.cc
+    session_quota.cc
     session_shape.cc
     session_space.cc
     session_sweep.cc
@@ -19,4 +20,5 @@ cloakroom_library(sessions
     spent_token.cc
     user_index.cc
     user_refs.cc
+    visitor_order.cc
   DEPS base op table absl::btree)

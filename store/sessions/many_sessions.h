@@ -36,6 +36,9 @@ class ManySessions {
   ///   precondition  not empty; after the first call, only this and size() are called
   SessionKey TakeAny();
   [[nodiscard]] size_t size() const;
+  /// The bytes that the sessions count for. Who adds, removes or changes one must call AddBytes.
+  [[nodiscard]] uint64_t bytes() const { return bytes_; }
+  void AddBytes(uint64_t added, uint64_t removed) { bytes_ += added - removed; }
 
   /// Visit sessions while `visit` returns true: from the last seen on, or from the least recently
   /// seen on. `after` is where NewestFirst continues: it skips that session and those before it in
@@ -50,6 +53,7 @@ class ManySessions {
   struct Trees;
 
   uint64_t made_at_;
+  uint64_t bytes_ = 0;
   std::unique_ptr<Trees> trees_;
 };
 

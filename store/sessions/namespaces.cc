@@ -24,6 +24,7 @@ SessionCounters& SessionCounters::operator+=(const SessionCounters& other) {
   evicted += other.evicted;
   revoked += other.revoked;
   reuse += other.reuse;
+  refused += other.refused;
   return *this;
 }
 
@@ -124,7 +125,7 @@ std::unique_ptr<Namespaces> Namespaces::Flush() {
   std::swap(shapes_, old->shapes_);
   std::swap(has_past_tombstones_, old->has_past_tombstones_);
   old->ForEach([this](Namespace& ns) {
-    ns.counters.destroyed += ns.live;
+    ns.counters.destroyed += ns.counts.live;
     if (!ns.policy) {
       freed_counters_ += ns.counters;
       return;

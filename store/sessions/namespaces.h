@@ -16,6 +16,7 @@
 #include "store/base/time.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/field_names.h"
+#include "store/sessions/session_counts.h"
 #include "store/sessions/session_shape.h"
 #include "store/sessions/session_value.h"
 
@@ -30,6 +31,7 @@ struct SessionCounters {
   uint64_t evicted = 0;
   uint64_t revoked = 0;
   uint64_t reuse = 0;
+  uint64_t refused = 0;  // commands, by the quota
 
   SessionCounters& operator+=(const SessionCounters& other);
 };
@@ -47,6 +49,20 @@ struct SessionMark {
   SeenSerial last = kAll;
 };
 
+/// What a process has found out about a namespace for its quota. None of it is state.
+struct QuotaNotes {
+  SessionCounts foreign;  // the counted sessions in slots of other shards
+  // The counted sessions in own slots that had expired at `due_at`. They are not counted again
+  // before `due_until`.
+  SessionCounts due;
+  TimeMs due_at = 0;
+  TimeMs due_until = 0;
+  bool has_ordered_visitors = false;  // the VisitorOrder has or had sessions of the namespace
+  // How many more evicted visitors leave a tombstone until `tombstones_until`.
+  uint64_t tombstones_left = 0;
+  TimeMs tombstones_until = 0;
+};
+
 /// One application: its policy, its field names and the counts of its sessions. The shapes of its
 /// sessions are stored with those of all namespaces.
 struct Namespace {
@@ -56,9 +72,7 @@ struct Namespace {
   std::unique_ptr<FieldNames> names;
 
   // Sessions in memory that no mark covers. They include dead ones that are not freed yet.
-  uint64_t live = 0;
-  uint64_t anonymous = 0;
-  uint64_t bytes = 0;  // of the entries of all sessions in memory
+  SessionCounts counts;
   mutable SessionCounters counters;
 
   // Oldest first. The user marks are those of users who had many sessions.
@@ -72,6 +86,8 @@ struct Namespace {
     TimeMs tombstone_ms = 0;
   };
   std::vector<PastTombstone> past_tombstones;
+
+  mutable QuotaNotes quota_notes;
 
   /// The first mark that covers a session of `user` with this order, or nullptr.
   [[nodiscard]] const SessionMark* Covering(std::string_view user, const SeenSerial& order) const;

@@ -56,7 +56,7 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
   } else {
     SessionPolicyOp policy;
     CHECK(op.kind == kOpSessionPolicy && Decode(op, policy));
-    impl.namespaces.SetPolicy(policy.ns, policy.policy, header.time_ms);
+    impl.SetPolicy(policy, header.time_ms);
   }
   impl.EndSpentTokens(header.time_ms);
 }
@@ -90,40 +90,55 @@ Entry* SessionSpace::Impl::ClearPlace(const SessionKey& key, TimeMs now) {
 
 Entry* SessionSpace::Impl::Store(const SessionKey& key, Entry* entry) {
   Namespace& ns = namespaces.At(draft.head.ns);
-  if (entry != nullptr) sessions->WillChange(key.ref());  // the draft may release its shape
+  uint64_t bytes_before = 0;
+  if (entry != nullptr) {
+    sessions->WillChange(key.ref());  // the draft may release its shape
+    bytes_before = Uncount(*entry, View(*entry));
+  }
   value.clear();
   draft.Encode(namespaces.shapes(), *ns.names, value);
   if (entry == nullptr) {
     entry = sessions->Insert(key.ref(), ValueType::kSession, Encoding::kPlain, value.size());
     std::memcpy(entry->value_data(), value.data(), value.size());
-    ns.bytes += entry->BlockBytes();
   } else {
-    entry = Overwrite(key, entry, ns);
+    entry = Overwrite(key, entry);
   }
   sessions->SetDeadline(key.ref(), entry, draft.head.deadline());
+  Recount(*entry, bytes_before);
   return entry;
 }
 
-Entry* SessionSpace::Impl::Overwrite(const SessionKey& key, Entry* entry, Namespace& ns) {
-  ns.bytes -= entry->BlockBytes();
+Entry* SessionSpace::Impl::Overwrite(const SessionKey& key, Entry* entry) {
   entry = sessions->Resize(key.ref(), entry, value.size());
   std::memcpy(entry->value_data(), value.data(), value.size());
-  ns.bytes += entry->BlockBytes();
   return entry;
+}
+
+void SessionSpace::Impl::Recount(const Entry& entry, uint64_t bytes_before) {
+  const SessionView session = View(entry);
+  const uint64_t bytes = Count(entry, session);
+  // A new entry is not in the index yet.
+  if ((session.flags & SessionView::kOrdered) != 0 && bytes_before != 0 && bytes != bytes_before)
+    users->AddBytes(session.ns, session.user, bytes, bytes_before);
 }
 
 bool SessionSpace::Impl::AddToIndex(const SessionKey& key, Entry* entry) {
   const SessionView session = View(*entry);
-  if (session.anonymous()) return true;
+  if (session.anonymous()) {
+    AddVisitor(session);
+    return true;
+  }
   const Namespace& ns = namespaces.At(session.ns);
   if (users->Find(ns.id, session.user).many != nullptr && UserOf(ns, session.user).many == nullptr)
     set_aside.push_back({ns.id, std::string(session.user), 0, users->Detach(ns.id, session.user)});
 
   const bool ordered = users->Find(ns.id, session.user).many != nullptr;
   StoreOrdered(*entry, ordered);
-  if (ordered)
+  if (ordered) {
+    users->AddBytes(ns.id, session.user, CountsOf(*entry, session).bytes, 0);
     return users->AddOrdered(ns.id, session.user,
                              {session.seen, session.serial, session.handle(), key});
+  }
   return users->AddFew(ns.id, session.user, key) <= UserIndex::kFewMax ||
          OrderMany(ns, session.user);
 }
@@ -131,12 +146,12 @@ bool SessionSpace::Impl::AddToIndex(const SessionKey& key, Entry* entry) {
 bool SessionSpace::Impl::OrderMany(const Namespace& ns, std::string_view user) {
   std::vector<UserSession> living;
   std::vector<SessionKey> covered;
-  ForEachFew(ns, user, [&](const Entry&, const SessionView& session) {
+  uint64_t bytes = 0;
+  ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
     const SessionKey key = SessionKey::FromBytes(session.key);
-    if (Covered(session))
-      covered.push_back(key);
-    else
-      living.push_back({session.seen, session.serial, session.handle(), key});
+    if (Covered(session)) return covered.push_back(key);
+    living.push_back({session.seen, session.serial, session.handle(), key});
+    bytes += CountsOf(entry, session).bytes;
   });
   if (living.size() <= UserIndex::kFewMax) return true;
   // Covered sessions need no order. They are treated as if a mark had set them aside.
@@ -145,16 +160,24 @@ bool SessionSpace::Impl::OrderMany(const Namespace& ns, std::string_view user) {
     users->RemoveFew(ns.id, user, key);
     StoreOrdered(*Live(key), true);
   }
-  return users->Order(ns.id, user, living, serial);
+  if (!users->Order(ns.id, user, living, serial)) return false;
+  users->AddBytes(ns.id, user, bytes, 0);
+  return true;
 }
 
-void SessionSpace::Impl::RemoveFromIndex(const SessionKey& key, const SessionView& session) {
-  if (session.anonymous()) return;
-  if ((session.flags & SessionView::kOrdered) == 0)
-    return users->RemoveFew(session.ns, session.user, key);
-  if (!users->RemoveOrdered(session.ns, session.user, key, session.handle())) return;
-  for (const SessionKey& other : users->Unorder(session.ns, session.user))
-    StoreOrdered(*Live(other), false);
+bool SessionSpace::Impl::Withdraw(const SessionKey& key, const Entry& entry,
+                                  const SessionView& session) {
+  const uint64_t bytes = Uncount(entry, session);
+  if (session.anonymous()) {
+    RemoveVisitor(session);
+  } else if ((session.flags & SessionView::kOrdered) == 0) {
+    users->RemoveFew(session.ns, session.user, key);
+  } else if (users->RemoveOrdered(session.ns, session.user, key, session.handle())) {
+    users->AddBytes(session.ns, session.user, 0, bytes);
+    for (const SessionKey& other : users->Unorder(session.ns, session.user))
+      StoreOrdered(*Live(other), false);
+  }
+  return bytes != 0;
 }
 
 void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op) {
@@ -168,7 +191,6 @@ void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op)
     draft.Load(old, *ns.names);
   } else {
     draft.head.ns = ns.id;
-    ++ns.live;
     ++ns.counters.created;
   }
   const auto change = entry == nullptr ? SessionChange::kCreated : SessionChange::kSet;
@@ -178,9 +200,8 @@ void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op)
   if (new_owner) {
     if (entry != nullptr) {
       CHECK(old.anonymous());  // a session never goes from one user to another
-      --ns.anonymous;
+      RemoveVisitor(old);
     }
-    if (op.user.empty()) ++ns.anonymous;
     draft.head.serial = ++serial;  // marks from before do not cover it, as the owner is new
   }
   SessionView& head = draft.head;
@@ -196,17 +217,7 @@ void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op)
   head.idle_ms = op.idle_ms;
   head.abs_ms = op.abs_ms;
   head.version = op.version;
-  if (op.has_meta) {
-    draft.meta.Clear();
-    for (size_t i = 0; i < op.meta.size(); i += 2) draft.meta.Set(op.meta[i], op.meta[i + 1]);
-  }
-  if (op.has_fields) {
-    for (SessionItem& item : draft.fields.all())
-      if (!item.deleted) SessionItems::Delete(item, op.version);
-    for (size_t i = 0; i < op.fields.size(); i += 2)
-      draft.fields.Set(op.fields[i], op.fields[i + 1], op.version);
-    draft.ForgetDeletions();
-  }
+  draft.SetItems(op);
   const bool slid = entry != nullptr && !new_owner && old.seen != op.seen &&
                     (old.flags & SessionView::kOrdered) != 0;
   entry = Store(op.key, entry);
@@ -240,19 +251,13 @@ void SessionSpace::Impl::Merge(const SessionMergeOp& op) {
   Report(session, SessionChange::kSet);
   if (op.deleted.empty() && op.meta.empty() &&
       ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value)) [[likely]] {
-    Overwrite(op.key, entry, ns);
+    const uint64_t bytes_before = Uncount(*entry, session);
+    Recount(*Overwrite(op.key, entry), bytes_before);
     return;
   }
   draft.Load(session, *ns.names);
   draft.head.version = op.version;
-  for (const std::string_view name : op.deleted) {
-    SessionItem* const item = draft.fields.Find(name);
-    if (item != nullptr && !item->deleted) SessionItems::Delete(*item, op.version);
-  }
-  for (size_t i = 0; i < op.meta.size(); i += 2) draft.meta.Set(op.meta[i], op.meta[i + 1]);
-  for (size_t i = 0; i < op.fields.size(); i += 2)
-    draft.fields.Set(op.fields[i], op.fields[i + 1], op.version);
-  if (!op.deleted.empty()) draft.ForgetDeletions();
+  draft.SetItems(op);
   Store(op.key, entry);
 }
 
@@ -289,7 +294,6 @@ void SessionSpace::Impl::Rotate(const RecordHeader& header, const SessionRotateO
   SessionView& head = draft.head;
   if (old.user != op.user) {
     CHECK(old.anonymous());
-    --ns.anonymous;
     head.serial = ++serial;
   }
   head.flags = static_cast<uint8_t>(head.flags & ~SessionView::kByPut);  // the new token is ours
@@ -300,13 +304,12 @@ void SessionSpace::Impl::Rotate(const RecordHeader& header, const SessionRotateO
   head.idle_ms = op.idle_ms;
   head.abs_ms = op.abs_ms;
   head.version = op.version;
-  RemoveFromIndex(op.key, old);
+  Withdraw(op.key, *old_entry, old);
   Entry* const next = Store(op.next, nullptr);
   CHECK(AddToIndex(op.next, next));
 
   // The draft has taken over the use of the shape.
   old_entry = Live(op.key);
-  ns.bytes -= old_entry->BlockBytes();
   old_entry = sessions->Resize(op.key.ref(), old_entry, SpentToken::kBytes);
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
   SpentToken{op.next, op.nonce, op.grace_until, header.time_ms}.Write(*old_entry);

@@ -100,8 +100,9 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
   impl.namespaces.ForEach([&](const Namespace& ns) {
     const Counts counts = CountsOf(&ns, now);
     if (counts.live > 0)
-      emit(fmt::format("count ns={} live={} anonymous={}", HexText(ns.name), counts.live,
-                       counts.anonymous));
+      emit(fmt::format("count ns={} live={} anonymous={} bytes={} anonymous_bytes={}",
+                       HexText(ns.name), counts.live, counts.anonymous, counts.bytes,
+                       counts.anonymous_bytes));
     if (!ns.policy) return;
     const SessionPolicy& policy = *ns.policy;
     emit(fmt::format("policy ns={} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {}",
@@ -111,18 +112,19 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
                      static_cast<int>(policy.on_reuse), policy.strict_login,
                      static_cast<int>(policy.ack), policy.ack_replicas, policy.ack_timeout_ms,
                      static_cast<int>(policy.preset)));
+    if (policy.quota.any())
+      emit(fmt::format("quota ns={} {} {}", HexText(ns.name), policy.quota.sessions,
+                       policy.quota.bytes));
   });
 }
 
 std::vector<std::string> SessionSpace::Inconsistencies() const {
   const Impl& impl = *impl_;
   std::vector<std::string> wrong;
-  struct Sums {
-    uint64_t live = 0;
-    uint64_t anonymous = 0;
-    uint64_t bytes = 0;
-  };
-  std::map<uint32_t, Sums> sums;
+  std::map<uint32_t, Counts> sums;
+  std::map<uint32_t, Counts> foreign;
+  std::map<const ManySessions*, uint64_t> bytes_of_many;
+  size_t visitors = 0;
   size_t few = 0;
   size_t tombstones = 0;
   std::map<std::pair<uint32_t, std::string>, std::set<SessionKey>> of_user;
@@ -131,32 +133,41 @@ std::vector<std::string> SessionSpace::Inconsistencies() const {
     if (entry.type() != ValueType::kSession) return;
     const SessionKey key = SessionKey::FromBytes(entry.key());
     const SessionView view = impl.View(entry);
-    Sums& sum = sums[view.ns];
-    sum.bytes += entry.BlockBytes();
     for (size_t i = 0; i < view.spent_count(); ++i) {
       const Entry* const spent = impl.sessions->Find(view.spent_key(i).ref());
       if (spent == nullptr || spent->value_size() == 0 || SpentToken::Read(*spent).session != key)
         wrong.push_back("a spent token that does not name its session: " + HexText(key.view()));
     }
     if (!view.anonymous() && (view.flags & SessionView::kOrdered) == 0) ++few;
+    if (view.anonymous() && impl.visitors->Has(view)) ++visitors;
     if (impl.Covered(view)) return;
-    ++sum.live;
-    if (view.anonymous()) {
-      ++sum.anonymous;
-      return;
-    }
+    SessionDraft draft;
+    draft.Load(view, *impl.namespaces.At(view.ns).names);
+    const Counts one = Counts::OfOne(view.anonymous(), draft.CountedBytes());
+    sums[view.ns] += one;
+    if (impl.noted_slots != nullptr && !(*impl.noted_slots)[key.slot()]) foreign[view.ns] += one;
+    if (view.anonymous()) return;
     of_user[{view.ns, std::string(view.user)}].insert(key);
-    const bool ordered = impl.UserOf(impl.namespaces.At(view.ns), view.user).many != nullptr;
+    const ManySessions* const many = impl.UserOf(impl.namespaces.At(view.ns), view.user).many;
+    const bool ordered = many != nullptr;
+    if (ordered) bytes_of_many[many] += one.bytes;
     const bool flagged = (view.flags & SessionView::kOrdered) != 0;
     if (ordered != flagged) wrong.push_back("ordered or not: " + HexText(key.view()));
   });
   impl.namespaces.ForEach([&](const Namespace& ns) {
-    const Sums& sum = sums[ns.id];
-    if (sum.live != ns.live || sum.anonymous != ns.anonymous || sum.bytes != ns.bytes)
+    const Counts& sum = sums[ns.id];
+    if (sum != ns.counts)
       wrong.push_back(fmt::format("{}: live {} ({}), anonymous {} ({}), bytes {} ({})", ns.name,
-                                  ns.live, sum.live, ns.anonymous, sum.anonymous, ns.bytes,
-                                  sum.bytes));
+                                  ns.counts.live, sum.live, ns.counts.anonymous, sum.anonymous,
+                                  ns.counts.bytes, sum.bytes));
+    if (impl.noted_slots != nullptr && foreign[ns.id] != ns.quota_notes.foreign)
+      wrong.push_back(ns.name + ": the counts of other shards' slots");
   });
+  for (const auto& [many, bytes] : bytes_of_many)
+    if (many->bytes() != bytes)
+      wrong.push_back(fmt::format("bytes of a user's sessions {} ({})", many->bytes(), bytes));
+  if (impl.visitors->size() != visitors)
+    wrong.push_back(fmt::format("ordered visitors {} ({})", impl.visitors->size(), visitors));
   const auto check = [&](uint32_t ns_id, std::string_view user, const SessionKey& key) {
     const Entry* const entry = impl.sessions->Find(key.ref());
     if (entry == nullptr || entry->type() != ValueType::kSession)

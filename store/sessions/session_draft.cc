@@ -5,6 +5,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/put.h"
+#include "store/sessions/session_counts.h"
 #include "store/sessions/session_text.h"
 
 namespace cloakroom {
@@ -27,6 +28,12 @@ char* PutValue(char* out, const SessionItem& item) {
     return out + 1;
   }
   return item.stored_value.empty() ? PutText(out, item.value) : PutBytes(out, item.stored_value);
+}
+
+/// How many bytes PutValue writes.
+size_t ValueBytes(const SessionItem& item) {
+  if (item.deleted) return 1;
+  return item.stored_value.empty() ? StoredSize(item.value) : item.stored_value.size();
 }
 
 void SkipVarint(const char*& at) {
@@ -109,6 +116,50 @@ void SessionDraft::Load(const SessionView& session, const FieldNames& names) {
   ForEachStoredMeta(session, names, [&](const SessionItem& item) { meta.Append(item); });
   ForEachStoredField(session, names, [&](const SessionItem& item) { fields.Append(item); });
   loaded_ = session;
+}
+
+void SessionDraft::SetItems(const SessionPutOp& op) {
+  if (op.has_meta) {
+    meta.Clear();
+    for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
+  }
+  if (!op.has_fields) return;
+  for (SessionItem& item : fields.all())
+    if (!item.deleted) SessionItems::Delete(item, op.version);
+  for (size_t i = 0; i < op.fields.size(); i += 2)
+    fields.Set(op.fields[i], op.fields[i + 1], op.version);
+  ForgetDeletions();
+}
+
+void SessionDraft::SetItems(const SessionMergeOp& op) {
+  for (const std::string_view name : op.deleted) {
+    SessionItem* const item = fields.Find(name);
+    if (item != nullptr && !item->deleted) SessionItems::Delete(*item, op.version);
+  }
+  for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
+  for (size_t i = 0; i < op.fields.size(); i += 2)
+    fields.Set(op.fields[i], op.fields[i + 1], op.version);
+  if (!op.deleted.empty()) ForgetDeletions();
+}
+
+void SessionDraft::SetItems(const SessionPlaceOp& op) {
+  for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
+  for (const PlacedField& field : op.fields) {
+    SessionItem item;
+    item.name = field.name;
+    item.value = field.value;
+    item.version = field.version;
+    item.deleted = field.deleted;
+    fields.Append(item);
+  }
+}
+
+uint64_t SessionDraft::CountedBytes() const {
+  uint64_t bytes = CountedHeadBytes(head.user.size(), spent.size() / SessionKey::kBytes);
+  for (const SessionItem& item : meta.all()) bytes += item.name.size() + ValueBytes(item);
+  for (const SessionItem& item : fields.all())
+    bytes += item.name.size() + ValueBytes(item) + VarintBytes(item.version) - 1;
+  return bytes;
 }
 
 void SessionDraft::ForgetDeletions() {

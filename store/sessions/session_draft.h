@@ -10,6 +10,7 @@
 
 #include "store/base/function_ref.h"
 #include "store/op/session_op.h"
+#include "store/op/session_place_op.h"
 #include "store/sessions/session_value.h"
 
 namespace cloakroom {
@@ -50,6 +51,13 @@ struct SessionDraft {
   /// Loads a stored session. Its bytes must stay valid while the draft is used.
   void Load(const SessionView& session, const FieldNames& names);
   void Clear();
+
+  /// Change meta and fields as an op says. The op's bytes must stay valid while the draft is used.
+  void SetItems(const SessionPutOp& op);
+  void SetItems(const SessionMergeOp& op);
+  void SetItems(const SessionPlaceOp& op);
+  /// What CountedBytes will say of the encoded session. O(items).
+  [[nodiscard]] uint64_t CountedBytes() const;
 
   /// Drops the oldest deletions if their names take too much room. `forgotten` notes up to which
   /// version.

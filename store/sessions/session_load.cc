@@ -121,10 +121,7 @@ Result<void> SessionLoader::Add(const Session& session) {
   Entry* entry = space.sessions->Insert(ref, ValueType::kSession, Encoding::kPlain, value_.size());
   std::memcpy(entry->value_data(), value_.data(), value_.size());
   space.sessions->SetDeadline(ref, entry, session.deadline);
-  Namespace& ns = space.namespaces.At(shape.ns);
-  ns.bytes += entry->BlockBytes();
-  ++ns.live;
-  if (body->user.empty()) ++ns.anonymous;
+  space.Count(*entry, space.View(*entry));
   if (!session.spent.empty()) {
     TRY_VOID(AddSpent(session, body->spent));
     entry = space.Live(session.key);

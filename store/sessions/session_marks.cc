@@ -36,11 +36,13 @@ void SessionSpace::Impl::MarkUser(const RecordHeader& header, const SessionMarkU
     }
   } else {
     if (op.has_except) {
-      CHECK(users->RemoveOrdered(ns.id, op.user, op.except, View(*Live(op.except)).handle()));
+      const Entry& spared = *Live(op.except);
+      CHECK(users->RemoveOrdered(ns.id, op.user, op.except, View(spared).handle()));
+      users->AddBytes(ns.id, op.user, 0, CountsOf(spared, View(spared)).bytes);
       Renumber(op.except);
     }
     ns.counters.revoked +=
-        SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, SessionMark::kAll, 0);
+        SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, SessionMark::kAll, {});
     if (op.has_except) CHECK(AddToIndex(op.except, Live(op.except)));
   }
   users->Mark(ns.id, op.user, header.time_ms, op.until);
@@ -66,25 +68,30 @@ void SessionSpace::Impl::TrimUser(const RecordHeader& header, const SessionTrimU
     keys.push_back(session.key);
     return true;
   });
+  SessionCounts spared;
+  for (const SessionKey& key : keys) spared += CountsOf(*Live(key), View(*Live(key)));
   ns.counters.evicted +=
-      SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, last, keys.size());
+      SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, last, spared);
   for (const SessionKey& key : keys) CHECK(AddToIndex(key, Live(key)));
 }
 
 size_t SessionSpace::Impl::SetAsideMany(Namespace& ns, std::string_view user, TimeMs time,
                                         TimeMs tombstone_until, const SeenSerial& last,
-                                        size_t spared) {
+                                        const SessionCounts& spared) {
   size_t dead = 0;
-  ForEachUnswept(time, [&](const SessionView& session) {
+  ForEachUnswept(time, [&](const Entry&, const SessionView& session) {
     if (session.ns == ns.id && session.user == user && session.order() <= last) ++dead;
   });
   std::unique_ptr<ManySessions> many = users->Detach(ns.id, user);
-  const size_t covered = many->size() - spared;
-  CHECK(covered >= dead && ns.live >= covered);
-  ns.live -= covered;
+  const SessionCounts covered = {.live = many->size() - spared.live,
+                                 .bytes = many->bytes() - spared.bytes};
+  CHECK(covered.live >= dead && ns.counts.Includes(covered));
+  ns.counts -= covered;
+  ns.quota_notes.due_until = 0;
+  if (ns.quota_notes.foreign.live > 0) noted_slots.reset();  // some of them may be covered
   ns.user_marks[std::string(user)].push_back({serial, time, tombstone_until, last});
   set_aside.push_back({ns.id, std::string(user), serial, std::move(many)});
-  return covered - dead;
+  return covered.live - dead;
 }
 
 void SessionSpace::Impl::End(const SessionKey& key, const SessionEnding& ending, TimeMs now) {
@@ -98,13 +105,13 @@ void SessionSpace::Impl::MarkNamespace(const RecordHeader& header,
                                        const SessionMarkNamespaceOp& op) {
   Namespace& ns = namespaces.Make(op.ns);
   ++serial;
-  if (ns.live == 0) return;  // earlier marks cover everything in memory
+  if (ns.counts.live == 0) return;  // earlier marks cover everything in memory
   uint64_t dead = 0;
-  ForEachUnswept(header.time_ms, [&](const SessionView& session) {
+  ForEachUnswept(header.time_ms, [&](const Entry&, const SessionView& session) {
     if (session.ns == ns.id) ++dead;
   });
-  ns.counters.revoked += ns.live - dead;
-  ns.live = ns.anonymous = 0;
+  ns.counters.revoked += ns.counts.live - dead;
+  ns.counts = ns.quota_notes.foreign = ns.quota_notes.due = {};
   ns.marks.push_back({serial, header.time_ms, op.tombstone_until});
   if (walking) return;  // the present walk starts the next at its end
   walking = true;

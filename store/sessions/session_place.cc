@@ -182,16 +182,10 @@ void SessionSpace::Impl::Vacate(const SessionKey& key, TimeMs time, TimeMs until
   sessions->WillChange(key.ref());
   const SessionView session = View(*entry);
   Namespace& ns = namespaces.At(session.ns);
-  if (ns.Covering(session.user, session.order()) == nullptr) {
-    CHECK(ns.live > 0);
-    --ns.live;
-    if (session.anonymous()) --ns.anonymous;
-  }
-  RemoveFromIndex(key, session);
+  Withdraw(key, *entry, session);
   std::vector<SessionKey> spent;
   for (size_t i = 0; i < session.spent_count(); ++i) spent.push_back(session.spent_key(i));
   ReleaseShape(session, namespaces.shapes(), *ns.names);
-  ns.bytes -= entry->BlockBytes();
   sessions->Erase(key.ref(), entry);
   for (const SessionKey& token : spent) {
     Entry* const left = sessions->Find(token.ref());
@@ -236,9 +230,7 @@ void SessionSpace::Impl::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
 void SessionSpace::Impl::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   for (const PlacedToken& token : op.tokens) Vacate(token.key, time, 0);
   VacateTwins(time, op);
-  Namespace& ns = namespaces.Make(op.ns);
-  ++ns.live;
-  if (op.user.empty()) ++ns.anonymous;
+  const Namespace& ns = namespaces.Make(op.ns);
   draft.Clear();
   SessionView& head = draft.head;
   head.ns = ns.id;
@@ -254,15 +246,7 @@ void SessionSpace::Impl::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   head.version = op.version;
   head.forgotten = op.forgotten;
   if (op.handle != DerivedHandle(op.key)) draft.own_handle = op.handle;
-  for (size_t i = 0; i < op.meta.size(); i += 2) draft.meta.Set(op.meta[i], op.meta[i + 1]);
-  for (const PlacedField& field : op.fields) {
-    SessionItem item;
-    item.name = field.name;
-    item.value = field.value;
-    item.version = field.version;
-    item.deleted = field.deleted;
-    draft.fields.Append(item);
-  }
+  draft.SetItems(op);
   for (const PlacedToken& token : op.tokens) draft.spent += token.key.view();
   CHECK(AddToIndex(op.key, Store(op.key, nullptr)));
   for (const PlacedToken& token : op.tokens) {

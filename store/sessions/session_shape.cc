@@ -40,6 +40,14 @@ void SessionShape::AppendHead(std::string& out) const {
   AppendVarint(out, field_count);
 }
 
+uint64_t NameBytes(const SessionShape& shape, const FieldNames& names) {
+  uint64_t bytes = 0;
+  const char* at = shape.names;
+  for (uint32_t left = shape.meta_count + shape.field_count; left > 0; --left)
+    bytes += names.Read(at).size();
+  return bytes;
+}
+
 bool SessionShapes::SeenBefore(std::string_view description) {
   const uint64_t hash = HashBytes(description, seed_);
   const auto mark = static_cast<uint32_t>(hash >> 32);
@@ -69,6 +77,7 @@ uint32_t SessionShapes::Use(std::string_view description, FieldNames& names) {
   Shared& shared = *shapes_[id - 1];
   shared.shape = SessionShape::Read(shared.bytes);
   shared.shape.number = ++made_;
+  shared.shape.name_bytes = NameBytes(shared.shape, names);
   ids_.emplace(shared.bytes, id);
   bytes_ += kBytesPerShape + description.size();
   return newest_ = id;

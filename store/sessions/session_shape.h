@@ -28,6 +28,7 @@ struct SessionShape {
   const char* names = nullptr;   // of meta, then of fields; points into `description`
   std::string_view description;  // the bytes of the shape
   uint64_t number = 0;           // of a shared shape, and never given to another; 0: not shared
+  uint64_t name_bytes = 0;       // of a shared shape: see NameBytes
 
   /// Decodes a description. O(1).
   [[nodiscard]] static SessionShape Read(std::string_view description);
@@ -89,6 +90,9 @@ class SessionShapes {
   uint64_t made_ = 0;
   uint32_t newest_ = 0;
 };
+
+/// The sum of the lengths of a shape's names. O(names).
+[[nodiscard]] uint64_t NameBytes(const SessionShape& shape, const FieldNames& names);
 
 /// Takes back one use of each name of a shape.
 void ReleaseNames(const SessionShape& shape, FieldNames& names);

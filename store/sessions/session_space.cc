@@ -112,12 +112,12 @@ const SessionPolicy& SessionSpace::PolicyOf(const Namespace* ns) const {
 bool SessionSpace::HasAcks() const { return impl_->namespaces.has_acks(); }
 const SessionPolicy& SessionSpace::MostReplicas() const { return impl_->namespaces.MostReplicas(); }
 
-void SessionSpace::Impl::ForEachUnswept(TimeMs now,
-                                        FunctionRef<void(const SessionView&)> visit) const {
+void SessionSpace::Impl::ForEachUnswept(
+    TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const {
   sessions->ForEachDue(now, [&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView view = View(entry);
-    if (!Covered(view)) visit(view);
+    if (!Covered(view)) visit(entry, view);
   });
 }
 
@@ -188,7 +188,9 @@ std::optional<uint16_t> SessionSpace::OpenSlot(uint16_t wanted, DrawBits draw) c
 
 size_t SessionSpace::StoredAnonymous() const {
   size_t anonymous = 0;
-  std::as_const(impl_->namespaces).ForEach([&](const Namespace& ns) { anonymous += ns.anonymous; });
+  std::as_const(impl_->namespaces).ForEach([&](const Namespace& ns) {
+    anonymous += ns.counts.anonymous;
+  });
   return anonymous;
 }
 
@@ -233,19 +235,13 @@ size_t SessionSpace::TombstoneBytes() const {
 
 SessionSpace::Counts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) const {
   Counts counts;
-  const auto add = [&](const Namespace& each) {
-    counts.live += each.live;
-    counts.anonymous += each.anonymous;
-    counts.bytes += each.bytes;
-  };
+  const auto add = [&](const Namespace& each) { counts += each.counts; };
   if (ns != nullptr)
     add(*ns);
   else
     std::as_const(impl_->namespaces).ForEach(add);
-  impl_->ForEachUnswept(now, [&](const SessionView& dead) {
-    if (ns != nullptr && dead.ns != ns->id) return;
-    --counts.live;
-    if (dead.anonymous()) --counts.anonymous;
+  impl_->ForEachUnswept(now, [&](const Entry& entry, const SessionView& dead) {
+    if (ns == nullptr || dead.ns == ns->id) counts -= impl_->CountsOf(entry, dead);
   });
   return counts;
 }
@@ -253,10 +249,7 @@ SessionSpace::Counts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) con
 SessionSpace::Counts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
   Counts counts = CountsOf(ns, now);
   impl_->ForEachForeign(now, [&](const Entry& entry, const SessionView& session) {
-    if (ns != nullptr && session.ns != ns->id) return;
-    --counts.live;
-    if (session.anonymous()) --counts.anonymous;
-    counts.bytes -= entry.BlockBytes();
+    if (ns == nullptr || session.ns == ns->id) counts -= impl_->CountsOf(entry, session);
   });
   return counts;
 }
@@ -271,10 +264,8 @@ SessionCounters SessionSpace::CountersOf(const Namespace* ns) const {
 std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now,
                                                                       size_t limit) const {
   std::unordered_map<uint32_t, Counts> dead;  // by namespace
-  impl_->ForEachUnswept(now, [&](const SessionView& session) {
-    Counts& counts = dead[session.ns];
-    ++counts.live;
-    if (session.anonymous()) ++counts.anonymous;
+  impl_->ForEachUnswept(now, [&](const Entry& entry, const SessionView& session) {
+    dead[session.ns] += impl_->CountsOf(entry, session);
   });
   std::vector<CountedNamespace> out;
   out.reserve(std::min(limit, impl_->namespaces.size()));
@@ -288,14 +279,12 @@ std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now
   for (size_t i = 0; i < out.size(); ++i) {
     if (i + kAhead < out.size()) {
       Prefetch(out[i + kAhead].ns);
-      Prefetch(&out[i + kAhead].ns->live);
+      Prefetch(&out[i + kAhead].ns->counts);
     }
     const Namespace& ns = *out[i].ns;
-    out[i].counts = {ns.live, ns.anonymous, ns.bytes};
+    out[i].counts = ns.counts;
     const auto it = dead.find(ns.id);
-    if (it == dead.end()) continue;
-    out[i].counts.live -= it->second.live;
-    out[i].counts.anonymous -= it->second.anonymous;
+    if (it != dead.end()) out[i].counts -= it->second;
   }
   return out;
 }
@@ -309,21 +298,26 @@ Table::Memory SessionSpace::memory() const {
   for (const Impl::Flushed& old : impl_->flushed) {
     sum += old.sessions->memory();
     sum += old.users->memory();
+    sum.index_bytes += old.visitors->bytes();
   }
-  sum.index_bytes += impl_->namespaces.bytes();
+  sum.index_bytes += impl_->namespaces.bytes() + impl_->visitors->bytes();
   return sum;
 }
 
 SessionSpace::Parts SessionSpace::MemoryParts() const {
-  return {impl_->sessions->memory(), impl_->users->memory(), impl_->namespaces.bytes()};
+  Parts parts = {impl_->sessions->memory(), impl_->users->memory(), impl_->namespaces.bytes()};
+  parts.user_index.index_bytes += impl_->visitors->bytes();
+  return parts;
 }
 
 MemoryUse SessionSpace::Use() const {
   MemoryUse use;
   for (const Impl::Flushed& old : impl_->flushed)
-    use.freeing += old.sessions->memory().InUse() + old.users->memory().InUse();
+    use.freeing +=
+        old.sessions->memory().InUse() + old.users->memory().InUse() + old.visitors->bytes();
   const Table::Memory sessions = impl_->sessions->memory();
-  use.used = use.freeing + sessions.InUse() + impl_->users->memory().InUse();
+  use.used =
+      use.freeing + sessions.InUse() + impl_->users->memory().InUse() + impl_->visitors->bytes();
   use.freeing += sessions.freeing_bytes;
   for (const Impl::SetAside& aside : impl_->set_aside)
     use.freeing += aside.sessions->size() * ManySessions::kBytesEach;

@@ -163,11 +163,7 @@ class SessionSpace {
   /// Estimates the memory of the tombstones of ended sessions. O(1).
   [[nodiscard]] size_t TombstoneBytes() const;
 
-  struct Counts {
-    uint64_t live = 0;
-    uint64_t anonymous = 0;
-    uint64_t bytes = 0;
-  };
+  using Counts = SessionCounts;
   /// The sessions of one namespace, or of all (nullptr). O(namespaces + sessions that have expired
   /// and are not freed yet).
   [[nodiscard]] Counts CountsOf(const Namespace* ns, TimeMs now) const;
@@ -191,6 +187,29 @@ class SessionSpace {
   void NoteReuseElsewhere(const SessionKey& session) const;
   /// The sessions that were noted, each once. Their shards are to be told.
   [[nodiscard]] std::vector<SessionKey> TakeReusedElsewhere() const;
+
+  // For quotas; in session_quota.cc. The first call after the shard's slots have changed costs
+  // O(namespaces + sessions that are on their way between shards).
+
+  /// Whether any policy has a quota. O(namespaces).
+  [[nodiscard]] bool HasQuotas() const;
+  /// The part of a quota that this shard keeps: that of its slots, rounded up.
+  [[nodiscard]] SessionQuota PartOf(const SessionQuota& quota) const;
+  /// The bytes that the entry of a session counts for.
+  [[nodiscard]] uint64_t BytesOf(const Entry& session) const;
+  /// The sessions in the shard's own slots, with those that have expired and are not freed. O(1).
+  [[nodiscard]] Counts StoredCountsOf(const Namespace& ns) const;
+  /// As OwnCountsOf, in O(1 + entries that have expired and are not freed yet). If there are
+  /// thousands of those, it pays for them once a second, and counts what has expired since.
+  [[nodiscard]] Counts QuotaCountsOf(const Namespace& ns, TimeMs now) const;
+  /// Visits the live anonymous sessions in open slots while `visit` returns true, least recently
+  /// used first. O(log n) each. Precondition: the namespace has a quota.
+  void OldestVisitors(const Namespace& ns, TimeMs now,
+                      FunctionRef<bool(const SessionKey&)> visit) const;
+  /// Notes that a namespace wants more than its quota.
+  void NoteCrowded(const Namespace& ns, TimeMs now) const;
+  /// The namespace that was noted last, if that was lately. Otherwise nullptr.
+  [[nodiscard]] const Namespace* Crowded(TimeMs now) const;
 
   // Moving slots between shards; in session_place.cc.
 

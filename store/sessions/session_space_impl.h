@@ -15,6 +15,7 @@
 #include "store/sessions/session_draft.h"
 #include "store/sessions/session_space.h"
 #include "store/sessions/spent_token.h"
+#include "store/sessions/visitor_order.h"
 
 namespace cloakroom {
 
@@ -34,7 +35,8 @@ struct SessionEnding {
 class SessionCapture;
 
 /// The parts of a SessionSpace. The functions are in session_space.cc (reading), session_apply.cc
-/// and session_marks.cc (ops), and session_sweep.cc (ending and freeing sessions).
+/// and session_marks.cc (ops), session_sweep.cc (ending and freeing sessions), and
+/// session_quota.cc.
 struct SessionSpace::Impl {
   explicit Impl(uint64_t hash_seed);
 
@@ -67,12 +69,33 @@ struct SessionSpace::Impl {
   /// The live session at `key`, or nullptr. Slots of other shards have none.
   [[nodiscard]] const Entry* FindLive(const SessionKey& key, TimeMs now) const;
   /// Visits the sessions that have expired by `now`, are not freed, and are not covered by a mark.
-  void ForEachUnswept(TimeMs now, FunctionRef<void(const SessionView&)> visit) const;
+  void ForEachUnswept(TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const;
 
   /// The users of all sessions in memory, with their namespaces. O(all).
   [[nodiscard]] std::set<std::pair<uint32_t, std::string>> Owners() const;
 
+  // Counts and quotas.
+  [[nodiscard]] SessionCounts CountsOf(const Entry& entry, const SessionView& session) const {
+    return SessionCounts::OfOne(
+        session.anonymous(),
+        CountedBytes(session, entry, namespaces.shapes(), *namespaces.At(session.ns).names));
+  }
+  /// Add a session to the counts of its namespace, or take it out. Return its bytes, or 0 if a mark
+  /// covers it: such a session is not counted.
+  uint64_t Count(const Entry& entry, const SessionView& session);
+  uint64_t Uncount(const Entry& entry, const SessionView& session);
+  /// Counts the sessions in slots of other shards anew, if the shard's slots have changed.
+  void NoteSlots();
+  /// Counts the sessions of `ns` that have expired and are not freed yet.
+  void NoteDue(const Namespace& ns, TimeMs now) const;
+  /// Keep `visitors` up to date. The session is anonymous.
+  void AddVisitor(const SessionView& session);
+  void RemoveVisitor(const SessionView& session);
+  /// Looks for visitors that are older than the quota of their namespace. False: more is left.
+  bool FindVisitors(size_t& budget);
+
   // Ops.
+  void SetPolicy(const SessionPolicyOp& op, TimeMs time);
   void Put(const RecordHeader& header, const SessionPutOp& op);
   void Slide(const SessionSlideOp& op);
   void Merge(const SessionMergeOp& op);
@@ -95,8 +118,10 @@ struct SessionSpace::Impl {
   [[nodiscard]] Entry* ClearPlace(const SessionKey& key, TimeMs now);
   /// Writes `draft` into `entry`, or into a new entry if that is nullptr, and sets its deadline.
   Entry* Store(const SessionKey& key, Entry* entry);
-  /// Writes `value` into `entry`, which is a session of `ns`.
-  Entry* Overwrite(const SessionKey& key, Entry* entry, Namespace& ns);
+  /// Writes `value` into `entry`.
+  Entry* Overwrite(const SessionKey& key, Entry* entry);
+  /// Counts a session again after a change. `bytes_before` is what Uncount has returned.
+  void Recount(const Entry& entry, uint64_t bytes_before);
   /// Gives the newest serial to a session that a mark spares.
   void Renumber(const SessionKey& key);
   /// Adds a session to its user's index. False: the user has a session with the same handle or
@@ -105,7 +130,8 @@ struct SessionSpace::Impl {
   /// Puts the sessions of a user in order if they are no longer few. False: two have the same
   /// handle or order.
   [[nodiscard]] bool OrderMany(const Namespace& ns, std::string_view user);
-  void RemoveFromIndex(const SessionKey& key, const SessionView& session);
+  /// Takes a session out of the counts and the indexes. False: a mark covers it.
+  bool Withdraw(const SessionKey& key, const Entry& entry, const SessionView& session);
 
   /// Reports a change of a session to the observer. Call it before the change: the view must be
   /// valid.
@@ -117,10 +143,10 @@ struct SessionSpace::Impl {
 
   // Endings.
   /// Marks the ordered sessions of a user up to `last`, by the newest serial, and sets their order
-  /// aside. `spared` is how many sessions the mark does not cover. Returns how many sessions ended.
-  /// O(1 + sessions that have expired and are not freed yet).
+  /// aside. `spared` are the sessions that the mark does not cover. Returns how many sessions
+  /// ended. O(1 + sessions that have expired and are not freed yet).
   size_t SetAsideMany(Namespace& ns, std::string_view user, TimeMs time, TimeMs tombstone_until,
-                      const SeenSerial& last, size_t spared);
+                      const SeenSerial& last, const SessionCounts& spared);
   /// Ends the session at `key` as `ending` says, unless it has ended before.
   void End(const SessionKey& key, const SessionEnding& ending, TimeMs now);
   /// Frees the session in `entry`: updates counts, index and names, and leaves a tombstone until
@@ -163,6 +189,7 @@ struct SessionSpace::Impl {
     std::unique_ptr<UserIndex> users;
     std::deque<SetAside> set_aside;
     std::unique_ptr<Namespaces> namespaces;  // with which the sessions are read
+    std::unique_ptr<VisitorOrder> visitors;
     [[nodiscard]] bool captured() const { return sessions->captured() || users->captured(); }
   };
   std::deque<Flushed> flushed;
@@ -172,6 +199,14 @@ struct SessionSpace::Impl {
   std::set<SessionKey> reused_elsewhere;  // no state: see NoteReuseElsewhere
   EventObserver* observer = nullptr;
   ChangeObserver* changes = nullptr;
+
+  // For quotas. None of it is state, so readers may change it.
+  std::unique_ptr<VisitorOrder> visitors = std::make_unique<VisitorOrder>();
+  std::optional<uint64_t> visitor_cursor;  // of FindVisitors; no value: all are found
+  std::unique_ptr<SlotSet> noted_slots;    // the own slots by which QuotaNotes::foreign is counted
+  uint64_t noted_slot_count = 0;
+  const Namespace* crowded = nullptr;  // see NoteCrowded
+  TimeMs crowded_until = 0;
 
   std::vector<std::pair<SessionKey, TimeMs>> ended_spent;  // key, tombstone's end
 

@@ -34,12 +34,7 @@ void SessionSpace::Impl::FreeSession(const KeyRef& key, Entry* entry, const Sess
   if (changes != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
     changes->SessionEnded(session_key);
   Namespace& ns = namespaces.At(session.ns);
-  const bool counted = ns.Covering(session.user, session.order()) == nullptr;
-  if (counted) {
-    CHECK(ns.live > 0);
-    --ns.live;
-    if (session.anonymous()) --ns.anonymous;
-  }
+  const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
   else if (counted) {  // marks have counted what they cover
@@ -47,11 +42,9 @@ void SessionSpace::Impl::FreeSession(const KeyRef& key, Entry* entry, const Sess
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
     if (ending.reason == SessionEnd::kRevoked) ++ns.counters.revoked;
   }
-  RemoveFromIndex(session_key, session);
   for (size_t i = 0; i < session.spent_count(); ++i)
     ended_spent.emplace_back(session.spent_key(i), ending.tombstone_until);
   ReleaseShape(session, namespaces.shapes(), *ns.names);
-  ns.bytes -= entry->BlockBytes();
 
   if (ending.tombstone_until <= now) return sessions->Erase(session_key.ref(), entry);
   entry = sessions->Resize(session_key.ref(), entry, 0);
@@ -86,11 +79,15 @@ void SessionSpace::FlushAll() {
   Impl& impl = *impl_;
   Impl fresh(impl.seed);
   impl.flushed.push_back({std::move(impl.sessions), std::move(impl.users),
-                          std::move(impl.set_aside), impl.namespaces.Flush()});
+                          std::move(impl.set_aside), impl.namespaces.Flush(),
+                          std::move(impl.visitors)});
   if (impl.capture != nullptr) impl.capture->Flushed(*impl.flushed.back().namespaces);
   impl.capture = nullptr;
   impl.sessions = std::move(fresh.sessions);
   impl.users = std::move(fresh.users);
+  impl.visitors = std::move(fresh.visitors);
+  impl.visitor_cursor.reset();
+  impl.crowded = nullptr;
   impl.set_aside.clear();
   impl.tombstones = 0;
   impl.walking = false;
@@ -168,7 +165,7 @@ bool SessionSpace::Impl::SweepFlushed(size_t& budget) {
     Flushed& old = *at;
     const size_t slice = budget;
     budget = 0;
-    if (!old.sessions->Drain(slice, [](Entry*) {})) return false;
+    if (!old.sessions->Drain(slice, [](Entry*) {}) || !old.visitors->Drain(slice)) return false;
     const bool drained = old.users->Drain(slice, [&](std::unique_ptr<ManySessions> many) {
       old.set_aside.push_back({0, {}, 0, std::move(many)});
     });
@@ -202,8 +199,8 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   if (fired) impl.namespaces.ForgetPastTombstones(now);
   const bool unmarked = impl.users->Sweep(now, budget);
   size_t left = budget;
-  const bool done =
-      impl.SweepSetAside(now, left) && impl.SweepMarked(now, left) && impl.SweepFlushed(left);
+  const bool done = impl.SweepSetAside(now, left) && impl.SweepMarked(now, left) &&
+                    impl.SweepFlushed(left) && impl.FindVisitors(left);
   impl.EndSpentTokens(now);
   if (!fired || !unmarked || !done) return false;
   const bool packed_sessions = impl.sessions->Compact(budget);

@@ -233,6 +233,12 @@ char* PutText(char* out, std::string_view text) {
   return PutBytes(PutCode(out, 0, kWordCode, kLongCode, 0, text.size()), text);
 }
 
+size_t StoredSize(std::string_view text) {
+  if (text.size() > kPackedCharsMax) return 1 + VarintBytes(text.size()) + text.size();
+  std::array<char, TextRoom(kPackedCharsMax)> stored;
+  return static_cast<size_t>(PutText(stored.data(), text) - stored.data());
+}
+
 StoredText::StoredText(const char* at) : code_(static_cast<uint8_t>(*at)) {
   const char* const start = at++;
   if (!HasSize(code_)) [[likely]] {

@@ -39,6 +39,9 @@ using SessionText = std::array<char, 256>;
   return 1 + kVarintBytesMax + chars + sizeof(uint64_t);  // the last bytes are written as a word
 }
 
+/// How many bytes PutText writes for `text`.
+[[nodiscard]] size_t StoredSize(std::string_view text);
+
 /// One stored value. Reads what PutText has written, or a kDeletedCode.
 class StoredText {
  public:

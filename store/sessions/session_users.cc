@@ -60,7 +60,7 @@ size_t SessionSpace::CountOfUser(const Namespace& ns, std::string_view user, Tim
   size_t count = 0;
   if (found.many != nullptr) {
     count = found.many->size();
-    impl_->ForEachUnswept(now, [&](const SessionView& dead) {
+    impl_->ForEachUnswept(now, [&](const Entry& /*entry*/, const SessionView& dead) {
       if (dead.ns == ns.id && dead.user == user) --count;
     });
     impl_->ForEachForeign(now, [&](const Entry& /*entry*/, const SessionView& session) {

@@ -4,6 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/sessions/session_counts.h"
 #include "store/sessions/session_text.h"
 #include "store/sessions/spent_token.h"
 
@@ -185,6 +186,17 @@ uint64_t ItemBytesBound(const SessionView& session, const Entry& entry) {
   const uint64_t count = uint64_t{session.meta_count} + session.field_count;
   return entry.value_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
          session.description.size();
+}
+
+uint64_t CountedBytes(const SessionView& session, const Entry& entry, const SessionShapes& shapes,
+                      const FieldNames& names) {
+  const uint64_t name_bytes = session.shape != 0
+                                  ? shapes.At(session.shape).name_bytes
+                                  : NameBytes(SessionShape::Read(session.description), names);
+  const auto value_bytes = static_cast<uint64_t>(entry.value().end() - session.values);
+  const uint64_t free_bytes = session.may_have_deleted() ? session.field_count : 0;
+  return CountedHeadBytes(session.user.size(), session.spent_count()) + name_bytes + value_bytes -
+         free_bytes;
 }
 
 void ForEachStoredMeta(const SessionView& session, const FieldNames& names,

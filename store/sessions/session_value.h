@@ -129,6 +129,12 @@ struct SessionItem {
 /// An upper bound for the sum of Bytes() over meta and fields. O(1).
 [[nodiscard]] uint64_t ItemBytesBound(const SessionView& session, const Entry& entry);
 
+/// The bytes that a session counts for in its namespace: CountedHeadBytes, its names, and its
+/// stored values. The first byte of a field's version is free, so that a session does not grow when
+/// it begins to store versions. O(1) if its shape is shared, else O(names).
+[[nodiscard]] uint64_t CountedBytes(const SessionView& session, const Entry& entry,
+                                    const SessionShapes& shapes, const FieldNames& names);
+
 /// Visits the meta of a session in the order in which the names were first set.
 void ForEachMeta(const SessionView& session, const FieldNames& names,
                  FunctionRef<void(const SessionItem&)> visit);

@@ -169,6 +169,14 @@ void UserIndex::SetSeen(uint32_t ns, std::string_view user, const SessionHandle&
   many->SetSeen(handle, seen);
 }
 
+void UserIndex::AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed) {
+  const Entry* const entry = table_.Find(Ref(ns, user));
+  CHECK(entry != nullptr);
+  ManySessions* const many = ReadValue(*entry).many;
+  CHECK(many != nullptr);
+  many->AddBytes(added, removed);
+}
+
 void UserIndex::Mark(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
   const KeyRef key = Ref(ns, user);
   Entry* entry = table_.Find(key);

@@ -81,6 +81,8 @@ class UserIndex {
                      const SessionHandle& handle);
   /// Records that an ordered session was last used at `seen`.
   void SetSeen(uint32_t ns, std::string_view user, const SessionHandle& handle, TimeMs seen);
+  /// Records that the ordered sessions of a user count for more or fewer bytes.
+  void AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed);
   /// Takes away the ordered sessions of a user in O(1). nullptr: the user has none. The caller must
   /// destroy them before the index.
   std::unique_ptr<ManySessions> Detach(uint32_t ns, std::string_view user);

@@ -24,7 +24,8 @@ inline constexpr ClusterId kNoCluster = 0;
 /// Tells which parts of this document, of the log and of the protocols a build knows.
 ///   1  several shards, between which slots move
 ///   2  messages about users with sessions in several shards; ops of any size in those about slots
-inline constexpr uint32_t kNodeBuild = 2;
+///   3  policies with quotas
+inline constexpr uint32_t kNodeBuild = 3;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.

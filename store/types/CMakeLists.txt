@@ -8,6 +8,7 @@ cloakroom_library(types
     hash_deadline.cc
     key.cc
     policy.cc
+    quota.cc
     session_create.cc
     session_rotate.cc
     session_rules.cc

@@ -6,6 +6,7 @@
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/types/policy.h"
+#include "store/types/quota.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
@@ -126,6 +127,8 @@ Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& desc
   TRY(described.auth_at, CheckAuthAt(space, ns, request.user, request.auth_at, now, now));
   TRY(minted.evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
   described.user = request.user;
+  if (policy.quota.any())
+    TRY_VOID(FitQuota(space, {ns, nullptr, minted.evicted}, described, now, batch));
   described.seen = described.abs_start = now;
   described.idle_ms = policy.idle_ms;
   described.abs_ms = policy.abs_ms;

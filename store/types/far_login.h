@@ -59,7 +59,7 @@ struct ArrivalRequest {
 /// Stores a session that another shard has described, as one of the user's. If it is here already,
 /// nothing changes.
 ///   errors  kNoSession     its token was refused earlier, or the session has ended
-///           kRevoked, kSessionLimit
+///           kRevoked, kSessionLimit, and that of FitQuota
 [[nodiscard]] Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& described,
                                                const ArrivalRequest& request, TimeMs now,
                                                WriteBatch& batch);

@@ -5,6 +5,7 @@
 #include <limits>
 #include <span>
 
+#include "store/base/memory_size.h"
 #include "store/base/number.h"
 #include "store/types/session.h"
 
@@ -35,6 +36,18 @@ constexpr NumberItem Number(std::string_view name, int64_t min, int64_t max) {
           min, max};
 }
 
+template <auto kField>
+constexpr NumberItem OfQuota(std::string_view name, int64_t max) {
+  return {name,
+          [](const SessionPolicy& policy) { return static_cast<int64_t>(policy.quota.*kField); },
+          [](SessionPolicy& policy, int64_t value) {
+            policy.quota.*kField = static_cast<uint64_t>(value);
+          },
+          0, max};
+}
+
+constexpr std::string_view kMaxMemory = "max-memory";  // takes units, as maxmemory does
+
 constexpr std::array kNumbers = {
     Number<&SessionPolicy::idle_ms, kSecondMs>("idle", 1, kSpanSecondsMax),
     Number<&SessionPolicy::abs_ms, kSecondMs>("abs", 1, kSpanSecondsMax),
@@ -46,12 +59,16 @@ constexpr std::array kNumbers = {
     Number<&SessionPolicy::tombstone_ms, kSecondMs>("tombstone", 0, kTombstoneSecondsMax),
     Number<&SessionPolicy::max_bytes, 1>("max-bytes", 1, kMaxBytesMax),
     Number<&SessionPolicy::ack_timeout_ms, 1>("ack-timeout-ms", 0, kDayMs),
+    OfQuota<&SessionQuota::sessions>("max-sessions", kQuotaSessionsMax),
+    OfQuota<&SessionQuota::bytes>(kMaxMemory, kQuotaBytesMax),
 };
 
-constexpr std::array<std::string_view, 15> kOrder = {
-    "idle",     "abs",          "anon-idle",  "anon-abs",       "max",
-    "on-limit", "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
-    "on-reuse", "strict-login", "ack",        "ack-timeout-ms", "preset"};
+// Clients may read the items by their positions, so new ones come last.
+constexpr std::array<std::string_view, 17> kOrder = {
+    "idle",         "abs",          "anon-idle",  "anon-abs",       "max",
+    "on-limit",     "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
+    "on-reuse",     "strict-login", "ack",        "ack-timeout-ms", "preset",
+    "max-sessions", "max-memory"};
 
 constexpr std::array<std::string_view, 2> kOnLimit = {"evict", "reject"};
 constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};
@@ -158,9 +175,14 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
   for (const NumberItem& item : kNumbers) {
     if (item.name != lower) continue;
     int64_t number = 0;
-    if (!ParseInteger(value, number))
+    if (item.name == kMaxMemory) {
+      if (!ParseMemorySize(value, number))
+        return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, 0 to {}",
+                    item.name, item.max);
+    } else if (!ParseInteger(value, number)) {
       return Fail(Code::kInvalid, "{} is not an integer or out of range, must be {} to {}",
                   item.name, item.min, item.max);
+    }
     if (number < item.min || number > item.max)
       return Fail(Code::kOutOfRange, "{} {}, must be {} to {}", item.name, number, item.min,
                   item.max);

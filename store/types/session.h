@@ -23,6 +23,9 @@ namespace cloakroom {
 /// and add the end of the session to the batch. Then the caller must commit the batch together with
 /// the refusal. This happens if a spent token was shown and the policy says `on-reuse revoke`. It
 /// also happens if a preset that is newer than the session has ended it.
+///
+/// A function that makes a session or makes it larger may also end anonymous sessions, or fail, for
+/// the quota of the namespace: see quota.h.
 
 inline constexpr TimeMs kSpanMsMax = 10 * 365 * kDayMs;  // the longest IDLE and ABS
 inline constexpr TimeMs kGraceMsMax = kDayMs;

@@ -2,6 +2,7 @@
 
 #include "store/base/hash.h"
 #include "store/types/policy.h"
+#include "store/types/quota.h"
 #include "store/types/session.h"
 #include "store/types/session_rules.h"
 #include "store/types/token.h"
@@ -100,6 +101,8 @@ Result<MintedSession> CreateSession(const SessionSpace& space, const SessionRequ
   } else {
     slot = SlotOf(request.user);
   }
+  if (space.PolicyOf(ns).quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {ns, nullptr, minted.evicted}, op, now, batch));
   minted.token = MintToken(slot, random);
   op.key = KeyOfToken(minted.token);
   space.PrefetchBucket(op.key);  // the op will add the session there
@@ -133,8 +136,12 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
   const Namespace* const ns = space.FindNamespace(request.ns);
   TRY(SessionPutOp op,
       exists ? Replacement(space, found, request, now) : Draft(space, ns, request, now));
-  if (!exists || found.view.user != request.user)
-    TRY_VOID(MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+  std::vector<SessionHandle> evicted;
+  if (!exists || found.view.user != request.user) {
+    TRY(evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+  }
+  if (space.PolicyOf(ns).quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {ns, exists ? &found : nullptr, evicted}, op, now, batch));
   if (!exists) {
     op.key = token.key;
     // The handle is random and not derived from the key. If the token can be guessed, so can the

@@ -5,6 +5,7 @@
 
 #include "store/base/hash.h"
 #include "store/types/policy.h"
+#include "store/types/quota.h"
 #include "store/types/session.h"
 #include "store/types/session_rules.h"
 #include "store/types/token.h"
@@ -101,6 +102,8 @@ Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken&
     const SessionKey* const self = login ? nullptr : &opened.found.key;
     TRY(minted.evicted, MakeRoom(space, &ns, user, request.cap, self, now, batch));
   }
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found, minted.evicted}, op, now, batch));
   minted.token = Successor(token, op.nonce, request);
   op.next = KeyOfToken(minted.token);
   space.PrefetchBucket(op.next);  // the op will add the session there

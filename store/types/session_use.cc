@@ -7,6 +7,7 @@
 #include "store/table/access_clock.h"
 #include "store/types/far_login.h"
 #include "store/types/policy.h"
+#include "store/types/quota.h"
 #include "store/types/session.h"
 #include "store/types/session_rules.h"
 #include "store/types/token.h"
@@ -60,11 +61,11 @@ Result<void> CheckVersions(const SessionView& session, const FieldNames& names,
 
 /// Checks the size that the session would have.
 Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& names,
-                         const SetSessionRequest& request, const SessionPolicy& policy) {
+                         const SessionMergeOp& op, const SessionPolicy& policy) {
   const SessionView& session = found.view;
   uint64_t added = 0;
-  for (const std::string_view word : request.meta) added += word.size();
-  for (const std::string_view word : request.fields) added += word.size();
+  for (const std::string_view word : op.meta) added += word.size();
+  for (const std::string_view word : op.fields) added += word.size();
   if (ItemBytesBound(session, *found.entry) + added <= policy.max_bytes) [[likely]]
     return {};
 
@@ -74,15 +75,22 @@ Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& nam
   ForEachStoredField(session, names, add);
   SessionDraft draft;
   draft.Load(session, names);
-  for (const std::string_view name : request.deleted)
-    if (SessionItem* const item = draft.fields.Find(name)) SessionItems::Delete(*item, 0);
-  for (size_t i = 0; i < request.meta.size(); i += 2)
-    draft.meta.Set(request.meta[i], request.meta[i + 1]);
-  for (size_t i = 0; i < request.fields.size(); i += 2)
-    draft.fields.Set(request.fields[i], request.fields[i + 1]);
+  draft.SetItems(op);
   // If the policy has become tighter, a session may still shrink towards it.
   const uint64_t after = draft.meta.Bytes() + draft.fields.Bytes();
   return after < before ? Result<void>() : CheckSize(after, policy);
+}
+
+/// Adds a merge, and the use of the session, if the policy has room for it.
+Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSession& opened,
+                      const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  TRY_VOID(CheckMerged(opened.found, *ns.names, op, policy));
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found}, op, now, batch));
+  Slide(space, opened, now, batch);
+  Add(batch, op);
+  return {};
 }
 
 /// Whether the session has a field with one of these names.
@@ -120,17 +128,15 @@ Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
   const SessionView& view = opened.found.view;
   const Namespace& ns = space.NamespaceOf(view);
   TRY_VOID(CheckVersions(view, *ns.names, request));
-  uint32_t version = view.version;
-  if (!request.meta.empty() || !request.fields.empty() ||
-      AnyPresent(view, *ns.names, request.deleted)) {
-    TRY_VOID(CheckMerged(opened.found, *ns.names, request, space.PolicyOf(&ns)));
-    ++version;
+  if (request.meta.empty() && request.fields.empty() &&
+      !AnyPresent(view, *ns.names, request.deleted)) {
+    Slide(space, opened, now, batch);
+    return view.version;
   }
-  Slide(space, opened, now, batch);
-  if (version != view.version)
-    Add(batch,
-        SessionMergeOp{opened.found.key, version, request.deleted, request.meta, request.fields});
-  return version;
+  const SessionMergeOp op = {opened.found.key, view.version + 1, request.deleted, request.meta,
+                             request.fields};
+  TRY_VOID(AddMerge(space, ns, opened, op, now, batch));
+  return op.version;
 }
 
 Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& token,
@@ -149,11 +155,8 @@ Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& to
     return Fail(Code::kInvalid, "increment or decrement would overflow");
   const std::string text = std::to_string(value);
   const std::string_view pair[] = {field, text};
-  SetSessionRequest request;
-  request.fields = pair;
-  TRY_VOID(CheckMerged(opened.found, *ns.names, request, space.PolicyOf(&ns)));
-  Slide(space, opened, now, batch);
-  Add(batch, SessionMergeOp{opened.found.key, view.version + 1, {}, {}, pair});
+  const SessionMergeOp op = {opened.found.key, view.version + 1, {}, {}, pair};
+  TRY_VOID(AddMerge(space, ns, opened, op, now, batch));
   return value;
 }
 

@@ -111,7 +111,7 @@ size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string
 uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs now,
                          WriteBatch& batch) {
   const Namespace* const found = space.FindNamespace(ns);
-  if (found == nullptr || found->live == 0) return 0;
+  if (found == nullptr || found->counts.live == 0) return 0;
   const uint64_t ended = space.OwnCountsOf(found, now).live;
   Add(batch, SessionMarkNamespaceOp{ns, now + space.PolicyOf(found).tombstone_ms});
   return ended;

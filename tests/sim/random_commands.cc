@@ -331,7 +331,9 @@ RandomCommands::Words RandomCommands::Policy() {
       words.insert(words.end(), {"tombstone", Number(30)});
       break;
     case 1:
-      words.insert(words.end(), {"quantum-ms", Number(3000)});
+      words.insert(words.end(),
+                   {"quantum-ms", Number(3000), "max-sessions", Chance(50) ? "0" : Number(60),
+                    "max-memory", Chance(50) ? "0" : Number(20'000)});
       break;
     case 2:
       words.insert(words.end(), {"max", Number(6), "on-limit", Chance(50) ? "evict" : "reject"});

@@ -164,6 +164,8 @@ class SessionPlayer {
     policy.max = Below(2) == 0 ? 0 : static_cast<uint32_t>(30 + Below(100));
     policy.on_reuse = Below(3) == 0 ? OnReuse::kRevoke : OnReuse::kCount;
     policy.preset = static_cast<PolicyPreset>(Below(4));
+    const uint64_t limited = Below(6);
+    policy.quota = {limited == 0 ? 20 + Below(300) : 0, limited == 1 ? 2000 + Below(50'000) : 0};
     Add(log_.batch, SessionPolicyOp{ns, policy});
   }
 

@@ -53,7 +53,7 @@ TEST_F(SessionUseTest, AnotherApplicationsTokenIsUnknown) {
   }
   EXPECT_EQ(h.Records(), records) << "nothing slid, and nothing ended";
   EXPECT_NE(h.Run("SESSION.GET", next, "NS", "shop"), "$-1\r\n");
-  EXPECT_TRUE(h.Run("SESSION.STATS", "shop").ends_with(Bulk("reuse") + ":0\r\n"));
+  EXPECT_NE(h.Run("SESSION.STATS", "shop").find(Bulk("reuse") + ":0\r\n"), std::string::npos);
 }
 
 TEST_F(SessionUseTest, ItsOwnTokenIsAnsweredAsWithoutNs) {

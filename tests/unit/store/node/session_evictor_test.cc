@@ -16,9 +16,9 @@ namespace {
 /// The policy sessions-anonymous-first.
 class SessionEvictorTest : public EvictorTest {
  protected:
-  std::string Create(std::string_view user) {
+  std::string Create(std::string_view user, std::string_view ns = "shop") {
     SessionRequest request;
-    request.ns = "shop";
+    request.ns = ns;
     request.user = user;
     const auto made = CreateSession(space(), request, shard.now(), random, batch);
     EXPECT_TRUE(made);
@@ -95,6 +95,20 @@ TEST_F(SessionEvictorTest, TheSessionOfTheRunningCommandStays) {
   shard.evictor().ProtectNone();
   EXPECT_TRUE(shard.MakeRoom());
   EXPECT_FALSE(Lives(own));
+}
+
+// The quotas together may be larger than the memory.
+TEST_F(SessionEvictorTest, ANamespaceAtItsQuotaLosesItsVisitorsFirst) {
+  SessionPolicy policy;
+  policy.quota.sessions = 500;
+  Add(batch, SessionPolicyOp{"shop", policy});
+  shard.Commit(batch);
+  std::vector<std::string> others;
+  for (int i = 0; i < 50; ++i) others.push_back(Create("", "blog"));
+  Advance(10'000);
+  for (int i = 0; i < 501; ++i) (void)Create("");
+  Evict(200);
+  for (const std::string& token : others) EXPECT_TRUE(Lives(token));
 }
 
 // A read with NOTOUCH does not count as a use.

@@ -47,6 +47,24 @@ WriteBatch OneOfEach() {
   return batch;
 }
 
+// A policy without a quota has the bytes that released builds read.
+TEST(SessionOpTest, AQuotaFollowsTheRestOfThePolicy) {
+  SessionPolicy policy;
+  std::string without;
+  AppendPolicy(without, policy);
+  EXPECT_EQ(without.size(), 33U);
+  policy.quota = {.sessions = 0, .bytes = 300};
+  std::string with;
+  AppendPolicy(with, policy);
+  EXPECT_EQ(with, without + std::string("\x00\xac\x02", 3));
+  SessionPolicy read;
+  EXPECT_TRUE(ReadPolicy(with, read) && read == policy);
+  EXPECT_TRUE(ReadPolicy(without, read) && read == SessionPolicy());
+  EXPECT_FALSE(ReadPolicy(without + std::string(2, '\0'), read)) << "a policy has one encoding";
+  EXPECT_FALSE(ReadPolicy(without + '\1', read));
+  EXPECT_FALSE(ReadPolicy(with + '\1', read));
+}
+
 /// Whether an op of any kind can be read.
 bool DecodesAs(const Op& op) {
   std::vector<std::string_view> words;

@@ -6,6 +6,8 @@ cloakroom_test(types_test
     key_test.cc
     policy_test.cc
     preset_test.cc
+    quota_property_test.cc
+    quota_test.cc
     session_end_test.cc
     session_rules_test.cc
     session_test.cc

@@ -34,7 +34,7 @@ TEST(PolicyTest, DefaultsAreTheDocumentedOnes) {
   EXPECT_EQ(Show(SessionPolicy{}),
             "idle=1800 abs=2592000 anon-idle=600 anon-abs=86400 max=0 on-limit=evict grace-ms=0 "
             "quantum-ms=60000 tombstone=60 max-bytes=65536 on-reuse=count strict-login=no "
-            "ack=server ack-timeout-ms=1000 preset=none ");
+            "ack=server ack-timeout-ms=1000 preset=none max-sessions=0 max-memory=0 ");
 }
 
 TEST(PolicyTest, SetsEveryItem) {
@@ -46,13 +46,25 @@ TEST(PolicyTest, SetsEveryItem) {
       {"grace-ms", "6"},      {"quantum-ms", "7"},
       {"tombstone", "8"},     {"max-bytes", "9"},
       {"on-reuse", "revoke"}, {"strict-login", "yes"},
-      {"ack", "Disk"},        {"ack-timeout-ms", "10"}};
+      {"ack", "Disk"},        {"ack-timeout-ms", "10"},
+      {"max-sessions", "11"}, {"MAX-MEMORY", "12Kb"}};
   for (const auto& [name, value] : items)
     EXPECT_TRUE(SetPolicyItem(policy, name, value).has_value()) << name;
   EXPECT_EQ(Show(policy),
             "idle=1 abs=2 anon-idle=3 anon-abs=4 max=5 on-limit=reject grace-ms=6 quantum-ms=7 "
             "tombstone=8 max-bytes=9 on-reuse=revoke strict-login=yes ack=disk "
-            "ack-timeout-ms=10 preset=none ");
+            "ack-timeout-ms=10 preset=none max-sessions=11 max-memory=12288 ");
+  ASSERT_TRUE(SetPolicyItem(policy, "preset", "aal2").has_value());
+  EXPECT_EQ(policy.quota, (SessionQuota{11, 12288})) << "a preset leaves the quota";
+}
+
+TEST(PolicyTest, RefusesQuotasThatAreNone) {
+  EXPECT_EQ(ErrorOf("max-sessions", "-1"), "max-sessions -1, must be 0 to 1000000000000");
+  EXPECT_EQ(ErrorOf("max-memory", "262145gb"),
+            "max-memory 281476050452480, must be 0 to 281474976710656");
+  for (const std::string_view size : {"", "-1", "mb", "1.5gb", "1 mb", "10%", "99999999999gb"})
+    EXPECT_EQ(ErrorOf("max-memory", size),
+              "max-memory must be a number of bytes or a size such as 100mb, 0 to 281474976710656");
 }
 
 // The timeouts of NIST SP 800-63B-4.

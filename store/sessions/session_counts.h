@@ -1,0 +1,49 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace cloakroom {
+
+/// The bytes that a session counts for, beside the names and the stored values of its fields and
+/// meta. They depend on the session alone, and not on what it shares with others in this process.
+/// So they are the same on every role, after a restart, and in another shard.
+[[nodiscard]] constexpr uint64_t CountedHeadBytes(size_t user_bytes, size_t spent_tokens) {
+  constexpr uint64_t kSessionBytes = 80;  // its entry, and its places in the indexes and the wheel
+  constexpr uint64_t kSpentBytes = 100;   // the entry of a spent token, and its key in the session
+  return kSessionBytes + user_bytes + spent_tokens * kSpentBytes;
+}
+
+/// How many sessions there are, and the bytes that they count for.
+struct SessionCounts {
+  uint64_t live = 0;
+  uint64_t anonymous = 0;
+  uint64_t bytes = 0;
+  uint64_t anonymous_bytes = 0;
+
+  [[nodiscard]] static SessionCounts OfOne(bool is_anonymous, uint64_t its_bytes) {
+    return {1, is_anonymous ? 1U : 0U, its_bytes, is_anonymous ? its_bytes : 0};
+  }
+  SessionCounts& operator+=(const SessionCounts& part) {
+    live += part.live;
+    anonymous += part.anonymous;
+    bytes += part.bytes;
+    anonymous_bytes += part.anonymous_bytes;
+    return *this;
+  }
+  /// Precondition: Includes(part).
+  SessionCounts& operator-=(const SessionCounts& part) {
+    live -= part.live;
+    anonymous -= part.anonymous;
+    bytes -= part.bytes;
+    anonymous_bytes -= part.anonymous_bytes;
+    return *this;
+  }
+  [[nodiscard]] bool Includes(const SessionCounts& part) const {
+    return live >= part.live && anonymous >= part.anonymous && bytes >= part.bytes &&
+           anonymous_bytes >= part.anonymous_bytes;
+  }
+  friend bool operator==(const SessionCounts&, const SessionCounts&) = default;
+};
+
+}  // namespace cloakroom

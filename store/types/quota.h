@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/op/session_op.h"
+#include "store/op/session_place_op.h"
+#include "store/op/write_batch.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+
+/// Keeps a namespace within max-sessions and max-memory. A verb calls FitQuota last of all its
+/// checks, with the op that it is about to add, if the policy has a quota.
+///
+/// A change that takes no more than it frees always fits. For any other, the namespace's least
+/// recently used anonymous sessions end, in the same batch. If the sessions of users leave no room,
+/// nothing ends and the change is refused.
+struct QuotaChange {
+  const Namespace* ns = nullptr;             // nullptr: the namespace does not exist yet
+  const SessionSpace::Found* old = nullptr;  // the session that changes; nullptr: it is new
+  std::span<const SessionHandle> evicted{};  // what the cap of the op's user has ended in the batch
+};
+
+///   errors  kVerbatim  QUOTA. The batch is cleared, so that the cap ends nothing either
+[[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                                    const SessionPutOp& op, TimeMs now, WriteBatch& batch);
+[[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                                    const SessionMergeOp& op, TimeMs now, WriteBatch& batch);
+[[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                                    const SessionRotateOp& op, TimeMs now, WriteBatch& batch);
+[[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                                    const SessionPlaceOp& op, TimeMs now, WriteBatch& batch);
+
+}  // namespace cloakroom
