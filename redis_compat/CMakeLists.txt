@@ -1,6 +1,7 @@
 add_subdirectory(resp)
 add_subdirectory(script)
 add_subdirectory(command)
+add_subdirectory(acl)
 add_subdirectory(modules)
 add_subdirectory(router)
 add_subdirectory(migrate)

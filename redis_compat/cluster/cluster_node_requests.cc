@@ -223,6 +223,13 @@ Result<uint64_t> ClusterNode::Set(std::string_view name, std::string_view value)
   });
 }
 
+void ClusterNode::Offer(std::string_view name, std::string_view value) {
+  if (!CheckVoters()) return;
+  static_cast<void>(Change([name = std::string(name), value = std::string(value)](Topology& next) {
+    return next.settings.emplace(name, value).second;
+  }));
+}
+
 Result<uint64_t> ClusterNode::Recover() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (!member_->has_cluster())

@@ -1,7 +1,9 @@
 cloakroom_library(command
   SOURCES
     args.cc
+    client_line.cc
     cluster_names.cc
+    command_facts.cc
     command_trace.cc
     dispatcher.cc
     dispatcher_awaited.cc

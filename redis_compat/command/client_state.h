@@ -20,6 +20,9 @@ enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkip };
 enum class Topic : uint8_t { kChannel, kPattern, kShard };
 
 class Connection;
+struct AclUser;
+
+inline constexpr std::string_view kDefaultUser = "default";
 
 /// What commands know of a client. The connection owns it, and handlers may change it. It has no
 /// socket and no buffers. The server refreshes the sizes that CLIENT LIST prints.
@@ -33,7 +36,9 @@ struct ClientState {
   std::string lib_version;
   int protocol = 2;
   uint32_t db = 0;
-  bool authenticated = false;  // from the start if no password is required
+  bool authenticated = false;             // from the start if no password is required
+  std::string user{kDefaultUser};         // empty: another node, which no rule concerns
+  std::shared_ptr<const AclUser> rights;  // those of the user; nullptr: it may do everything
   bool unix_socket = false;
   bool no_evict = false;
   bool no_touch = false;
@@ -105,6 +110,7 @@ struct ClientState {
   size_t awaited_memory_bytes = 0;      // 0: it does not wait for memory
   uint64_t awaited_log_bytes = 0;       // space in the log; 0: it does not wait for that
   uint64_t awaited_job = 0;             // a job that it has begun, such as an image; 0: none
+  int64_t awaited_count = 0;            // what it will answer when that job has ended
   std::optional<TimeMs> wait_until_ms;  // when WAIT gives up
   /// Called when a command has ended, perhaps with an error. The next one must not take over what
   /// it has waited for.

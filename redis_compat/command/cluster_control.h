@@ -91,6 +91,8 @@ class ClusterControl {
   [[nodiscard]] virtual Result<uint64_t> Reweigh(ShardId shard, Weight weight) = 0;
   /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
   [[nodiscard]] virtual Result<uint64_t> Set(std::string_view name, std::string_view value) = 0;
+  /// Tries once to give a setting a value, unless it has one.
+  virtual void Offer(std::string_view /*name*/, std::string_view /*value*/) {}
   /// Removes a shard whose nodes are gone for good. Its slots go to others, without their data.
   [[nodiscard]] virtual Result<uint64_t> Abandon(ShardId shard) = 0;
   /// Founds a new cluster with this node and its data, because the old one is lost for good.

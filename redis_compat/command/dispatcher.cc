@@ -70,6 +70,10 @@ std::optional<Error> Dispatcher::Impl::Refusal(const ClientState& client, Args a
     return Error{Code::kNoAuth, ""};
   if (client.in_multi && (flags & kNoMulti) != 0) [[unlikely]]
     return Error{Code::kInvalid, "Command not allowed inside a transaction"};
+  // A script checks the rights for its commands by itself.
+  if (client.rights != nullptr && !client.in_exec) [[unlikely]]
+    if (auto refusal = server.RightsRefusal(client, *command, args, CheckedAt::kArrival))
+      return refusal;
   if (shard.Refuses() && !client.queues_for_primary && !TakesWrite(client, args, *command))
       [[unlikely]]
     return shard.refusal();

@@ -28,11 +28,6 @@ inline constexpr uint64_t kLoggedBesidesCommand = 128;
 /// Whether MULTI executes the command at once instead of queueing it.
 [[nodiscard]] bool RunsInsideMulti(const Command& command);
 
-/// Whether a command with this arity takes `words` words.
-[[nodiscard]] inline bool ArityFits(int arity, size_t words) {
-  return arity >= 0 ? words == static_cast<size_t>(arity) : words >= static_cast<size_t>(-arity);
-}
-
 /// Whether a command of `words` words may change anything.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
   if ((spec.flags & kWrite) == 0) return false;

@@ -82,6 +82,8 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
     std::optional<Error> refusal;
     if (!was_following && impl_->shard.following()) [[unlikely]]
       refusal = impl_->RoleRefusal(client, args, *command);
+    if (!refusal && client.rights != nullptr) [[unlikely]]
+      refusal = impl_->server.RightsRefusal(client, *command, args, CheckedAt::kExec);
     if (refusal)
       impl_->Refuse(client, command, *std::move(refusal), reply.out());
     else

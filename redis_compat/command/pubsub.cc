@@ -169,6 +169,16 @@ size_t PubSub::SubscribersOf(Topic topic, std::string_view name) const {
   return it == Of(topic).end() ? 0 : it->second.subscribers.size();
 }
 
+bool PubSub::AnySubscription(const ClientState& client,
+                             FunctionRef<bool(Topic topic, std::string_view name)> is) const {
+  const auto at = clients_.find(&client);
+  if (at == clients_.end()) return false;
+  for (size_t topic = 0; topic < kTopics; ++topic)
+    for (const auto& [subject, subscription] : at->second[topic])
+      if (is(static_cast<Topic>(topic), subject->name)) return true;
+  return false;
+}
+
 void PubSub::ForEach(Topic topic, FunctionRef<void(std::string_view name)> visit) const {
   for (const auto& [name, subject] : Of(topic)) visit(name);
 }

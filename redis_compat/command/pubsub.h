@@ -65,6 +65,10 @@ class PubSub {
   [[nodiscard]] size_t SubscribersOf(Topic topic, std::string_view name) const;
   void ForEach(Topic topic, FunctionRef<void(std::string_view name)> visit) const;
 
+  /// Whether `is` holds for any subscription of the client.
+  [[nodiscard]] bool AnySubscription(
+      const ClientState& client, FunctionRef<bool(Topic topic, std::string_view name)> is) const;
+
   /// Begins a command of `client`. Until EndCommand, messages to that client are kept.
   void BeginCommand(const ClientState& client) { running_ = &client; }
   /// Whether there are kept messages for Place.

@@ -57,15 +57,18 @@ struct Spelling {
   bool operator==(const Spelling&) const = default;
 };
 
-std::unique_ptr<Command> MakeCommand(const CommandSpec& spec, const Command* parent) {
+std::unique_ptr<Command> MakeCommand(const CommandSpec& spec, const Command* parent,
+                                     uint32_t& next_id) {
+  CHECK(next_id < kCommandsMax);
   auto command = std::make_unique<Command>();
   command->spec = &spec;
   command->parent = parent;
+  command->id = next_id++;
   if (parent != nullptr) command->full_name = parent->full_name + "|";
   command->full_name += spec.name;
   command->called = spec.name;
   for (const CommandSpec& sub : spec.subcommands)
-    command->subcommands.push_back(MakeCommand(sub, command.get()));
+    command->subcommands.push_back(MakeCommand(sub, command.get(), next_id));
   return command;
 }
 
@@ -84,6 +87,7 @@ struct Registry::Impl {
   std::vector<std::unique_ptr<Command>> commands;
   std::vector<const Command*> buckets = std::vector<const Command*>(64);
   size_t names_bytes_max = 0;
+  uint32_t next_id = 0;
 
   // A cache. Clients write a command's name in the same case each time. So the last spelling is
   // kept for each hash, which saves folding and comparing.
@@ -128,7 +132,7 @@ void Registry::Add(std::span<const CommandSpec> family) {
     CHECK(Find(spec.name) == nullptr);
     CHECK(spec.handler != nullptr || !spec.subcommands.empty());
     impl_->names_bytes_max = std::max(impl_->names_bytes_max, spec.name.size());
-    impl_->commands.push_back(MakeCommand(spec, nullptr));
+    impl_->commands.push_back(MakeCommand(spec, nullptr, impl_->next_id));
     if (impl_->commands.size() * 2 > impl_->buckets.size())
       impl_->Refill(impl_->buckets.size() * 2);
     else

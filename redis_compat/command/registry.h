@@ -100,6 +100,11 @@ struct CommandSpec {
   SessionKey (*token_key)(std::string_view token) = nullptr;
 };
 
+/// Whether a command with this arity takes `words` words.
+[[nodiscard]] inline bool ArityFits(int arity, size_t words) {
+  return arity >= 0 ? words == static_cast<size_t>(arity) : words >= static_cast<size_t>(-arity);
+}
+
 /// Whether only the primary of a cluster can answer the command. Other commands concern the node or
 /// the connection. MULTI, EXEC and DISCARD concern the connection, too: see Forwarding.
 [[nodiscard]] inline bool NeedsPrimary(const CommandSpec& spec) {
@@ -115,10 +120,14 @@ struct CommandStats {
   uint64_t failed = 0;
 };
 
+/// How many commands and subcommands a registry may have.
+inline constexpr size_t kCommandsMax = 512;
+
 /// A registered command with its counters.
 struct Command {
   const CommandSpec* spec = nullptr;
   const Command* parent = nullptr;
+  uint32_t id = 0;        // below kCommandsMax; a subcommand has one of its own
   std::string full_name;  // "get", "client|id"
   std::string called;     // its name for clients: that of its row, unless it was renamed
   mutable CommandStats stats;

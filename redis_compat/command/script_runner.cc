@@ -150,6 +150,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   if (!call.keys.empty()) slot_ = SlotOf(call.keys.front());
   arguments_ = call.arguments;
   names_sessions_.reset();
+  client_.user = caller.user;
+  client_.rights = caller.rights;
   client_.db = caller.db;
   client_.no_touch = caller.no_touch;
   client_.lag_max_ms = caller.lag_max_ms;
@@ -222,6 +224,9 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command
   const uint32_t flags = command->spec->flags;
   if ((flags & kNoScript) != 0)
     return Error{Code::kInvalid, "This Redis command is not allowed from script"};
+  if (caller_->rights != nullptr) [[unlikely]]
+    if (auto refusal = impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
+      return refusal;
   if (!std::as_const(impl_.shard).keys().sessions().OwnsAll()) [[unlikely]]
     if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
   const bool writes = Writes(*command->spec, args.size());
@@ -286,8 +291,13 @@ KeyRef ScriptRunner::FirstKey(const CommandSpec& spec, Args args) {
   return {key, known_position_};
 }
 
-bool ScriptRunner::Knows(std::span<const std::string_view> words) const {
-  return impl_.registry.Resolve(Args(words)) != nullptr;
+std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> words) const {
+  const Args args(words);
+  const Command* const command = impl_.registry.Resolve(args);
+  if (command == nullptr) return std::nullopt;
+  if (caller_->rights == nullptr) return true;
+  return ArityFits(command->spec->arity, args.size()) &&
+         !impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
 }
 
 void ScriptRunner::LogFromScript(int level, std::string_view line) {

@@ -77,7 +77,7 @@ class ScriptRunner final : private ScriptHost {
   // ScriptHost
   void CallFromScript(std::span<const std::string_view> words, int protocol,
                       std::string& out) override;
-  [[nodiscard]] bool Knows(std::span<const std::string_view> words) const override;
+  [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> words) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
 

@@ -2,6 +2,9 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -106,6 +109,15 @@ struct ClientFilter {
   std::optional<uint64_t> skip_id;
 };
 
+class Accounts;
+struct Command;
+using AclUserPtr = std::shared_ptr<const AclUser>;
+/// Users by name.
+using AclUsers = std::map<std::string, AclUserPtr, std::less<>>;
+
+/// When the rights of a client are checked. A trial leaves no trace.
+enum class CheckedAt : uint8_t { kArrival, kExec, kScript, kTrial };
+
 enum class PauseMode : uint8_t { kOff, kWrite, kAll };
 
 /// Whether SHUTDOWN saves an image first. With kAsConfigured it does if the options keep the state
@@ -132,9 +144,25 @@ class ServerControl {
       const std::vector<std::pair<std::string, std::string>>& settings) = 0;
   [[nodiscard]] virtual Result<void> ConfigRewrite() = 0;
   virtual void ResetStats() = 0;
+
+  // Users
+  /// Whether a client must log in before it is served.
   [[nodiscard]] virtual bool PasswordRequired() const = 0;
-  /// Compares in constant time. Any password matches if none is required.
-  [[nodiscard]] virtual bool PasswordMatches(std::string_view password) const = 0;
+  [[nodiscard]] virtual Accounts& accounts() = 0;
+  /// See Accounts::Refusal.
+  [[nodiscard]] virtual std::optional<Error> RightsRefusal(const ClientState& client,
+                                                           const Command& command, Args args,
+                                                           CheckedAt at) = 0;
+  /// Adds, replaces and removes users, in all nodes of a cluster. See Accounts::Change.
+  ///   returns  the number of a job for UsersChanged; 0: the change is made
+  [[nodiscard]] virtual Result<uint64_t> ChangeUsers(const AclUsers& changes,
+                                                     const ClientState& self) = 0;
+  /// The outcome of that job. Without a value it is under way. After a success this node has the
+  /// new users.
+  [[nodiscard]] virtual std::optional<Result<void>> UsersChanged(uint64_t job) = 0;
+  /// The changes that would make the users those of option aclfile.
+  [[nodiscard]] virtual Result<AclUsers> ReadUserFile() = 0;
+  [[nodiscard]] virtual Result<void> WriteUserFile() = 0;
   /// Logs that a client has sent a wrong password or an unknown user.
   virtual void NoteFailedLogin(const ClientState& client) = 0;
 

@@ -1,5 +1,5 @@
 cloakroom_library(config
   SOURCES cluster_secrets.cc cluster_settings.cc config.cc config_arguments.cc config_file.cc
-          config_options.cc config_reader.cc config_rewrite.cc config_text.cc default_user.cc
-          foreign_options.cc option_value.cc passwords.cc renamed_commands.cc tls_settings.cc
-  DEPS command migrate resp node env base PkgConfig::CRYPTO)
+          config_options.cc config_reader.cc config_rewrite.cc config_text.cc
+          foreign_options.cc option_value.cc renamed_commands.cc tls_settings.cc
+  DEPS acl command migrate resp node env base)

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "redis_compat/acl/account_file.h"
 #include "redis_compat/command/args.h"
 #include "redis_compat/config/config_text.h"
 #include "store/base/check.h"
@@ -53,23 +54,18 @@ Config::Config() : values_(AllOptions().size()) {
 
 void Config::Assign(const Option& option, OptionValue value) {
   if (option.apply != nullptr) option.apply(settings_, value);
-  if (of_user_ && !of_user_->empty()) settings_.password = *of_user_;
   values_[IndexOf(option)] = std::move(value);
 }
 
 void Config::Change(const Option& option, OptionValue value) {
-  const bool differs = value.text != this->value(option).text;
-  if (differs) changed_.insert(&option);
-  // A tool that sets the empty requirepass which it has read must not remove a user's password.
-  if (of_user_ && option.name == "requirepass" && (differs || !value.text.empty()))
-    of_user_->hashes.clear();
+  if (value.text != this->value(option).text) changed_.insert(&option);
   Assign(option, std::move(value));
 }
 
-void Config::DirectDefaultUser(Passwords passwords) {
-  of_user_ = std::move(passwords);
-  const Option& required = *FindOption("requirepass");
-  Assign(required, value(required));
+AclUsers Config::FirstUsers() const {
+  AclUsers users = users_;
+  CompleteUsers(users, settings_.required_password);
+  return users;
 }
 
 const OptionValue& Config::value(const Option& option) const { return values_[IndexOf(option)]; }

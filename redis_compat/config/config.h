@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/user.h"
 #include "redis_compat/config/config_options.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/function_ref.h"
@@ -29,11 +30,11 @@ class Config {
   /// allowed, because the server has not started yet.
   [[nodiscard]] Result<void> Direct(std::span<const std::string> words);
 
-  /// Applies a line `user default`. Its passwords take the place of requirepass until CONFIG SET
-  /// changes that. If it has none, requirepass holds.
-  void DirectDefaultUser(Passwords passwords);
-  /// Whether DirectDefaultUser was called.
-  [[nodiscard]] bool has_default_user() const { return of_user_.has_value(); }
+  /// Takes the users of the lines that begin with `user`.
+  void DirectUsers(AclUsers users) { users_ = std::move(users); }
+  [[nodiscard]] const AclUsers& users() const { return users_; }
+  /// Those users, and the default user in any case, with the password of requirepass.
+  [[nodiscard]] AclUsers FirstUsers() const;
 
   /// CONFIG SET: sets all options, or none. The error has Redis's whole message.
   [[nodiscard]] Result<void> Set(const std::vector<std::pair<std::string, std::string>>& settings);
@@ -63,8 +64,8 @@ class Config {
   std::vector<OptionValue> values_;  // one for each of AllOptions()
   Settings settings_;
   std::set<const Option*> changed_;
-  std::optional<Passwords> of_user_;  // those of the line `user default`
-  bool save_given_ = false;           // whether a config file has set `save`
+  AclUsers users_;
+  bool save_given_ = false;  // whether a config file has set `save`
 };
 
 }  // namespace cloakroom

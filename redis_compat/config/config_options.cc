@@ -38,10 +38,6 @@ void Hosts(Settings& settings, const OptionValue& value) {
   settings.*Field = value.words;
   std::erase(settings.*Field, "");  // bind "" listens nowhere
 }
-void Password(Settings& settings, const OptionValue& value) {
-  settings.password = {};
-  if (!value.text.empty()) settings.password.hashes = {PasswordHash(value.text)};
-}
 void Primary(Settings& settings, const OptionValue& value) {
   settings.replica_of.reset();
   if (!value.words.empty())
@@ -132,10 +128,9 @@ constexpr std::string_view kOutputLimitsDefault =
 
 // clang-format off
 constexpr Option kOptions[] = {
-    {"acl-pubsub-default", "", kChoice, kNoEffect, "resetchannels", 0, 0,
-     "allchannels resetchannels"},
-    {"aclfile", "", kText, kImmutable | kOnlyDefault | kProtection, ""},
-    {"acllog-max-len", "", kInteger, kNoEffect, "128", 0, kInt64Max},
+    {"acl-pubsub-default", "", kChoice, 0, "resetchannels", 0, 0, "resetchannels allchannels", Number<&Settings::new_users_have_channels>},
+    {"aclfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::acl_file>},
+    {"acllog-max-len", "", kInteger, 0, "128", 0, kInt64Max, "", Clamped<&Settings::denials_logged_max>},
     {"active-defrag-cycle-max", "", kInteger, kNoEffect, "25", 1, 99},
     {"active-defrag-cycle-min", "", kInteger, kNoEffect, "1", 1, 99},
     {"active-defrag-ignore-bytes", "", kMemory, kNoEffect, "104857600", 1, kInt64Max},
@@ -309,7 +304,7 @@ constexpr Option kOptions[] = {
     {"replica-serve-stale-data", "slave-serve-stale-data", kBool, 0, "yes", 0, 0, "",
      Number<&Settings::serves_stale>},
     {"replicaof", "slaveof", kPeer, kImmutable, "", 0, 0, "", Primary},
-    {"requirepass", "", kText, 0, "", 0, 0, "", Password},
+    {"requirepass", "", kText, 0, "", 0, 0, "", Text<&Settings::required_password>},
     {"sanitize-dump-payload", "", kChoice, kNoEffect, "no", 0, 0, "no yes clients"},
     {"save", "", kSaveRules, 0, "3600 1 300 100 60 10000", 0, 0, "", SaveRules},
     {"script-memory-max", "", kMemory, 0, "268435456", 1024 * 1024, kInt64Max, "",

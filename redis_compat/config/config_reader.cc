@@ -9,7 +9,6 @@
 #include "redis_compat/command/edit_distance.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/config/config_text.h"
-#include "redis_compat/config/default_user.h"
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/config/renamed_commands.h"
 #include "store/base/utf8.h"
@@ -94,6 +93,7 @@ void ConfigReader::Note(const Line& line, LogLevel level, const std::string& tex
 
 Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
   std::string_view rest = file.text;
+  ++part_;
   for (int number = 1; !rest.empty(); ++number) {
     const std::string_view raw = NextLine(rest);
     line_ = {file.path, number, ""};
@@ -115,6 +115,7 @@ Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
            fmt::format("the encoding of {} is not UTF-8, so its bytes are taken as they are",
                        NameIn(text)));
     for (const ConfigFile& each : included) TRY_VOID(ReadFile(each, depth + 1));
+    if (EqualsIgnoreCase(NameIn(text), "include")) ++part_;
   }
   return {};
 }
@@ -190,11 +191,12 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
 }
 
 Result<void> ConfigReader::TakeUser(Words words) {
-  TRY(DefaultUser user, ReadUserLine(words));
-  user_ = line_;
-  user_has_password_ = !user.passwords.empty();
-  user_names_channels_ = user.names_channels;
-  config_.DirectDefaultUser(std::move(user.passwords));
+  TRY_VOID(CheckUserName(words[1]));
+  // A line may overrule that of another file. Its rules wait for options that may follow.
+  const auto earlier = user_lines_.find(words[1]);
+  if (earlier != user_lines_.end() && earlier->second.part == part_)
+    return Fail(Code::kInvalid, "Duplicate user found. A user can only be defined once in a file");
+  user_lines_[words[1]] = {line_, {words.begin() + 2, words.end()}, part_};
   return {};
 }
 
@@ -222,23 +224,47 @@ Result<void> ConfigReader::TakeOther(Words words) {
   return {};
 }
 
-/// Compares the line of the default user with the options that concern this user.
-Result<void> ConfigReader::CheckUser() {
-  if (!user_) return {};
-  if (!user_names_channels_) {
-    if (channels_default_given_ && config_.Get("acl-pubsub-default") == "resetchannels")
-      return tl::unexpected(At(*user_, {Code::kUnavailable,
-                                        "A default user without all channels (&*) is not "
-                                        "supported, and acl-pubsub-default gives it none"}));
-    Note(*user_, LogLevel::kWarning, "the default user may use all channels, as in Redis 6.0");
+Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& declared) {
+  const Settings& settings = config_.settings();
+  const std::vector<std::string_view> rules(declared.rules.begin(), declared.rules.end());
+  const RuleContext context{registry_, settings.new_users_have_channels};
+  AclUser user = NewUser(context);
+  std::string refused;
+  if (const Result<void> applied = ApplyRules(rules, context, user, refused); !applied)
+    return Fail(applied.error().code, "Error in user declaration: {}",
+                DescribeRefusal(applied.error(), refused));
+  if (name != kDefaultUser) return user;
+  const bool names_channels = std::any_of(rules.begin(), rules.end(), [](std::string_view rule) {
+    return rule.starts_with('&') || EqualsIgnoreCase(rule, "allchannels") ||
+           EqualsIgnoreCase(rule, "resetchannels");
+  });
+  if (!names_channels && !channels_default_given_) {
+    user.selectors.front().AllowAllChannels();
+    Note(declared.line, LogLevel::kWarning,
+         "the default user may use all channels, as in Redis 6.0");
   }
-  const std::string& required = config_.value(*FindOption("requirepass")).text;
-  if (required.empty()) return {};
-  if (!user_has_password_)
-    Note(*user_, LogLevel::kWarning, "nopass has no effect: requirepass asks for a password");
-  else if (!config_.settings().password.Has(required))
-    Note(*user_, LogLevel::kWarning,
+  if (settings.required_password.empty()) return user;
+  if (user.needs_no_password)
+    Note(declared.line, LogLevel::kWarning,
+         "nopass has no effect: requirepass asks for a password");
+  else if (!user.passwords.Has(settings.required_password))
+    Note(declared.line, LogLevel::kWarning,
          "requirepass has no effect: this line gives the default user another password");
+  return user;
+}
+
+Result<void> ConfigReader::ReadUsers() {
+  AclUsers users;
+  for (const auto& [name, declared] : user_lines_) {
+    if (!config_.settings().acl_file.empty())
+      return tl::unexpected(
+          At(declared.line,
+             {Code::kInvalid, "Users are defined here and in aclfile. Use only one of the two"}));
+    Result<AclUser> user = ReadUser(name, declared);
+    if (!user) return tl::unexpected(At(declared.line, user.error()));
+    users.emplace(name, std::make_shared<const AclUser>(*std::move(user)));
+  }
+  config_.DirectUsers(std::move(users));
   return {};
 }
 
@@ -250,7 +276,7 @@ Result<std::vector<ConfigReader::Remark>> ConfigReader::Finish() {
     for (const auto& [option, error] : refusals_) all.push_back(error.message);
     return Fail(Code::kUnavailable, "{}", fmt::join(all, "\n"));
   }
-  TRY_VOID(CheckUser());
+  TRY_VOID(ReadUsers());
   if (replicate_renamed_ && config_.settings().cluster.enabled)
     return tl::unexpected(
         At(*replicate_renamed_, {Code::kUnavailable,

@@ -52,6 +52,11 @@ class ConfigReader {
     int number = 0;
     std::string shown;  // without secrets
   };
+  struct UserLine {
+    Line line;
+    std::vector<std::string> rules;
+    int part = 0;  // see part_
+  };
   using Words = std::span<const std::string>;
 
   [[nodiscard]] Result<void> ReadFile(const ConfigFile& file, int depth);
@@ -61,7 +66,8 @@ class ConfigReader {
   [[nodiscard]] Result<void> TakeUser(Words words);
   [[nodiscard]] Result<void> TakeRename(Words words);
   [[nodiscard]] Result<void> TakeOther(Words words);
-  [[nodiscard]] Result<void> CheckUser();
+  [[nodiscard]] Result<void> ReadUsers();
+  [[nodiscard]] Result<AclUser> ReadUser(const std::string& name, const UserLine& declared);
   void Note(const Line& line, LogLevel level, const std::string& text);
   [[nodiscard]] static Error At(const Line& line, const Error& error);
 
@@ -76,10 +82,9 @@ class ConfigReader {
   std::map<const Option*, Error> refusals_;  // of the last line of each option
   std::optional<Error> needs_module_;        // of the first option with the name of a module
   bool loads_module_ = false;
-  std::optional<Line> user_;  // the last line of the default user
-  bool user_has_password_ = false;
-  bool user_names_channels_ = false;
-  bool channels_default_given_ = false;  // acl-pubsub-default
+  std::map<std::string, UserLine> user_lines_;  // the last one of each user
+  int part_ = 0;                                // changes wherever a file begins or goes on
+  bool channels_default_given_ = false;         // acl-pubsub-default
   std::optional<Line> replicate_renamed_;
 };
 

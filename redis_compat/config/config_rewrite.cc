@@ -9,9 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/account_file.h"
 #include "redis_compat/command/args.h"
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/config/config_text.h"
-#include "redis_compat/config/default_user.h"
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/resp/inline_words.h"
 
@@ -59,11 +60,26 @@ std::vector<std::string> LinesOf(const Option& option, const OptionValue& value)
   return lines;
 }
 
+/// The line of a user. Its words are quoted where a file needs it. nullptr: one who may do nothing.
+std::string LineOfUser(std::string_view name, const AclUser* user) {
+  std::string line = "user";
+  AppendWord(line, name);
+  const std::string rules = user != nullptr ? user->Rules() : "off";
+  ForEachWord(rules, [&line](std::string_view rule) {
+    if (rule[0] == '#')
+      line.append(" ") += rule;
+    else
+      AppendWord(line, rule);
+  });
+  return line;
+}
+
 /// Builds the new text from the old lines.
 class Rewriter {
  public:
-  Rewriter(std::string_view old_text, const Config& config)
+  Rewriter(std::string_view old_text, const Config& config, const AclUsers& users)
       : config_(config),
+        users_(users),
         line_end_(old_text.find("\r\n") != old_text.npos ? "\r\n" : "\n"),
         text_(old_text.starts_with(kByteOrderMark) ? kByteOrderMark : "") {}
 
@@ -74,10 +90,7 @@ class Rewriter {
     if (line.starts_with('#') || !words || words->empty()) return Write(raw);
     if (const Option* const option = FindOption((*words)[0]))
       return TakeOption(*option, *words, raw);
-    if (IsOfDefaultUser(*words) && config_.has_default_user()) {
-      if (!std::exchange(user_written_, true)) Write(DefaultUserLine(config_.settings().password));
-      return;
-    }
+    if (words->size() > 1 && EqualsIgnoreCase((*words)[0], "user")) return TakeUser((*words)[1]);
     if (EqualsIgnoreCase((*words)[0], "include")) NoteInclude();
     Write(raw);
   }
@@ -91,13 +104,33 @@ class Rewriter {
       const std::vector<std::string> lines = LinesFor(option);
       for (const std::string& line : std::span(lines).subspan(written)) Generate(line);
     }
-    const bool needs_user = !user_before_include_ || MustOverrule(*FindOption("requirepass"));
-    if (config_.has_default_user() && !user_written_ && needs_user)
-      Generate(DefaultUserLine(config_.settings().password));
+    if (config_.settings().acl_file.empty()) GenerateUsers();
     return std::move(text_);
   }
 
  private:
+  void TakeUser(const std::string& name) {
+    const auto at = users_.find(name);
+    if (at == users_.end() || !users_written_.insert(name).second) return;
+    Write(LineOfUser(name, at->second.get()));
+  }
+
+  /// Writes the users that have no line behind the last `include`. One who is as at the start needs
+  /// none if an included file may have it. The default user needs none if requirepass says all.
+  void GenerateUsers() {
+    const AclUsers first = config_.FirstUsers();
+    for (const auto& [name, user] : users_) {
+      const auto before = first.find(name);
+      const bool is_said = includes_ || !config_.users().contains(name);
+      const bool is_same = before != first.end() && before->second->Rules() == user->Rules();
+      if (!users_written_.contains(name) && !(is_same && is_said))
+        Generate(LineOfUser(name, user.get()));
+    }
+    // An included file may bring a removed user back.
+    for (const auto& [name, user] : config_.users())
+      if (includes_ && !users_.contains(name)) Generate(LineOfUser(name, nullptr));
+  }
+
   void TakeOption(const Option& option, const std::vector<std::string>& words,
                   std::string_view raw) {
     if ((option.flags & kOnlyDefault) != 0) return Write(raw);
@@ -126,7 +159,7 @@ class Rewriter {
     includes_ = true;
     for (const auto& [option, written] : std::exchange(written_, {}))
       if (written == LinesFor(*option).size()) before_include_.insert(option);
-    if (std::exchange(user_written_, false)) user_before_include_ = true;
+    users_written_.clear();
   }
 
   [[nodiscard]] bool MustOverrule(const Option& option) const {
@@ -149,20 +182,21 @@ class Rewriter {
   }
 
   const Config& config_;
+  const AclUsers& users_;
   const std::string_view line_end_;
   std::string text_;
   bool includes_ = false;                    // whether an `include` was among the lines so far
   std::map<const Option*, size_t> written_;  // how many lines each option has since the last one
   std::set<const Option*> before_include_;   // the options that have all their lines before it
-  bool user_written_ = false;
-  bool user_before_include_ = false;
+  std::set<std::string> users_written_;      // since the last `include`
   bool generated_seen_ = false;
 };
 
 }  // namespace
 
-Result<std::string> RewriteConfigText(std::string_view old_text, const Config& config) {
-  Rewriter rewriter(old_text, config);
+Result<std::string> RewriteConfigText(std::string_view old_text, const Config& config,
+                                      const AclUsers& users) {
+  Rewriter rewriter(old_text, config, users);
   if (old_text.starts_with(kByteOrderMark)) old_text.remove_prefix(kByteOrderMark.size());
   for (int number = 1; !old_text.empty(); ++number) {
     const std::string_view line = NextLine(old_text);

@@ -13,7 +13,7 @@ namespace cloakroom {
 /// lines and a byte order mark. Options that differ from the default and have no line are added at
 /// the end. So are options that were changed, if an `include` might overrule their lines.
 ///   errors  kInvalid  `old_text` has another encoding
-[[nodiscard]] Result<std::string> RewriteConfigText(std::string_view old_text,
-                                                    const Config& config);
+[[nodiscard]] Result<std::string> RewriteConfigText(std::string_view old_text, const Config& config,
+                                                    const AclUsers& users);
 
 }  // namespace cloakroom

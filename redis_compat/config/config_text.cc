@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "redis_compat/config/passwords.h"
+#include "redis_compat/acl/passwords.h"
 #include "redis_compat/resp/inline_words.h"
 
 namespace cloakroom {

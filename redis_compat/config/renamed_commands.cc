@@ -7,31 +7,11 @@
 #include <vector>
 
 #include "redis_compat/command/edit_distance.h"
+#include "redis_compat/command/foreign_commands.h"
 #include "redis_compat/config/config_text.h"
 
 namespace cloakroom {
 namespace {
-
-// Commands of Redis and Valkey that may be missing here. A file may rename them. Any other unknown
-// name is a typing error, which would leave the command open that was meant.
-constexpr std::string_view kCommandsOfRedis =
-    "acl arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
-    "armget armset arnext arop arring arscan arseek arset asking bitcount bitfield "
-    "bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin "
-    "clusterscan commandlog delex delifeq digest fcall fcall_ro function geoadd geodist "
-    "geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
-    "geosearchstore getbit hexpire hexpireat hexpiretime hgetdel hgetex host: hotkeys "
-    "hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx latency lcs lindex "
-    "linsert llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim migrate "
-    "module msetex pfadd pfcount pfdebug pfmerge pfselftest post psync replconf "
-    "restore-asking rpop rpoplpush rpush rpushx setbit sflush sort sort_ro stralgo sync "
-    "trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem "
-    "vsetattr vsim xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex xgroup "
-    "xidmprecord xinfo xlen xnack xpending xrange xread xreadgroup xrevrange xsetid xtrim "
-    "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount "
-    "zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore "
-    "zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex "
-    "zrevrangebyscore zrevrank zscan zscore zunion zunionstore";
 
 // Commands of Redis, each with a command of Cloakroom that gives a client the same power.
 constexpr std::pair<std::string_view, std::string_view> kSamePower[] = {

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/config/passwords.h"
 #include "store/base/log.h"
 #include "store/env/network.h"
 #include "store/node/evictor.h"
@@ -94,7 +93,10 @@ struct Settings {
   int timeout_s = 0;                    // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
-  Passwords password;  // of requirepass, or of the default user; empty: none required
+  std::string required_password;  // requirepass; empty: there is none
+  std::string acl_file;           // empty: there is none
+  uint32_t denials_logged_max = 128;
+  bool new_users_have_channels = false;  // acl-pubsub-default
   bool protected_mode = false;
 
   LogLevel log_level = LogLevel::kNotice;

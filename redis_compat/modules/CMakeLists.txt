@@ -1,10 +1,10 @@
 cloakroom_library(modules
   SOURCES
+    acl.cc
     all_modules.cc
     bitmaps.cc
     client.cc
     client_kill.cc
-    client_line.cc
     cluster.cc
     cluster_reports.cc
     cluster_requests.cc
@@ -13,7 +13,6 @@ cloakroom_library(modules
     cluster_view.cc
     command.cc
     command_docs.cc
-    command_facts.cc
     command_info.cc
     command_keys.cc
     conditional_strings.cc
@@ -56,6 +55,7 @@ cloakroom_library(modules
     session_args.cc
     session_list.cc
     session_make.cc
+    session_rights.cc
     session_shards.cc
     session_use.cc
     set_algebra.cc
@@ -65,4 +65,4 @@ cloakroom_library(modules
     strings.cc
     sync.cc
     transactions.cc
-  DEPS command logins types keyspace topology op image base)
+  DEPS acl command logins types keyspace topology op image base)

@@ -5,6 +5,7 @@ namespace cloakroom {
 void RegisterAllModules(Registry& registry) {
   RegisterConnection(registry);
   RegisterServer(registry);
+  RegisterAcl(registry);
   RegisterCommand(registry);
   RegisterTransactions(registry);
   RegisterPubSub(registry);

@@ -5,6 +5,7 @@
 #include <limits>
 #include <vector>
 
+#include "redis_compat/command/client_line.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
@@ -296,6 +297,22 @@ constexpr CommandSpec kClientCommands[] = {
 };
 
 }  // namespace
+
+Result<void> SetClientName(ClientState& client, std::string_view name) {
+  for (const char c : name)
+    if (c < '!' || c > '~')
+      return Fail(Code::kInvalid,
+                  "Client names cannot contain spaces, newlines or special characters.");
+  client.name = name;
+  return {};
+}
+
+std::optional<std::string_view> ClientType(std::string_view word) {
+  if (EqualsIgnoreCase(word, "slave")) return "replica";
+  for (const std::string_view type : {"normal", "replica", "pubsub", "master"})
+    if (EqualsIgnoreCase(word, type)) return type;
+  return std::nullopt;
+}
 
 std::span<const CommandSpec> ClientSubcommands() { return kClientCommands; }
 

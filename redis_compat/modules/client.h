@@ -8,7 +8,6 @@
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/registry.h"
 #include "store/base/result.h"
-#include "store/base/time.h"
 
 namespace cloakroom {
 
@@ -16,9 +15,6 @@ namespace cloakroom {
 
 /// The subcommands of CLIENT.
 [[nodiscard]] std::span<const CommandSpec> ClientSubcommands();
-
-/// One line of CLIENT LIST, newline included.
-[[nodiscard]] std::string ClientLine(const ClientState& client, TimeMs now);
 
 /// Sets the client's name. An empty name removes it. Only printable ASCII without blanks is
 /// allowed.

@@ -1,3 +1,4 @@
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/client.h"
@@ -22,7 +23,8 @@ Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFi
   } else if (args.Is(i, "LADDR")) {
     filter.local_address = value;
   } else if (args.Is(i, "USER")) {
-    if (value != "default") return Fail(Code::kInvalid, "No such user '{}'", value);
+    if (ctx.server.accounts().Find(value) == nullptr)
+      return Fail(Code::kInvalid, "No such user '{}'", value);
     filter.user = value;
   } else if (args.Is(i, "SKIPME") && args.Is(i + 1, "YES")) {
     filter.skip_id = ctx.client.id;

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <vector>
 
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/command_facts.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/session_args.h"
 

@@ -1,7 +1,7 @@
 #include <string>
 
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/modules/command.h"
-#include "redis_compat/modules/command_facts.h"
 
 namespace cloakroom {
 namespace {

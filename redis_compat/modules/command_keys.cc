@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <vector>
 
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/modules/command.h"
-#include "redis_compat/modules/command_facts.h"
 
 namespace cloakroom {
 namespace {
@@ -16,10 +16,6 @@ struct Target {
   Args words;
   std::vector<size_t> keys;
 };
-
-bool ArityFits(int arity, size_t words) {
-  return arity >= 0 ? words == static_cast<size_t>(arity) : words >= static_cast<size_t>(-arity);
-}
 
 /// Whether the command has keys. Sharded channels have a slot, but are no keys.
 bool HasKeys(const Command& command) {
@@ -45,23 +41,6 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   return target;
 }
 
-/// How the command uses the key at word `i`.
-std::string_view UseOf(const Target& target, size_t i) {
-  const auto has_word = [&target](size_t from, std::string_view wanted) {
-    const auto words = target.words.From(std::min(from, target.words.size()));
-    return std::any_of(words.begin(), words.end(),
-                       [wanted](std::string_view word) { return EqualsIgnoreCase(word, wanted); });
-  };
-  const std::string_view name = target.command->spec->name;
-  if (name == "set") return has_word(3, "GET") ? "RW access update" : "OW update";
-  if (name == "bitfield")
-    return has_word(2, "SET") || has_word(2, "INCRBY") ? "RW access update" : "RO access";
-  std::string_view use;
-  for (const KeySpec& spec : KeySpecsOf(*target.command))
-    if (i >= static_cast<size_t>(spec.begin)) use = spec.flags;
-  return use;
-}
-
 }  // namespace
 
 /// COMMAND GETKEYS command [arg ...] -> its keys.
@@ -80,7 +59,8 @@ Result<void> CommandGetKeysAndFlags(CommandContext& ctx, Args args, Reply& reply
     static_cast<void>(reply.Array(2));
     static_cast<void>(reply.Bulk(target.words[i]));
     std::vector<std::string_view> flags;
-    ForEachWord(UseOf(target, i), [&](std::string_view flag) { flags.push_back(flag); });
+    ForEachWord(KeyUseOf(*target.command, target.words, i),
+                [&](std::string_view flag) { flags.push_back(flag); });
     static_cast<void>(reply.Set(flags.size()));
     for (const std::string_view flag : flags) static_cast<void>(reply.Simple(flag));
   }

@@ -1,5 +1,6 @@
 // PING, ECHO, AUTH, HELLO, SELECT, RESET, QUIT, and the row of CLIENT.
 
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/secret_words.h"
@@ -11,8 +12,6 @@
 
 namespace cloakroom {
 namespace {
-
-constexpr std::string_view kUser = "default";  // the only user
 
 /// PING [message] -> PONG, or the message. A subscriber in RESP2 gets an array of two, which it can
 /// distinguish from a published message.
@@ -43,24 +42,25 @@ Result<void> Select(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::string_view password) {
-  if (user != kUser || !ctx.server.PasswordMatches(password)) {
-    ctx.server.NoteFailedLogin(ctx.client);
+  Accounts& accounts = ctx.server.accounts();
+  // Only the node that forwards a client sends this on its channel. It has checked the password.
+  if (ctx.client.is_forwarded)
+    accounts.Adopt(ctx.client, user);
+  else if (!accounts.LogIn(ctx.client, user, password))
     return Fail(Code::kWrongPass, "");
-  }
-  ctx.client.authenticated = true;
   return {};
 }
 
 /// AUTH [username] password -> OK.
 Result<void> Auth(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return Fail(Code::kInvalid, "syntax error");
-  if (args.size() == 2 && !ctx.server.PasswordRequired()) {
+  if (args.size() == 2 && ctx.server.accounts().default_user().needs_no_password) {
     ctx.server.NoteFailedLogin(ctx.client);
     return Fail(Code::kInvalid,
                 "AUTH <password> called without any password configured for the default user. "
                 "Are you sure your configuration is correct?");
   }
-  const std::string_view user = args.size() == 3 ? args[1] : kUser;
+  const std::string_view user = args.size() == 3 ? args[1] : kDefaultUser;
   TRY_VOID(Authenticate(ctx, user, args[args.size() - 1]));
   return reply.Ok();
 }
@@ -154,7 +154,7 @@ Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   client.no_touch = false;
   client.reads_here = false;
   client.lag_max_ms.reset();
-  client.authenticated = !ctx.server.PasswordRequired();
+  ctx.server.accounts().LogOut(client);
   reply.set_protocol(client.protocol);
   return reply.Simple("RESET");
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/info.h"
@@ -76,6 +77,12 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("sync_full", replication.full_syncs);
   info.Field("sync_partial_ok", replication.partial_syncs);
   info.Field("sync_partial_err", replication.partial_refused);
+  const DenialLog& denials = ctx.server.accounts().log();
+  info.Field("acl_access_denied_auth", denials.CountOf(DenialReason::kAuth));
+  info.Field("acl_access_denied_cmd", denials.CountOf(DenialReason::kCommand));
+  info.Field("acl_access_denied_key", denials.CountOf(DenialReason::kKey));
+  info.Field("acl_access_denied_channel", denials.CountOf(DenialReason::kChannel));
+  info.Field("acl_access_denied_namespace", denials.CountOf(DenialReason::kNamespace));
   info.Field("expired_subkeys",
              ctx.keys.counters().expired_fields - counters.expired_fields_before);
   info.Field("expired_keys", expired);

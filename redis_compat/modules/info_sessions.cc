@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/modules/command_facts.h"
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/modules/info.h"
 #include "store/sessions/session_space.h"
 

@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/command.h"
-#include "redis_compat/modules/command_facts.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/info.h"
 #include "store/base/format.h"

@@ -27,7 +27,9 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint32_t flag
   row.arity = arity;
   row.flags = flags;
   row.keys = keys;
-  row.categories = "session";
+  // No login needs the commands that concern all sessions of a namespace.
+  row.categories =
+      name == "session.scan" || name == "session.revokeall" ? "session dangerous" : "session";
   row.group = "session";
   row.since = "0.1.0";
   row.summary = summary;

@@ -85,6 +85,10 @@ struct SessionOptions {
 /// after it, the error tells how many words came.
 [[nodiscard]] Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t taken);
 
+/// Makes `token` unknown if its session is in a namespace that the client may not use.
+///   precondition  the client has `rights`
+void ConfineToken(const CommandContext& ctx, ShownToken& token);
+
 /// args[i] as a token, which must belong to `ns` if that is not empty. Uses the session key that
 /// the turn has computed, if there is one.
 [[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,
@@ -93,6 +97,8 @@ struct SessionOptions {
   const bool known = ctx.first_token != nullptr && word.data() == ctx.first_key.bytes.data();
   ShownToken token = known ? ShownToken(word, *ctx.first_token) : ShownToken(word);
   token.ns = ns;
+  if (ctx.client.rights != nullptr) [[unlikely]]
+    ConfineToken(ctx, token);
   return token;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
@@ -207,6 +208,10 @@ Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply)
   std::vector<SessionSpace::CountedNamespace> all =
       ctx.keys.sessions().CountByName(ctx.now, SIZE_MAX);
   std::erase_if(all, [](const auto& each) { return each.counts.live == 0 && !each.ns->policy; });
+  if (const AclUser* const rights = ctx.client.rights.get())
+    std::erase_if(all, [&](const auto& each) {
+      return !MayUseNamespace(*rights, ctx.command, each.ns->name);
+    });
   reply.Array(all.size());
   for (const SessionSpace::CountedNamespace& each : all) reply.Bulk(each.ns->name);
   return {};

@@ -144,13 +144,12 @@ int SetReplication(lua_State* lua) {
   return 0;
 }
 
-/// Checks only that the command exists. A client that may run scripts may call any command.
 int CheckPermission(lua_State* lua) {
   ScriptState& state = ScriptState::Of(lua);
   if (const char* const wrong = TakeWords(lua, state)) return RaiseError(lua, wrong);
-  if (!state.host->Knows(state.words))
-    return RaiseError(lua, "Invalid command passed to redis.acl_check_cmd()");
-  lua_pushboolean(lua, 1);
+  const std::optional<bool> may = state.host->MayCall(state.words);
+  if (!may) return RaiseError(lua, "Invalid command passed to redis.acl_check_cmd()");
+  lua_pushboolean(lua, *may ? 1 : 0);
   return 1;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,8 +13,9 @@ class ScriptHost {
   /// Executes a command for the running script. Appends the reply to `out`, in RESP 2 or 3.
   virtual void CallFromScript(std::span<const std::string_view> words, int protocol,
                               std::string& out) = 0;
-  /// Whether the words name an existing command.
-  [[nodiscard]] virtual bool Knows(std::span<const std::string_view> words) const = 0;
+  /// Whether the script's client has the rights for a command. No value: there is no such command.
+  [[nodiscard]] virtual std::optional<bool> MayCall(
+      std::span<const std::string_view> words) const = 0;
   /// Writes a line to the server's log. Levels are those of Redis, from 0 (debug) to 3 (warning).
   virtual void LogFromScript(int level, std::string_view line) = 0;
   /// Lets others use the processor. Called about every 100 us while a script runs. Returns whether

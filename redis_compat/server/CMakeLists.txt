@@ -1,5 +1,6 @@
 cloakroom_library(server
   SOURCES
+    account_keeper.cc
     backup_path.cc
     backup_rotation.cc
     backups.cc
@@ -49,4 +50,4 @@ cloakroom_library(server
     turn_output.cc
     upkeep_slices.cc
     waiting_clients.cc
-  DEPS cluster_node config command migrate resp router node replication image tls env base)
+  DEPS acl cluster_node config command migrate resp router node replication image tls env base)

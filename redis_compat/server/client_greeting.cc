@@ -6,7 +6,6 @@ namespace cloakroom {
 namespace {
 
 constexpr uint8_t kGreetingVersion = 1;
-constexpr std::string_view kOnlyUser = "default";
 constexpr uint8_t kNoTouchBit = 1;
 constexpr uint8_t kHasWrittenBit = 2;
 constexpr uint8_t kNoEvictBit = 4;
@@ -16,7 +15,7 @@ constexpr uint8_t kNoEvictBit = 4;
 std::string EncodeGreeting(const ClientGreeting& greeting) {
   std::string out;
   AppendInt(out, kGreetingVersion);
-  AppendSized(out, kOnlyUser);
+  AppendSized(out, greeting.user);
   AppendVarint(out, greeting.db);
   AppendInt(out, static_cast<uint8_t>(greeting.protocol));
   AppendInt(out, static_cast<uint8_t>((greeting.no_touch ? kNoTouchBit : 0) |
@@ -30,7 +29,8 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
 std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   ByteReader reader(bytes);
   ClientGreeting greeting;
-  if (reader.Int<uint8_t>() != kGreetingVersion || reader.Sized() != kOnlyUser) return std::nullopt;
+  if (reader.Int<uint8_t>() != kGreetingVersion) return std::nullopt;
+  greeting.user = reader.Sized();
   const uint64_t db = reader.Varint();
   greeting.db = static_cast<uint32_t>(db);
   greeting.protocol = reader.Int<uint8_t>();
@@ -41,7 +41,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   greeting.address = reader.Sized();
   greeting.name = reader.Sized();
   const bool valid = reader.ok() && reader.left() == 0 && db <= INT32_MAX &&
-                     (greeting.protocol == 2 || greeting.protocol == 3);
+                     !greeting.user.empty() && (greeting.protocol == 2 || greeting.protocol == 3);
   return valid ? std::optional(std::move(greeting)) : std::nullopt;
 }
 

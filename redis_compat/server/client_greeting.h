@@ -12,7 +12,7 @@ namespace cloakroom {
 /// that the primary shows and treats the client as if it had connected there.
 ///
 ///     byte    1, the version
-///     sized   user: "default"
+///     sized   user
 ///     varint  database
 ///     byte    version of RESP: 2 or 3
 ///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT
@@ -31,6 +31,7 @@ struct ClientGreeting {
   bool has_written = false;  // to a primary before this one: see WAIT
   std::string address;
   std::string name;
+  std::string user = "default";
 
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };

@@ -23,7 +23,7 @@ bool Matches(const ClientFilter& filter, const ClientState& client, TimeMs now) 
   if (filter.id && client.id != *filter.id) return false;
   if (filter.address && client.address != *filter.address) return false;
   if (filter.local_address && client.local_address != *filter.local_address) return false;
-  if (filter.user && (*filter.user != "default" || !client.authenticated)) return false;
+  if (filter.user && (*filter.user != client.user || !client.authenticated)) return false;
   if (filter.type && *filter.type != client.type()) return false;
   if (filter.max_age_s && (now - client.created_ms) / 1000 < *filter.max_age_s) return false;
   return !filter.skip_id || client.id != *filter.skip_id;
@@ -47,7 +47,7 @@ void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
     return;
   }
   const bool denied =
-      settings_.protected_mode && settings_.password.empty() && !stream->info().loopback;
+      settings_.protected_mode && accounts_.default_user().IsOpen() && !stream->info().loopback;
   if (denied && !with_tls) {
     static_cast<void>(stream->TryWrite(kProtectedMode));
     ++turn_.counters().refused_connections;
@@ -59,7 +59,7 @@ void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
     stream = tls_->Accept(std::move(stream), speech,
                           [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
   Connection& connection = Add(std::move(stream));
-  connection.client.authenticated = settings_.password.empty();
+  accounts_.LogOut(connection.client);
   connection.client.cluster_aware = cluster_aware;
   connection.over_limit = full;
   if (full) over_limit_.push_back(&connection);
@@ -84,7 +84,7 @@ void Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) 
   ClientState& client = Add(std::move(stream)).client;
   ++forwarded_;
   client.is_forwarded = true;
-  client.authenticated = true;
+  accounts_.Adopt(client, greeting.user);
   client.address = greeting.address;
   client.name = greeting.name;
   client.db = greeting.db;
@@ -94,6 +94,12 @@ void Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) 
   // WAIT must cover what the client has written to an earlier primary, which was before this
   // record.
   if (greeting.has_written) client.written = dispatcher_.shard().newest().sequence;
+}
+
+void Clients::AcceptNode(StreamPtr stream) {
+  ClientState& client = Add(std::move(stream)).client;
+  client.authenticated = true;
+  client.user.clear();
 }
 
 void Clients::EndForwarded() {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
@@ -33,11 +34,11 @@ namespace cloakroom {
 class Clients {
  public:
   /// `replication` and `tls` are nullptr if the server has none.
-  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings,
+  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings, const Accounts& accounts,
           const Replication* replication, ServerTls* tls)
       : turn_(turn),
         dispatcher_(dispatcher),
-        settings_(settings),
+        settings_(settings), accounts_(accounts),
         replication_(replication),
         tls_(tls) {}
   ~Clients();
@@ -51,7 +52,7 @@ class Clients {
   /// Makes a client of a channel that another node has opened for it. It is never refused.
   void AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
   /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
-  void AcceptNode(StreamPtr stream) { Add(std::move(stream)).client.authenticated = true; }
+  void AcceptNode(StreamPtr stream);
   /// Called when this node is not the primary any more, or stops. The other nodes learn which
   /// requests were executed.
   void EndForwarded();
@@ -88,6 +89,7 @@ class Clients {
   Turn& turn_;
   Dispatcher& dispatcher_;
   const Settings& settings_;
+  const Accounts& accounts_;
   const Replication* const replication_;
   ServerTls* const tls_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by id, so the oldest is first

@@ -30,9 +30,9 @@ std::string DumpSaves::Path() const {
 }
 
 Result<void> DumpSaves::CheckName() const {
-  constexpr std::string_view kOwnFiles[] = {
-      "clock",      "cloakroom.lock", "login.key",        "replaced",
-      "topology.0", "topology.1",     "replication.state"};
+  constexpr std::string_view kOwnFiles[] = {"clock",      "cloakroom.lock",   "login.key",
+                                            "replaced",   "cluster.users",    "topology.0",
+                                            "topology.1", "replication.state"};
   const std::string& name = settings_.dump_file;
   const bool is_own =
       std::find(std::begin(kOwnFiles), std::end(kOwnFiles), name) != std::end(kOwnFiles) ||

@@ -132,6 +132,8 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
     dispatcher_.SetMisroute({});
+  if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
+    return RunHere(connection, command->spec->name == "exec" ? command : nullptr, false);
   const bool is_bound =
       client.is_forwarded || (client.cluster_aware && !ConcernsAll(client, command, words));
   if (is_bound) return TakeBound(connection, command, words, first_key);
@@ -143,6 +145,13 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
   if (router_.has_many()) return TakeOfMany(connection, *command, words, first_key, bytes);
   return ForwardTo(connection, router_.home(), *command, -1, bytes);
+}
+
+/// Whether the dispatcher will refuse a command for lack of a right. It must not leave this node.
+bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args words) const {
+  return command != nullptr && !client.is_forwarded &&
+         ArityFits(command->spec->arity, words.size()) &&
+         control_.RightsRefusal(client, *command, words, CheckedAt::kTrial);
 }
 
 /// Whether a cluster-aware client has sent something that concerns all shards, and that its library

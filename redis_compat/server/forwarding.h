@@ -150,6 +150,8 @@ class Forwarding {
     std::string error;  // why no single shard can execute it; empty: one can
   };
 
+  [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
+                                Args words) const;
   [[nodiscard]] bool ConcernsAll(const ClientState& client, const Command* command,
                                  Args words) const;
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;

@@ -28,9 +28,11 @@ bool IsOfThisMachine(std::string_view host) {
   return host.starts_with("127.") || host == "::1" || EqualsIgnoreCase(host, "localhost");
 }
 
+}  // namespace
+
 /// Names and addresses that are not plainly this machine's own count as others.
 void WarnWithoutPassword(const Settings& settings) {
-  if (!settings.password.empty() || MainPortOf(settings) == 0) return;
+  if (MainPortOf(settings) == 0) return;
   if (settings.port == 0 && settings.tls.auth_clients == TlsSettings::AuthClients::kYes) return;
   std::string open;
   for (std::string_view host : settings.bind) {
@@ -46,8 +48,6 @@ void WarnWithoutPassword(const Settings& settings) {
       settings.protected_mode ? "protected-mode refuses other machines until there is one"
                               : "whoever can connect may read, change and end every session");
 }
-
-}  // namespace
 
 Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port, PortSpeech speech,
                       const std::function<void(StreamPtr stream)>& accepted,
@@ -91,7 +91,6 @@ Result<std::vector<ListenerPtr>> OpenListeners(
     if (!listener) return tl::unexpected(Describe(address, std::move(listener).error()));
     listeners.push_back(*std::move(listener));
   }
-  WarnWithoutPassword(settings);
   return listeners;
 }
 

@@ -17,12 +17,14 @@ namespace cloakroom {
                                     const std::function<void(StreamPtr stream)>& accepted,
                                     std::vector<ListenerPtr>& listeners);
 
-/// Listens at `port` on each address of `bind`, and at `unixsocket`. Warns if other machines can
-/// connect and there is no password.
+/// Listens at `port` on each address of `bind`, and at `unixsocket`.
 ///   accepted  gets each new connection
 ///   errors    an address cannot be listened on
 [[nodiscard]] Result<std::vector<ListenerPtr>> OpenListeners(
     Network& network, const Settings& settings,
     const std::function<void(StreamPtr stream)>& accepted);
+
+/// Warns if other machines can connect. For a server whose default user needs no password.
+void WarnWithoutPassword(const Settings& settings);
 
 }  // namespace cloakroom

@@ -16,6 +16,7 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
     peer.id = replica.client_id;
     peer.address = replica.address;
     peer.authenticated = true;
+    if (const auto at = users_.find(peer.id); at != users_.end()) peer.user = at->second;
     peer.created_ms = now - replica.age_ms;
     peer.last_active_ms = now - replica.silent_ms;
     peer.last_command = "replicate";
@@ -30,9 +31,16 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   peer.id = primary_id_;
   peer.address = fmt::format("{}:{}", link->primary().host, link->primary().port);
   peer.authenticated = true;
+  peer.user.clear();
   peer.created_ms = now - (now_us - link->up_since_us()) / 1000;
   peer.last_active_ms = now - (now_us - link->heard_us()) / 1000;
   visit(peer);
+}
+
+void PeerNodes::NoteUser(const ClientState& replica) {
+  std::map<uint64_t, std::string> users = {{replica.id, replica.user}};
+  ForEach([&users](ClientState& peer) { users.emplace(peer.id, peer.user); });
+  users_ = std::move(users);
 }
 
 size_t PeerNodes::Kill(const ClientFilter& filter) {

@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/server_control.h"
@@ -24,6 +26,8 @@ class PeerNodes {
   void ForEach(FunctionRef<void(ClientState&)> visit);
   /// Ends the connections that match `filter`, and returns how many.
   size_t Kill(const ClientFilter& filter);
+  /// Remembers the user of a client that has become a replica.
+  void NoteUser(const ClientState& replica);
 
  private:
   void End(const ClientState& peer);
@@ -32,6 +36,7 @@ class PeerNodes {
   const Shard& shard_;
   Replication* const replication_;
   Clients& clients_;
+  std::map<uint64_t, std::string> users_;  // of replicas, by the id of their client
   uint64_t primary_id_ = 0;  // of the connection to the primary; 0: it has no number yet
 };
 

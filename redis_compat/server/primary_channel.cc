@@ -88,6 +88,10 @@ void PrimaryChannel::TellChanges() {
   const ClientState& client = connection_.client;
   if (std::exchange(told_.protocol, client.protocol) != client.protocol)
     Tell({"HELLO", client.protocol == 3 ? "3" : "2"});
+  if (told_.user != client.user) {
+    told_.user = client.user;
+    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.user, ""});
+  }
   if (std::exchange(told_.db, client.db) != client.db) {
     const fmt::format_int digits(client.db);
     Tell({"SELECT", std::string_view(digits.data(), digits.size())});
@@ -111,7 +115,8 @@ bool PrimaryChannel::Open() {
            .no_evict = client.no_evict,
            .has_written = has_written_ || client.written != 0,
            .address = client.address,
-           .name = long_name ? std::string() : client.name};
+           .name = long_name ? std::string() : client.name,
+           .user = client.user};
   stream_ = forwarding_.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;

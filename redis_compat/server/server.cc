@@ -37,11 +37,17 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
       turn_(dispatcher_, meter_, env.scheduler, *this, config_.settings(),
             [this](Connection& connection) {
               monitors_.Remove(connection);
+              if (connection.client.becomes_replica) peers_.NoteUser(connection.client);
               dump_transfers_.Remove(connection);
               if (connection.route != nullptr) forwarding_->Leave(connection);
               clients_.Destroy(connection);
             }),
-      clients_(turn_, dispatcher_, config_.settings(), replication, env.tls),
+      accounts_(*this, [this] { return shard_.steady(); }),
+      account_keeper_(accounts_, dispatcher_, config_, directory_, env.disk,
+                      [this] {
+                        if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());
+                      }),
+      clients_(turn_, dispatcher_, config_.settings(), accounts_, replication, env.tls),
       peers_(env.clock, shard, replication, clients_),
       monitors_(turn_),
       pause_(env.scheduler, [this] { turn_.ResumePaused(); }),
@@ -97,6 +103,8 @@ Server::~Server() {
 
 Result<void> Server::Start() {
   TRY_VOID(LowerClientsMax());
+  TRY_VOID(account_keeper_.Start(cluster_control_));
+  if (accounts_.default_user().IsOpen()) WarnWithoutPassword(settings());
   const Settings& now = settings();
   if (const size_t limit = env_.process.CgroupMemoryBytes(); limit != 0)
     Log(LogLevel::kNotice, "The control group limits memory to {} bytes; maxmemory is {}", limit,
@@ -285,6 +293,7 @@ void Server::Housekeep() {
     CountReplicas();
   }
   clients_.Housekeep();
+  account_keeper_.FollowCluster();
   failed_logins_.LogSummary(now_us);
   WipeStack();  // commands have left copies of passwords there
   memory_return_.Begin();

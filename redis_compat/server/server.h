@@ -10,6 +10,7 @@
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/backups.h"
 #include "redis_compat/server/client_pause.h"
 #include "redis_compat/server/clients.h"
@@ -119,8 +120,24 @@ class Server final : public ServerControl, private PublishObserver {
       const std::vector<std::pair<std::string, std::string>>& settings) override;
   [[nodiscard]] Result<void> ConfigRewrite() override;
   void ResetStats() override;
-  [[nodiscard]] bool PasswordRequired() const override { return !settings().password.empty(); }
-  [[nodiscard]] bool PasswordMatches(std::string_view password) const override;
+  [[nodiscard]] bool PasswordRequired() const override {
+    return !accounts_.default_user().IsOpen();
+  }
+  [[nodiscard]] Accounts& accounts() override { return accounts_; }
+  [[nodiscard]] std::optional<Error> RightsRefusal(const ClientState& client,
+                                                   const Command& command, Args args,
+                                                   CheckedAt at) override {
+    return accounts_.Refusal(client, command, args, at);
+  }
+  [[nodiscard]] Result<uint64_t> ChangeUsers(const AclUsers& changes,
+                                             const ClientState& self) override {
+    return account_keeper_.Change(changes, self);
+  }
+  [[nodiscard]] std::optional<Result<void>> UsersChanged(uint64_t job) override {
+    return account_keeper_.OutcomeOf(job);
+  }
+  [[nodiscard]] Result<AclUsers> ReadUserFile() override { return account_keeper_.ReadFile(); }
+  [[nodiscard]] Result<void> WriteUserFile() override { return account_keeper_.WriteFile(); }
   void NoteFailedLogin(const ClientState& client) override;
   void ForEachClient(FunctionRef<void(ClientState&)> visit) override {
     clients_.ForEach(visit);
@@ -245,6 +262,8 @@ class Server final : public ServerControl, private PublishObserver {
   Turn turn_;
 
   // Clients.
+  Accounts accounts_;
+  AccountKeeper account_keeper_;
   std::vector<ListenerPtr> listeners_;
   std::vector<ListenerPtr> tls_listeners_;  // those of tls-port, which CONFIG SET may replace
   std::unique_ptr<Forwarding> forwarding_;  // nullptr: this server is in no cluster

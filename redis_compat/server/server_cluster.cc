@@ -69,6 +69,7 @@ void Server::PrimaryChanged(bool is_here) {
 }
 
 void Server::TopologyChanged() {
+  account_keeper_.FollowCluster();
   forwarding_->TopologyChanged();
   turn_.ResumePaused();
 }

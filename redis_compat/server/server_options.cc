@@ -19,15 +19,19 @@ namespace {
 
 constexpr std::string_view kSecretFile = "cluster-secret-file";
 
+bool Names(const std::vector<std::pair<std::string, std::string>>& settings,
+           std::string_view option) {
+  return std::any_of(settings.begin(), settings.end(), [option](const auto& setting) {
+    return EqualsIgnoreCase(setting.first, option);
+  });
+}
+
 /// Reads the secrets of a cluster's node if `settings` name their file. No other option fails
 /// because of that file.
 ///   returns  the secrets; none: they stay as they are
 Result<std::vector<std::string>> ReadNewSecrets(
     const std::vector<std::pair<std::string, std::string>>& settings, const Settings& changed) {
-  const bool names_file = std::any_of(settings.begin(), settings.end(), [](const auto& setting) {
-    return EqualsIgnoreCase(setting.first, kSecretFile);
-  });
-  if (!changed.cluster.enabled || !names_file) return {};
+  if (!changed.cluster.enabled || !Names(settings, kSecretFile)) return {};
   if (changed.cluster.secret_file.empty())
     return Fail(
         Code::kInvalid,
@@ -61,6 +65,14 @@ void Server::ConfigForEach(
 Result<void> Server::ConfigSet(const std::vector<std::pair<std::string, std::string>>& settings) {
   Config changed = config_;
   TRY_VOID(changed.Set(settings));
+  // A tool that sets the empty requirepass which it has read must not remove a user's password.
+  const std::string password = changed.settings().required_password;
+  const bool sets_password = Names(settings, "requirepass") &&
+                             (!password.empty() || !config_.settings().required_password.empty());
+  if (sets_password && account_keeper_.IsShared(kDefaultUser))
+    return Fail(Code::kInvalid,
+                "CONFIG SET failed (possibly related to argument 'requirepass') - the default user "
+                "is the same in all nodes of this cluster. Change it with ACL SETUSER");
   TRY(const std::vector<std::string> secrets, ReadNewSecrets(settings, changed.settings()));
   std::optional<TlsChange> tls;
   if (const std::string_view name = FirstOfTls(settings); !name.empty()) {
@@ -89,6 +101,7 @@ Result<void> Server::ConfigSet(const std::vector<std::pair<std::string, std::str
   if (tls) env_.tls->Use(std::move(tls->certificates));
   if (tls && tls->listeners) tls_listeners_ = *std::move(tls->listeners);
   config_ = std::move(changed);
+  if (sets_password) account_keeper_.Require(password);
   ApplyOptions();
   login_key_.EnsureKey();
   return {};
@@ -119,7 +132,7 @@ Result<void> Server::ConfigRewrite() {
   if (config_file_.empty())
     return Fail(Code::kUnavailable, "The server is running without a config file");
   TRY(const std::string old_text, ReadConfigFile(config_file_));
-  TRY(const std::string text, RewriteConfigText(old_text, config_));
+  TRY(const std::string text, RewriteConfigText(old_text, config_, accounts_.users()));
   TRY_VOID(ReplaceFile(config_file_, text));
   return replication_ == nullptr ? Result<void>()
                                  : replication_->NoteConfigured(settings().replica_of);
@@ -150,6 +163,7 @@ void Server::ApplyOptions() {
   if (persistence_ != nullptr) persistence_->SetOptions(now.persistence);
   if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());
   if (redis_ != nullptr) redis_->SetAuth(now);
+  accounts_.log().set_items_max(now.denials_logged_max);
   dispatcher_.SetEventClasses(now.event_classes);
   dispatcher_.latency_events().set_threshold_ms(now.latency_threshold_ms);
   ApplyMemoryOptions();
@@ -183,7 +197,8 @@ Replication::Options Server::ReplicationOptions() const {
   if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
   if (!options.auth.password.empty())
     options.auth_mark = PasswordMark(std::vector{PasswordHash(options.auth.password)});
-  options.password_mark = PasswordMark(now.password.hashes);
+  options.password_mark = PasswordMark(accounts_.default_user().passwords.hashes);
+  if (!accounts_.default_user().is_on) options.password_mark = kSeveralPasswords;
   options.host = now.announce_host;
   options.port = now.announce_port != 0 ? now.announce_port : ReplicationPortOf(now);
   options.backlog_bytes_max = now.backlog_bytes_max;

@@ -21,12 +21,9 @@ void Server::ResetStats() {
   turn_.counters() = {};
   meter_.Reset();
   rates_ = {};
+  accounts_.log().ResetCounts();
   if (persistence_ != nullptr) persistence_->ResetCounters();
   if (replication_ != nullptr) replication_->feeds().ResetCounters();
-}
-
-bool Server::PasswordMatches(std::string_view password) const {
-  return settings().password.empty() || settings().password.Has(password);
 }
 
 void Server::NoteFailedLogin(const ClientState& client) {

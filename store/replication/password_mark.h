@@ -33,8 +33,7 @@ inline constexpr uint64_t kFirstPasswordMark = 3;
   if (asked == kPasswordUnknown) return {};
   if (given == kNoPassword)
     return asked == kNoPassword ? "" : "the replica asks for a password, and masterauth is not set";
-  if (!user.empty() && user != "default")
-    return "the replica has only the user default, and masteruser names another";
+  if (!user.empty() && user != "default") return {};  // the mark is that of the default user
   if (asked == kNoPassword)
     return user.empty() ? "masterauth is set, and the replica has no password" : "";
   if (asked == kSeveralPasswords || asked == given) return {};

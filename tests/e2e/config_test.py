@@ -62,7 +62,7 @@ class Files(FileCase):
                 self.assertIn("redis.conf, line 1: io-threads '2' has no effect", server.log())
 
     def test_an_error_names_the_included_file_or_the_command_line(self) -> None:
-        self.file.write_text("\n\naclfile users.acl\n")
+        self.file.write_text("\n\nsentinel monitor a 10.0.0.1 6379 2\n")
         for arguments, said in ((["--include", str(self.file)], f"line 3 of {self.file}"),
                                 (["--prot", "1"], "Reading the command line")):
             ended = subprocess.run([SERVER, "--port", "0", *arguments], capture_output=True,

@@ -1,5 +1,5 @@
 // Any text is either applied or refused with a message; what was applied, rewritten and read again
-// gives the same options and passwords.
+// gives the same options and users.
 
 #include <cstdint>
 #include <memory>
@@ -36,12 +36,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(!applied.error().message.empty());
     return 0;
   }
-  const Result<std::string> rewritten = RewriteConfigText(text, config);
+  const Result<std::string> rewritten = RewriteConfigText(text, config, config.FirstUsers());
   CHECK(rewritten.has_value());
   Config again;
   CHECK(Apply(*rewritten, again).has_value());
   config.ForEach(
       [&](std::string_view name, const std::string& value) { CHECK(again.Get(name) == value); });
-  CHECK(again.settings().password.hashes == config.settings().password.hashes);
+  const AclUsers users = again.FirstUsers();
+  CHECK(users.size() == config.FirstUsers().size());
+  for (const auto& [name, user] : config.FirstUsers())
+    CHECK(users.contains(name) && users.find(name)->second->Rules() == user->Rules());
   return 0;
 }

@@ -32,8 +32,10 @@ class Host final : public ScriptHost {
     const std::string reply = harness.RunAs(harness.client(), {words.begin(), words.end()});
     out += reply.empty() ? "-ERR it waits\r\n" : reply;
   }
-  [[nodiscard]] bool Knows(std::span<const std::string_view> words) const override {
-    return harness.registry.Resolve(Args(words)) != nullptr;
+  [[nodiscard]] std::optional<bool> MayCall(
+      std::span<const std::string_view> words) const override {
+    if (harness.registry.Resolve(Args(words)) == nullptr) return std::nullopt;
+    return true;
   }
   void LogFromScript(int /*level*/, std::string_view /*line*/) override {}
   [[nodiscard]] bool LetOthersRun() override { return ++interrupts > kInterruptsMax; }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/server_control.h"
 
 namespace cloakroom {
@@ -35,9 +36,31 @@ class FakeServerControl final : public ServerControl {
     return Fail(Code::kUnavailable, "The server is running without a config file");
   }
   void ResetStats() override { ++stats_resets; }
-  [[nodiscard]] bool PasswordRequired() const override { return !password.empty(); }
-  [[nodiscard]] bool PasswordMatches(std::string_view given) const override {
-    return password.empty() || given == password;
+  [[nodiscard]] bool PasswordRequired() const override { return !users.default_user().IsOpen(); }
+  [[nodiscard]] Accounts& accounts() override { return users; }
+  [[nodiscard]] std::optional<Error> RightsRefusal(const ClientState& client,
+                                                   const Command& command, Args args,
+                                                   CheckedAt at) override {
+    return users.Refusal(client, command, args, at);
+  }
+  [[nodiscard]] Result<uint64_t> ChangeUsers(const AclUsers& changes,
+                                             const ClientState& self) override {
+    users.Change(changes, *pubsub, self);
+    return 0;
+  }
+  [[nodiscard]] std::optional<Result<void>> UsersChanged(uint64_t /*job*/) override {
+    return Result<void>();
+  }
+  [[nodiscard]] Result<AclUsers> ReadUserFile() override {
+    return Fail(Code::kUnavailable, "there is no file");
+  }
+  [[nodiscard]] Result<void> WriteUserFile() override {
+    return Fail(Code::kUnavailable, "there is no file");
+  }
+  /// Gives the default user a password.
+  void Require(std::string_view password) {
+    users.Change({{"default", std::make_shared<const AclUser>(AclUser::Default(password))}},
+                 *pubsub);
   }
   void NoteFailedLogin(const ClientState& /*client*/) override { ++failed_logins; }
 
@@ -50,7 +73,7 @@ class FakeServerControl final : public ServerControl {
       if (filter.id && client->id != *filter.id) continue;
       if (filter.address && client->address != *filter.address) continue;
       if (filter.local_address && client->local_address != *filter.local_address) continue;
-      if (filter.user && *filter.user != "default") continue;
+      if (filter.user && *filter.user != client->user) continue;
       if (filter.type && *filter.type != client->type()) continue;
       if (filter.skip_id && client->id == *filter.skip_id) continue;
       client->close_after_reply = true;
@@ -172,7 +195,8 @@ class FakeServerControl final : public ServerControl {
 
   std::map<std::string, std::string, std::less<>> options;
   std::vector<std::pair<std::string, std::string>> facts;
-  std::string password;
+  Accounts users{*this, [] { return TimeMs{0}; }};
+  PubSub* pubsub = nullptr;  // needed to change users
   int failed_logins = 0;
   std::vector<ClientState*> clients;
   std::vector<uint64_t> killed_ids;

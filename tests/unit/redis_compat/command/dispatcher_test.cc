@@ -103,7 +103,7 @@ TEST_F(DispatcherTest, RepliesDependOnTheNewestRecord) {
 }
 
 TEST_F(DispatcherTest, WithoutThePasswordOnlyTheHandshakeRuns) {
-  h.server.password = "hunter2";
+  h.server.Require("hunter2");
   h.client().authenticated = false;
   EXPECT_EQ(h.Run("look", "k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(h.Run("hush", "on"), "");

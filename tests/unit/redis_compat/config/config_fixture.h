@@ -41,8 +41,14 @@ class ConfigFixture : public testing::Test {
     return "";
   }
 
+  /// The passwords of the default user of a server that starts with `config`.
+  [[nodiscard]] Passwords Required() const { return config.FirstUsers().at("default")->passwords; }
+
   [[nodiscard]] std::string Rewritten(std::string_view text) const {
-    const Result<std::string> rewritten = RewriteConfigText(text, config);
+    return Rewritten(text, config.FirstUsers());
+  }
+  [[nodiscard]] std::string Rewritten(std::string_view text, const AclUsers& users) const {
+    const Result<std::string> rewritten = RewriteConfigText(text, config, users);
     return rewritten ? *rewritten : "error: " + rewritten.error().message;
   }
 

@@ -16,7 +16,7 @@ TEST_F(ConfigReaderTest, CommentsBlanksAndQuotes) {
   EXPECT_EQ(
       Apply("# a comment\r\n\n   port 7000  \n\trequirepass \"two words\\x21\"\npidfile ''\n"), "");
   EXPECT_EQ(config.settings().port, 7000);
-  EXPECT_TRUE(config.settings().password.Has("two words!"));
+  EXPECT_TRUE(Required().Has("two words!"));
   EXPECT_EQ(config.settings().pid_file, "");
 }
 
@@ -74,7 +74,7 @@ TEST_F(ConfigReaderTest, MarksAndLineEndsOfEditorsAreRead) {
   files["b.conf"] = "\xEF\xBB\xBFtimeout 5";
   for (const std::string end : {"\n", "\r\n", "\r", "\r\r\n"}) {
     ASSERT_EQ(Apply("\xEF\xBB\xBF# caf\xE9" + end + "requirepass a" + end + "include b.conf"), "");
-    EXPECT_TRUE(config.settings().password.Has("a"));
+    EXPECT_TRUE(Required().Has("a"));
     EXPECT_EQ(config.settings().timeout_s, 5);
     EXPECT_EQ(logged, "");
     EXPECT_THAT(Apply("#" + end + end + "x"), HasSubstr("at line 3 "));
@@ -129,7 +129,7 @@ TEST_F(ConfigReaderTest, ValuesOfOtherVersionsAreReplaced) {
 }
 
 TEST_F(ConfigReaderTest, MissingProtectionPreventsTheStart) {
-  for (const std::string line : {"aclfile users.acl", "sentinel monitor a 10.0.0.1 6379 2"}) {
+  for (const std::string line : {"user ana on db=0", "sentinel monitor a 10.0.0.1 6379 2"}) {
     files["b.conf"] = "\n" + line;
     const std::string error = Apply("include b.conf\nport 1");
     EXPECT_THAT(error, HasSubstr("at line 2 of b.conf")) << line;
@@ -143,8 +143,8 @@ TEST_F(ConfigReaderTest, ErrorsKeepPasswords) {
   for (const char* line :
        {"requirepass hunter2 again", "requirepass \"hunter2", "masterauth hunter2 x",
         "requirepas hunter2", "RequirePass\thunter2 x", "copy-out hunter2", "primaryauth hunter2 x",
-        "user ana on >hunter2", "user default hunter2", "rename-command GTE hunter2",
-        "requirepass=hunter2"}) {
+        "user ana on >hunter2 x", "user ana on <hunter2", "user ana on >a hunter2",
+        "user default hunter2", "rename-command GTE hunter2", "requirepass=hunter2"}) {
     const std::string error = Apply(line);
     EXPECT_NE(error.find("(redacted)'"), std::string::npos) << error;
     EXPECT_EQ(error.find("hunter2"), std::string::npos) << error;

@@ -57,8 +57,7 @@ TEST_F(ConfigRewriteTest, APromotedReplicaLosesItsLine) {
 
 // Otherwise a promoted replica would follow its old primary after a restart.
 TEST_F(ConfigRewriteTest, ChangesOverruleIncludedFiles) {
-  files["b.conf"] =
-      "replicaof 10.0.0.1 6379\ntimeout 5\nsave 60 1\nuser default on >old ~* &* +@all";
+  files["b.conf"] = "replicaof 10.0.0.1 6379\ntimeout 5\nsave 60 1\nrequirepass old";
   const std::string text = "timeout 1\nsave 900 1\ninclude b.conf\n";
   ASSERT_EQ(Apply(text), "");
   config.NoteReplicaOf("", 0);
@@ -70,7 +69,7 @@ TEST_F(ConfigRewriteTest, ChangesOverruleIncludedFiles) {
   EXPECT_FALSE(config.settings().replica_of);
   EXPECT_EQ(config.settings().timeout_s, 0);
   EXPECT_EQ(config.Get("save"), "30 2");
-  EXPECT_EQ(config.settings().password.hashes, std::vector{PasswordHash("new")});
+  EXPECT_EQ(Required().hashes, std::vector{PasswordHash("new")});
 }
 
 }  // namespace

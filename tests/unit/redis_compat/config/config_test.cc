@@ -205,14 +205,6 @@ TEST(ConfigTest, LogKeepIsATimeOrASize) {
   EXPECT_EQ(config.Get("log-keep"), "90min");
 }
 
-// The error says that the option is not supported, even if the number of words is wrong.
-TEST(ConfigTest, AMissingFeatureIsNamedWithAllItsArguments) {
-  Config config;
-  EXPECT_EQ(DirectError(config, {"aclfile", "users", "acl"}),
-            "aclfile 'users acl' is not supported yet, only ''");
-  EXPECT_EQ(DirectError(config, {"aclfile", ""}), "");
-}
-
 TEST(ConfigTest, ThePrimaryIsAHostAndAPort) {
   Config config;
   const auto& primary = config.settings().replica_of;

@@ -242,7 +242,7 @@ TEST_F(CopierTest, WhatTheRedisRefusesIsSentAgain) {
 }
 
 TEST_F(CopierTest, AWrongPasswordIsAnErrorBeforeItBegins) {
-  redis.server.password = "secret";
+  redis.server.Require("secret");
   redis.client().authenticated = false;
   Copy();
   EXPECT_EQ(error.substr(0, 6), "NOAUTH");

@@ -68,7 +68,7 @@ TEST_F(ShardTargetTest, SpansCountFromWhenTheyCame) {
 
 // The checks for clients do not apply to the commands of the primary.
 TEST_F(ShardTargetTest, AsksForNoPasswordAndNoMemory) {
-  h->server.password = "secret";
+  h->server.Require("secret");
   h->server.pause_mode = PauseMode::kAll;
   Shard::MemoryOptions memory;
   memory.limit_bytes = 1;

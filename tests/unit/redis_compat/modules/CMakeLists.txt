@@ -1,6 +1,7 @@
 find_package(nlohmann_json REQUIRED)
 cloakroom_test(modules_test
   SOURCES
+    acl_test.cc
     client_test.cc
     cluster_test.cc
     command_test.cc

@@ -1,4 +1,5 @@
 #include "redis_compat/modules/client.h"
+#include "redis_compat/command/client_line.h"
 
 #include <gtest/gtest.h>
 

@@ -46,7 +46,7 @@ TEST_F(ConnectionTest, AuthWithoutAPasswordSet) {
 }
 
 TEST_F(ConnectionTest, AuthWithAPassword) {
-  h.server.password = "hunter2";
+  h.server.Require("hunter2");
   h.client().authenticated = false;
   EXPECT_EQ(h.Run("GET", "k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(h.Run("AUTH", "wrong"), kWrongPass);
@@ -77,7 +77,7 @@ TEST_F(ConnectionTest, HelloNegotiates) {
 }
 
 TEST_F(ConnectionTest, HelloAuthenticates) {
-  h.server.password = "hunter2";
+  h.server.Require("hunter2");
   h.client().authenticated = false;
   EXPECT_TRUE(h.Run("HELLO", "3").starts_with("-NOAUTH HELLO must be called with the client "));
   EXPECT_EQ(h.Run("HELLO", "3", "AUTH", "default", "no", "SETNAME", "x"), kWrongPass);
@@ -111,7 +111,7 @@ TEST_F(ConnectionTest, ResetMakesTheConnectionNew) {
   static_cast<void>(h.Run("SELECT", "3"));
   h.client().in_multi = true;
   h.client().no_evict = true;
-  h.server.password = "hunter2";
+  h.server.Require("hunter2");
   EXPECT_EQ(h.Run("RESET"), "+RESET\r\n");
   EXPECT_EQ(h.client().protocol, 2);
   EXPECT_EQ(h.client().db, 0U);

@@ -24,8 +24,10 @@ class EchoingHost final : public ScriptHost {
     for (const std::string_view word : words)
       out += "$" + std::to_string(word.size()) + "\r\n" + std::string(word) + "\r\n";
   }
-  [[nodiscard]] bool Knows(std::span<const std::string_view> words) const override {
-    return words[0] != "NOSUCH";
+  [[nodiscard]] std::optional<bool> MayCall(
+      std::span<const std::string_view> words) const override {
+    if (words[0] == "NOSUCH") return std::nullopt;
+    return true;
   }
   void LogFromScript(int level, std::string_view line) override {
     log += std::to_string(level) + ":" + std::string(line);

@@ -310,9 +310,10 @@ TEST_F(ServerTest, ConfigGetDirSaysWhereTheServerWorks) {
 
 TEST_F(ServerTest, PasswordsAreComparedWhole) {
   Start({{"requirepass", "secret"}});
-  EXPECT_TRUE(server->PasswordMatches("secret"));
-  for (const char* wrong : {"", "s", "secre", "secret1", "Secret", "secretsecret"})
-    EXPECT_FALSE(server->PasswordMatches(wrong)) << wrong;
+  const SimPeerPtr peer = Connect();
+  for (const std::string wrong : {"\"\"", "s", "secre", "secret1", "Secret", "secretsecret"})
+    EXPECT_TRUE(Ask(peer, "AUTH " + wrong + "\r\n").starts_with("-WRONGPASS")) << wrong;
+  EXPECT_EQ(Ask(peer, "AUTH secret\r\n"), "+OK\r\n");
 }
 
 // All waiting clients share one timer.

@@ -1,4 +1,4 @@
-#include "redis_compat/config/passwords.h"
+#include "redis_compat/acl/passwords.h"
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>

@@ -4,12 +4,13 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/command/args.h"
 #include "redis_compat/command/registry.h"
 
 namespace cloakroom {
 
-/// Facts about commands that COMMAND shows and their rows do not have: the use of keys, and tips
-/// for proxies.
+/// Facts about commands that COMMAND shows or ACL needs, and that their rows do not have: the use
+/// of keys, and tips for proxies.
 
 /// A key specification: which words are keys, and how the command uses them.
 struct KeySpec {
@@ -22,14 +23,22 @@ struct KeySpec {
 
 [[nodiscard]] std::vector<KeySpec> KeySpecsOf(const Command& command);
 
+/// How the command uses the key at args[word], as the flags of a KeySpec.
+[[nodiscard]] std::string_view KeyUseOf(const Command& command, Args args, size_t word);
+
 /// Tips, separated by blanks. Empty if there are none.
 [[nodiscard]] std::string_view TipsOf(const Command& command);
 
 /// Names of the command's flags, in Redis's order.
 [[nodiscard]] std::vector<std::string_view> FlagNames(const Command& command);
 
-/// ACL categories without the @, in Redis's order. Some are implied by flags, others come from the
-/// row.
+/// The ACL categories without the @, in Redis's order.
+inline constexpr std::string_view kCategoryNames =
+    "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
+    "fast slow blocking dangerous connection transaction scripting session";
+
+/// Some categories are implied by flags, others come from the row.
+[[nodiscard]] bool IsInCategory(const Command& command, std::string_view category);
 [[nodiscard]] std::vector<std::string_view> CategoriesOf(const Command& command);
 
 /// Whether `list`, whose words are separated by blanks, contains `word`.

@@ -1,4 +1,4 @@
-#include "redis_compat/modules/command_facts.h"
+#include "redis_compat/command/command_facts.h"
 
 #include <algorithm>
 
@@ -123,10 +123,6 @@ constexpr FlagName kFlagNames[] = {
     {kMovableKeys, "movablekeys"},
 };
 
-constexpr std::string_view kCategoryOrder =
-    "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
-    "fast slow blocking dangerous connection transaction scripting";
-
 bool Implied(uint32_t flags, std::string_view category) {
   if (category == "read") return (flags & (kReadonly | kRunsScripts)) == kReadonly;
   if (category == "write") return (flags & kWrite) != 0;
@@ -166,6 +162,22 @@ std::vector<KeySpec> KeySpecsOf(const Command& command) {
   return {spec};
 }
 
+std::string_view KeyUseOf(const Command& command, Args args, size_t word) {
+  const auto has_word = [args](size_t from, std::string_view wanted) {
+    const auto words = args.From(std::min(from, args.size()));
+    return std::any_of(words.begin(), words.end(),
+                       [wanted](std::string_view each) { return EqualsIgnoreCase(each, wanted); });
+  };
+  const std::string_view name = command.spec->name;
+  if (name == "set") return has_word(3, "GET") ? "RW access update" : "OW update";
+  if (name == "bitfield")
+    return has_word(2, "SET") || has_word(2, "INCRBY") ? "RW access update" : "RO access";
+  std::string_view use;
+  for (const KeySpec& spec : KeySpecsOf(command))
+    if (word >= static_cast<size_t>(spec.begin)) use = spec.flags;
+  return use;
+}
+
 std::string_view TipsOf(const Command& command) {
   for (const TipFacts& facts : kTipFacts)
     if (HasWord(facts.commands, command.full_name)) return facts.tips;
@@ -179,15 +191,14 @@ std::vector<std::string_view> FlagNames(const Command& command) {
   return names;
 }
 
+bool IsInCategory(const Command& command, std::string_view category) {
+  return Implied(command.spec->flags, category) || HasWord(command.spec->categories, category);
+}
+
 std::vector<std::string_view> CategoriesOf(const Command& command) {
-  const CommandSpec& spec = *command.spec;
   std::vector<std::string_view> names;
-  ForEachWord(kCategoryOrder, [&](std::string_view category) {
-    if (Implied(spec.flags, category) || HasWord(spec.categories, category))
-      names.push_back(category);
-  });
-  ForEachWord(spec.categories, [&](std::string_view category) {
-    if (!HasWord(kCategoryOrder, category)) names.push_back(category);
+  ForEachWord(kCategoryNames, [&](std::string_view category) {
+    if (IsInCategory(command, category)) names.push_back(category);
   });
   return names;
 }

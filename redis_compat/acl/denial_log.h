@@ -1,0 +1,50 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/acl/permission.h"
+#include "store/base/time.h"
+
+namespace cloakroom {
+
+/// The latest refusals for lack of a right or a password, for ACL LOG. Equal ones that follow each
+/// other within a minute are one entry.
+class DenialLog {
+ public:
+  struct Item {
+    DenialReason reason = DenialReason::kCommand;
+    std::string_view context;  // "toplevel", "multi" or "lua"
+    std::string object;        // the command, key, channel or namespace
+    std::string user;
+    std::string client;  // as a line of CLIENT LIST
+    TimeMs at_ms = 0;    // of the last one, by the steady clock
+    uint64_t count = 1;
+  };
+
+  void Add(Item item);
+  void Clear() { items_.clear(); }
+  void set_items_max(size_t items_max) { items_max_ = items_max; }
+  /// Newest first.
+  [[nodiscard]] const std::deque<Item>& items() const { return items_; }
+
+  /// How many refusals there were since the start or ResetCounts.
+  [[nodiscard]] uint64_t CountOf(DenialReason reason) const {
+    return counts_[static_cast<size_t>(reason)];
+  }
+  void ResetCounts() { counts_ = {}; }
+
+ private:
+  std::deque<Item> items_;
+  size_t items_max_ = 128;
+  std::array<uint64_t, 5> counts_{};
+};
+
+/// "command", "key", "channel", "namespace" or "auth".
+[[nodiscard]] std::string_view ReasonName(DenialReason reason);
+
+}  // namespace cloakroom

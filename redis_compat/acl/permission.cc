@@ -1,0 +1,99 @@
+#include "redis_compat/acl/permission.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "redis_compat/command/command_facts.h"
+
+namespace cloakroom {
+namespace {
+
+/// The rights that a key needs, by the flags of its KeySpec.
+uint8_t UseOfFlags(std::string_view flags) {
+  const bool writes =
+      HasWord(flags, "insert") || HasWord(flags, "update") || HasWord(flags, "delete");
+  return (HasWord(flags, "access") ? kReadsKey : 0) | (writes ? kWritesKey : 0);
+}
+
+}  // namespace
+
+const Permissions::Facts& Permissions::FactsOf(const Command& command) {
+  if (command.id >= facts_.size()) facts_.resize(command.id + 1);
+  Facts& facts = facts_[command.id];
+  if (facts.subject != Subject::kUnknown) [[likely]]
+    return facts;
+  const CommandSpec& spec = *command.spec;
+  const std::vector<KeySpec> keys = KeySpecsOf(command);
+  if (spec.group == "session") {
+    const bool names_one = spec.syntax.starts_with("ns") || spec.syntax.starts_with("[ns");
+    facts.subject = names_one ? Subject::kNamespace : Subject::kSomeNamespaces;
+  } else if (HasWord("publish spublish", command.full_name)) {
+    facts.subject = Subject::kChannel;
+  } else if (HasWord("subscribe ssubscribe", command.full_name)) {
+    facts.subject = Subject::kChannels;
+  } else if (command.full_name == "psubscribe") {
+    facts.subject = Subject::kPatterns;
+  } else if (keys.empty() || keys[0].flags == "not_key") {
+    facts.subject = Subject::kNothing;
+  } else {
+    facts.subject = Subject::kKeys;
+    if (keys.size() == 1 && !HasWord(keys[0].flags, "variable_flags"))
+      facts.use = UseOfFlags(keys[0].flags);
+  }
+  return facts;
+}
+
+std::optional<Denial> Permissions::Check(const Selector& selector, const Command& command,
+                                         Args args) {
+  if (!selector.AllowsCommand(command, args.size() > 1 ? args[1] : std::string_view()))
+    return Denial{};
+  const Facts& facts = FactsOf(command);
+  switch (facts.subject) {
+    case Subject::kKeys:
+      if (selector.has_all_keys()) break;
+      keys_.clear();
+      static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler refuses wrong words
+      for (const size_t word : keys_) {
+        if (selector.AllowsKey(args[word], kReadsKey | kWritesKey)) continue;
+        const uint8_t use = facts.use ? *facts.use : UseOfFlags(KeyUseOf(command, args, word));
+        if (!selector.AllowsKey(args[word], use)) return Denial{DenialReason::kKey, word};
+      }
+      break;
+    case Subject::kChannel:
+    case Subject::kChannels:
+    case Subject::kPatterns:
+      for (size_t word = 1; word < (facts.subject == Subject::kChannel ? 2 : args.size()); ++word)
+        if (!selector.AllowsChannel(args[word], facts.subject == Subject::kPatterns))
+          return Denial{DenialReason::kChannel, word};
+      break;
+    case Subject::kNamespace:
+      if (args.size() == 1 ? selector.has_all_namespaces() : selector.AllowsNamespace(args[1]))
+        break;
+      return Denial{DenialReason::kNamespace, args.size() == 1 ? size_t{0} : size_t{1}};
+    case Subject::kSomeNamespaces:
+      if (!selector.AllowsAnyNamespace()) return Denial{DenialReason::kNamespace};
+      break;
+    default:
+      break;
+  }
+  return std::nullopt;
+}
+
+std::optional<Denial> Permissions::Check(const AclUser& user, const Command& command, Args args) {
+  Denial nearest;
+  for (const Selector& selector : user.selectors) {
+    const std::optional<Denial> denial = Check(selector, command, args);
+    if (!denial) return std::nullopt;
+    if (std::tie(denial->reason, denial->word) > std::tie(nearest.reason, nearest.word))
+      nearest = *denial;
+  }
+  return nearest;
+}
+
+bool MayUseNamespace(const AclUser& user, const Command& command, std::string_view ns) {
+  return std::any_of(user.selectors.begin(), user.selectors.end(), [&](const Selector& selector) {
+    return selector.AllowsCommand(command, {}) && selector.AllowsNamespace(ns);
+  });
+}
+
+}  // namespace cloakroom

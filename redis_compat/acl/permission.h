@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/acl/user.h"
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/registry.h"
+
+namespace cloakroom {
+
+/// Why something was refused. Of the reasons of several selectors, the later one here is told.
+enum class DenialReason : uint8_t { kCommand, kKey, kChannel, kNamespace, kAuth };
+
+struct Denial {
+  DenialReason reason = DenialReason::kCommand;
+  /// The word that is the key, channel or namespace. 0: the command, or namespaces in general.
+  size_t word = 0;
+};
+
+/// Decides whether users may run commands. It remembers where each command has its keys, channels
+/// and namespace.
+class Permissions {
+ public:
+  /// No value: `user` may run the command. The namespace of a token is not checked here.
+  ///   precondition  `args` fit the arity of `command`
+  ///   cost          O(keys * patterns)
+  [[nodiscard]] std::optional<Denial> Check(const AclUser& user, const Command& command, Args args);
+
+ private:
+  enum class Subject : uint8_t {
+    kUnknown,  // not looked up yet
+    kNothing,
+    kKeys,
+    kChannel,         // word 1
+    kChannels,        // all words from 1 on
+    kPatterns,        // of channels, from word 1 on
+    kNamespace,       // word 1; all namespaces if there is no such word
+    kSomeNamespaces,  // which ones, only the handler finds out
+  };
+  struct Facts {
+    Subject subject = Subject::kUnknown;
+    std::optional<uint8_t> use;  // of all keys; no value: it depends on the words
+  };
+
+  [[nodiscard]] const Facts& FactsOf(const Command& command);
+  [[nodiscard]] std::optional<Denial> Check(const Selector& selector, const Command& command,
+                                            Args args);
+
+  std::vector<Facts> facts_;  // by Command::id
+  std::vector<size_t> keys_;
+};
+
+/// Whether `user` may run `command` on the sessions of `ns`.
+[[nodiscard]] bool MayUseNamespace(const AclUser& user, const Command& command,
+                                   std::string_view ns);
+
+}  // namespace cloakroom

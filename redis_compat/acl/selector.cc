@@ -1,0 +1,278 @@
+#include "redis_compat/acl/selector.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/foreign_commands.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kNamespacePrefix = "ns:";
+
+tl::unexpected<Error> RuleSyntaxError() { return Fail(Code::kInvalid, "Syntax error"); }
+tl::unexpected<Error> UnknownName() {
+  return Fail(Code::kInvalid, "Unknown command or category name in ACL");
+}
+tl::unexpected<Error> PatternAfterAll(std::string_view things, std::string_view list) {
+  return Fail(Code::kInvalid,
+              "Adding a pattern after the * pattern (or the 'all{0}' flag) is not valid and does "
+              "not have any effect. Try 'reset{0}' to start with an empty list of {1}",
+              things, list);
+}
+
+std::string InLowerCase(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return lower;
+}
+
+void AddOnce(std::vector<std::string>& globs, std::string_view glob) {
+  if (std::find(globs.begin(), globs.end(), glob) == globs.end()) globs.emplace_back(glob);
+}
+
+std::string EachWith(std::string_view prefix, const std::vector<std::string>& globs) {
+  std::string rules;
+  for (const std::string& glob : globs)
+    rules.append(rules.empty() ? "" : " ").append(prefix) += glob;
+  return rules;
+}
+
+}  // namespace
+
+bool IsOneWord(std::string_view text) {
+  return std::none_of(text.begin(), text.end(), [](char c) {
+    return c == '\0' || std::isspace(static_cast<unsigned char>(c)) != 0;
+  });
+}
+
+Selector Selector::All() {
+  Selector all;
+  all.ResetCommands(true);
+  all.all_keys_ = all.all_channels_ = true;
+  return all;
+}
+
+Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
+  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
+  if (rule.empty() || !IsOneWord(rule)) return RuleSyntaxError();
+  if (is("allkeys") || is("~*") || is("resetkeys")) {
+    all_keys_ = !is("resetkeys");
+    keys_.clear();
+  } else if (is("allchannels") || is("&*") || is("resetchannels")) {
+    all_channels_ = !is("resetchannels");
+    channels_.clear();
+  } else if (is("allnamespaces") || is("ns:*")) {
+    namespaces_ = std::vector<std::string>{"*"};
+  } else if (is("resetnamespaces")) {
+    namespaces_ = std::vector<std::string>();
+  } else if (is("allcommands") || is("+@all") || is("nocommands") || is("-@all")) {
+    ResetCommands(is("allcommands") || is("+@all"));
+  } else if (rule[0] == '~' || rule[0] == '%') {
+    return AddKeys(rule);
+  } else if (rule[0] == '&') {
+    return AddChannels(rule.substr(1));
+  } else if (EqualsIgnoreCase(rule.substr(0, kNamespacePrefix.size()), kNamespacePrefix)) {
+    return AddNamespaces(rule.substr(kNamespacePrefix.size()));
+  } else if (rule.starts_with("+@") || rule.starts_with("-@")) {
+    return ChangeCategory(rule.substr(2), rule[0] == '+', registry);
+  } else if (rule[0] == '+' || rule[0] == '-') {
+    return ChangeCommand(rule.substr(1), rule[0] == '+', registry);
+  } else if (is("resetdbs") || EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
+    return Fail(Code::kUnavailable, "Rights by database are not supported");
+  } else if (!is("alldbs")) {  // Valkey 9.1 writes it into its files
+    return RuleSyntaxError();
+  }
+  return {};
+}
+
+void Selector::AllowAllChannels() {
+  all_channels_ = true;
+  channels_.clear();
+}
+
+/// `rule` is ~glob, %R~glob, %W~glob or %RW~glob.
+Result<void> Selector::AddKeys(std::string_view rule) {
+  if (all_keys_) return PatternAfterAll("keys", "patterns");
+  const size_t tilde = rule.find('~');
+  const std::string letters = tilde == 0 ? "%rw" : InLowerCase(rule.substr(0, tilde));
+  const uint8_t use = letters == "%r"                        ? kReadsKey
+                      : letters == "%w"                      ? kWritesKey
+                      : letters == "%rw" || letters == "%wr" ? kReadsKey | kWritesKey
+                                                             : 0;
+  if (use == 0 || tilde == std::string_view::npos) return RuleSyntaxError();
+  const std::string_view glob = rule.substr(tilde + 1);
+  auto at = std::find_if(keys_.begin(), keys_.end(),
+                         [glob](const KeyPattern& each) { return each.glob == glob; });
+  if (at == keys_.end()) at = keys_.insert(at, {std::string(glob), 0});
+  at->use |= use;
+  // Its rule would be ~*, which stands for all keys.
+  if (glob == "*" && at->use == (kReadsKey | kWritesKey)) {
+    all_keys_ = true;
+    keys_.clear();
+  }
+  return {};
+}
+
+Result<void> Selector::AddChannels(std::string_view glob) {
+  if (all_channels_) return PatternAfterAll("channels", "channels");
+  AddOnce(channels_, glob);
+  return {};
+}
+
+Result<void> Selector::AddNamespaces(std::string_view glob) {
+  if (glob.empty()) return RuleSyntaxError();
+  if (!namespaces_) namespaces_.emplace();
+  if (has_all_namespaces()) return PatternAfterAll("namespaces", "namespaces");
+  AddOnce(*namespaces_, glob);
+  return {};
+}
+
+void Selector::ResetCommands(bool allow) {
+  commands_ = allow ? std::bitset<kCommandsMax>().set() : std::bitset<kCommandsMax>();
+  from_all_commands_ = allow;
+  first_words_.clear();
+  command_rules_.clear();
+}
+
+/// Allows or forbids a command with all its subcommands.
+void Selector::Set(const Command& command, bool allow) {
+  commands_[command.id] = allow;
+  std::erase_if(first_words_, [&](const auto& each) { return each.first == command.id; });
+  for (const auto& sub : command.subcommands) commands_[sub->id] = allow;
+}
+
+/// Appends a rule, and drops the earlier ones that it overrules wholly.
+void Selector::NoteRule(const std::string& name, bool allow) {
+  std::erase_if(command_rules_, [&name](std::string_view rule) {
+    rule.remove_prefix(1);
+    return rule == name || rule.starts_with(name + "|");
+  });
+  command_rules_.push_back((allow ? "+" : "-") + name);
+}
+
+Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const Registry& registry) {
+  const std::string category = InLowerCase(name);
+  if (!HasWord(kCategoryNames, category) && !HasWord(kForeignCategories, category))
+    return UnknownName();
+  for (const auto& command : registry.commands()) {
+    if (IsInCategory(*command, category)) Set(*command, allow);
+    for (const auto& sub : command->subcommands)
+      if (IsInCategory(*sub, category)) Set(*sub, allow);
+  }
+  NoteRule("@" + category, allow);
+  return {};
+}
+
+// A rule about a command that only Redis has is kept, so that a file of users fits both.
+Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Registry& registry) {
+  const std::string lower = InLowerCase(name);
+  const size_t bar = std::min(lower.find('|'), lower.size());
+  const std::string_view words[] = {
+      std::string_view(lower).substr(0, bar),
+      std::string_view(lower).substr(std::min(bar + 1, lower.size()))};
+  const Command* const command = registry.FindOriginal(words[0]);
+  if (command == nullptr ? !HasWord(kCommandsOfRedis, words[0]) : command->spec->name != words[0])
+    return UnknownName();
+  if (bar < lower.size() && words[1].empty()) return RuleSyntaxError();
+  if (const size_t next = words[1].find('|'); next != std::string_view::npos) {
+    const std::string_view both[] = {words[0], words[1].substr(0, next)};
+    const Command* const sub = registry.ResolveOriginal(Args(both));
+    if (!allow || sub == nullptr || sub->parent == nullptr) return UnknownName();
+    return Fail(Code::kInvalid, "Allowing first-arg of a subcommand is not supported");
+  }
+  if (command != nullptr && words[1].empty()) {
+    Set(*command, allow);
+  } else if (command != nullptr && command->subcommands.empty()) {
+    if (!allow) return UnknownName();
+    const std::pair first_word(command->id, std::string(words[1]));
+    if (std::count(first_words_.begin(), first_words_.end(), first_word) == 0)
+      first_words_.push_back(first_word);
+  } else if (command != nullptr) {
+    const Command* const sub = registry.ResolveOriginal(Args(words));
+    if (sub == nullptr && !HasWord(kSubcommandsOfRedis, lower)) return UnknownName();
+    if (sub != nullptr) Set(*sub, allow);
+  }
+  // The account of a Redis's replicas serves ours too.
+  if (const Command* const ours = lower == "psync" ? registry.FindOriginal("replicate") : nullptr)
+    Set(*ours, allow);
+  NoteRule(lower, allow);
+  return {};
+}
+
+bool Selector::AllowsCommand(const Command& command, std::string_view first_word) const {
+  return commands_[command.id] || (command.spec->flags & kNoAuthNeeded) != 0 ||
+         std::any_of(first_words_.begin(), first_words_.end(), [&](const auto& each) {
+           return each.first == command.id && EqualsIgnoreCase(each.second, first_word);
+         });
+}
+
+bool Selector::AllowsKey(std::string_view key, uint8_t use) const {
+  return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [&](const KeyPattern& each) {
+           return (each.use & use) == use && GlobMatch(each.glob, key, false);
+         });
+}
+
+bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
+  return all_channels_ || std::any_of(channels_.begin(), channels_.end(), [&](const auto& glob) {
+           return is_pattern ? glob == channel : GlobMatch(glob, channel, false);
+         });
+}
+
+bool Selector::AllowsNamespace(std::string_view ns) const {
+  if (has_all_namespaces()) return true;
+  return namespaces_ && std::any_of(namespaces_->begin(), namespaces_->end(),
+                                    [ns](const auto& glob) { return GlobMatch(glob, ns, false); });
+}
+
+bool Selector::AllowsAnyNamespace() const {
+  return namespaces_ ? !namespaces_->empty() : all_keys_;
+}
+
+bool Selector::has_all_namespaces() const {
+  return namespaces_ ? namespaces_->size() == 1 && namespaces_->front() == "*" : all_keys_;
+}
+
+bool Selector::AllowsEverything() const {
+  return commands_.all() && all_keys_ && all_channels_ && has_all_namespaces();
+}
+
+std::string Selector::CommandRules() const {
+  std::string rules = from_all_commands_ ? "+@all" : "-@all";
+  for (const std::string& rule : command_rules_) rules.append(" ") += rule;
+  return rules;
+}
+
+std::string Selector::KeyRules() const {
+  if (all_keys_) return "~*";
+  std::vector<std::string> rules;
+  rules.reserve(keys_.size());
+  for (const KeyPattern& each : keys_)
+    rules.push_back((each.use == kReadsKey    ? "%R~"
+                     : each.use == kWritesKey ? "%W~"
+                                              : "~") +
+                    each.glob);
+  return EachWith("", rules);
+}
+
+std::string Selector::ChannelRules() const {
+  return all_channels_ ? "&*" : EachWith("&", channels_);
+}
+
+std::string Selector::NamespaceRules() const {
+  if (!namespaces_) return {};
+  return namespaces_->empty() ? "resetnamespaces" : EachWith(kNamespacePrefix, *namespaces_);
+}
+
+std::string Selector::Rules() const {
+  std::vector<std::string> parts = {KeyRules(), all_channels_ ? "" : "resetchannels",
+                                    ChannelRules(), NamespaceRules(), CommandRules()};
+  std::erase(parts, "");
+  return EachWith("", parts);
+}
+
+}  // namespace cloakroom

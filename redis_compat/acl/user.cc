@@ -1,0 +1,165 @@
+#include "redis_compat/acl/user.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/command_facts.h"
+
+namespace cloakroom {
+namespace {
+
+// The name is part of the name of a setting of the cluster.
+constexpr size_t kUserNameBytesMax = 120;
+constexpr std::string_view kChecksPayloads = "sanitize-payload";
+constexpr std::string_view kSkipsPayloads = "skip-sanitize-payload";
+
+Selector NewSelector(const RuleContext& context) {
+  Selector selector;
+  if (context.all_channels) selector.AllowAllChannels();
+  return selector;
+}
+
+/// Applies a rule that begins with one of > < # !.
+Result<void> ApplyPasswordRule(std::string_view rule, AclUser& user) {
+  const bool is_clear = rule[0] == '>' || rule[0] == '<';
+  const std::string hash = is_clear ? PasswordHash(rule.substr(1)) : std::string(rule.substr(1));
+  if (!IsPasswordHash(hash))
+    return Fail(Code::kInvalid,
+                "The password hash must be exactly 64 characters and contain only lowercase "
+                "hexadecimal characters");
+  std::vector<std::string>& hashes = user.passwords.hashes;
+  if (rule[0] == '<' || rule[0] == '!') {
+    if (std::erase(hashes, hash) != 0) return {};
+    return Fail(Code::kInvalid,
+                "The password you are trying to remove from the user does not exist");
+  }
+  if (std::find(hashes.begin(), hashes.end(), hash) == hashes.end()) hashes.push_back(hash);
+  user.needs_no_password = false;
+  return {};
+}
+
+/// Adds the selector whose rules stand between the parentheses of `rule`.
+Result<void> AddSelector(std::string_view rule, const RuleContext& context, AclUser& user) {
+  Selector selector = NewSelector(context);
+  Result<void> applied;
+  ForEachWord(rule.substr(1, rule.size() - 2), [&](std::string_view each) {
+    // In a line of rules, such a parenthesis would end the selector.
+    if (applied && each.ends_with(')')) applied = Fail(Code::kInvalid, "Syntax error");
+    if (applied) applied = selector.Apply(each, context.registry);
+  });
+  if (applied) user.selectors.push_back(std::move(selector));
+  return applied;
+}
+
+Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUser& user) {
+  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
+  if (rule.empty()) return {};
+  if (std::string_view("><#!").find(rule[0]) != rule.npos) return ApplyPasswordRule(rule, user);
+  if (rule[0] == '(') return AddSelector(rule, context, user);
+  if (is("on") || is("off")) {
+    user.is_on = is("on");
+  } else if (is("nopass") || is("resetpass")) {
+    user.needs_no_password = is("nopass");
+    user.passwords = {};
+  } else if (is(kChecksPayloads) || is(kSkipsPayloads)) {
+    user.payload_flag = is(kChecksPayloads) ? kChecksPayloads : kSkipsPayloads;
+  } else if (is("clearselectors")) {
+    user.selectors.resize(1);
+  } else if (is("reset")) {
+    user = NewUser(context);
+    user.payload_flag = kChecksPayloads;
+  } else {
+    return user.selectors.front().Apply(rule, context.registry);
+  }
+  return {};
+}
+
+}  // namespace
+
+AclUser AclUser::Default(std::string_view password) {
+  AclUser user;
+  user.is_on = true;
+  user.selectors.front() = Selector::All();
+  user.Require(password);
+  return user;
+}
+
+void AclUser::Require(std::string_view password) {
+  needs_no_password = password.empty();
+  passwords = {};
+  if (!password.empty()) passwords.hashes = {PasswordHash(password)};
+}
+
+std::vector<std::string_view> AclUser::Flags() const {
+  std::vector<std::string_view> flags = {is_on ? "on" : "off"};
+  if (needs_no_password) flags.emplace_back("nopass");
+  if (!payload_flag.empty()) flags.push_back(payload_flag);
+  return flags;
+}
+
+std::string AclUser::Rules() const {
+  std::string rules = fmt::format("{}", fmt::join(Flags(), " "));
+  for (const std::string& hash : passwords.hashes) rules += " #" + hash;
+  rules += " " + selectors.front().Rules();
+  for (const Selector& selector : std::span(selectors).subspan(1))
+    rules += " (" + selector.Rules() + ")";
+  return rules;
+}
+
+AclUser NewUser(const RuleContext& context) {
+  AclUser user;
+  user.selectors.front() = NewSelector(context);
+  return user;
+}
+
+Result<void> ApplyRules(std::span<const std::string_view> rules, const RuleContext& context,
+                        AclUser& user, std::string& refused) {
+  for (size_t i = 0; i < rules.size(); ++i) {
+    std::string rule(rules[i]);
+    const size_t first = i;
+    while (rule.starts_with('(') && !rule.ends_with(')')) {
+      if (++i == rules.size()) {
+        refused.clear();
+        return Fail(Code::kInvalid, "Unmatched parenthesis in acl selector starting at '{}'.",
+                    rules[first]);
+      }
+      rule.append(" ") += rules[i];
+    }
+    if (Result<void> applied = ApplyRule(rule, context, user); !applied) {
+      refused = std::move(rule);
+      return applied;
+    }
+  }
+  return {};
+}
+
+Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
+                            std::string& refused) {
+  std::vector<std::string_view> rules;
+  ForEachWord(text, [&rules](std::string_view rule) { rules.push_back(rule); });
+  AclUser user = NewUser(context);
+  TRY_VOID(ApplyRules(rules, context, user, refused));
+  return user;
+}
+
+std::string DescribeRefusal(const Error& error, std::string_view refused) {
+  // A word that is no rule may be the rest of a password with a blank.
+  const bool is_shown = error.message.starts_with("Unknown") ||
+                        error.message.starts_with("Adding") || error.code == Code::kUnavailable;
+  if (is_shown && !refused.starts_with('('))
+    return fmt::format("Error in applying operation '{}': {}", refused, error.message);
+  return error.message;
+}
+
+Result<void> CheckUserName(std::string_view name) {
+  if (!IsOneWord(name))
+    return Fail(Code::kInvalid, "Usernames can't contain spaces or null characters");
+  if (name.empty() || name.size() > kUserNameBytesMax)
+    return Fail(Code::kInvalid, "the name of a user has {} bytes, must be 1 to {}", name.size(),
+                kUserNameBytesMax);
+  return {};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,224 @@
+#include "redis_compat/server/account_keeper.h"
+
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/acl/account_file.h"
+#include "redis_compat/config/config_file.h"
+#include "redis_compat/config/config_text.h"
+#include "store/base/coding.h"
+#include "store/base/log.h"
+#include "store/node/state_file.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kUserSetting = "user:";
+constexpr TimeMs kOfferAgainMs = 1000;
+
+/// Has the id of the cluster and the version of its topology, then sized names and rules.
+StateFile SharedUsersFile(const std::string& directory) {
+  return {.path = directory + "/cluster.users", .magic = "CLOAKUSR"};
+}
+
+std::string SettingOfUser(std::string_view name) { return std::string(kUserSetting) += name; }
+
+}  // namespace
+
+AccountKeeper::AccountKeeper(Accounts& accounts, Dispatcher& dispatcher, const Config& config,
+                             const std::string& directory, Disk* disk,
+                             std::function<void()> changed)
+    : accounts_(accounts),
+      dispatcher_(dispatcher),
+      config_(config),
+      directory_(directory),
+      disk_(disk),
+      changed_(std::move(changed)) {}
+
+RuleContext AccountKeeper::rule_context() const {
+  return {dispatcher_.registry(), config_.settings().new_users_have_channels};
+}
+
+void AccountKeeper::Apply(const AclUsers& changes, const ClientState& self) {
+  accounts_.Change(changes, dispatcher_.pubsub(), self);
+  changed_();
+}
+
+Result<void> AccountKeeper::Start(ClusterControl* cluster) {
+  cluster_ = cluster;
+  TRY(const AclUsers users,
+      config_.settings().acl_file.empty() ? config_.FirstUsers() : ReadFile());
+  Apply(users);
+  if (cluster_ == nullptr) return {};
+  TRY_VOID(LoadShared());
+  FollowCluster();
+  for (const auto& [name, user] : users) {
+    const bool is_own = name != kDefaultUser || config_.users().contains(name) ||
+                        !config_.settings().required_password.empty();
+    if (is_own && IsShared(name) && shared_.find(name)->second != user->Rules())
+      Log(LogLevel::kWarning,
+          "The user {} is as the cluster has it, and not as this node's files say. ACL SETUSER, "
+          "ACL DELUSER and ACL LOAD change it in all nodes",
+          name);
+  }
+  return {};
+}
+
+Result<uint64_t> AccountKeeper::Change(const AclUsers& changes, const ClientState& self) {
+  if (cluster_ == nullptr || cluster_->topology() == nullptr) {
+    Apply(changes, self);
+    return 0;
+  }
+  // Jobs that begin in one turn are one change of the topology.
+  uint64_t job = 0;
+  for (const auto& [name, user] : changes) {
+    TRY(job, cluster_->Set(SettingOfUser(name), user == nullptr ? std::string() : user->Rules()));
+  }
+  return job;
+}
+
+std::optional<Result<void>> AccountKeeper::OutcomeOf(uint64_t job) const {
+  std::optional<Result<void>> outcome = cluster_->OutcomeOf(job);
+  // FollowCluster is called between turns.
+  if (outcome && *outcome && !News(*cluster_->topology()).empty()) return std::nullopt;
+  return outcome;
+}
+
+void AccountKeeper::Require(std::string_view password) {
+  AclUser user = accounts_.default_user();
+  user.Require(password);
+  Apply({{std::string(kDefaultUser), std::make_shared<const AclUser>(std::move(user))}});
+}
+
+// The file
+
+Result<std::string> AccountKeeper::FilePath() const {
+  const std::string& path = config_.settings().acl_file;
+  if (path.empty())
+    return Fail(Code::kUnavailable,
+                "This Redis instance is not configured to use an ACL file. You may want to specify "
+                "users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you "
+                "have a Redis configuration file set) in order to store users in the Redis "
+                "configuration.");
+  return path.starts_with('/') ? path : directory_ + "/" + path;
+}
+
+Result<AclUsers> AccountKeeper::ReadFile() const {
+  TRY(const std::string path, FilePath());
+  const Result<std::string> text = ReadConfigFile(path);
+  if (!text) return Fail(Code::kUnavailable, "Error loading ACLs: {}", text.error().message);
+  std::vector<std::string_view> lines;
+  for (std::string_view rest = *text; !rest.empty();) {
+    const std::string_view line = NextLine(rest);
+    if (const std::string_view fault = EncodingFault(line); !fault.empty())
+      return Fail(Code::kInvalid, "{}:{}: {}", path, lines.size() + 1, fault);
+    lines.push_back(Trimmed(line));
+  }
+  TRY(AclUsers changes, ReadUserLines(lines, path, rule_context()));
+  CompleteUsers(changes, config_.settings().required_password);
+  for (const auto& [name, user] : accounts_.users()) {
+    const auto [at, is_missing] = changes.try_emplace(name);
+    if (!is_missing && at->second->Rules() == user->Rules()) changes.erase(at);
+  }
+  return changes;
+}
+
+Result<void> AccountKeeper::WriteFile() const {
+  TRY(const std::string path, FilePath());
+  std::string text;
+  for (const auto& [name, user] : accounts_.users()) text += UserLine(name, *user) + "\n";
+  return ReplaceFile(path, text);
+}
+
+// The cluster
+
+/// What `topology` says about users, and this node has not taken over yet.
+AccountKeeper::Rules AccountKeeper::News(const Topology& topology) const {
+  Rules news;
+  if (topology.cluster == shared_by_ && topology.version < shared_version_) return news;
+  for (auto at = topology.settings.lower_bound(std::string(kUserSetting));
+       at != topology.settings.end() && at->first.starts_with(kUserSetting); ++at) {
+    const std::string name = at->first.substr(kUserSetting.size());
+    const auto known = shared_.find(name);
+    if (known == shared_.end() || known->second != at->second) news.emplace(name, at->second);
+  }
+  return news;
+}
+
+void AccountKeeper::FollowCluster() {
+  const Topology* const topology = cluster_ == nullptr ? nullptr : cluster_->topology();
+  if (topology == nullptr) return;
+  const Rules news = News(*topology);
+  if (!news.empty()) {
+    shared_by_ = topology->cluster;
+    shared_version_ = topology->version;
+    Learn(news);
+    StoreShared();
+  }
+  Offer(*topology);
+}
+
+void AccountKeeper::Learn(const Rules& rules) {
+  AclUsers changes;
+  for (const auto& [name, text] : rules) {
+    shared_[name] = text;
+    AclUserPtr& change = changes[name];
+    if (text.empty() && name != kDefaultUser) continue;
+    std::string refused;
+    const Result<AclUser> user = UserOfRules(text, {dispatcher_.registry()}, refused);
+    if (!user)
+      Log(LogLevel::kWarning, "The cluster's user {} may do nothing on this node: {}", name,
+          DescribeRefusal(user.error(), refused));
+    change = std::make_shared<const AclUser>(user.value_or(AclUser()));
+  }
+  Apply(changes);
+}
+
+/// A default user who may do everything stays this node's own, with the password of requirepass.
+void AccountKeeper::Offer(const Topology& topology) {
+  const TimeMs now = dispatcher_.shard().steady();
+  if (offered_ms_ != 0 && now - offered_ms_ < kOfferAgainMs) return;
+  for (const auto& [name, user] : accounts_.users()) {
+    const bool is_own =
+        name == kDefaultUser && !IsShared(name) && user->is_on && user->AllowsEverything();
+    if (is_own || topology.settings.contains(SettingOfUser(name))) continue;
+    cluster_->Offer(SettingOfUser(name), user->Rules());
+    offered_ms_ = now;
+  }
+}
+
+Result<void> AccountKeeper::LoadShared() {
+  if (disk_ == nullptr) return {};
+  const StateFile file = SharedUsersFile(directory_);
+  TRY(const std::optional<std::string> kept, file.Load(*disk_));
+  if (!kept) return {};
+  ByteReader in(*kept);
+  shared_by_ = in.Int<ClusterId>();
+  shared_version_ = in.Varint();
+  Rules rules;
+  while (in.ok() && in.left() > 0) {
+    const std::string name(in.Sized());
+    rules[name] = in.Sized();
+  }
+  if (!in.ok()) return Fail(Code::kDamaged, "{} is not what was written", file.path);
+  Learn(rules);
+  return {};
+}
+
+void AccountKeeper::StoreShared() {
+  if (disk_ == nullptr) return;
+  std::string bytes;
+  AppendInt(bytes, shared_by_);
+  AppendVarint(bytes, shared_version_);
+  for (const auto& [name, rules] : shared_) {
+    AppendSized(bytes, name);
+    AppendSized(bytes, rules);
+  }
+  if (const Result<void> saved = SharedUsersFile(directory_).SaveNow(*disk_, bytes); !saved)
+    Log(LogLevel::kWarning, "The users of the cluster could not be kept for the next start: {}",
+        saved.error().message);
+}
+
+}  // namespace cloakroom
