@@ -1,0 +1,77 @@
+"""Users are the same in all nodes of a cluster, and hold for commands that a node passes on."""
+
+import pathlib
+import unittest
+
+from clusters import Node, ShardsCase, nodes_of, shard_of
+from on_disk import wait_for
+from resp import Connection
+
+
+class ClusterAccountsTest(ShardsCase):
+    def log_in(self, node: Node, user: str) -> Connection:
+        client = self.connect(node)
+        wait_for(lambda: client.raw("AUTH", user, "pw") == b"+OK\r\n")
+        return client
+
+    def test_rights_hold_in_all_shards(self) -> None:
+        nodes = self.grow(4, 1)
+        replica = nodes_of(nodes, shard_of(nodes[0]))[1]
+        replica.call("ACL", "SETUSER", "shop", "on", ">pw", "+@session", "ns:shop", "+eval", "+set",
+                     "+mget", "+multi", "+exec", "~shop:*")
+        admin = self.connect(nodes[0])
+        foreign = [admin.call("SESSION.CREATE", "bank", f"user {i}")[1] for i in range(8)]
+        for node in nodes:
+            shop = self.log_in(node, "shop")
+            for i, token in enumerate(foreign):
+                visitor = shop.call("SESSION.ANON", "shop")[1]
+                own = shop.call("SESSION.ROTATE", visitor, "USER", f"user {i}")[1]
+                self.assertIsNotNone(shop.call("SESSION.GET", own))
+                self.assertIsNone(shop.call("SESSION.GET", token))
+                self.assertRegex(shop.raw("SESSION.ROTATE", token, "USER", "eve"), b"^-NOSESSION")
+                self.assertEqual(shop.call("SET", f"shop:{i}", 1), b"OK")
+                self.assertIn(b"can't run", shop.raw(
+                    "EVAL", "return redis.call('del', KEYS[1])", 1, f"shop:{i}"))
+                shop.call("MULTI")
+                shop.call("SESSION.GET", token)
+                self.assertEqual(shop.call("EXEC"), [None])
+            self.assertEqual(shop.call("SESSION.DESTROY", *foreign), 0)
+            self.assertEqual(shop.call("SESSION.NAMESPACES"), [b"shop"])
+            self.assertEqual(shop.call("MGET", *(f"shop:{i}" for i in range(8))), [b"1"] * 8)
+            self.assertRegex(shop.raw("MGET", "shop:1", "bank:1"), b"^-NOPERM")
+            self.assertEqual(shop.call("AUTH", "default", "any"), b"OK")
+            self.assertTrue(all(shop.call("SESSION.GET", token) for token in foreign))
+        clients = [self.log_in(node, "shop") for node in nodes]
+        self.assertEqual(admin.call("ACL", "DELUSER", "shop"), 1)
+        self.assertTrue(all(client.at_end() for client in clients))
+
+    def test_users_outlast_their_nodes(self) -> None:
+        nodes = self.form(3)
+        nodes[1].kill()
+        nodes[2].call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")
+        admin = self.log_in(nodes[0], "admin")
+        admin.call("ACL", "SETUSER", "gone", "on", ">pw")
+        admin.call("ACL", "DELUSER", "gone")
+        admin.call("ACL", "SETUSER", "default", "off")
+
+        # Of the users of its file, the node brings only those that the cluster has never had.
+        users = pathlib.Path(nodes[1].folder) / "users.acl"
+        users.write_text("user gone on >pw\nuser new on >pw +ping\nuser admin on >other\n")
+        nodes[1].start("--aclfile", str(users))
+        self.log_in(nodes[0], "new")
+        listed = admin.call("ACL", "LIST")
+        self.assertEqual([line.split()[1] for line in listed], [b"admin", b"default", b"new"])
+        late = self.log_in(nodes[1], "admin")
+        wait_for(lambda: late.call("ACL", "LIST") == listed)
+        self.assertEqual(late.call("SET", "a", 1), b"OK")
+
+        # A node that reaches no other one is not open to all.
+        for node in nodes:
+            node.kill()
+        nodes[0].start()
+        self.assertRegex(self.connect(nodes[0]).raw("PING"), b"^-NOAUTH")
+        self.assertEqual(self.log_in(nodes[0], "admin").call("ACL", "LIST"), listed)
+
+
+if __name__ == "__main__":
+    unittest.main()
