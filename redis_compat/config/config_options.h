@@ -36,8 +36,7 @@ enum OptionFlag : uint32_t {
   kProtected = 1 << 1,    // CONFIG SET refuses it, because it could give access to files
   kOnlyDefault = 1 << 2,  // CONFIG SET refuses other values than the default; files cannot set them
   kFixed = 1 << 3,        // CONFIG SET accepts only the current value
-  kProtection = 1 << 4,   // with kOnlyDefault: another value in a file prevents the start
-  kNoEffect = 1 << 5,     // the value is only stored and shown
+  kNoEffect = 1 << 4,     // the value is only stored and shown
 };
 
 /// A parsed value: its canonical text, and its meaning.

@@ -168,17 +168,11 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
          fmt::format("{} '{}' is taken as '{}'", words[0], words[1], *substitute));
     return {};
   }
-  refusals_.erase(&option);
   Result<void> done = config_.Direct(words);
   if (!done && done.error().code == Code::kUnavailable && (option.flags & kOnlyDefault) != 0) {
-    if ((option.flags & kProtection) != 0) {
-      done.error().message += ". The server does not start without protection that is asked for";
-      refusals_.emplace(&option, At(line_, done.error()));
-    } else {
-      Note(line_, LogLevel::kWarning,
-           fmt::format("{} '{}' has no effect: the server behaves as with '{}'", words[0],
-                       fmt::join(words.subspan(1), " "), option.default_text));
-    }
+    Note(line_, LogLevel::kWarning,
+         fmt::format("{} '{}' has no effect: the server behaves as with '{}'", words[0],
+                     fmt::join(words.subspan(1), " "), option.default_text));
     return {};
   }
   if (done && (option.flags & kOnlyDefault) != 0)
@@ -270,12 +264,6 @@ Result<void> ConfigReader::ReadUsers() {
 
 Result<std::vector<ConfigReader::Remark>> ConfigReader::Finish() {
   if (needs_module_ && !loads_module_) return tl::unexpected(*needs_module_);
-  if (!refusals_.empty()) {
-    std::vector<std::string_view> all;
-    all.reserve(refusals_.size());
-    for (const auto& [option, error] : refusals_) all.push_back(error.message);
-    return Fail(Code::kUnavailable, "{}", fmt::join(all, "\n"));
-  }
   TRY_VOID(ReadUsers());
   if (replicate_renamed_ && config_.settings().cluster.enabled)
     return tl::unexpected(

@@ -43,7 +43,7 @@ class ConfigReader {
 
   /// Checks what a later line could have mended. Called after the last file.
   ///   returns  a remark for each option that is not followed as it is written
-  ///   errors   kUnavailable  an option asks for protection that is missing
+  ///   errors   kUnavailable  a line asks for protection that is missing
   [[nodiscard]] Result<std::vector<Remark>> Finish();
 
  private:
@@ -79,8 +79,7 @@ class ConfigReader {
   std::set<std::string> remarked_;  // the texts of `remarks_` without their places
 
   // What Finish checks.
-  std::map<const Option*, Error> refusals_;  // of the last line of each option
-  std::optional<Error> needs_module_;        // of the first option with the name of a module
+  std::optional<Error> needs_module_;  // of the first option with the name of a module
   bool loads_module_ = false;
   std::map<std::string, UserLine> user_lines_;  // the last one of each user
   int part_ = 0;                                // changes wherever a file begins or goes on

@@ -38,7 +38,8 @@ class Clients {
           const Replication* replication, ServerTls* tls)
       : turn_(turn),
         dispatcher_(dispatcher),
-        settings_(settings), accounts_(accounts),
+        settings_(settings),
+        accounts_(accounts),
         replication_(replication),
         tls_(tls) {}
   ~Clients();

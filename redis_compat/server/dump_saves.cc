@@ -30,13 +30,13 @@ std::string DumpSaves::Path() const {
 }
 
 Result<void> DumpSaves::CheckName() const {
-  constexpr std::string_view kOwnFiles[] = {"clock",      "cloakroom.lock",   "login.key",
-                                            "replaced",   "cluster.users",    "topology.0",
-                                            "topology.1", "replication.state"};
+  constexpr std::string_view kStateFileNames[] = {"clock",      "cloakroom.lock",   "login.key",
+                                                  "replaced",   "cluster.users",    "topology.0",
+                                                  "topology.1", "replication.state"};
   const std::string& name = settings_.dump_file;
-  const bool is_own =
-      std::find(std::begin(kOwnFiles), std::end(kOwnFiles), name) != std::end(kOwnFiles) ||
-      Persistence::IsOwnName(name);
+  const bool is_own = std::find(std::begin(kStateFileNames), std::end(kStateFileNames), name) !=
+                          std::end(kStateFileNames) ||
+                      Persistence::IsOwnName(name);
   if (!is_own) return {};
   return Fail(Code::kInvalid, "dbfilename cannot be '{}': the server itself uses such names", name);
 }
