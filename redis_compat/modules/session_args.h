@@ -89,6 +89,9 @@ struct SessionOptions {
 ///   precondition  the client has `rights`
 void ConfineToken(const CommandContext& ctx, ShownToken& token);
 
+/// Checks that the client may run CONFIG SET. An application must not raise its own quota.
+[[nodiscard]] Result<void> CheckMayChangeQuota(const CommandContext& ctx);
+
 /// args[i] as a token, which must belong to `ns` if that is not empty. Uses the session key that
 /// the turn has computed, if there is one.
 [[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,

@@ -180,9 +180,10 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
       items.push_back(name);
       items.push_back(args[i + 1]);
     }
-    const bool had_quota = policy.quota.any();
+    const SessionQuota old_quota = policy.quota;
     TRY_VOID(SetPolicyItems(policy, items));
-    if (policy.quota.any() && !had_quota) TRY_VOID(CheckNodesKnowQuotas(ctx));
+    if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
+    if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.dispatcher.shard().has_journal())
       return Fail(

@@ -56,6 +56,9 @@ class FourAccountsTest(AccountsCase):
                       ("SCAN",), ("REVOKE", "ana", "ALL"), ("REVOKEALL",), ("POLICY",), ("STATS",)):
             self.assert_refused(shop, "SESSION." + words[0], "bank", *words[1:])
         self.assert_refused(shop, "SESSION.STATS")
+        self.admin.call("SESSION.POLICY", "shop", "SET", "max-sessions", 100)
+        self.assert_refused(shop, "SESSION.POLICY", "shop", "SET", "max-sessions", 0)
+        shop.call("SESSION.POLICY", "shop", "SET", "idle", 600)
 
     def test_a_foreign_token_is_an_unknown_one(self) -> None:
         shop = self.users["shop"]
