@@ -30,7 +30,7 @@ class AccountsCase(unittest.TestCase):
         return client
 
     def assert_refused(self, client: Connection, *words: str | int | bytes) -> None:
-        self.assertRegex(client.raw(*words), b"^-NOPERM", words)
+        self.assertRegex(client.raw(*words), b"^-(EXECABORT .*: )?NOPERM", words)
 
 
 class FourAccountsTest(AccountsCase):
