@@ -69,7 +69,7 @@ void Client::OnConnected(uv_connect_t* request, int status) {
   uv_read_start(&self.handle_.stream, OnAllocate, OnRead);
   const Endpoint& endpoint = *self.endpoint_;
   self.connected_ = true;
-  if (endpoint.tls) self.tls_.Begin(*endpoint.tls, endpoint.host, endpoint.resumes);
+  if (endpoint.tls) self.tls_.Begin(*endpoint.tls, endpoint.host, endpoint.tls_habits);
   self.Flush();
   if (!self.active_ && !self.authenticating_ && !endpoint.tls) self.NotifyOwner();
 }

@@ -22,7 +22,7 @@ struct Endpoint {
   std::string unix_path;          // not empty: connect there instead
   std::string auth;               // password, or "user password"; empty: none
   std::optional<TlsContext> tls;  // nothing: in the clear
-  bool resumes = false;           // a new connection offers the TLS session of the one before
+  TlsHabits tls_habits;
 };
 
 /// The read buffer that all clients of a run share. The run has one thread, which reads one client

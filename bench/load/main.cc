@@ -114,7 +114,7 @@ Result<StageResult> Measure(const Options& options) {
       .server = options.server,
       .progress = options.progress || (!options.quiet && isatty(STDERR_FILENO) != 0)};
   if (options.tls) {
-    TRY(setup.endpoint.tls, LoadTls(options.tls_paths));
+    TRY(setup.endpoint.tls, LoadTls(options.tls_paths, options.endpoint.tls_habits));
   }
   TRY_VOID(Prepare(options, setup, pair, context));
   if (options.preload_only) return StageResult();

@@ -63,10 +63,13 @@ void AddTargetOptions(CLI::App& app, Options& options) {
       ->needs(tls)
       ->needs(key);
   key->needs("--cert");
+  app.add_option("--group", options.endpoint.tls_habits.group,
+                 "Group of the key exchange, such as X25519 (default: as the system prefers)")
+      ->needs(tls);
   auto* const reconnect =
       app.add_flag("--reconnect", options.reconnect,
                    "A new connection for each request, as PHP makes without persistent ones");
-  app.add_flag("--resume", options.endpoint.resumes,
+  app.add_flag("--resume", options.endpoint.tls_habits.resumes,
                "A new connection resumes the TLS session of the one before")
       ->needs(tls)
       ->needs(reconnect);

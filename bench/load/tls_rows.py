@@ -50,13 +50,13 @@ def command_row(pipeline: int, requests: int) -> Row:
                [Goal("cpu_us", "ratio", 0.8, "server CPU a command, to Valkey", "valkey")], NOTE)
 
 
-def connection_row(name: str, how: str, mutual: bool, *more: str) -> Row:
+def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "X25519") -> Row:
     def run(context: Context) -> typing.Any:
         return measure(context, mutual, "--clients", CONNECTING_CLIENTS, "--reconnect", *more,
-                       *amount(context, 2000))
+                       "--group", group, *amount(context, 2000))
 
-    return Row(name, f"a new connection with TLS 1.3 for each GET, RSA of 2048 bits, {how}", run,
-               CONNECTION_METRICS,
+    return Row(name, f"a new connection with TLS 1.3 for each GET, RSA-2048, {group}, {how}",
+               run, CONNECTION_METRICS,
                [Goal("cpu_us", "ratio", 1.0, "server CPU a connection, to Valkey", "valkey")], NOTE)
 
 
@@ -69,4 +69,5 @@ ROWS = [
                    "--resume"),
     connection_row("tls-resume-mutual", "resumed sessions of clients with certificates", True,
                    "--resume"),
+    connection_row("tls-connect-p384", "clients without certificates", False, group="P-384"),
 ]

@@ -24,25 +24,32 @@ Result<TlsInput> ReadPem(std::string_view option, const std::string& path) {
 
 }  // namespace
 
-Result<TlsContext> LoadTls(const TlsPaths& paths) {
+Result<TlsContext> LoadTls(const TlsPaths& paths, const TlsHabits& habits) {
   CertificateOptions options;
   TRY(options.authorities, ReadPem("--cacert", paths.authority));
   TRY(options.certificate, ReadPem("--cert", paths.certificate));
   TRY(options.key, ReadPem("--key", paths.key));
-  return TlsContext::OfClient(options);
+  TRY(TlsContext context, TlsContext::OfClient(options));
+  const std::unique_ptr<SSL, decltype(&SSL_free)> trial(context.NewConnection("localhost"),
+                                                        SSL_free);
+  if (!habits.group.empty() && SSL_set1_groups_list(trial.get(), habits.group.c_str()) != 1)
+    return Fail(Code::kInvalid, "--group: OpenSSL does not know '{}'", habits.group);
+  return context;
 }
 
 void TlsSession::Free::operator()(SSL* connection) const { SSL_free(connection); }
 void TlsSession::Free::operator()(SSL_SESSION* session) const { SSL_SESSION_free(session); }
 
-void TlsSession::Begin(const TlsContext& context, const std::string& host, bool resumes) {
+void TlsSession::Begin(const TlsContext& context, const std::string& host,
+                       const TlsHabits& habits) {
   std::unique_ptr<SSL_SESSION, Free> earlier;
-  if (resumes && connection_ != nullptr) {
+  if (habits.resumes && connection_ != nullptr) {
     earlier.reset(SSL_get1_session(connection_.get()));
     SSL_set_shutdown(connection_.get(), SSL_SENT_SHUTDOWN);  // otherwise OpenSSL forgets it
   }
   connection_.reset(context.NewConnection(host));
   if (earlier != nullptr) SSL_set_session(connection_.get(), earlier.get());
+  if (!habits.group.empty()) SSL_set1_groups_list(connection_.get(), habits.group.c_str());
   received_ = BIO_new(BIO_s_mem());
   unsent_ = BIO_new(BIO_s_mem());
   SSL_set_bio(connection_.get(), received_, unsent_);

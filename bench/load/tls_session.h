@@ -19,15 +19,21 @@ struct TlsPaths {
   std::string key;
 };
 
+/// How each connection of a run begins.
+struct TlsHabits {
+  bool resumes = false;  // it offers the session of the connection before
+  std::string group;     // of its key exchange, such as X25519; empty: as the system prefers
+};
+
 /// The settings of all connections of a run.
 ///   errors  kInvalid  names the option, the file and the cause
-[[nodiscard]] Result<TlsContext> LoadTls(const TlsPaths& paths);
+[[nodiscard]] Result<TlsContext> LoadTls(const TlsPaths& paths, const TlsHabits& habits);
 
 /// The TLS of one client, between its plain bytes and those of its socket.
 class TlsSession {
  public:
-  /// Begins a connection. With `resumes`, it offers the session of the connection before.
-  void Begin(const TlsContext& context, const std::string& host, bool resumes);
+  /// Begins a connection, in place of the one before.
+  void Begin(const TlsContext& context, const std::string& host, const TlsHabits& habits);
   /// Whether the handshake has ended.
   [[nodiscard]] bool open() const;
 

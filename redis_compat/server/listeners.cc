@@ -33,7 +33,9 @@ bool IsOfThisMachine(std::string_view host) {
 /// Names and addresses that are not plainly this machine's own count as others.
 void WarnWithoutPassword(const Settings& settings) {
   if (MainPortOf(settings) == 0) return;
-  if (settings.port == 0 && settings.tls.auth_clients == TlsSettings::AuthClients::kYes) return;
+  const bool needs_certificate =
+      HasOnlyTls(settings) && settings.tls.auth_clients == TlsSettings::AuthClients::kYes;
+  if (needs_certificate && !settings.protected_mode) return;
   std::string open;
   for (std::string_view host : settings.bind) {
     if (host.starts_with('-')) host.remove_prefix(1);

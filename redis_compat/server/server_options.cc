@@ -200,7 +200,8 @@ Replication::Options Server::ReplicationOptions() const {
   options.password_mark = PasswordMark(accounts_.default_user().passwords.hashes);
   if (!accounts_.default_user().is_on) options.password_mark = kSeveralPasswords;
   options.host = now.announce_host;
-  options.port = now.announce_port != 0 ? now.announce_port : ReplicationPortOf(now);
+  const uint16_t own_port = cluster_ == nullptr ? ReplicationPortOf(now) : MainPortOf(now);
+  options.port = now.announce_port != 0 ? now.announce_port : own_port;
   options.backlog_bytes_max = now.backlog_bytes_max;
   options.timeout_ms = TimeMs{now.replication_timeout_s} * 1000;
   options.apply_delay_ms = TimeMs{now.apply_delay_s} * 1000;

@@ -1,4 +1,4 @@
 cloakroom_library(tls
-  SOURCES certificates.cc shared_keys.cc tls_context.cc tls_error.cc tls_layer.cc tls_network.cc
-          tls_stream.cc tls_wire.cc
+  SOURCES certificates.cc session_cache.cc shared_keys.cc tls_context.cc tls_error.cc tls_layer.cc
+          tls_network.cc tls_stream.cc tls_wire.cc
   DEPS env PkgConfig::SSL)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "store/base/check.h"
+#include "store/tls/session_cache.h"
 
 namespace cloakroom {
 namespace {
@@ -179,8 +180,7 @@ void InstallSessions(SSL_CTX* settings, const CertificateOptions& options) {
     SSL_CTX_set_options(settings, SSL_OP_NO_TICKET);
     return;
   }
-  SSL_CTX_set_session_cache_mode(settings, SSL_SESS_CACHE_SERVER);
-  SSL_CTX_sess_set_cache_size(settings, options.sessions_max);
+  SessionCache::Install(settings, options.sessions_max);
   SSL_CTX_set_timeout(settings, options.session_s);
 }
 

@@ -110,7 +110,7 @@ void TlsStream::Ended() {
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || context_.has_keys())
     return Break("the connection was cut: it has no TLS end");
-  ended_ = true;
+  ended_ = cut_ = true;
   events_->Ended();
 }
 
@@ -154,40 +154,50 @@ void TlsStream::Open(const TlsPeer& peer) {
 
 /// Hands the user what can be decrypted, as far as it is wanted.
 void TlsStream::Deliver() {
-  while (state_ == State::kOpen && reading_ && !ended_ && Decrypt()) {
+  while (state_ == State::kOpen && reading_ && !ended_ && has_input()) {
     const std::span<char> space = events_->ReadSpace();
     if (space.empty() || state_ != State::kOpen) return;
-    size_t size_bytes = 0;
-    if (tls_ == nullptr)
-      size_bytes = wire_.Take(space);
-    else if (SSL_read_ex(tls_.get(), space.data(), space.size(), &size_bytes) != 1)
-      return Break(TakeTlsError(tls_.get()));
+    const size_t size_bytes = tls_ == nullptr ? wire_.Take(space) : Decrypt(space);
+    if (size_bytes == 0) return;
     events_->Received(size_bytes);
   }
 }
 
-/// Whether there are decrypted bytes. Decrypts the next record if necessary. So ReadSpace is only
-/// called for bytes that exist.
-bool TlsStream::Decrypt() {
-  if (tls_ == nullptr) return wire_.has_input();
-  if (SSL_pending(tls_.get()) > 0) return true;
-  if (!wire_.has_input()) return false;
+/// Returns how many bytes of the next record are in `space`. 0: the record is not whole, or the
+/// stream has ended or is broken.
+///
+/// OpenSSL wipes each byte that it hands out. When it frees its buffer, it would wipe all 16 KiB
+/// again, which costs more than decrypting a request. So the buffer is freed here.
+size_t TlsStream::Decrypt(std::span<char> space) {
+  SSL* const tls = tls_.get();
   ForgetErrors();
-  char first = 0;
-  const int result = SSL_peek(tls_.get(), &first, 1);
-  const int error = SSL_get_error(tls_.get(), result);
-  wire_.Flush();  // an answer of TLS itself, such as an alert
-  if (error == SSL_ERROR_NONE) return true;
-  if (error == SSL_ERROR_WANT_READ) return false;
+  size_t size_bytes = 0;
+  SSL_clear_mode(tls, SSL_MODE_RELEASE_BUFFERS);
+  const int result = SSL_read_ex(tls, space.data(), space.size(), &size_bytes);
+  SSL_set_mode(tls, SSL_MODE_RELEASE_BUFFERS);
+  if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert
+  has_decrypted_ = result == 1 && size_bytes == space.size() && SSL_pending(tls) > 0;
+  if (result != 1) {
+    EndDecrypting(SSL_get_error(tls, result));
+    return 0;
+  }
+  if (!has_decrypted_) {
+    SSL_clear_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
+    SSL_free_buffers(tls);
+    SSL_set_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
+  }
+  return size_bytes;
+}
+
+void TlsStream::EndDecrypting(int error) {
+  if (error == SSL_ERROR_WANT_READ) return;
   if (error == SSL_ERROR_ZERO_RETURN) {
     ended_ = true;
-    events_->Ended();
-  } else {
-    const std::string reason = TakeTlsError(tls_.get());
-    if (context_.has_keys()) Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, reason);
-    Break(reason);
+    return events_->Ended();
   }
-  return false;
+  const std::string reason = TakeTlsError(tls_.get());
+  if (context_.has_keys()) Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, reason);
+  Break(reason);
 }
 
 void TlsStream::StartReading() {
@@ -203,7 +213,7 @@ void TlsStream::StopReading() {
 /// Nothing more is received while there are bytes that the user has not taken.
 void TlsStream::SetPlainReading() {
   const bool wanted = state_ == State::kOpen && reading_ && !ended_;
-  const bool waiting = wire_.has_input() || (tls_ != nullptr && SSL_pending(tls_.get()) > 0);
+  const bool waiting = has_input();
   if (wanted && waiting) layer_.Later(*this);
   const bool taken = wire_.output_bytes() <= kUnsentMax;
   const bool reading = opening() || (wanted && !waiting && taken);
@@ -323,7 +333,8 @@ void TlsStream::Break(const std::string& reason) {
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
-  if (whole && tls_ != nullptr) {
+  // A peer that has not told its own end does not wait for this one, and has mostly gone.
+  if (whole && !cut_ && tls_ != nullptr) {
     ForgetErrors();
     SSL_shutdown(tls_.get());
     ForgetErrors();

@@ -66,7 +66,9 @@ class TlsStream final : public Stream, private StreamEvents {
   void Handshake();
   void Open(const TlsPeer& peer);
   void Deliver();
-  [[nodiscard]] bool Decrypt();
+  [[nodiscard]] bool has_input() const { return has_decrypted_ || wire_.has_input(); }
+  [[nodiscard]] size_t Decrypt(std::span<char> space);
+  void EndDecrypting(int error);
   [[nodiscard]] bool Encrypt(std::string_view bytes);
   void EncryptPart();
   void WriteOn();
@@ -96,9 +98,11 @@ class TlsStream final : public Stream, private StreamEvents {
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;
-  bool writing_ = false;  // Written is yet to be told
-  bool ended_ = false;    // by the peer
-  bool heard_ = false;    // the peer has sent a byte
+  bool writing_ = false;        // Written is yet to be told
+  bool ended_ = false;          // by the peer
+  bool cut_ = false;            // the peer has ended without saying so in TLS
+  bool has_decrypted_ = false;  // OpenSSL has the rest of a record
+  bool heard_ = false;          // the peer has sent a byte
 };
 
 }  // namespace cloakroom
