@@ -1,6 +1,8 @@
 #include "redis_compat/server/clients.h"
 
 #include <algorithm>
+#include <span>
+#include <string>
 #include <utility>
 
 #include "redis_compat/server/file_limit.h"
@@ -67,7 +69,19 @@ void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
   if (denied) turn_.RefuseConnection(connection, kProtectedMode);  // sent after the handshake
 }
 
-void Clients::Secured(uint64_t /*id*/, const TlsPeer& /*peer*/) {}
+/// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
+void Clients::Secured(uint64_t id, const TlsPeer& peer) {
+  std::span<const std::string> names;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kUri) names = peer.uris;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kCommonName && !peer.common_name.empty())
+    names = {&peer.common_name, 1};
+  const auto found = connections_.find(id);
+  if (names.empty() || found == connections_.end()) return;
+  ClientState& client = found->second->client;
+  for (const std::string& name : names)
+    if (accounts_.LogIn(client, name)) return;
+  accounts_.LogDenial(client, DenialReason::kAuth, "tls-cert", names.back(), CheckedAt::kArrival);
+}
 
 Connection& Clients::Add(StreamPtr stream) {
   const uint64_t id = TakeId();

@@ -34,7 +34,7 @@ namespace cloakroom {
 class Clients {
  public:
   /// `replication` and `tls` are nullptr if the server has none.
-  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings, const Accounts& accounts,
+  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings, Accounts& accounts,
           const Replication* replication, ServerTls* tls)
       : turn_(turn),
         dispatcher_(dispatcher),
@@ -90,7 +90,7 @@ class Clients {
   Turn& turn_;
   Dispatcher& dispatcher_;
   const Settings& settings_;
-  const Accounts& accounts_;
+  Accounts& accounts_;
   const Replication* const replication_;
   ServerTls* const tls_;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by id, so the oldest is first

@@ -110,7 +110,7 @@ void TlsStream::Ended() {
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || context_.has_keys())
     return Break("the connection was cut: it has no TLS end");
-  ended_ = cut_ = true;
+  ended_ = true;
   events_->Ended();
 }
 
@@ -333,8 +333,7 @@ void TlsStream::Break(const std::string& reason) {
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
-  // A peer that has not told its own end does not wait for this one, and has mostly gone.
-  if (whole && !cut_ && tls_ != nullptr) {
+  if (whole && tls_ != nullptr) {
     ForgetErrors();
     SSL_shutdown(tls_.get());
     ForgetErrors();

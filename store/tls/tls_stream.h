@@ -100,7 +100,6 @@ class TlsStream final : public Stream, private StreamEvents {
   bool reading_ = false;
   bool writing_ = false;        // Written is yet to be told
   bool ended_ = false;          // by the peer
-  bool cut_ = false;            // the peer has ended without saying so in TLS
   bool has_decrypted_ = false;  // OpenSSL has the rest of a record
   bool heard_ = false;          // the peer has sent a byte
 };

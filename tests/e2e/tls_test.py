@@ -56,6 +56,31 @@ class Clients(ClientsCase):
         self.assertRegex(server.log(), r"No TLS with 127.0.0.1:\d+: the peer has shown no certif")
         self.assertEqual(server.log().count("No TLS"), 1, "anybody could fill the log")
 
+    def test_a_certificate_names_its_user(self) -> None:
+        server = self.start("--requirepass", "secret")
+        admin = self.connect(server)
+        admin.call("AUTH", "secret")
+        for user in ("shop", "spiffe://a/blog"):
+            admin.call("ACL", "SETUSER", user, "on", "+acl|whoami")
+        context = self.ca.context(self.ca.sign("shop", "URI:spiffe://a/gone,URI:spiffe://a/blog"))
+
+        def user_of(client: Connection) -> str:
+            return str(client.raw("ACL", "WHOAMI").decode().split()[1])
+        for field, user in (("off", "Authentication"), ("URI", "spiffe://a/blog"), ("CN", "shop")):
+            admin.call("CONFIG", "SET", "tls-auth-clients-user", field)
+            first = self.connect(server, tls=context)
+            self.assertEqual(user_of(first), user)
+            resumed = self.connect(server, tls=context, session=first.socket.session)
+            self.assertEqual((user_of(resumed), resumed.socket.session_reused), (user, True))
+        self.assertRaisesRegex(ReplyError, "NOPERM", resumed.call, "GET", "k")
+        admin.call("ACL", "SETUSER", "shop", "off")
+        again = self.connect(server, tls=context, session=resumed.socket.session)
+        self.assertRaisesRegex(ReplyError, "NOAUTH", again.call, "PING")
+        self.assertLessEqual({b"tls-cert", b"shop"}, set(admin.call("ACL", "LOG", 1)[0]))
+        admin.call("CONFIG", "SET", "tls-auth-clients", "no")
+        unchecked = self.connect(server, tls=self.ca.context(self.stranger.sign("default")))
+        self.assertRaisesRegex(ReplyError, "NOAUTH", unchecked.call, "PING")
+
     def test_long_requests_and_replies_arrive_whole(self) -> None:
         server = self.start()
         value = os.urandom(3 << 20)
