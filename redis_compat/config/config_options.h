@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/config/settings.h"
+#include "store/base/memory_size.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -73,9 +74,5 @@ struct Option {
 [[nodiscard]] Result<OptionValue> ReadOptionValue(const Option& option,
                                                   std::span<const std::string> words,
                                                   const OptionValue& current);
-
-/// Parses a size such as "64mb", which is 67108864. Returns false if the text is wrong or the
-/// number too large.
-[[nodiscard]] bool ParseMemory(std::string_view text, int64_t& bytes);
 
 }  // namespace cloakroom

@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-bool ParseMemorySize(std::string_view text, int64_t& bytes) {
+bool ParseMemory(std::string_view text, int64_t& bytes) {
   const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
   constexpr std::pair<std::string_view, int64_t> kUnits[] = {
       {"", 1},

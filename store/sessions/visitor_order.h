@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <tuple>
 
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
@@ -21,7 +22,9 @@ class VisitorOrder {
     uint32_t ns = 0;
     TimeMs used = 0;  // the session was last used then, or later
     uint64_t serial = 0;
-    friend auto operator<=>(const Place&, const Place&) = default;
+    friend bool operator<(const Place& a, const Place& b) {
+      return std::tie(a.ns, a.used, a.serial) < std::tie(b.ns, b.used, b.serial);
+    }
   };
   struct Visitor {
     Place place;

@@ -176,7 +176,7 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
     if (item.name != lower) continue;
     int64_t number = 0;
     if (item.name == kMaxMemory) {
-      if (!ParseMemorySize(value, number))
+      if (!ParseMemory(value, number))
         return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, 0 to {}",
                     item.name, item.max);
     } else if (!ParseInteger(value, number)) {
