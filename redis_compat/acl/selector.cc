@@ -146,12 +146,14 @@ void Selector::Set(const Command& command, bool allow) {
   for (const auto& sub : command.subcommands) commands_[sub->id] = allow;
 }
 
-/// Appends a rule, and drops the earlier ones that it overrules wholly.
+/// Appends a rule, and drops the earlier ones that it overrules wholly. A rule that only repeats
+/// +@all or -@all is left out.
 void Selector::NoteRule(const std::string& name, bool allow) {
   std::erase_if(command_rules_, [&name](std::string_view rule) {
     rule.remove_prefix(1);
     return rule == name || rule.starts_with(name + "|");
   });
+  if (command_rules_.empty() && allow == from_all_commands_) return;
   command_rules_.push_back((allow ? "+" : "-") + name);
 }
 
