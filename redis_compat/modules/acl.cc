@@ -80,7 +80,8 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
   return done ? reply.Integer(ctx.client.awaited_count) : Result<void>();
 }
 
-/// ACL LOAD -> OK. A wrong line changes nothing.
+/// ACL LOAD -> OK. A wrong line changes nothing. As in Redis 7, the clients of all users but the
+/// default one must log in again.
 Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const auto plan = [&ctx] {
     Result<AclUsers> changes = ctx.server.ReadUserFile();
@@ -91,7 +92,13 @@ Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return changes;
   };
   TRY(const bool done, ChangeUsers(ctx, plan));
-  return done ? reply.Ok() : Result<void>();
+  if (!done) return {};
+  for (const auto& [name, user] : ctx.server.accounts().users()) {
+    ClientFilter filter;
+    filter.user = name;
+    if (name != kDefaultUser) ctx.server.KillClients(filter, ctx.client);
+  }
+  return reply.Ok();
 }
 
 /// ACL SAVE -> OK.

@@ -154,8 +154,8 @@ class FilesTest(AccountsCase):
             self.assertEqual(ana.call("PING"), b"PONG")
             self.file.write_text("user ana on >pw +get\n")
             admin.call("ACL", "LOAD")
-            self.assert_refused(ana, "PING")
-            self.assertTrue(ben.at_end())
+            self.assertTrue(ana.at_end() and ben.at_end())
+            self.assert_refused(self.connect(server, "ana", "pw"), "PING")
 
     def test_a_wrong_file_prevents_the_start(self) -> None:
         for content, said in ((None, "users.acl"), (b"\nuser ana >hunter2 x\n", "users.acl:2"),
