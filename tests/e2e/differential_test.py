@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Sends the same seeded random commands to cloakroom-server and to redis-server and compares the
-replies byte for byte. Prints how often each option of each command was sent.
+replies byte for byte. Prints how often each option of each command was sent. Then users with random
+rights send such commands: see rights.py.
 
   differential_test.py [--seed N] [--rounds N] [--keep-going]
 
@@ -20,8 +21,10 @@ import servers
 from grammar import KEYS, Generator
 from isolation import SKIPPED
 from resp import ReplyError, decode, encode
+from rights import Rights
 
 TIMES = 100  # how often each option must have been sent at least
+USERS = 8  # with random rights, for each round
 
 # Replies in any order: those of UNORDERED always, those of the other set only if the value is a
 # hash table.
@@ -242,11 +245,9 @@ def transaction(pair, other, generator, recent):
         if rng.random() < 0.4:
             script.append((other, [b"SET", watched, b"other"]))
     script.append((pair, [b"MULTI"]))
-    apart = set(SPECIAL) | UNORDERED | UNORDERED_TABLES | set(CLOCKS) | SHAPE_ONLY | {
-        "OBJECT", "MEMORY", "EXEC", "DISCARD", "FLUSHALL", "FLUSHDB", "SELECT", "HELLO", "CLIENT"}
     for _ in range(rng.randrange(5)):
         words = generator.command()
-        if name_of(words) in apart:
+        if name_of(words) in APART:
             continue
         script.append((pair, words))
     script.append((pair, [rng.choice((b"EXEC", b"EXEC", b"EXEC", b"DISCARD"))]))
@@ -257,6 +258,9 @@ def transaction(pair, other, generator, recent):
 
 SPECIAL = {"DBSIZE": counted, "DUMP": dumped, **dict.fromkeys(DRAWN, drawn),
            **dict.fromkeys(SCANS, scanned), "SETBIT": bits_written, "BITFIELD": bits_written}
+# Commands whose replies cannot be compared inside another reply, or that change the connection.
+APART = set(SPECIAL) | UNORDERED | UNORDERED_TABLES | set(CLOCKS) | SHAPE_ONLY | {
+    "OBJECT", "MEMORY", "EXEC", "DISCARD", "FLUSHALL", "FLUSHDB", "SELECT", "HELLO", "CLIENT"}
 
 
 def run_round(ours, theirs, seed, keep_going, coverage, failures):
@@ -315,6 +319,25 @@ def run_round(ours, theirs, seed, keep_going, coverage, failures):
     other.close()
 
 
+def run_users(ours, theirs, seed, verdicts):
+    rng = random.Random(seed)
+    admin = Pair(ours, theirs, rng.choice((2, 3)))
+    admin.raw("FLUSHALL")
+    admin.raw("ACL", "LOG", "RESET")
+    recent = []
+    rights = Rights(rng, admin, lambda: Pair(ours, theirs, rng.choice((2, 3))), compare,
+                    APART - {"SELECT", "FLUSHDB"} | {"AUTH"}, recent)
+    try:
+        rights.run(USERS)
+    except Mismatch:
+        print(f"seed {seed}; the rules of the user, and the commands before:")
+        for words in [each for each in recent[:-6] if each[1:2] == [b"SETUSER"]] + recent[-6:]:
+            print("  ", words)
+        raise
+    verdicts.update(rights.counts)
+    admin.close()
+
+
 def flush(pair, batch):
     """Sends a pipeline to both and compares the replies in order."""
     for connection in pair.both:
@@ -367,6 +390,14 @@ def main():
                 print(f"FAILED at seed {seed}: {mismatch}")
                 return 1
             seed += 1
+        verdicts = collections.Counter()
+        for users_seed in range(arguments.seed, arguments.seed + rounds):
+            try:
+                run_users(ours, theirs, users_seed, verdicts)
+            except Mismatch as mismatch:
+                print(f"FAILED at seed {users_seed}: {mismatch}")
+                return 1
+    coverage.update({f"ACL {verdict.decode()}": count for verdict, count in verdicts.items()})
     print_coverage(coverage)
     for failure, count in collections.Counter(failures).most_common(60):
         print(count, failure)
