@@ -11,7 +11,7 @@ from context import Context
 from row import Goal, Row
 from throughput_rows import CLIENTS, METRICS, steady
 
-KEYS = 100_000
+KEYS = 1_000_000  # as in the rows without TLS
 CONNECTING_CLIENTS = 8
 CONNECTION_METRICS = {**METRICS, "cpu_us": "server CPU, us a connection",
                       "throughput": "connections a second"}
