@@ -70,7 +70,7 @@ Result<std::string> DigestOfFolder(const TlsInput& folder) {
   std::string digest;
   for (const std::string& name : names)
     if (TlsInput file; ReadInput("", folder.text + "/" + name, file))
-      digest = DigestOf(digest + name + file.text);
+      digest = DigestOf(fmt::format("{}{}{}", digest, name, file.text));
   return digest;
 }
 

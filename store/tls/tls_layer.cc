@@ -7,6 +7,14 @@
 #include "store/tls/tls_stream.h"
 
 namespace cloakroom {
+namespace {
+
+// A busy connection saves a twentieth of its time if it keeps its 34 KB of buffers between
+// requests.
+constexpr size_t kKeepingMax = 256;
+constexpr TimeMs kKeepingMs = 200;
+
+}  // namespace
 
 TlsLayer::TlsLayer(Scheduler& scheduler, uint32_t records_max, TimeMs handshake_max_ms)
     : scheduler_(scheduler),
@@ -33,7 +41,20 @@ void TlsLayer::Later(TlsStream& stream) {
   later_.push_back(&stream);
 }
 
+bool TlsLayer::LetKeepBuffers(TlsStream& stream) {
+  if (keeping_.size() == kKeepingMax) return false;
+  if (keeping_timer_ == nullptr)
+    keeping_timer_ = scheduler_.MakeTimer([this] {
+      for (TlsStream* const each : keeping_) each->FreeBuffers();
+      keeping_.clear();
+    });
+  if (keeping_.empty()) keeping_timer_->Start(kKeepingMs);
+  keeping_.push_back(&stream);
+  return true;
+}
+
 void TlsLayer::Forget(const TlsStream& stream) {
+  if (stream.keeps_buffers_) std::erase(keeping_, &stream);
   if (!stream.resumes_) return;
   std::erase(later_, &stream);
   for (TlsStream*& each : resuming_)

@@ -74,11 +74,16 @@ class TlsLayer {
   void Later(TlsStream& stream);
   void Forget(const TlsStream& stream);
   void ResumeAll();
+  /// Lets `stream` keep its buffers for a moment, and then calls its FreeBuffers. Returns false if
+  /// too many streams keep theirs.
+  [[nodiscard]] bool LetKeepBuffers(TlsStream& stream);
 
   Scheduler& scheduler_;
   uint32_t records_max_;
   TimeMs handshake_max_ms_;
   std::unique_ptr<Timer> timer_;
+  std::unique_ptr<Timer> keeping_timer_;  // nullptr until a stream keeps its buffers
+  std::vector<TlsStream*> keeping_;
   std::vector<TlsStream*> later_;
   std::vector<TlsStream*> resuming_;     // those of the present ResumeAll; nullptr: closed
   std::array<char, 64 << 10> received_;  // where the plain streams put encrypted bytes

@@ -165,28 +165,36 @@ void TlsStream::Deliver() {
 
 /// Returns how many bytes of the next record are in `space`. 0: the record is not whole, or the
 /// stream has ended or is broken.
-///
-/// OpenSSL wipes each byte that it hands out. When it frees its buffer, it would wipe all 16 KiB
-/// again, which costs more than decrypting a request. So the buffer is freed here.
 size_t TlsStream::Decrypt(std::span<char> space) {
   SSL* const tls = tls_.get();
+  if (!keeps_buffers_) {
+    SSL_clear_mode(tls, SSL_MODE_RELEASE_BUFFERS);
+    // The heartbeats of idle nodes would keep the layer's timer running.
+    keeps_buffers_ = !context_.has_keys() && layer_.LetKeepBuffers(*this);
+  }
   ForgetErrors();
   size_t size_bytes = 0;
-  SSL_clear_mode(tls, SSL_MODE_RELEASE_BUFFERS);
   const int result = SSL_read_ex(tls, space.data(), space.size(), &size_bytes);
-  SSL_set_mode(tls, SSL_MODE_RELEASE_BUFFERS);
+  const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(tls, result);
   if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert
   has_decrypted_ = result == 1 && size_bytes == space.size() && SSL_pending(tls) > 0;
-  if (result != 1) {
-    EndDecrypting(SSL_get_error(tls, result));
-    return 0;
-  }
-  if (!has_decrypted_) {
-    SSL_clear_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
-    SSL_free_buffers(tls);
-    SSL_set_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
-  }
-  return size_bytes;
+  between_records_ = result == 1 && !has_decrypted_;
+  if (!keeps_buffers_) FreeBuffers();
+  if (result == 1) return size_bytes;
+  EndDecrypting(error);
+  return 0;
+}
+
+/// OpenSSL has wiped each byte that it has handed out. If it freed its buffer by itself, it would
+/// wipe all 16 KiB again, which costs more than decrypting a request.
+void TlsStream::FreeBuffers() {
+  SSL* const tls = tls_.get();
+  keeps_buffers_ = false;
+  SSL_set_mode(tls, SSL_MODE_RELEASE_BUFFERS);
+  if (!between_records_) return;
+  SSL_clear_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
+  SSL_free_buffers(tls);
+  SSL_set_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
 }
 
 void TlsStream::EndDecrypting(int error) {

@@ -68,6 +68,7 @@ class TlsStream final : public Stream, private StreamEvents {
   void Deliver();
   [[nodiscard]] bool has_input() const { return has_decrypted_ || wire_.has_input(); }
   [[nodiscard]] size_t Decrypt(std::span<char> space);
+  void FreeBuffers();
   void EndDecrypting(int error);
   [[nodiscard]] bool Encrypt(std::string_view bytes);
   void EncryptPart();
@@ -98,10 +99,12 @@ class TlsStream final : public Stream, private StreamEvents {
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;
-  bool writing_ = false;        // Written is yet to be told
-  bool ended_ = false;          // by the peer
-  bool has_decrypted_ = false;  // OpenSSL has the rest of a record
-  bool heard_ = false;          // the peer has sent a byte
+  bool writing_ = false;          // Written is yet to be told
+  bool ended_ = false;            // by the peer
+  bool has_decrypted_ = false;    // OpenSSL has the rest of a record
+  bool between_records_ = false;  // OpenSSL has handed out all that it has read
+  bool keeps_buffers_ = false;    // the layer will call FreeBuffers
+  bool heard_ = false;            // the peer has sent a byte
 };
 
 }  // namespace cloakroom

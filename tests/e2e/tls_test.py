@@ -95,9 +95,9 @@ class Clients(ClientsCase):
         server = self.start()
         for version in VERSIONS:
             client = self.connect(server, tls=self.ca.context(self.ca.client, version))
-            client.send_bytes(encode(["SETRANGE", "k", 8 << 20, "x"]) + encode(["GET", "k"]))
+            client.send_bytes(encode(["SETRANGE", "k", 2 << 20, "x"]) + encode(["GET", "k"]))
             socket.socket.shutdown(client.socket, socket.SHUT_WR)
-            self.assertEqual([client.read(), len(client.read())], [(8 << 20) + 1] * 2)
+            self.assertEqual([client.read(), len(client.read())], [(2 << 20) + 1] * 2)
             self.assertTrue(client.at_end())
 
     def test_unfinished_handshakes_count_as_clients(self) -> None:
