@@ -5,7 +5,8 @@ import pathlib
 import tempfile
 import typing
 
-import peers  # makes the modules of tests/e2e known
+# This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
+from peers import NOTHING_KEPT, load, servers  # type: ignore[attr-defined]
 from certificates import RSA, Authority
 from context import Context
 from row import Goal, Row
@@ -26,11 +27,11 @@ def measure(context: Context, mutual: bool, *options: object) -> typing.Any:
         shown = ca.cli_options() if mutual else ["--tls", "--cacert", ca.cert]
         running = {}
         for peer in context.peers:
-            port = peers.servers.free_port()
+            port = servers.free_port()
             server = running[peer.name] = stack.enter_context(peer.start(
-                *peers.NOTHING_KEPT, "--tls-port", str(port), *ca.server_options(),
+                *NOTHING_KEPT, "--tls-port", str(port), *ca.server_options(),
                 "--tls-auth-clients", "yes" if mutual else "no"))
-            peers.load(server, *data, "--preload-only", "--pipeline", 64)
+            load(server, *data, "--preload-only", "--pipeline", 64)
             server.port = port
         return steady(context, running, lambda _: ("--workload", "get", *data, *shown, *options))
 
