@@ -45,8 +45,8 @@ constexpr const char* kHelp =
     "       cloakroom-server\n"
     "       cloakroom-server /etc/cloakroom.conf --port 7000\n"
     "       cloakroom-server --port 0 --unixsocket /run/cloakroom.sock --unixsocketperm 770\n"
-    "       cloakroom-server --port 0 --tls-port 6379 --tls-cert-file server.crt \\\n"
-    "                        --tls-key-file server.key --tls-ca-cert-file ca.crt\n"
+    "       cloakroom-server --tls-port 6380 --tls-cert-file a.crt --tls-key-file a.key "
+    "--tls-auth-clients no\n"
     "       cloakroom-server --requirepass secret --bind 10.0.0.1 -::1 --loglevel verbose\n";
 
 /// The absolute path of a file that may not exist yet.
