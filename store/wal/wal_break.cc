@@ -62,12 +62,12 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
 }
 
 /// Whether [offset, end) lacks a sector: it has zeros from the sector's beginning, or from
-/// `offset`, to the sector's end.
+/// `offset`, to the sector's end. A whole frame may begin in a lost sector, if its first bytes are
+/// zeros by chance.
 Result<bool> HasLostSector(WalSegmentReader& reader, uint64_t offset, uint64_t end) {
   while (offset < end) {
     const uint64_t sector_end =
         std::min((offset / kSectorBytes + 1) * kSectorBytes, reader.size_bytes());
-    if (sector_end > end) break;  // the frame after the range is in it, so it was not lost
     TRY(const std::string_view bytes, reader.Bytes(offset, sector_end - offset));
     if (bytes.find_first_not_of('\0') == bytes.npos) return true;
     offset = sector_end;

@@ -182,6 +182,21 @@ TEST_F(WalReaderTest, ALostSectorBeforeASurvivingOneIsATornTail) {
   EXPECT_EQ(read, Range(1, (1024 - kWalHeaderBytes) / 100));
 }
 
+// The second record begins at the last byte of the lost sector, and is whole if that byte is zero.
+TEST_F(WalReaderTest, AFrameMayBeginInALostSector) {
+  for (size_t ops_bytes = 1;; ++ops_bytes) {
+    SegmentBuilder log(1);
+    log.Records(1, 1, 511 - kWalHeaderBytes - kWalFrameBytes).Records(2, 2, ops_bytes);
+    if (log.bytes()[511] != '\0') continue;
+    std::fill(log.bytes().begin() + kWalHeaderBytes, log.bytes().begin() + 512, '\0');
+    log.Zeros(1000).PutOn(disk);
+    break;
+  }
+  const Result<WalEnd> end = Recover();
+  ASSERT_TRUE(end.has_value()) << end.error().message;
+  EXPECT_TRUE(read.empty());
+}
+
 // A lost sector before a surviving one is damage if a later mark says that it had been durable.
 TEST_F(WalReaderTest, ALostSectorThatWasSyncedIsDamage) {
   SegmentBuilder log(1);
