@@ -152,7 +152,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Result<uint64_t> Failover(NodeId node) override;
   [[nodiscard]] Result<uint64_t> Reweigh(ShardId shard, Weight weight) override;
   [[nodiscard]] Result<uint64_t> Set(std::string_view name, std::string_view value) override;
-  void Offer(std::string_view name, std::string_view value) override;
+  [[nodiscard]] Result<uint64_t> Exchange(std::vector<SettingChange> changes) override;
   [[nodiscard]] Result<uint64_t> Abandon(ShardId shard) override;
   [[nodiscard]] Result<uint64_t> Recover() override;
   [[nodiscard]] std::optional<Result<void>> OutcomeOf(uint64_t job) const override {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -223,11 +224,27 @@ Result<uint64_t> ClusterNode::Set(std::string_view name, std::string_view value)
   });
 }
 
-void ClusterNode::Offer(std::string_view name, std::string_view value) {
-  if (!CheckVoters()) return;
-  static_cast<void>(Change([name = std::string(name), value = std::string(value)](Topology& next) {
-    return next.settings.emplace(name, value).second;
-  }));
+Result<uint64_t> ClusterNode::Exchange(std::vector<SettingChange> changes) {
+  TRY_VOID(CheckVoters());
+  const auto all = std::make_shared<const std::vector<SettingChange>>(std::move(changes));
+  const auto has_all = [all](const Topology& topology, auto SettingChange::*side) {
+    return std::all_of(all->begin(), all->end(), [&](const SettingChange& each) {
+      const auto at = topology.settings.find(each.name);
+      return (at == topology.settings.end() ? std::nullopt : std::optional(at->second)) ==
+             each.*side;
+    });
+  };
+  const auto change = [all, has_all](Topology& next) {
+    if (!has_all(next, &SettingChange::from) || has_all(next, &SettingChange::to)) return false;
+    for (const SettingChange& each : *all) next.settings[each.name] = each.to;
+    return true;
+  };
+  const auto outcome = [has_all](const Topology* newest) -> std::optional<Result<void>> {
+    if (has_all(*newest, &SettingChange::to)) return Result<void>();
+    if (has_all(*newest, &SettingChange::from)) return std::nullopt;
+    return Fail(Code::kVersionConflict, "another node has changed the same setting");
+  };
+  return Begin({.change = change, .outcome = outcome});
 }
 
 Result<uint64_t> ClusterNode::Recover() {

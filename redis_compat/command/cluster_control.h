@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
@@ -18,6 +19,12 @@ namespace cloakroom {
 
 class FarLogins;
 class UserChecks;
+
+struct SettingChange {
+  std::string name;
+  std::optional<std::string> from;  // no value: the cluster has no such setting
+  std::string to;
+};
 
 /// What commands may know of the cluster, and ask of it. A server without cluster-enabled has none.
 class ClusterControl {
@@ -91,8 +98,9 @@ class ClusterControl {
   [[nodiscard]] virtual Result<uint64_t> Reweigh(ShardId shard, Weight weight) = 0;
   /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
   [[nodiscard]] virtual Result<uint64_t> Set(std::string_view name, std::string_view value) = 0;
-  /// Tries once to give a setting a value, unless it has one.
-  virtual void Offer(std::string_view /*name*/, std::string_view /*value*/) {}
+  /// Changes all of these settings at once, or none. The job fails with kVersionConflict if
+  /// somebody else has changed one of them.
+  [[nodiscard]] virtual Result<uint64_t> Exchange(std::vector<SettingChange> changes) = 0;
   /// Removes a shard whose nodes are gone for good. Its slots go to others, without their data.
   [[nodiscard]] virtual Result<uint64_t> Abandon(ShardId shard) = 0;
   /// Founds a new cluster with this node and its data, because the old one is lost for good.

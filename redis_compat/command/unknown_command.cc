@@ -16,6 +16,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kQuotedBytesMax = 128;  // how much an error quotes
+constexpr size_t kTinyNameMax = 3;
 constexpr std::string_view kNameChars =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-|";
 
@@ -39,6 +40,10 @@ bool ResemblesSecret(const Registry& registry, std::string_view name) {
   const auto& commands = registry.commands();
   return std::any_of(commands.begin(), commands.end(), [name](const auto& command) {
     const std::string_view known = command->spec->name;
+    // Many words begin with nearly the three letters of a short name.
+    if (known.size() <= kTinyNameMax && name.size() > kTinyNameMax + 1 &&
+        !EqualsIgnoreCase(name.substr(0, known.size()), known))
+      return false;
     return TakesSecrets(*command->spec) && Resembles(name, known.substr(0, known.find('.')));
   });
 }

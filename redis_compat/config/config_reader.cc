@@ -180,7 +180,6 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
          fmt::format("{} has no effect: it is always '{}' here", words[0], option.default_text));
   if (done && (option.flags & kNoEffect) != 0)
     Note(line_, LogLevel::kNotice, fmt::format("{} has no effect here", words[0]));
-  if (option.name == "acl-pubsub-default") channels_default_given_ = true;
   return done;
 }
 
@@ -232,11 +231,9 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
     return rule.starts_with('&') || EqualsIgnoreCase(rule, "allchannels") ||
            EqualsIgnoreCase(rule, "resetchannels");
   });
-  if (!names_channels && !channels_default_given_) {
-    user.selectors.front().AllowAllChannels();
+  if (!names_channels && !user.selectors.front().has_all_channels())
     Note(declared.line, LogLevel::kWarning,
-         "the default user may use all channels, as in Redis 6.0");
-  }
+         "the default user may use no channel, as in Redis 7. Add &* to allow all");
   if (settings.required_password.empty()) return user;
   if (user.needs_no_password)
     Note(declared.line, LogLevel::kWarning,

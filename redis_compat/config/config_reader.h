@@ -83,7 +83,6 @@ class ConfigReader {
   bool loads_module_ = false;
   std::map<std::string, UserLine> user_lines_;  // the last one of each user
   int part_ = 0;                                // changes wherever a file begins or goes on
-  bool channels_default_given_ = false;         // acl-pubsub-default
   std::optional<Line> replicate_renamed_;
 };
 

@@ -20,23 +20,24 @@
 namespace cloakroom {
 namespace {
 
-/// Changes the users as `plan` says. In a cluster the client waits until that is agreed on. In a
-/// transaction it cannot wait, so the change has only begun there.
-///   plan     returns the changes. It is called only once
+/// Changes the users as `plan` says. In a cluster the client waits until that is agreed on.
+///   plan     returns the changes. It is called again if another node was faster
 ///   returns  whether the change is made. If not, the handler runs again
 template <typename Plan>
 Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
   uint64_t& job = ctx.client.awaited_job;
   if (job == 0) {
     TRY(const AclUsers changes, plan());
-    TRY(const uint64_t begun, ctx.server.ChangeUsers(changes, ctx.client));
-    if (begun == 0 || ctx.client.in_exec) return true;
-    job = begun;
+    const Result<uint64_t> begun = ctx.server.ChangeUsers(changes, ctx.client);
+    if (!begun && begun.error().code != Code::kVersionConflict)
+      return tl::unexpected(begun.error());
+    if (begun && *begun == 0) return true;
+    job = begun.value_or(0);
   }
-  if (const std::optional<Result<void>> outcome = ctx.server.UsersChanged(job)) {
+  if (const auto outcome = job == 0 ? std::nullopt : ctx.server.UsersChanged(job)) {
     job = 0;
-    TRY_VOID(*outcome);
-    return true;
+    if (*outcome) return true;
+    if (outcome->error().code != Code::kVersionConflict) return tl::unexpected(outcome->error());
   }
   constexpr TimeMs kLookAgainMs = 20;
   ctx.waits = true;
@@ -55,8 +56,9 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
     std::string refused;
     if (Result<void> applied = ApplyRules(args.From(3), context, user, refused); !applied) {
       if (refused.empty()) return tl::unexpected(std::move(applied).error());
-      return Fail(Code::kInvalid, "Error in ACL SETUSER modifier '{}': {}",
-                  refused[0] == '<' ? "<" + std::string(kRedacted) : refused,
+      if (const size_t mark = refused.find_first_of("<>"); mark != refused.npos)
+        refused.replace(mark + 1, refused.npos, kRedacted);  // a password may follow
+      return Fail(Code::kInvalid, "Error in ACL SETUSER modifier '{}': {}", refused,
                   applied.error().message);
     }
     return AclUsers{{std::string(args[2]), std::make_shared<const AclUser>(std::move(user))}};

@@ -1,5 +1,6 @@
 #include "redis_compat/server/account_keeper.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -17,6 +18,8 @@ namespace {
 
 constexpr std::string_view kUserSetting = "user:";
 constexpr TimeMs kOfferAgainMs = 1000;
+// Half of what a topology can hold. With more, nodes could neither join nor fail over.
+constexpr size_t kUsersBytesMax = 512 << 10;
 
 /// Has the id of the cluster and the version of its topology, then sized names and rules.
 StateFile SharedUsersFile(const std::string& directory) {
@@ -24,6 +27,21 @@ StateFile SharedUsersFile(const std::string& directory) {
 }
 
 std::string SettingOfUser(std::string_view name) { return std::string(kUserSetting) += name; }
+
+/// Checks that `changes` leave the users of `topology` within their limit, or make them smaller.
+Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingChange>& changes) {
+  size_t before = 0;
+  for (const auto& [name, rules] : topology.settings)
+    if (name.starts_with(kUserSetting)) before += name.size() + rules.size();
+  size_t after = before;
+  for (const SettingChange& change : changes)
+    after = after + change.to.size() + (change.from ? 0 : change.name.size()) -
+            (change.from ? change.from->size() : 0);
+  if (after <= std::max(before, kUsersBytesMax)) return {};
+  return Fail(Code::kOutOfRange,
+              "the names and rules of all users would have {} bytes, and a cluster takes {}", after,
+              kUsersBytesMax);
+}
 
 }  // namespace
 
@@ -71,12 +89,23 @@ Result<uint64_t> AccountKeeper::Change(const AclUsers& changes, const ClientStat
     Apply(changes, self);
     return 0;
   }
-  // Jobs that begin in one turn are one change of the topology.
-  uint64_t job = 0;
+  if (self.in_exec)
+    return Fail(
+        Code::kInvalid,
+        "In a cluster, users cannot be changed inside a transaction, because all nodes must "
+        "agree first");
+  const Topology& topology = *cluster_->topology();
+  if (!News(topology).empty()) return Fail(Code::kVersionConflict, "the users have just changed");
+  std::vector<SettingChange> settings;
   for (const auto& [name, user] : changes) {
-    TRY(job, cluster_->Set(SettingOfUser(name), user == nullptr ? std::string() : user->Rules()));
+    SettingChange& change = settings.emplace_back();
+    change.name = SettingOfUser(name);
+    if (const auto at = topology.settings.find(change.name); at != topology.settings.end())
+      change.from = at->second;
+    if (user != nullptr) change.to = user->Rules();
   }
-  return job;
+  TRY_VOID(CheckUsersFit(topology, settings));
+  return cluster_->Exchange(std::move(settings));
 }
 
 std::optional<Result<void>> AccountKeeper::OutcomeOf(uint64_t job) const {
@@ -163,7 +192,9 @@ void AccountKeeper::FollowCluster() {
 void AccountKeeper::Learn(const Rules& rules) {
   AclUsers changes;
   for (const auto& [name, text] : rules) {
-    shared_[name] = text;
+    if (shared_.insert_or_assign(name, text).second && name == kDefaultUser)
+      Log(LogLevel::kNotice,
+          "The user default is as the cluster has it, whatever requirepass says");
     AclUserPtr& change = changes[name];
     if (text.empty() && name != kDefaultUser) continue;
     std::string refused;
@@ -176,17 +207,26 @@ void AccountKeeper::Learn(const Rules& rules) {
   Apply(changes);
 }
 
-/// A default user who may do everything stays this node's own, with the password of requirepass.
+/// A default user stays this node's own if it may do everything, with the password of requirepass.
+/// So does one without a password, who would otherwise open all nodes.
 void AccountKeeper::Offer(const Topology& topology) {
   const TimeMs now = dispatcher_.shard().steady();
   if (offered_ms_ != 0 && now - offered_ms_ < kOfferAgainMs) return;
+  std::vector<SettingChange> settings;
   for (const auto& [name, user] : accounts_.users()) {
-    const bool is_own =
-        name == kDefaultUser && !IsShared(name) && user->is_on && user->AllowsEverything();
-    if (is_own || topology.settings.contains(SettingOfUser(name))) continue;
-    cluster_->Offer(SettingOfUser(name), user->Rules());
-    offered_ms_ = now;
+    const bool is_own = name == kDefaultUser && !IsShared(name) && user->is_on &&
+                        (user->AllowsEverything() || user->needs_no_password);
+    if (!is_own && !topology.settings.contains(SettingOfUser(name)))
+      settings.push_back({SettingOfUser(name), std::nullopt, user->Rules()});
   }
+  offered_ms_ = now;
+  if (settings.empty()) return;
+  const Result<void> fit = CheckUsersFit(topology, settings);
+  if (fit)
+    static_cast<void>(cluster_->Exchange(std::move(settings)));
+  else if (!std::exchange(has_warned_, true))
+    Log(LogLevel::kWarning, "{} users of this node's files stay its own: {}", settings.size(),
+        fit.error().message);
 }
 
 Result<void> AccountKeeper::LoadShared() {

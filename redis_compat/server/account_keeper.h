@@ -35,6 +35,8 @@ class AccountKeeper {
 
   /// Changes users; see Accounts::Change. In a cluster that is a job.
   ///   returns  the number of the job; 0: the change is made
+  ///   errors   kVersionConflict  also from the job: the users have changed, so compute the changes
+  ///   anew
   [[nodiscard]] Result<uint64_t> Change(const AclUsers& changes, const ClientState& self);
   /// The outcome of that job. After a success this node has the new users.
   [[nodiscard]] std::optional<Result<void>> OutcomeOf(uint64_t job) const;
@@ -72,7 +74,8 @@ class AccountKeeper {
   Rules shared_;
   ClusterId shared_by_ = kNoCluster;  // the topology from which `shared_` is
   uint64_t shared_version_ = 0;
-  TimeMs offered_ms_ = 0;  // by the steady clock; 0: never
+  bool has_warned_ = false;  // of users that do not fit into the cluster
+  TimeMs offered_ms_ = 0;    // by the steady clock; 0: never
 };
 
 }  // namespace cloakroom

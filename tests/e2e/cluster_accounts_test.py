@@ -45,6 +45,34 @@ class ClusterAccountsTest(ShardsCase):
         self.assertEqual(admin.call("ACL", "DELUSER", "shop"), 1)
         self.assertTrue(all(client.at_end() for client in clients))
 
+    def test_no_change_is_lost(self) -> None:
+        nodes = self.form(3)
+        clients = [self.connect(node) for node in nodes]
+        for client, rule in zip(clients, ("+get", "+set", "+del")):
+            client.send("ACL", "SETUSER", "ana", rule)
+        self.assertEqual([client.read() for client in clients], [b"OK"] * 3)
+        for node in nodes:
+            wait_for(lambda: node.call("ACL", "LIST")[0].count(b"+") == 3)
+
+        self.assertIn(b"a cluster takes",
+                      clients[0].raw("ACL", "SETUSER", "ana", "~" + "x" * 600_000))
+        clients[0].call("MULTI")
+        clients[0].call("ACL", "SETUSER", "ana", "on")
+        self.assertIn(b"inside a transaction", clients[0].raw("EXEC"))
+
+        # A node whose default user has no password does not open the others.
+        names = [f"user{i}" for i in range(200)]
+        users = pathlib.Path(nodes[2].folder) / "users.acl"
+        users.write_text("user default on nopass ~* &* +@all -flushall\n"
+                         + "".join(f"user {name} on >pw\n" for name in names))
+        clients[0].call("CONFIG", "SET", "requirepass", "secret")
+        nodes[2].kill()
+        nodes[2].start("--aclfile", str(users))
+        wait_for(lambda: len(clients[0].call("ACL", "USERS")) == 202)
+        self.assertRegex(self.connect(nodes[0]).raw("PING"), b"^-NOAUTH")
+        self.assertEqual(clients[0].call("ACL", "DELUSER", *names), 200)
+        wait_for(lambda: clients[1].call("ACL", "USERS") == [b"ana", b"default"])
+
     def test_users_outlast_their_nodes(self) -> None:
         nodes = self.form(3)
         nodes[1].kill()

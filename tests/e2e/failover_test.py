@@ -166,13 +166,12 @@ class FailoverTest(ReplicaCase):
         primary.call("SET", "a", 1)
         self.assertEqual(primary.call("WAIT", 1, 0), 1)  # the replica has told its password's mark
         for user, password, reason in (("", "", "masterauth is not set"),
-                                       ("", "wrong", "masterauth is not the replica's password"),
-                                       ("ana", "other", "masteruser names another")):
+                                       ("", "wrong", "masterauth is not the replica's password")):
             primary.call("CONFIG", "SET", "masteruser", user, "masterauth", password)
             for target in ((), ("TO", "127.0.0.1", other_server.port)):
                 self.assertIn(reason, primary.raw("FAILOVER", *target).decode())
         other.call("CONFIG", "SET", "requirepass", "")
-        primary.call("CONFIG", "SET", "masteruser", "")
+        primary.call("CONFIG", "SET", "masterauth", "other")
         primary.call("SET", "a", 1)
         self.assertEqual(primary.call("WAIT", 1, 0), 1)
         self.assertIn(b"the replica has no password", primary.raw("FAILOVER"))

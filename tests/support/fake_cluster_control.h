@@ -44,6 +44,9 @@ class FakeClusterControl final : public ClusterControl {
   [[nodiscard]] Result<uint64_t> Set(std::string_view name, std::string_view value) override {
     return Begin("set " + std::string(name) + " " + std::string(value));
   }
+  [[nodiscard]] Result<uint64_t> Exchange(std::vector<SettingChange> changes) override {
+    return Begin("exchange " + std::to_string(changes.size()));
+  }
   [[nodiscard]] Result<uint64_t> Abandon(ShardId shard) override {
     return Begin("abandon " + std::to_string(shard));
   }

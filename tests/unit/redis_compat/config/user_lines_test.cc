@@ -30,9 +30,9 @@ constexpr const char* kHashedLine =
 
 TEST_F(UserLinesTest, WhatServersWriteForTheDefaultUserAllowsEverything) {
   for (const std::string rules :
-       {"on nopass ~* &* +@all", "on nopass ~* +@all", "ON NOPASS allkeys allchannels allcommands",
+       {"on nopass ~* &* +@all", "ON NOPASS allkeys allchannels allcommands",
         "reset on nopass %RW~* resetchannels &* alldbs -@all +@all +get",
-        "on >a nopass ~* +@all"}) {
+        "on >a nopass ~* +@all\nacl-pubsub-default allchannels"}) {
     EXPECT_EQ(Apply("user default " + rules), "") << rules;
     const AclUserPtr user = config.FirstUsers().at("default");
     EXPECT_TRUE(user->IsOpen() && user->AllowsEverything()) << rules;
@@ -42,6 +42,12 @@ TEST_F(UserLinesTest, WhatServersWriteForTheDefaultUserAllowsEverything) {
 TEST_F(UserLinesTest, AnOptionBehindTheLineHolds) {
   ASSERT_EQ(Apply("user ana on nopass +get\nacl-pubsub-default allchannels"), "");
   EXPECT_EQ(RulesOf("ana"), "on nopass &* -@all +get");
+}
+
+TEST_F(UserLinesTest, ADefaultUserWithoutChannelsIsLogged) {
+  ASSERT_EQ(Apply("user default on nopass ~* +@all"), "");
+  EXPECT_EQ(RulesOf("default"), "on nopass ~* resetchannels +@all");
+  EXPECT_THAT(logged, HasSubstr("no channel"));
 }
 
 TEST_F(UserLinesTest, WrongLinesAreNamed) {
