@@ -17,6 +17,7 @@ import durability_rows
 import figures
 import memory_rows
 import neighbour_rows
+import pack_rows
 import pause_rows
 import peers
 import replication_rows
@@ -28,8 +29,8 @@ import tls_rows
 from context import Context
 
 # A file of rows for each kind of question, in the order of the table.
-ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, neighbour_rows, pause_rows,
-             durability_rows, replication_rows, cluster_rows, shard_rows]
+ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, neighbour_rows,
+             pause_rows, durability_rows, replication_rows, cluster_rows, shard_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 7
 REPORT = peers.ROOT / "bench" / "RESULTS.md"

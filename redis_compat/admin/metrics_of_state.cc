@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "redis_compat/admin/metrics_page.h"
+#include "store/keyspace/idle_compressor.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -75,6 +76,18 @@ void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
   if (limit != 0) text.Gauge("memory_limit_bytes", "maxmemory. Absent if there is none.", limit);
   text.Gauge("memory_resident_bytes", "Resident memory of the process.", memory.resident);
   text.Gauge("memory_clients_bytes", "Memory of connections and their buffers.", memory.clients);
+
+  Shard& shard = source.dispatcher.shard();
+  const IdleCompressor::Figures packing = shard.keys().compressor().figures();
+  text.Gauge("packed_entries", "Keys and sessions whose values are packed.", packing.entries);
+  text.Gauge("packed_bytes", "Memory of their values.", packing.stored_bytes);
+  text.Gauge("packed_saved_bytes", "How much more they take unpacked.", packing.saved_bytes());
+  text.Gauge("pack_dictionaries", "Dictionaries for packing.", packing.dictionaries);
+  text.Gauge("pack_overhead_bytes", "Memory of dictionaries and buffers for packing.",
+             packing.overhead_bytes);
+  text.Counter("pack_seconds_total", "Time that the sweep has spent on packing.",
+               static_cast<double>(shard.compressing_us()) / 1e6);
+  text.Counter("pack_unpacks_total", "Times that a packed value was unpacked.", packing.expanded);
 }
 
 void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {

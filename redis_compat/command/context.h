@@ -122,14 +122,27 @@ struct CommandContext {
     return keys.Find(client.db, key, now);
   }
 
-  // Lookups of a given type.
+  // Lookups of a given type. The value of their entry can be read: see Plain.
   //   errors  kWrongType  the entry has another type
 
   [[nodiscard]] Result<const Entry*> FindForRead(const KeyRef& key, ValueType type) {
-    return Typed(FindForRead(key), type);
+    TRY(const Entry* const entry, Typed(FindForRead(key), type));
+    return Plain(entry);
   }
   [[nodiscard]] Result<const Entry*> FindForWrite(const KeyRef& key, ValueType type) const {
-    return Typed(FindForWrite(key), type);
+    TRY(const Entry* const entry, Typed(FindForWrite(key), type));
+    return Plain(entry);
+  }
+  /// An entry whose value can be read, as Keyspace::Plain gives it. nullptr stays nullptr.
+  [[nodiscard]] const Entry* Plain(const Entry* entry) const {
+    if (entry == nullptr || !entry->compressed()) [[likely]]
+      return entry;
+    NoteRead(*entry);
+    return &keys.Plain(*entry);
+  }
+  /// Counts a read of a compressed value, unless the client has said CLIENT NO-TOUCH.
+  void NoteRead(const Entry& entry) const {
+    if (!client.no_touch) keys.NoteRead(client.db, entry);
   }
 
   /// Adds a key event, which is published after the commit. `event` is a static string.

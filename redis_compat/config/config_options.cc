@@ -128,9 +128,11 @@ constexpr std::string_view kOutputLimitsDefault =
 
 // clang-format off
 constexpr Option kOptions[] = {
-    {"acl-pubsub-default", "", kChoice, 0, "resetchannels", 0, 0, "resetchannels allchannels", Number<&Settings::new_users_have_channels>},
+    {"acl-pubsub-default", "", kChoice, 0, "resetchannels", 0, 0, "resetchannels allchannels",
+     Number<&Settings::new_users_have_channels>},
     {"aclfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::acl_file>},
-    {"acllog-max-len", "", kInteger, 0, "128", 0, kInt64Max, "", Clamped<&Settings::denials_logged_max>},
+    {"acllog-max-len", "", kInteger, 0, "128", 0, kInt64Max, "",
+     Clamped<&Settings::denials_logged_max>},
     {"active-defrag-cycle-max", "", kInteger, kNoEffect, "25", 1, 99},
     {"active-defrag-cycle-min", "", kInteger, kNoEffect, "1", 1, 99},
     {"active-defrag-ignore-bytes", "", kMemory, kNoEffect, "104857600", 1, kInt64Max},
@@ -262,6 +264,7 @@ constexpr Option kOptions[] = {
      Number<&Settings::event_classes>},
     {"oom-score-adj", "", kChoice, kOnlyDefault, "no", 0, 0, "no yes relative absolute"},
     {"oom-score-adj-values", "", kWords, kNoEffect, "0 200 800"},
+    {"pack-after", "", kInteger, 0, "300", 0, 2'592'000, "", Number<&Settings::pack_after_s>},
     {"pidfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::pid_file>},
     {"poll-pause-us", "", kInteger, 0, "20", 0, 1000, "", Number<&Settings::poll_pause_us>},
     {"port", "", kInteger, kFixed, "6379", 0, 65535, "", Number<&Settings::port>},

@@ -89,7 +89,9 @@ void ShardTarget::BeginFullSync() {
 // A loading shard is not swept. Without this, memory would hold the old keys and the new ones.
 void ShardTarget::Commit(WriteBatch& batch) {
   shard_.Commit(batch);
-  if (syncing_) shard_.keys().DrainDetached(kFreeEach);
+  if (!syncing_) return;
+  shard_.keys().DrainDetached(kFreeEach);
+  shard_.keys().RelieveLoading();
 }
 
 void ShardTarget::LeftOut(const RdbKey& key) {
@@ -100,6 +102,7 @@ void ShardTarget::EndFullSync(const RdbImport::Report& report) {
   skipped_.keys = report.other_keys;
   skipped_.description = DescribeOthers(report);
   if (skipped_.keys > 0) Log(LogLevel::kWarning, "Left out: {}", skipped_.description);
+  shard_.keys().RelieveLoading(true);
   if (std::exchange(syncing_, false)) shard_.set_loading(false);
 }
 

@@ -76,7 +76,8 @@ void StateCommands::FlushDb(uint32_t db) {
   Add({"FLUSHDB", "ASYNC"});
 }
 
-void StateCommands::PutKey(uint32_t db, const Entry& entry) {
+void StateCommands::PutKey(uint32_t db, const Entry& stored) {
+  const Entry& entry = keys_.Plain(stored);
   const std::string_view key = entry.key();
   if (db == 0 && key == kCopyMarker) return;
   Select(db);

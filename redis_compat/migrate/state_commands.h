@@ -35,7 +35,7 @@ class StateCommands {
 
   void FlushDb(uint32_t db);
   /// Sends a whole key. Precondition: it is not sent in parts.
-  void PutKey(uint32_t db, const Entry& entry);
+  void PutKey(uint32_t db, const Entry& stored);
   void PutSession(const SessionView& session);
 
   /// How much of a large value is sent.

@@ -1,6 +1,7 @@
 // The commands that see a string as bits.
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <optional>
 #include <string>
@@ -137,9 +138,14 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "BITOP {} must be called with at least two source keys.",
                 named->name);
   std::vector<std::string_view> values;
+  std::deque<std::string> expanded;  // the keyspace keeps only two plain copies
   for (const std::string_view source : sources) {
-    TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(source), ValueType::kString));
-    values.push_back(BitsOf(entry));
+    TRY(const Entry* entry,
+        CommandContext::Typed(ctx.FindForRead(ctx.Ref(source)), ValueType::kString));
+    if (entry != nullptr && entry->compressed())
+      values.emplace_back(expanded.emplace_back(ctx.Plain(entry)->value()));
+    else
+      values.push_back(BitsOf(entry));
   }
   const std::string bits = CombineBits(named->operation, values);
   const KeyRef key = ctx.Ref(args[2]);

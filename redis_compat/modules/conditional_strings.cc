@@ -90,7 +90,7 @@ Result<void> DelEx(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "Key should be of string type if conditions are specified");
   const std::optional<ValueCondition> condition = ValueCondition::Parse(args, 2);
   if (!condition) return Fail(Code::kInvalid, "Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
-  TRY(const bool holds, condition->HoldsFor(entry->value()));
+  TRY(const bool holds, condition->HoldsFor(ctx.Plain(entry)->value()));
   return DeleteIf(ctx, key, holds, reply);
 }
 

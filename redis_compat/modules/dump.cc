@@ -18,7 +18,7 @@ namespace {
 
 /// DUMP key -> the value as a payload for RESTORE of this server or a Redis; nil if there is none.
 Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
-  const Entry* entry = ctx.FindForRead(ctx.Ref(args[1]));
+  const Entry* entry = ctx.Plain(ctx.FindForRead(ctx.Ref(args[1])));
   if (entry == nullptr) return reply.Null();
   std::string payload;
   const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};

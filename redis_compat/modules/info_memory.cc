@@ -71,6 +71,22 @@ void Structures(const MemoryFigures& figures, InfoText& info) {
   info.Field("mem_shared_buffers", figures.process.shared_buffers);
 }
 
+void Packing(const MemoryFigures& figures, InfoText& info) {
+  const IdleCompressor::Figures& packing = figures.packing;
+  info.Field("packed_entries", packing.entries);
+  info.Field("packed_bytes", packing.stored_bytes);
+  info.Field("packed_original_bytes", packing.plain_bytes);
+  info.Field("packed_saved_bytes", packing.saved_bytes());
+  info.Field("pack_dictionaries", packing.dictionaries);
+  info.Field("pack_overhead_bytes", packing.overhead_bytes);
+  info.Field("pack_incompressible_kinds", packing.incompressible.size());
+  info.Field("pack_usec", figures.packing_us);
+  info.Field("pack_total_packed", packing.compressed);
+  info.Field("pack_total_incompressible", packing.refused);
+  info.Field("pack_total_unpacks", packing.expanded);
+  info.Field("pack_total_unpacked_for_good", packing.expanded_for_good);
+}
+
 }  // namespace
 
 void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
@@ -97,6 +113,7 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("lazyfreed_objects",
              ctx.keys.counters().freed_detached - ctx.dispatcher.counters().freed_before);
   Structures(figures, info);
+  Packing(figures, info);
 }
 
 }  // namespace cloakroom

@@ -68,7 +68,7 @@ Result<void> Lcs(CommandContext& ctx, Args args, Reply& reply) {
     if (entries[i] == nullptr) continue;
     if (entries[i]->type() != ValueType::kString)
       return Fail(Code::kInvalid, "The specified keys must contain string values");
-    values[i] = entries[i]->value();
+    values[i] = ctx.Plain(entries[i])->value();
   }
   TRY(const LcsOptions options, ParseLcsOptions(args));
   TRY(const std::vector<CommonRun> runs, LongestCommonSubsequence(values[0], values[1]));

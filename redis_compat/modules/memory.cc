@@ -83,6 +83,13 @@ void WriteStructures(const MemoryFigures& figures, MapWriter& map) {
   map.Bytes("sessions.dictionaries", figures.sessions.dictionary_bytes);
   map.Bytes("buffers.shared", figures.process.shared_buffers);
   map.Bytes("freeing.bytes", figures.freeing);
+  map.Bytes("packed.count", figures.packing.entries);
+  map.Bytes("packed.bytes", figures.packing.stored_bytes);
+  map.Bytes("packed.original-bytes", figures.packing.plain_bytes);
+  map.Bytes("packed.saved-bytes", figures.packing.saved_bytes());
+  map.Bytes("packed.dictionaries", figures.packing.dictionaries);
+  map.Bytes("packed.overhead-bytes", figures.packing.overhead_bytes);
+  map.Signed("packed.usec", figures.packing_us);
 }
 
 /// MEMORY STATS -> a map: Redis's fields, then our own.

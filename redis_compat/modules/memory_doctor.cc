@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "redis_compat/modules/info.h"
 
@@ -15,6 +16,7 @@ constexpr double kPeakRatio = 1.5;          // peak to used memory
 constexpr double kWasteRatio = 1.25;        // memory held to memory needed
 constexpr uint64_t kWasteMin = 10 * kMiB;   // smaller waste does not matter
 constexpr uint64_t kClientMax = 200 << 10;  // mean for each client
+constexpr uint64_t kManyUnpacked = 10'000;
 constexpr double kNearLimit = 0.9;
 constexpr double kOverLimit = 1.01;      // eviction keeps memory near the limit
 constexpr double kManyTombstones = 0.1;  // part of maxmemory
@@ -27,8 +29,9 @@ bool Wastes(uint64_t held, uint64_t wanted) {
   return Ratio(held, wanted) > kWasteRatio && held - wanted > kWasteMin;
 }
 
-void CheckPeak(const MemoryMetrics& process, std::string& findings) {
-  if (Ratio(process.peak, process.used) <= kPeakRatio) return;
+void CheckPeak(const MemoryFigures& figures, std::string& findings) {
+  const MemoryMetrics& process = figures.process;
+  if (Ratio(process.peak, process.used + figures.packing.saved_bytes()) <= kPeakRatio) return;
   findings += fmt::format(
       " * Peak: {} were in use once, {} are now. If far more is resident, the peak "
       "has left it; MEMORY PURGE gives back what is free.\n\n",
@@ -75,6 +78,30 @@ void CheckClients(const MemoryFigures& figures, const ServerMetrics& metrics,
       clients, HumanBytes(figures.process.clients));
 }
 
+void CheckPacking(const IdleCompressor::Figures& packing, std::string& findings) {
+  if (!packing.incompressible.empty()) {
+    std::vector<std::string> names;
+    names.reserve(packing.incompressible.size());
+    for (const std::string& name : packing.incompressible)
+      names.push_back(name.empty() ? "those without a common prefix" : fmt::format("{:?}", name));
+    findings += fmt::format(
+        " * Packing does not pay for some idle values, which do not shrink by a fifth: {}. "
+        "Encrypted, signed and compressed values are like that. They are left alone.\n\n",
+        fmt::join(names, ", "));
+  }
+  if (packing.overhead_bytes > packing.saved_bytes() && packing.entries > 0)
+    findings += fmt::format(
+        " * Packing does not pay: it saves {}, and its dictionaries and buffers take {}. Unless "
+        "more values will come, set pack-after to 0.\n\n",
+        HumanBytes(packing.saved_bytes()), HumanBytes(packing.overhead_bytes));
+  if (packing.expanded_for_good >= kManyUnpacked &&
+      packing.expanded_for_good > packing.compressed / 2)
+    findings += fmt::format(
+        " * Packing comes too early: of {} values that were packed, {} came back into use. A "
+        "longer pack-after saves that work.\n\n",
+        packing.compressed, packing.expanded_for_good);
+}
+
 void CheckLimits(const MemoryFigures& figures, std::string& findings) {
   const MemoryMetrics& process = figures.process;
   const uint64_t counted = process.used - std::min(process.used, figures.uncounted());
@@ -115,12 +142,13 @@ void CheckLimits(const MemoryFigures& figures, std::string& findings) {
 std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& metrics) {
   std::string findings;
   CheckLimits(figures, findings);
+  CheckPacking(figures.packing, findings);
   if (figures.process.used < kTooLittle) {
     if (findings.empty())
       return "Less than 5 MB are in use: too little to judge memory by. Ask again when there is "
              "data.\n";
   } else {
-    CheckPeak(figures.process, findings);
+    CheckPeak(figures, findings);
     CheckFragmentation(figures, findings);
     CheckClients(figures, metrics, findings);
   }

@@ -4,6 +4,7 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
+#include "store/keyspace/idle_compressor.h"
 #include "store/sessions/session_space.h"
 #include "store/table/table.h"
 
@@ -14,6 +15,8 @@ struct MemoryFigures {
   MemoryMetrics process;
   Table::Memory databases;  // with their collections
   SessionSpace::Parts sessions;
+  IdleCompressor::Figures packing;
+  int64_t packing_us = 0;   // see Shard::compressing_us
   uint64_t tombstones = 0;  // memory of tombstones
   uint64_t freeing = 0;     // used memory that is being freed in slices
   uint64_t keys = 0;

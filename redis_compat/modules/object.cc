@@ -66,7 +66,7 @@ Result<void> ObjectRefCount(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = ctx.FindNoTouchNoEvent(ctx.Ref(args[2]));
   if (entry == nullptr) return reply.Null();
   const bool shared = entry->type() == ValueType::kString &&
-                      entry->value_size() <= kSharedDigitsMax && StringEncoding(*entry) == "int" &&
+                      entry->plain_size() <= kSharedDigitsMax && StringEncoding(*entry) == "int" &&
                       !entry->value().starts_with('-');
   return reply.Integer(shared ? kShared : 1);
 }

@@ -73,6 +73,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
   if (!data) return {};
+  if (session.compressed_entry != nullptr && !options.has(kOptNoTouch)) [[unlikely]]
+    ctx.NoteRead(*session.compressed_entry);
   reply.Bulk("meta");
   WriteMeta(session, *ns.names, reply);
   reply.Bulk("fields");

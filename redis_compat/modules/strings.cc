@@ -28,12 +28,12 @@ void NotifySetUnseen(const CommandContext& ctx, const KeyRef& key) {
 }
 
 /// Whether SET may replace `entry`, which is nullptr if the key does not exist.
-Result<bool> MaySet(const SetOptions& options, const Entry* entry) {
+Result<bool> MaySet(const CommandContext& ctx, const SetOptions& options, const Entry* entry) {
   if (entry == nullptr)
     return !options.only_present && !(options.condition && options.condition->equal);
   if (options.only_absent || !options.condition) return !options.only_absent;
   TRY_VOID(CommandContext::Typed(entry, ValueType::kString));
-  return options.condition->HoldsFor(entry->value());
+  return options.condition->HoldsFor(ctx.Plain(entry)->value());
 }
 
 /// SET with options. The old value is looked up only if an option needs it.
@@ -57,7 +57,7 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
     ctx.TouchBeforeReplace(key);
   }
   if (look) {
-    TRY(const bool may, MaySet(options, entry));
+    TRY(const bool may, MaySet(ctx, options, entry));
     if (!may) return options.get ? Result<void>() : reply.Null();
   }
 
@@ -157,7 +157,7 @@ Result<void> MGet(CommandContext& ctx, Args args, Reply& reply) {
   ForEachKey(ctx, args, 1, 1, [&](const KeyRef& key, size_t) {
     const Entry* entry = ctx.FindForRead(key);
     const bool is_string = entry != nullptr && entry->type() == ValueType::kString;
-    static_cast<void>(is_string ? reply.Bulk(entry->value()) : reply.Null());
+    static_cast<void>(is_string ? reply.Bulk(ctx.Plain(entry)->value()) : reply.Null());
   });
   return {};
 }
@@ -241,8 +241,9 @@ Result<void> GetRange(CommandContext& ctx, Args args, Reply& reply) {
 
 /// STRLEN key -> the number of bytes, 0 if there is none.
 Result<void> StrLen(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[1]), ValueType::kString));
-  return reply.Integer(entry == nullptr ? 0 : entry->value_size());
+  TRY(const Entry* entry,
+      CommandContext::Typed(ctx.FindForRead(ctx.Ref(args[1])), ValueType::kString));
+  return reply.Integer(entry == nullptr ? 0 : entry->plain_size());
 }
 
 Result<void> Add(CommandContext& ctx, std::string_view name, int64_t by, Reply& reply) {

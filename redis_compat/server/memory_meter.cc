@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/keyspace/idle_compressor.h"
+
 namespace cloakroom {
 
 MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Turn& turn,
@@ -23,7 +25,8 @@ void MemoryMeter::Measure() {
   const Table::Memory tables = shard_.keys().memory();
   if (tables.freeing_bytes == 0) {
     const size_t allocated = process_.AllocatedBytes();
-    const size_t apart = tables.Total() + io_buffer_bytes_;
+    const size_t apart =
+        tables.Total() + io_buffer_bytes_ + shard_.keys().compressor().AdvanceBytes();
     turn_.SetOutsideBytes(allocated - std::min(allocated, apart));
   }
   const uint64_t used = shard_.Measure().Used();

@@ -26,6 +26,15 @@ bool Names(const std::vector<std::pair<std::string, std::string>>& settings,
   });
 }
 
+/// About how much memory the tables can have: under maxmemory, or else on this machine.
+size_t TableBytesMax(const Settings& settings, const Process& process) {
+  constexpr size_t kOutsideBytes = 4 << 20;
+  size_t limit = settings.memory_bytes_max;
+  if (limit == 0) limit = process.CgroupMemoryBytes() / 4 * 3;
+  if (limit == 0) limit = process.SystemMemoryBytes() / 4 * 3;
+  return limit - std::min(limit / 2, kOutsideBytes);
+}
+
 /// Reads the secrets of a cluster's node if `settings` name their file. No other option fails
 /// because of that file.
 ///   returns  the secrets; none: they stay as they are
@@ -181,6 +190,11 @@ void Server::ApplyMemoryOptions() {
                                   policy == EvictionPolicy::kAllKeysLfu,
                    .log_factor = now.lfu_log_factor,
                    .decay_minutes = now.lfu_decay_minutes};
+  if (now.pack_after_s != 0) memory.compress.idle_ms = TimeMs{now.pack_after_s} * 1000;
+  memory.compress.table_bytes_max = TableBytesMax(now, env_.process);
+  memory.compress.offload = [this](std::function<void()> work) {
+    env_.scheduler.Offload(std::move(work));
+  };
   shard_.SetMemoryOptions(memory);
   memory_meter_.Measure();
   if (changed && shard_.budget().IsOver())

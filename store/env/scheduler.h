@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "store/base/time.h"
 
@@ -38,6 +39,10 @@ class Scheduler {
 
   /// Makes the turn run soon, without waiting for the network. For timers and others outside it.
   virtual void RequestTurn() = 0;
+
+  /// Runs `work` on another thread, if the loop has any. It may use nothing that the loop changes,
+  /// and may outlive its caller.
+  virtual void Offload(std::function<void()> work) { std::exchange(work, nullptr)(); }
 
   /// Sets how long the loop may wait before it polls the network, in microseconds below a second.
   /// It waits only under a load of many peers with small requests, so that one poll brings many of

@@ -43,12 +43,14 @@ Result<bool> ImageStream::ReadBlock() {
   at_ += size;
   if (items) {
     TRY_VOID(decoder_->Decode(*items));
+    keys_.RelieveLoading();
     return true;
   }
   TRY_VOID(decoder_->Finish());
   if (blocks_->end().entries != decoder_->entries())
     return Fail(Code::kDamaged, "the end speaks of another number of entries");
   loader_.reset();
+  keys_.RelieveLoading(true);
   done_ = true;
   return true;
 }

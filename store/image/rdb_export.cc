@@ -34,7 +34,8 @@ uint64_t WriteState(RdbWriter& writer, const Keyspace& keys, TimeMs now) {
     writer.SelectDb(db, keys.Size(db) + more, keys.SizeWithDeadline(db) + more);
     uint64_t cursor = 0;
     do {
-      cursor = keys.Scan(db, cursor, now, [&](const Entry& entry) { writer.Put(entry); });
+      cursor =
+          keys.Scan(db, cursor, now, [&](const Entry& entry) { writer.Put(keys.Plain(entry)); });
     } while (cursor != 0);
     if (more > 0) left_out = WriteSessions(writer, keys, now);
   }

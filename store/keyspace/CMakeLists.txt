@@ -6,6 +6,7 @@ cloakroom_library(keyspace
     hash_edit.cc
     hash_edit_deadlines.cc
     hash_value.cc
+    idle_compressor.cc
     intset.cc
     keyspace.cc
     keyspace_apply.cc
@@ -18,4 +19,5 @@ cloakroom_library(keyspace
     packed.cc
     set_edit.cc
     set_value.cc
+    value_kinds.cc
   DEPS base op table sessions absl::btree)

@@ -70,7 +70,7 @@ void DetachedTables::TakeUpHeld() {
 void DetachedTables::FreeAll() {
   for (size_t i = held_databases_.size() + held_collections_.size(); i > 0; --i) TakeUpHeld();
   std::erase_if(databases_, [this](const Database& database) {
-    if (database.has_collections) return false;
+    if (database.has_collections || database.table->HasCompressed()) return false;
     freed_ += database.table->size();
     return true;
   });

@@ -15,7 +15,7 @@ constexpr unsigned kCursorBits = 53;
 }  // namespace
 
 Keyspace::Impl::Impl(uint32_t database_count, uint64_t seed)
-    : hash_seed(seed), databases(database_count), sessions(seed) {}
+    : hash_seed(seed), databases(database_count), sessions(seed, &compressed) {}
 
 Keyspace::Impl::~Impl() {
   for (Database& database : databases) Detach(database);
@@ -34,6 +34,7 @@ void Keyspace::Reset() {
   auto fresh = std::make_unique<Impl>(databases(), impl_->hash_seed);
   fresh->limits = impl_->limits;
   fresh->access = impl_->access;
+  fresh->compressor.set_options(impl_->compressor.options());
   fresh->observer = impl_->observer;
   fresh->own_slots = impl_->own_slots;
   fresh->held_slots = impl_->held_slots;
@@ -56,6 +57,15 @@ const Entry* Keyspace::Find(uint32_t db, const KeyRef& key, TimeMs now) const {
   if (table == nullptr) return nullptr;
   const Entry* const entry = table->Find(key);
   return entry != nullptr && KeyLives(*entry, now) ? entry : nullptr;
+}
+
+const Entry& Keyspace::PlainCopy(const Entry& entry) const {
+  CHECK(entry.type() != ValueType::kSession);
+  return impl_->Plain(entry);
+}
+
+void Keyspace::NoteRead(uint32_t db, const Entry& entry) const {
+  impl_->compressor.NoteRead(db, entry);
 }
 
 size_t Keyspace::Size(uint32_t db) const {
@@ -200,6 +210,9 @@ void Keyspace::RemoveChangeObserver(ChangeObserver& observer) {
   impl_->UseChangeObservers();
 }
 PackedLimits& Keyspace::packed_limits() { return impl_->limits; }
+
+IdleCompressor& Keyspace::compressor() { return impl_->compressor; }
+const IdleCompressor& Keyspace::compressor() const { return impl_->compressor; }
 
 AccessClock& Keyspace::access_clock() { return impl_->access; }
 const AccessClock& Keyspace::access_clock() const { return impl_->access; }

@@ -22,6 +22,7 @@ namespace cloakroom {
 
 class ChangeObserver;
 class EventObserver;
+class IdleCompressor;
 class SessionSpace;
 
 /// When a collection leaves its packed form. The limits of a node are not part of the state.
@@ -56,7 +57,8 @@ class Keyspace {
   Keyspace& operator=(const Keyspace&) = delete;
 
   /// Empties the keyspace, as if nothing had ever been applied. Its settings stay: the limits, the
-  /// access clock's options and the observers. A loader that must start over calls this. O(all).
+  /// options of access clock and compressor, and the observers. A loader that must start over calls
+  /// this. O(all).
   void Reset();
 
   [[nodiscard]] uint32_t databases() const;
@@ -65,6 +67,13 @@ class Keyspace {
 
   /// The live entry of `key`, or nullptr.
   [[nodiscard]] const Entry* Find(uint32_t db, const KeyRef& key, TimeMs now) const;
+  /// `entry` if it is not compressed. Otherwise a copy with the plain value, which is valid until
+  /// two more copies are made. Whoever reads the value of a string or hash needs this.
+  [[nodiscard]] const Entry& Plain(const Entry& entry) const {
+    return entry.compressed() ? PlainCopy(entry) : entry;
+  }
+  /// See IdleCompressor::NoteRead.
+  void NoteRead(uint32_t db, const Entry& entry) const;
   /// How many keys the database has, as DBSIZE counts them, including expired ones in memory.
   [[nodiscard]] size_t Size(uint32_t db) const;
   [[nodiscard]] size_t SizeWithDeadline(uint32_t db) const;
@@ -121,6 +130,8 @@ class Keyspace {
   /// Frees what is dead at `now`, and what was set aside, and compacts the tables. `now` is the
   /// time of the newest record. Takes about `budget` units of work. False: more is left to do.
   bool Sweep(TimeMs now, size_t budget);
+  /// Call this after each piece of a state that is loaded. See IdleCompressor::Relieve.
+  bool RelieveLoading(bool is_complete = false);
   /// Marks pages that hardly change, so that later sweeps pack them more densely. Call it about ten
   /// times a second.
   void MarkStablePages();
@@ -141,6 +152,9 @@ class Keyspace {
   void AddChangeObserver(ChangeObserver& observer);
   void RemoveChangeObserver(ChangeObserver& observer);
   PackedLimits& packed_limits();
+  /// Compresses idle values.
+  IdleCompressor& compressor();
+  [[nodiscard]] const IdleCompressor& compressor() const;
   /// Defines how entries record their use.
   AccessClock& access_clock();
   [[nodiscard]] const AccessClock& access_clock() const;
@@ -172,8 +186,11 @@ class Keyspace {
   [[nodiscard]] size_t EntryBytes(const Entry& entry) const;
 
  private:
+  friend class IdleCompressor;
   friend class KeyspaceCapture;
   friend class KeyspaceLoader;
+  [[nodiscard]] const Entry& PlainCopy(const Entry& entry) const;
+
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -19,6 +19,7 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
   // Invariant: the log's time never goes back. What was dead at an earlier time is freed for good.
   CHECK(header.time_ms >= impl.time_ms);
   impl.time_ms = header.time_ms;
+  impl.changes += ops.size();
   Impl::Positions known(impl, positions);
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
@@ -95,6 +96,7 @@ void Keyspace::Impl::PutString(const Op& op, const KeyRef& key, Encoding encodin
     table.WillChange(key);
     if (!KeyLives(*entry, time_ms)) ReportExpired(database, *entry, time_ms);
     if (entry->type() != ValueType::kString) ReleaseValue(database, key, *entry);
+    table.WillReplace(key, *entry);
     if (entry->value_size() > kCopyBytesMax && entry->value_size() != size) {
       table.Erase(key, entry);
       entry = nullptr;
@@ -118,7 +120,7 @@ void Keyspace::Impl::AppendString(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
   Table& table = *database.table;
   const size_t size = op.offset + op.payload.size();
-  Entry* entry = Live(database, key);
+  Entry* entry = LivePlain(database, key);
   if (entry == nullptr) {
     CHECK(op.offset == 0);
     entry = table.Insert(key, ValueType::kString, Encoding::kPlain, size);
@@ -138,7 +140,7 @@ void Keyspace::Impl::WriteString(const Op& op, const KeyRef& key) {
   Table& table = *database.table;
   const size_t end = op.offset + op.payload.size();
   size_t old_size = 0;
-  Entry* entry = Live(database, key);
+  Entry* entry = LivePlain(database, key);
   if (entry == nullptr) {
     entry = table.Insert(key, ValueType::kString, Encoding::kRaw, end);
     InitClock(*entry);
@@ -183,7 +185,7 @@ void Keyspace::Impl::Rename(const Op& op, const KeyRef& key, const KeyRef& key2)
   Entry* const made =
       to.table->Insert(key2, source->type(), source->encoding(), source->value_size());
   source = from.table->Find(key);  // Insert may have moved it
-  std::memcpy(made->value_data(), source->value().data(), source->value_size());
+  to.table->CopyValue(*source, *made);
   if (source->encoding() == Encoding::kTable && &from != &to) {
     const Table::Memory inside = CollectionOf(*source)->memory();
     from.inside -= inside;
@@ -217,7 +219,7 @@ void Keyspace::Impl::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
     std::memcpy(made->value_data(), &copy, sizeof(void*));
     to.inside += copy->memory();
   } else {
-    std::memcpy(made->value_data(), source->value().data(), source->value_size());
+    to.table->CopyValue(*source, *made);
   }
   if (from.field_timers != nullptr) UpdateFieldTimer(to, key2, *made);
   InitClock(*made);
@@ -228,7 +230,7 @@ void Keyspace::Impl::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
 void Keyspace::Impl::GrowCollection(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
   const CollectionEdit::Context context = EditContext(database, time_ms);
-  Entry* const old = Live(database, key);
+  Entry* const old = LivePlain(database, key);
   if (old != nullptr) database.table->WillChange(key);
   CollectionEdit edit(context, *database.table, key, old);
   if (op.kind == OpKind::kHashSet)
@@ -248,8 +250,11 @@ void Keyspace::Impl::GrowCollection(const Op& op, const KeyRef& key) {
 
 void Keyspace::Impl::ShrinkCollection(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
-  Entry* const entry = Live(database, key);
+  Entry* entry = Live(database, key);
   if (entry == nullptr) return;
+  const bool was_compressed = entry->compressed();
+  const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
+  if (was_compressed) entry = database.table->Expand(key, entry, 0);
   database.table->WillChange(key);
   const CollectionEdit::Context context = EditContext(database, time_ms);
   CollectionEdit edit(context, *database.table, key, entry);
@@ -258,6 +263,8 @@ void Keyspace::Impl::ShrinkCollection(const Op& op, const KeyRef& key) {
   ReportExpiredFields(database, key.bytes, edit.expired(), false);
   if (!any_left)
     Erase(database, key, edit.entry());
+  else if (was_compressed)  // a full server takes deletions, so they must not need memory
+    database.table->Compress(key, edit.entry(), 0, dictionary);
   else if (database.field_timers != nullptr)
     UpdateFieldTimer(database, key, *edit.entry());
   ReportTouched(op.db, key.bytes);
@@ -291,12 +298,15 @@ Keyspace::Impl::Database& Keyspace::Impl::Writable(uint32_t db) {
   return database;
 }
 
-std::unique_ptr<Table> Keyspace::Impl::NewTable(bool count_slots) const {
+std::unique_ptr<Table> Keyspace::Impl::NewTable(bool count_slots) {
   const auto locate = [](const void* context, std::string_view key) {
     return static_cast<const Impl*>(context)->Locate(key);
   };
-  return std::make_unique<Table>(Table::Options{
-      .count_slots = count_slots, .compacts = true, .locate = locate, .context = this});
+  return std::make_unique<Table>(Table::Options{.count_slots = count_slots,
+                                                .compacts = true,
+                                                .locate = locate,
+                                                .context = this,
+                                                .compressed = &compressed});
 }
 
 void Keyspace::Impl::ReportExpired(const Database& database, const Entry& entry, TimeMs now) {
@@ -313,6 +323,11 @@ Entry* Keyspace::Impl::Live(Database& database, const KeyRef& key) {
   ReportExpired(database, *entry, time_ms);
   Erase(database, key, entry);
   return nullptr;
+}
+
+Entry* Keyspace::Impl::LivePlain(Database& database, const KeyRef& key) {
+  Entry* const entry = Live(database, key);
+  return entry != nullptr && entry->compressed() ? database.table->Expand(key, entry, 0) : entry;
 }
 
 void Keyspace::Impl::Vacate(Database& database, const KeyRef& key) {

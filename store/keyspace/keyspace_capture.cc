@@ -92,6 +92,7 @@ struct KeyspaceCapture::Impl {
     if (!KeyLives(entry, time)) return;
     if (entry.encoding() == Encoding::kTable) return TakeCollection(database.db, entry);
     if (IsTimed(entry.encoding())) return TakeTimed(database.db, entry);
+    if (entry.compressed()) return sink.OnEntry(database.db, keys.compressed.PlainCopy(entry));
     if (entry.value_size() <= kPartBytes || entry.type() != ValueType::kString)
       return sink.OnEntry(database.db, entry);
     Begin(database.db, entry, entry.value_size());

@@ -17,7 +17,7 @@ constexpr size_t kPackedBytesAUnit = 256;  // of a packed hash, for one unit of 
 
 void Keyspace::Impl::SetFieldDeadlines(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
-  Entry* const entry = Live(database, key);
+  Entry* const entry = LivePlain(database, key);
   if (entry == nullptr) return;
   database.table->WillChange(key);
   const CollectionEdit::Context context = EditContext(database, time_ms);

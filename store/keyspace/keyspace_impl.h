@@ -8,6 +8,7 @@
 
 #include "store/keyspace/collection_edit.h"
 #include "store/keyspace/detached.h"
+#include "store/keyspace/idle_compressor.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/op_reader.h"
 #include "store/sessions/change_observer.h"
@@ -18,7 +19,7 @@ namespace cloakroom {
 
 /// The parts of a Keyspace. keyspace.cc reads them, keyspace_apply.cc applies ops to them, and
 /// keyspace_sweep.cc frees them. keyspace_fields.cc keeps the deadlines of hash fields.
-/// KeyspaceCapture, KeyspaceLoader and RoomPlan have access too.
+/// IdleCompressor, KeyspaceCapture, KeyspaceLoader and RoomPlan have access too.
 struct Keyspace::Impl {
   struct Database {
     std::unique_ptr<Table> table;  // made by the first write, so an unused one costs 64 bytes
@@ -58,12 +59,14 @@ struct Keyspace::Impl {
 
   // Steps of several ops.
   Database& Writable(uint32_t db);
-  [[nodiscard]] std::unique_ptr<Table> NewTable(bool count_slots) const;
+  [[nodiscard]] std::unique_ptr<Table> NewTable(bool count_slots);
   [[nodiscard]] uint32_t NumberOf(const Database& database) const {
     return static_cast<uint32_t>(&database - databases.data());
   }
   /// The entry of `key` that lives at time_ms, or nullptr. Erases a dead one first.
   Entry* Live(Database& database, const KeyRef& key);
+  /// As Live, for an op that changes a part of the value. Expands a compressed one.
+  Entry* LivePlain(Database& database, const KeyRef& key);
   void Erase(Database& database, const KeyRef& key, Entry* entry);
   /// Erases the entry of `key`, if there is one.
   void Vacate(Database& database, const KeyRef& key);
@@ -93,6 +96,10 @@ struct Keyspace::Impl {
     if (observer != nullptr) observer->KeyTouched(db, key);
   }
 
+  /// See Keyspace::Plain.
+  [[nodiscard]] const Entry& Plain(const Entry& entry) const {
+    return entry.compressed() ? compressed.PlainCopy(entry) : entry;
+  }
   /// The entry of `key`, dead or alive, or nullptr.
   [[nodiscard]] const Entry* At(uint32_t db, const KeyRef& key) const {
     const Table* const table = TableAt(db);
@@ -108,6 +115,7 @@ struct Keyspace::Impl {
   size_t FreeDeadFields(Database& database, const KeyRef& key, TimeMs now, size_t budget);
 
   const uint64_t hash_seed;
+  mutable CompressedValues compressed;  // outlives all tables
   std::vector<Database> databases;
   std::vector<uint32_t> used;  // the numbers of the databases that have a table
   SessionSpace sessions;
@@ -120,6 +128,8 @@ struct Keyspace::Impl {
   EventObserver* event_observer = nullptr;
   ChangeObservers change_observers;
   ChangeObserver* change_observer = nullptr;  // change_observers, or nullptr if there are none
+  IdleCompressor compressor{*this, compressed};
+  uint64_t changes = 0;  // grows whenever a value may have come that could be compressed
   Counters counters;
   std::string scratch;
   TimeMs time_ms = 0;        // of the record being applied; what is dead by then is gone

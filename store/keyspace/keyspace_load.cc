@@ -40,6 +40,7 @@ KeyspaceLoader::KeyspaceLoader(Keyspace& keys, TimeMs time)
     : keys_(keys), time_(time), sessions_(keys.sessions(), time) {
   CHECK(keys.impl_->used.empty() && time >= keys.impl_->time_ms);
   keys.impl_->time_ms = time;
+  ++keys.impl_->changes;
 }
 
 Result<void> KeyspaceLoader::CheckNew(uint64_t db, std::string_view key, TimeMs deadline) const {

@@ -75,15 +75,26 @@ bool MayBecomeTable(const Op& op, const Entry* entry, size_t members, size_t byt
   return false;
 }
 
-size_t RoomForSession(const Op& op) {
-  if (op.kind == kOpSessionPut || op.kind == kOpSessionRotate || op.kind == kOpSessionPolicy)
-    return Allocated(op.payload.size() + kSessionBytes);
+/// How much more memory the session of an op takes when the op expands it.
+template <typename SessionOp, typename... Buffers>
+size_t RoomToExpand(const SessionSpace& sessions, const Op& op, Buffers&... buffers) {
+  SessionOp decoded;
+  CHECK(Decode(op, decoded, buffers...));
+  return sessions.SavedBytes(decoded.key);
+}
+
+size_t RoomForSession(const SessionSpace& sessions, const Op& op) {
+  std::vector<std::string_view> words;
+  const size_t whole = Allocated(op.payload.size() + kSessionBytes);
+  if (op.kind == kOpSessionPut) return whole + RoomToExpand<SessionPutOp>(sessions, op, words);
+  if (op.kind == kOpSessionRotate) return whole + RoomToExpand<SessionRotateOp>(sessions, op);
+  if (op.kind == kOpSessionPolicy) return whole;
   // Ends, marks, slides and deletions of fields free as much as they take.
   if (op.kind != kOpSessionMerge) return 0;
   SessionMergeOp merge;
-  std::vector<std::string_view> words;
   CHECK(Decode(op, merge, words));
-  return merge.meta.empty() && merge.fields.empty() ? 0 : op.payload.size() + kMergeBytes;
+  if (merge.meta.empty() && merge.fields.empty()) return 0;
+  return op.payload.size() + kMergeBytes + sessions.SavedBytes(merge.key);
 }
 
 }  // namespace
@@ -92,15 +103,16 @@ uint64_t Keyspace::RoomPlan::IdOf(uint32_t db, const KeyRef& key) {
   return key.position.hash + db * 0x9E3779B97F4A7C15;
 }
 
-Keyspace::RoomPlan::Planned Keyspace::RoomPlan::Now(const Entry* entry) {
+Keyspace::RoomPlan::Planned Keyspace::RoomPlan::Now(const Entry* entry) const {
   if (entry == nullptr) return {};
   const bool is_table = entry->encoding() == Encoding::kTable;
   const size_t held = Held(*entry);
   size_t members = 0;
   if (entry->type() != ValueType::kString && !is_table)
-    members =
-        entry->type() == ValueType::kHash ? HashSize(*entry, kBeforeAllDeadlines) : SetSize(*entry);
+    members = entry->type() == ValueType::kHash ? HashSize(impl_.Plain(*entry), kBeforeAllDeadlines)
+                                                : SetSize(*entry);
   return {.value = entry->value_size(),
+          .saved = entry->plain_size() - entry->value_size(),
           .holds = held,
           .reserved = held,
           .members = members,
@@ -141,6 +153,13 @@ void Keyspace::RoomPlan::Claim(Planned& at, size_t holds, size_t claimed) {
   at.reserved = std::max(claimed, at.reserved);
 }
 
+void Keyspace::RoomPlan::Expand(Planned& at) {
+  if (at.saved == 0) return;
+  const size_t saved = std::exchange(at.saved, 0);
+  at.value += saved;
+  Claim(at, at.holds + saved, Allocated(at.holds + saved) + kIndexBytes);
+}
+
 void Keyspace::RoomPlan::Arm(Planned& at) {
   if (!std::exchange(at.armed, true)) bytes_ += kTimerBytes;
 }
@@ -152,6 +171,7 @@ void Keyspace::RoomPlan::ArmFields(Planned& at, const KeyRef& key) {
 void Keyspace::RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
   if (at.holds == 0) return;
+  Expand(at);
   const size_t holds =
       at.is_table ? at.holds + op.count * Collection::kDeadlineBytes
                   : Allocated(at.holds + at.members + op.count * kVarintBytesMax) + kIndexBytes;
@@ -161,6 +181,7 @@ void Keyspace::RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
 
 void Keyspace::RoomPlan::AddString(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
+  at.value += std::exchange(at.saved, 0);
   size_t size = op.payload.size();
   if (op.kind == OpKind::kAppendString)
     size += std::max<size_t>(op.offset, at.value);
@@ -183,6 +204,7 @@ void Keyspace::RoomPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& 
   const size_t pointed_to =
       SubtractSaturated(from.holds, Entry::BlockBytes(key.bytes.size(), from.value) + kIndexBytes);
   to.value = from.value;
+  to.saved = from.saved;
   to.members = from.members;
   to.is_table = from.is_table;
   if (from.armed) Arm(to);
@@ -228,6 +250,8 @@ void Keyspace::RoomPlan::AddElements(const Op& op, const KeyRef& key) {
     entry = nullptr;
   }
   if (at.holds == 0) entry = nullptr;  // an earlier op renames it
+  Expand(at);
+  if (entry != nullptr) entry = &impl_.Plain(*entry);
   const size_t holds = at.holds + RoomForElements(op, key, entry, at);
   Claim(at, holds, holds);
 }
@@ -254,6 +278,7 @@ size_t Keyspace::RoomPlan::Unite(uint32_t db, const KeyRef& target,
   }
   Planned& at = Of(db, target);
   at.value = sizeof(void*);
+  at.saved = 0;
   at.members = members;
   at.is_table = members > kPackedMembersMax || holds > kPackedBytesMax;
   if (at.is_table) holds += kTableBytes + members * kElementBytes;
@@ -267,7 +292,7 @@ void Keyspace::RoomPlan::Add(std::string_view ops, std::span<const Position> pos
   for (Op op; reader.Next(op);) {
     if (op.ForSessions()) {
       known.Skip();
-      bytes_ += RoomForSession(op);
+      bytes_ += RoomForSession(impl_.sessions, op);
     } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
       const KeyRef key = known.Of(op.key);
       AddMove(op, key, known.Of(op.key2));

@@ -84,6 +84,11 @@ size_t Keyspace::Impl::Compact(size_t budget, bool& done) {
   return budget;
 }
 
+bool Keyspace::RelieveLoading(bool is_complete) {
+  const MemoryUse use = Use();
+  return impl_->compressor.Relieve(use.used - use.freeing, is_complete);
+}
+
 void Keyspace::MarkStablePages() {
   for (const uint32_t db : impl_->used) {
     const Impl::Database& database = impl_->databases[db];

@@ -39,6 +39,7 @@ class Keyspace::RoomPlan {
   /// A key as it will be after the batches that were added.
   struct Planned {
     size_t value = 0;       // bytes of the value in its block
+    size_t saved = 0;       // how many more it has when it is expanded
     size_t holds = 0;       // the entry with all that it points to; 0: there is none
     size_t reserved = 0;    // bytes that were counted for the key, or that it held before
     size_t members = 0;     // of a small collection, at most
@@ -48,13 +49,15 @@ class Keyspace::RoomPlan {
   };
 
   [[nodiscard]] static uint64_t IdOf(uint32_t db, const KeyRef& key);
-  [[nodiscard]] static Planned Now(const Entry* entry);
+  [[nodiscard]] Planned Now(const Entry* entry) const;
   [[nodiscard]] const Planned* Find(uint32_t db, const KeyRef& key) const;
   Planned& Of(uint32_t db, const KeyRef& key, const Entry* entry);
   Planned& Of(uint32_t db, const KeyRef& key);
 
   /// Notes that `at` will hold `holds` bytes. If they exceed its reserve, it grows to `claimed`.
   void Claim(Planned& at, size_t holds, size_t claimed);
+  /// Plans that a compressed value is expanded, because an op changes a part of it.
+  void Expand(Planned& at);
   void Arm(Planned& at);
   void ArmFields(Planned& at, const KeyRef& key);
   void AddFieldDeadlines(const Op& op, const KeyRef& key);

@@ -7,6 +7,7 @@
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/inject_bug.h"
+#include "store/node/shard_impl.h"
 #include "store/node/store_clock.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
@@ -20,95 +21,10 @@ constexpr TimeMs kIdleTimeMs = 1000;
 // For how long a deadline may still arrive that a client has computed by a wall clock which was
 // since set back.
 constexpr TimeMs kSetBackMs = 60'000;
-// For how long memory is kept for a command that waits for it but does not return.
-constexpr TimeMs kPromiseMs = 100;
-// The size of the ops that one eviction logs, unless its key is large.
-constexpr size_t kEndBytes = 256;
 // A larger buffer was made by one huge EXEC, and is freed.
 constexpr size_t kKeepBytesMax = 1 << 20;
 
-uint64_t DrawSecret(Random& random) {
-  uint64_t secret = 0;
-  random.Fill(&secret, sizeof secret);
-  return secret;
-}
-
-/// For Bug::kKeepsMarkOutOfLog only.
-bool LosesMark(std::string_view ops) {
-  if (!InjectBug(Bug::kKeepsMarkOutOfLog) || ops.empty()) return false;
-  const auto kind = static_cast<OpKind>(ops.front());
-  return kind == kOpSessionMarkUser || kind == kOpSessionMarkNamespace;
-}
-
 }  // namespace
-
-struct Shard::Impl {
-  Impl(Clock& machine, Random& random, const Options& options)
-      : clock(machine),
-        log(options.backlog_bytes_max),
-        keys(options.databases, DrawSecret(random)),
-        evictor(keys, budget, machine, random.Draw()) {}
-
-  [[nodiscard]] RecordHeader NextHeader() const {
-    return {.sequence = log.last() + 1,
-            .epoch = epoch,
-            .time_ms = time_held ? log.last_time() : clock.now()};
-  }
-
-  /// The only place where a primary makes records.
-  void Append(const RecordHeader& header, std::string_view ops) {
-    if (header.sequence == 1) [[unlikely]]
-      return Write(header, Beginning().append(ops));
-    Write(header, ops);
-  }
-
-  /// The ops that precede those of the first record. With them, a reader of the whole log begins
-  /// with the same policy as this node.
-  [[nodiscard]] std::string Beginning() const {
-    const SessionPolicy& policy = keys.sessions().PolicyOf(nullptr);
-    WriteBatch batch;
-    if (policy != SessionPolicy()) Add(batch, SessionPolicyOp{kDefaultNamespace, policy});
-    return std::string(batch.bytes());
-  }
-
-  void Write(const RecordHeader& header, std::string_view ops) {
-    log.Append(header, ops);
-    if (journal != nullptr) journal->Append(header, LosesMark(ops) ? std::string_view() : ops);
-    if (!ops.empty()) last_change = header.sequence;
-  }
-
-  void Measure() {
-    if (clock.steady() >= promised_until) budget.set_promised(0);
-    budget.Measured(keys.Use());
-    evictor.NoteMeasured();
-  }
-
-  StoreClock clock;
-  OpLog log;
-  Keyspace keys;
-  MemoryBudget budget;
-  Evictor evictor;
-  TimeMs promised_until = 0;
-  uint64_t epoch = 1;
-  GroupCommit* journal = nullptr;
-  AckLevel promised = AckLevel::kMemory;
-  bool images_fail = false;
-  bool has_image = false;  // the state was loaded from an image at some time
-  bool loading = false;
-  bool disk_incomplete = false;
-  bool following = false;
-  ReplicaAcks replica_acks;
-  AwaitedCopies copies;
-  bool lacks_replicas = false;
-  Lag lag;
-  std::function<void()> interrupt_capture;  // of an image or digest; empty: none is being taken
-  bool time_held = false;
-  uint64_t last_change = 0;
-  uint64_t released = 0;  // no reply waits for a record up to this one
-  uint64_t changes = 0;
-  bool open = false;
-  std::string open_ops;  // ops of the open record, which are applied and not logged yet
-};
 
 Shard::Shard(Clock& clock, Random& random, const Options& options)
     : impl_(std::make_unique<Impl>(clock, random, options)) {
@@ -167,75 +83,10 @@ void Shard::AbandonRecord() {
   impl_->open_ops.clear();
 }
 
-void Shard::SetMemoryOptions(const MemoryOptions& options) {
-  Impl& impl = *impl_;
-  impl.budget.set_limit(options.limit_bytes);
-  impl.evictor.set_options(options.eviction);
-  impl.keys.access_clock().set_options(options.access);
-  Measure();
-}
-
-void Shard::SetOutsideBytes(size_t bytes) { impl_->budget.set_outside(bytes); }
-MemoryBudget& Shard::budget() { return impl_->budget; }
-Evictor& Shard::evictor() { return impl_->evictor; }
-
-const MemoryBudget& Shard::Measure() {
-  impl_->Measure();
-  return impl_->budget;
-}
-
-bool Shard::MakeRoom() { return RunEvictor(0) != Evictor::Outcome::kNothing; }
-
-Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
-  Impl& impl = *impl_;
-  impl.Measure();
-  if (impl.budget.Fits(batch.reach())) return Room::kYes;
-  return Reserve(impl.keys.RoomFor(batch.bytes(), batch.positions()), batch.positions(), credit,
-                 reserved);
-}
-
-Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
-                           size_t& reserved) {
-  Impl& impl = *impl_;
-  impl.Measure();
-  const size_t room = bytes - std::min(bytes, credit);
-  if (room == 0 || room <= reserved || impl.budget.HasRoomFor(room)) return Room::kYes;
-  // A command that would not even fit an empty shard is refused before it empties this one.
-  if (room + impl.budget.outside() > impl.budget.limit()) return Room::kNo;
-  const uint64_t before = impl.log.last() + impl.open_ops.size();
-  impl.evictor.Protect(positions);
-  const Evictor::Outcome outcome = EvictFor(room);
-  reserved = outcome == Evictor::Outcome::kNothing ? 0 : room;
-  if (outcome == Evictor::Outcome::kPart) return Room::kLater;
-  // This holds even if there was too little to evict. The command's own key may be evicted, and
-  // then it needs less memory.
-  if (impl.log.last() + impl.open_ops.size() != before) return Room::kAgain;
-  return outcome == Evictor::Outcome::kNothing ? Room::kNo : Room::kYes;
-}
-
-bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
-
-Evictor::Outcome Shard::EvictFor(size_t bytes) {
-  Impl& impl = *impl_;
-  // Memory that is kept for a waiting command is meant for this one, or goes to this larger one.
-  if (bytes >= impl.budget.promised()) impl.budget.set_promised(0);
-  const Evictor::Outcome outcome = RunEvictor(bytes);
-  if (outcome == Evictor::Outcome::kPart) {
-    impl.budget.set_promised(bytes);
-    impl.promised_until = impl.clock.steady() + kPromiseMs;
-  }
-  return outcome;
-}
-
-Evictor::Outcome Shard::RunEvictor(size_t bytes) {
-  return impl_->evictor.MakeRoom(
-      bytes, now(), [this] { return CanAccept(kEndBytes); },
-      [this](WriteBatch& end) { Commit(end); });
-}
-
 bool Shard::Sweep(size_t budget) {
   Impl& impl = *impl_;
-  const bool swept = SweepDead(budget);
+  const bool freed = SweepDead(budget);
+  const bool swept = CompressIdle(budget) && freed;
   if (impl.following || impl.time_held) return swept;
   if (!impl.budget.limited() || !impl.budget.IsOver() || impl.evictor.IsStuck()) return swept;
   // If the log cannot take the evictions, all later replies would wait for them.

@@ -11,6 +11,7 @@
 #include "store/base/time.h"
 #include "store/env/clock.h"
 #include "store/env/random.h"
+#include "store/keyspace/compress_options.h"
 #include "store/keyspace/keyspace.h"
 #include "store/node/evictor.h"
 #include "store/node/replica_acks.h"
@@ -191,12 +192,15 @@ class Shard {
     uint64_t limit_bytes = 0;  // 0: no limit
     Evictor::Options eviction;
     AccessClock::Options access;
+    CompressOptions compress;
   };
   void SetMemoryOptions(const MemoryOptions& options);
   /// Sets how much memory the process has allocated outside the tables.
   void SetOutsideBytes(size_t bytes);
   [[nodiscard]] MemoryBudget& budget();
   [[nodiscard]] Evictor& evictor();
+  /// How long the sweep has worked at compressing and expanding values.
+  [[nodiscard]] int64_t compressing_us() const;
   /// Reads how much memory the tables use, and returns the budget.
   const MemoryBudget& Measure();
 
@@ -223,8 +227,9 @@ class Shard {
 
   // Expiry.
 
-  /// Frees what is dead by the log's time, and evicts while the turn's time lasts. Logs a record
-  /// without ops if a deadline has passed since the newest record, or a second.
+  /// Frees what is dead by the log's time, compresses what is idle, and evicts while the turn's
+  /// time lasts. Logs a record without ops if a deadline has passed since the newest record, or a
+  /// second.
   ///   budget   about how many units of work this may take
   ///   returns  false if more is left to do
   bool Sweep(size_t budget);
@@ -240,6 +245,7 @@ class Shard {
   [[nodiscard]] Evictor::Outcome EvictFor(size_t bytes);
   [[nodiscard]] Evictor::Outcome RunEvictor(size_t bytes);
   [[nodiscard]] bool SweepDead(size_t budget);
+  [[nodiscard]] bool CompressIdle(size_t budget);
 
   struct Impl;
   std::unique_ptr<Impl> impl_;

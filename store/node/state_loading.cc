@@ -85,8 +85,10 @@ Result<bool> StateLoading::Step() {
   }
   if (kept_ != nullptr || import_ != nullptr) {
     TRY(const bool more, import_ ? StepImport() : StepKept());
+    shard_.keys().RelieveLoading();
     if (more) return true;
   }
+  if (shard_.keys().RelieveLoading(true)) return true;
   TRY(const bool resumed, TryResumeTime());
   if (!resumed) return true;
   if (std::exchange(is_old_state_, false)) HandleOldSessions();

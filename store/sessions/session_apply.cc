@@ -3,6 +3,7 @@
 
 #include "store/base/check.h"
 #include "store/sessions/session_space_impl.h"
+#include "store/table/compressed_values.h"
 
 namespace cloakroom {
 
@@ -91,21 +92,36 @@ Entry* SessionSpace::Impl::ClearPlace(const SessionKey& key, TimeMs now) {
 Entry* SessionSpace::Impl::Store(const SessionKey& key, Entry* entry) {
   Namespace& ns = namespaces.At(draft.head.ns);
   uint64_t bytes_before = 0;
+  size_t kept = 0;
   if (entry != nullptr) {
     sessions->WillChange(key.ref());  // the draft may release its shape
-    bytes_before = Uncount(*entry, View(*entry));
+    const SessionView old = View(*entry);
+    bytes_before = Uncount(*entry, old);
+    kept = HeadBytes(old, *entry);
   }
   value.clear();
-  draft.Encode(namespaces.shapes(), *ns.names, value);
+  const size_t head_bytes = draft.Encode(namespaces.shapes(), *ns.names, value);
   if (entry == nullptr) {
     entry = sessions->Insert(key.ref(), ValueType::kSession, Encoding::kPlain, value.size());
     std::memcpy(entry->value_data(), value.data(), value.size());
+  } else if (entry->compressed()) [[unlikely]] {
+    entry = OverwriteCompressed(key, entry, kept, head_bytes);
   } else {
     entry = Overwrite(key, entry);
   }
   sessions->SetDeadline(key.ref(), entry, draft.head.deadline());
   Recount(*entry, bytes_before);
   return entry;
+}
+
+Entry* SessionSpace::Impl::OverwriteCompressed(const SessionKey& key, Entry* entry, size_t kept,
+                                               size_t head_bytes) {
+  const std::string_view bytes = value;
+  if (bytes.size() <= CompressedTrailer::kPlainBytesMax &&
+      bytes.substr(head_bytes) == compressed->PlainRest(*entry, kept))
+    return sessions->ReplaceKept(key.ref(), entry, kept, bytes.substr(0, head_bytes));
+  sessions->WillReplace(key.ref(), *entry);
+  return Overwrite(key, entry);
 }
 
 Entry* SessionSpace::Impl::Overwrite(const SessionKey& key, Entry* entry) {
@@ -249,7 +265,8 @@ void SessionSpace::Impl::Merge(const SessionMergeOp& op) {
   const SessionView session = View(*entry);
   Namespace& ns = namespaces.At(session.ns);
   Report(session, SessionChange::kSet);
-  if (op.deleted.empty() && op.meta.empty() &&
+  const bool was_compressed = entry->compressed();
+  if (op.deleted.empty() && op.meta.empty() && !was_compressed &&
       ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value)) [[likely]] {
     const uint64_t bytes_before = Uncount(*entry, session);
     Recount(*Overwrite(op.key, entry), bytes_before);
@@ -258,7 +275,12 @@ void SessionSpace::Impl::Merge(const SessionMergeOp& op) {
   draft.Load(session, *ns.names);
   draft.head.version = op.version;
   draft.SetItems(op);
-  Store(op.key, entry);
+  const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
+  Entry* const stored = Store(op.key, entry);
+  // A full server takes deletions, so they must not need memory.
+  if (was_compressed && op.meta.empty() && op.fields.empty() && !stored->compressed() &&
+      stored->value_size() <= CompressedTrailer::kPlainBytesMax)
+    sessions->Compress(op.key.ref(), stored, HeadBytes(View(*stored), *stored), dictionary);
 }
 
 void SessionSpace::Impl::Rotate(const RecordHeader& header, const SessionRotateOp& op) {
@@ -310,6 +332,7 @@ void SessionSpace::Impl::Rotate(const RecordHeader& header, const SessionRotateO
 
   // The draft has taken over the use of the shape.
   old_entry = Live(op.key);
+  sessions->WillReplace(op.key.ref(), *old_entry);
   old_entry = sessions->Resize(op.key.ref(), old_entry, SpentToken::kBytes);
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
   SpentToken{op.next, op.nonce, op.grace_until, header.time_ms}.Write(*old_entry);

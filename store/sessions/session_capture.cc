@@ -6,6 +6,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/sessions/session_space_impl.h"
+#include "store/table/compressed_values.h"
 
 namespace cloakroom {
 
@@ -61,8 +62,13 @@ void SessionCapture::TakeEntry(const Entry& entry) {
     CHECK(token != nullptr && token->value_size() == SpentToken::kBytes);
     spent[i] = SpentToken::Read(*token);
   }
-  sink_.OnSession({entry.value(), entry.deadline(), view, *namespaces_->At(view.ns).names,
-                   std::span(spent).first(view.spent_count())});
+  const auto hand_out = [&](const Entry& plain, const SessionView& its_view) {
+    sink_.OnSession({plain.value(), plain.deadline(), its_view, *namespaces_->At(view.ns).names,
+                     std::span(spent).first(view.spent_count())});
+  };
+  if (!entry.compressed()) return hand_out(entry, view);
+  const Entry& copy = space_.impl_->compressed->PlainCopy(entry, HeadBytes(view, entry));
+  hand_out(copy, ViewSession(copy, namespaces_->shapes()));
 }
 
 void SessionCapture::TakeUser(const Entry& entry) {

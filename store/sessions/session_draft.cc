@@ -230,7 +230,7 @@ void SessionDraft::AppendShape(SessionShapes& shapes, FieldNames& names, std::st
   if (loaded_) ReleaseShape(*loaded_, shapes, names);
 }
 
-void SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const {
+size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const {
   const TimeMs deadline = head.deadline();
   DCHECK(head.created <= deadline && deadline - head.created < TimeMs{1} << (8 * kU40));
   const bool versions = head.forgotten != 0 ||
@@ -275,6 +275,7 @@ void SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string&
     end = PutValue(end, item);
   }
   out.resize(static_cast<size_t>(end - out.data()));
+  return head_bytes;
 }
 
 bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNames& names,

@@ -65,7 +65,8 @@ struct SessionDraft {
 
   /// Appends the session's value to `out`. If a session was loaded, the new value takes over its
   /// use of a shape and of names. So the caller must replace the old value, or stop counting it.
-  void Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const;
+  /// Returns the size of the head.
+  size_t Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const;
 
  private:
   /// Whether the draft has the shape of the loaded session.

@@ -17,14 +17,17 @@ Position LocateSession(const void*, std::string_view key) {
 
 }  // namespace
 
-SessionSpace::Impl::Impl(uint64_t hash_seed) : seed(hash_seed), namespaces(hash_seed) {
+SessionSpace::Impl::Impl(uint64_t hash_seed, CompressedValues* compressed_values)
+    : seed(hash_seed), compressed(compressed_values), namespaces(hash_seed) {
   Table::Options options;
   options.locate = &LocateSession;
+  options.compressed = compressed;
   sessions = std::make_unique<Table>(options);
   users = std::make_unique<UserIndex>(seed);
 }
 
-SessionSpace::SessionSpace(uint64_t hash_seed) : impl_(std::make_unique<Impl>(hash_seed)) {}
+SessionSpace::SessionSpace(uint64_t hash_seed, CompressedValues* compressed)
+    : impl_(std::make_unique<Impl>(hash_seed, compressed)) {}
 SessionSpace::~SessionSpace() = default;
 
 std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry& entry,
@@ -184,6 +187,13 @@ std::optional<uint16_t> SessionSpace::OpenSlot(uint16_t wanted, DrawBits draw) c
   for (uint32_t slot = 0; slot < kSlotCount && !IsOpen(wanted); ++slot)
     wanted = static_cast<uint16_t>(slot);
   return IsOpen(wanted) ? std::optional(wanted) : std::nullopt;
+}
+
+Table& SessionSpace::table() { return *impl_->sessions; }
+
+size_t SessionSpace::SavedBytes(const SessionKey& key) const {
+  const Entry* const entry = impl_->sessions->Find(key.ref());
+  return entry == nullptr ? 0 : entry->plain_size() - entry->value_size();
 }
 
 size_t SessionSpace::StoredAnonymous() const {

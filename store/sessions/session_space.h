@@ -34,7 +34,8 @@ class EventObserver;
 /// Pointers and views are valid until the next mutation.
 class SessionSpace {
  public:
-  explicit SessionSpace(uint64_t hash_seed);
+  /// `compressed` outlives the space. nullptr: no session is ever compressed.
+  explicit SessionSpace(uint64_t hash_seed, CompressedValues* compressed = nullptr);
   ~SessionSpace();
   SessionSpace(const SessionSpace&) = delete;
   SessionSpace& operator=(const SessionSpace&) = delete;
@@ -144,6 +145,13 @@ class SessionSpace {
   /// Visits some live sessions and returns the next cursor. See Table::Scan.
   uint64_t Scan(uint64_t cursor, TimeMs now,
                 FunctionRef<void(const Entry&, const SessionView&)> visit) const;
+
+  // For compressing.
+
+  /// The table of sessions and tombstones.
+  [[nodiscard]] Table& table();
+  /// How much more memory the session at `key` takes when it is expanded.
+  [[nodiscard]] size_t SavedBytes(const SessionKey& key) const;
 
   // Anonymous sessions, those without a user, for eviction.
 

@@ -38,11 +38,11 @@ class SessionCapture;
 /// and session_marks.cc (ops), session_sweep.cc (ending and freeing sessions), and
 /// session_quota.cc.
 struct SessionSpace::Impl {
-  explicit Impl(uint64_t hash_seed);
+  Impl(uint64_t hash_seed, CompressedValues* compressed_values);
 
   // Reading.
   [[nodiscard]] SessionView View(const Entry& entry) const {
-    return ViewSession(entry, namespaces.shapes());
+    return ViewSession(entry, namespaces.shapes(), compressed);
   }
   /// How the session in `entry` has ended by `now`. Without a value, it is live.
   [[nodiscard]] std::optional<SessionEnding> EndOf(const Entry& entry, const SessionView& session,
@@ -118,6 +118,9 @@ struct SessionSpace::Impl {
   [[nodiscard]] Entry* ClearPlace(const SessionKey& key, TimeMs now);
   /// Writes `draft` into `entry`, or into a new entry if that is nullptr, and sets its deadline.
   Entry* Store(const SessionKey& key, Entry* entry);
+  /// Writes `value`, whose head has `head_bytes`, into a compressed entry. Values that are the same
+  /// stay compressed.
+  Entry* OverwriteCompressed(const SessionKey& key, Entry* entry, size_t kept, size_t head_bytes);
   /// Writes `value` into `entry`.
   Entry* Overwrite(const SessionKey& key, Entry* entry);
   /// Counts a session again after a change. `bytes_before` is what Uncount has returned.
@@ -162,6 +165,7 @@ struct SessionSpace::Impl {
   bool SweepFlushed(size_t& budget);
 
   uint64_t seed;
+  CompressedValues* compressed;
   std::unique_ptr<Table> sessions;  // sessions, tombstones, spent tokens
   std::unique_ptr<UserIndex> users;
   size_t tombstones = 0;  // in `sessions`, of ended sessions; without spent tokens of live ones

@@ -47,6 +47,7 @@ void SessionSpace::Impl::FreeSession(const KeyRef& key, Entry* entry, const Sess
   ReleaseShape(session, namespaces.shapes(), *ns.names);
 
   if (ending.tombstone_until <= now) return sessions->Erase(session_key.ref(), entry);
+  sessions->WillReplace(session_key.ref(), *entry);
   entry = sessions->Resize(session_key.ref(), entry, 0);
   entry->set_type(ValueType::kTombstone, Encoding::kPlain);
   sessions->SetDeadline(session_key.ref(), entry, ending.tombstone_until);
@@ -77,7 +78,7 @@ void SessionSpace::Impl::EndSpentTokens(TimeMs now) {
 
 void SessionSpace::FlushAll() {
   Impl& impl = *impl_;
-  Impl fresh(impl.seed);
+  Impl fresh(impl.seed, impl.compressed);
   impl.flushed.push_back({std::move(impl.sessions), std::move(impl.users),
                           std::move(impl.set_aside), impl.namespaces.Flush(),
                           std::move(impl.visitors)});

@@ -7,6 +7,7 @@
 #include "store/sessions/session_counts.h"
 #include "store/sessions/session_text.h"
 #include "store/sessions/spent_token.h"
+#include "store/table/compressed_values.h"
 
 namespace cloakroom {
 namespace {
@@ -68,16 +69,24 @@ SessionItem NextItem(ItemCursor& cursor, const FieldNames& names, bool versions,
   return item;
 }
 
+const char* PlainValues(const SessionView& session) {
+  if (session.compressed_entry == nullptr) [[likely]]
+    return session.values;
+  const Entry& entry = *session.compressed_entry;
+  return session.compressed->PlainRest(entry, HeadBytes(session, entry)).data();
+}
+
 void WalkMeta(const SessionView& session, const FieldNames& names, SessionText* buffer,
               FunctionRef<void(const SessionItem&)> visit) {
-  ItemCursor cursor{session.names, session.values};
+  if (session.meta_count == 0) return;
+  ItemCursor cursor{session.names, PlainValues(session)};
   for (uint32_t left = session.meta_count; left > 0; --left)
     visit(NextItem(cursor, names, false, buffer));
 }
 
 void WalkFields(const SessionView& session, const FieldNames& names, SessionText* buffer,
                 FunctionRef<void(const SessionItem&)> visit) {
-  ItemCursor cursor{session.names, session.values};
+  ItemCursor cursor{session.names, PlainValues(session)};
   for (uint32_t left = session.meta_count; left > 0; --left) {
     FieldNames::Skip(cursor.name);
     cursor.value += StoredText(cursor.value).bytes().size();
@@ -94,7 +103,8 @@ SessionHandle SessionView::handle() const {
   return DerivedHandle(SessionKey::FromBytes(key));
 }
 
-SessionView ViewSession(const Entry& entry, const SessionShapes& shapes) {
+SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
+                        CompressedValues* compressed) {
   DCHECK(entry.type() == ValueType::kSession);
   const TimeMs deadline = entry.deadline();
   SessionView session;
@@ -133,6 +143,10 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes) {
   if ((flags & SessionView::kSpent) != 0) session.spent = in.Bytes(in.Bits(1) * SessionKey::kBytes);
   if ((flags & SessionView::kVersions) != 0) session.forgotten = static_cast<uint32_t>(in.Varint());
   session.values = in.at();
+  if (entry.compressed()) [[unlikely]] {
+    session.compressed_entry = &entry;
+    session.compressed = compressed;
+  }
   return session;
 }
 
@@ -184,7 +198,7 @@ size_t SessionItem::Bytes() const {
 uint64_t ItemBytesBound(const SessionView& session, const Entry& entry) {
   // A name is in the dictionary, or else written out in the shape's description.
   const uint64_t count = uint64_t{session.meta_count} + session.field_count;
-  return entry.value_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
+  return entry.plain_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
          session.description.size();
 }
 
@@ -193,7 +207,7 @@ uint64_t CountedBytes(const SessionView& session, const Entry& entry, const Sess
   const uint64_t name_bytes = session.shape != 0
                                   ? shapes.At(session.shape).name_bytes
                                   : NameBytes(SessionShape::Read(session.description), names);
-  const auto value_bytes = static_cast<uint64_t>(entry.value().end() - session.values);
+  const uint64_t value_bytes = entry.plain_size() - HeadBytes(session, entry);
   const uint64_t free_bytes = session.may_have_deleted() ? session.field_count : 0;
   return CountedHeadBytes(session.user.size(), session.spent_count()) + name_bytes + value_bytes -
          free_bytes;

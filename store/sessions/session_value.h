@@ -15,6 +15,8 @@
 
 namespace cloakroom {
 
+class CompressedValues;
+
 /// The place of a session in the order of its user's sessions. They are ordered by last use, and
 /// those used in one millisecond by when they were made.
 using SeenSerial = std::pair<TimeMs, uint64_t>;
@@ -41,6 +43,8 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   kVersions  `forgotten` varint        else: each field has version 1, and none is deleted
 ///
 /// With kVersions, the value of each field follows the field's version, a varint.
+///
+/// All before the values is the head. It stays as it is when the entry is compressed.
 ///
 /// Most sessions need 11 bytes and the user's name, without their values. A slide changes nothing
 /// but the entry's deadline.
@@ -76,7 +80,10 @@ struct SessionView {
   uint32_t field_count = 0;      // including deleted ones
   std::string_view description;  // of the shape
   const char* names = nullptr;   // in `description`
-  const char* values = nullptr;
+  const char* values = nullptr;  // in the entry, so they may be compressed
+  // Both are nullptr unless the values are compressed.
+  const Entry* compressed_entry = nullptr;
+  CompressedValues* compressed = nullptr;
 
   [[nodiscard]] SessionHandle handle() const;
   [[nodiscard]] SeenSerial order() const { return {seen, serial}; }
@@ -93,7 +100,14 @@ struct SessionView {
 };
 
 /// Reads an entry of type kSession. The views point into the entry and into its shape. O(1).
-[[nodiscard]] SessionView ViewSession(const Entry& entry, const SessionShapes& shapes);
+///   compressed  needed only to read the values of a compressed entry
+[[nodiscard]] SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
+                                      CompressedValues* compressed = nullptr);
+
+/// The size of the head of the session in `entry`.
+[[nodiscard]] inline size_t HeadBytes(const SessionView& session, const Entry& entry) {
+  return static_cast<size_t>(session.values - entry.stored().data());
+}
 
 /// The bytes of a session after the id of its shape, without a description. They come from outside
 /// and are checked.
@@ -135,6 +149,9 @@ struct SessionItem {
 [[nodiscard]] uint64_t CountedBytes(const SessionView& session, const Entry& entry,
                                     const SessionShapes& shapes, const FieldNames& names);
 
+// The functions that visit items expand compressed values into a buffer that all sessions share.
+// So the items are valid until those of another session are visited.
+
 /// Visits the meta of a session in the order in which the names were first set.
 void ForEachMeta(const SessionView& session, const FieldNames& names,
                  FunctionRef<void(const SessionItem&)> visit);
@@ -142,7 +159,7 @@ void ForEachMeta(const SessionView& session, const FieldNames& names,
 void ForEachField(const SessionView& session, const FieldNames& names,
                   FunctionRef<void(const SessionItem&)> visit);
 
-/// Visit meta or fields without unpacking the values: `value` is empty.
+/// Visit meta or fields without decoding the values: `value` is empty.
 void ForEachStoredMeta(const SessionView& session, const FieldNames& names,
                        FunctionRef<void(const SessionItem&)> visit);
 void ForEachStoredField(const SessionView& session, const FieldNames& names,

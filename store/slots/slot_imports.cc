@@ -5,6 +5,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
+#include "store/keyspace/idle_compressor.h"
 #include "store/slots/state_ops.h"
 
 namespace cloakroom {
@@ -63,7 +64,11 @@ bool SlotImports::HasMemoryFor(size_t bytes) {
     recent_us_ += span_us;
   }
   const uint64_t unmeasured = recent_bytes_[0] + recent_bytes_[1];
-  return shard_.Measure().HasRoomFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+  const bool has_room =
+      shard_.Measure().HasRoomFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+  // Values arrive plain, and may fit only compressed.
+  if (std::exchange(had_room_, has_room) && !has_room) shard_.keys().compressor().Hurry();
+  return has_room;
 }
 
 void SlotImports::Take(NodeId from, const SlotsMessage& message) {

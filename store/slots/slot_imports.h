@@ -99,6 +99,7 @@ class SlotImports final : public ChangeObserver {
   WriteBatch batch_;
   std::array<uint64_t, 2> recent_bytes_{};  // applied since recent_us_, and in the span before it
   int64_t recent_us_ = 0;
+  bool had_room_ = true;  // the last answer of HasMemoryFor
 };
 
 }  // namespace cloakroom

@@ -111,7 +111,7 @@ bool StateOps::Put(const StatePart& part, TimeMs now, WriteBatch& out) {
   }
   const bool large = IsSentInParts(*entry);
   if (!large)
-    PutKey(part.db, *entry, now, out);
+    PutKey(part.db, keys_.Plain(*entry), now, out);
   else if (part.kind != Kind::kKey)
     PutChanged(part, *entry, now, out);
   else

@@ -1,6 +1,8 @@
 cloakroom_library(table
   SOURCES
+    compressed_values.cc
     deferred_free.cc
+    dictionary.cc
     expiry_wheel.cc
     page_arena.cc
     position_set.cc
@@ -11,7 +13,8 @@ cloakroom_library(table
     slab_heap.cc
     table.cc
     table_capture.cc
+    table_compress.cc
     table_expiry.cc
     table_scan.cc
     table_upkeep.cc
-  DEPS base op)
+  DEPS base op PkgConfig::ZSTD)

@@ -60,6 +60,14 @@ class AccessClock {
   [[nodiscard]] static uint32_t IdleSeconds(const Entry& entry, TimeMs now) {
     return (Seconds(now) - entry.clock()) & kMask;
   }
+  /// For how long nobody has used the entry, at least. The clock knows only the second of the last
+  /// use, or its minute.
+  [[nodiscard]] TimeMs UnusedFor(const Entry& entry, TimeMs now) const {
+    const TimeMs tick_ms = options_.counts_uses ? 60'000 : 1000;
+    const TimeMs ticks = options_.counts_uses ? (Minutes(now) - (entry.clock() >> 8)) & 0xFFFF
+                                              : IdleSeconds(entry, now);
+    return ticks == 0 ? 0 : (ticks - 1) * tick_ms + now % tick_ms;
+  }
   /// The use counter after decay.
   [[nodiscard]] uint32_t Frequency(const Entry& entry, TimeMs now) const {
     const uint32_t counter = entry.clock() & 0xFF;

@@ -29,6 +29,24 @@ enum class ValueType : uint8_t {
 ///   kTimed, kTimedWide   as kPlain and kWide, for a packed hash of which a field has a deadline
 enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTimed, kTimedWide };
 
+/// Whether a value is compressed. It is not part of the state. Only strings, hashes and sessions
+/// have another form than kPlain.
+///   kIncompressible  plain, and it did not shrink when that was tried
+///   kCompressed      some bytes as they are, a zstd block with the others, a CompressedTrailer
+enum class ValueForm : uint8_t { kPlain = 0, kCompressed = 8, kIncompressible = 12 };
+
+/// The last bytes of a compressed value.
+struct CompressedTrailer {
+  static constexpr size_t kBytes = 3;
+  static constexpr uint32_t kPlainBytesMax = (1 << 15) - 1;
+  static constexpr size_t kDictionariesMax = 1 << 7;
+  static constexpr uint8_t kReadsMax = 3;
+
+  uint32_t plain_bytes = 0;  // of the whole value
+  uint8_t dictionary = 0;
+  uint8_t reads = 0;  // recent ones
+};
+
 /// One block of memory: header, key, value. Only a Table makes entries.
 ///
 ///   0      6              7       10        11          13
@@ -39,6 +57,7 @@ enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTi
 ///
 /// The long form has four bytes for each size. It is for keys from 255 bytes and values from 64 KiB
 /// on. An entry keeps it when such a value shrinks. Byte 6 is never 0xFF: see SlabHeap.
+/// The four bits of the type are the sum of a ValueForm and a ValueType.
 class Entry {
  public:
   static constexpr uint32_t kHeaderBytes = 13;
@@ -84,12 +103,25 @@ class Entry {
     return at == kNoDeadline || now < at;
   }
 
-  [[nodiscard]] ValueType type() const { return static_cast<ValueType>(bytes_[6] & 15); }
+  [[nodiscard]] ValueType type() const {
+    return static_cast<ValueType>(bytes_[6] & ((bytes_[6] & kHasForm) == 0 ? 7 : 3));
+  }
   [[nodiscard]] Encoding encoding() const { return static_cast<Encoding>((bytes_[6] >> 4) & 7); }
+  /// Also makes the form kPlain. Precondition: the entry is not compressed.
   void set_type(ValueType type, Encoding encoding) {
-    DCHECK(static_cast<uint8_t>(type) < 15 && static_cast<uint8_t>(encoding) < 8);
+    DCHECK(static_cast<uint8_t>(type) < 8 && static_cast<uint8_t>(encoding) < 8 && !compressed());
     bytes_[6] = static_cast<uint8_t>((bytes_[6] & kArmed) | static_cast<uint8_t>(type) |
                                      static_cast<uint8_t>(encoding) << 4);
+  }
+
+  [[nodiscard]] ValueForm form() const {
+    return static_cast<ValueForm>((bytes_[6] & kHasForm) == 0 ? 0 : bytes_[6] & kFormBits);
+  }
+  [[nodiscard]] bool compressed() const { return (bytes_[6] & kFormBits) == kHasForm; }
+  /// Only a Table sets the form, because it counts compressed entries.
+  void set_form(ValueForm form) {
+    DCHECK(static_cast<uint8_t>(type()) < 4 && encoding() != Encoding::kTimedWide);
+    bytes_[6] = static_cast<uint8_t>((bytes_[6] & ~kFormBits) | static_cast<uint8_t>(form));
   }
 
   /// Whether the expiry wheel has a timer for this entry. Only the table uses this.
@@ -113,6 +145,7 @@ class Entry {
     std::memcpy(&size, bytes_ + kHeaderBytes, 4);
     return {text + kLongHeaderBytes, size};
   }
+  /// The bytes that the value takes in the entry. See plain_size.
   [[nodiscard]] uint32_t value_size() const {
     if (!is_long()) [[likely]] {
       uint16_t size = 0;
@@ -132,7 +165,31 @@ class Entry {
       std::memcpy(bytes_ + kHeaderBytes + 4, &size, 4);
   }
 
-  [[nodiscard]] std::string_view value() const { return {key().end(), value_size()}; }
+  /// Precondition: the entry is not compressed. Keyspace::Plain gives one that is not.
+  [[nodiscard]] std::string_view value() const {
+    CHECK(!compressed());
+    return stored();
+  }
+  /// The bytes of the value in any form.
+  [[nodiscard]] std::string_view stored() const { return {key().end(), value_size()}; }
+  /// The length of the value when it is not compressed.
+  [[nodiscard]] uint32_t plain_size() const {
+    return compressed() ? trailer().plain_bytes : value_size();
+  }
+  /// Precondition: the entry is compressed.
+  [[nodiscard]] CompressedTrailer trailer() const {
+    uint32_t bits = 0;
+    std::memcpy(&bits, stored().end() - CompressedTrailer::kBytes, CompressedTrailer::kBytes);
+    return {bits & CompressedTrailer::kPlainBytesMax, static_cast<uint8_t>(bits >> 15 & 127),
+            static_cast<uint8_t>(bits >> 22)};
+  }
+  /// Readers may call this, to count their reads.
+  void set_trailer(const CompressedTrailer& trailer) const {
+    const uint32_t bits =
+        trailer.plain_bytes | uint32_t{trailer.dictionary} << 15 | uint32_t{trailer.reads} << 22;
+    std::memcpy(const_cast<char*>(stored().end()) - CompressedTrailer::kBytes, &bits,
+                CompressedTrailer::kBytes);
+  }
   [[nodiscard]] char* value_data() { return const_cast<char*>(key().end()); }
 
   /// Bytes before the value.
@@ -140,7 +197,11 @@ class Entry {
   [[nodiscard]] size_t BlockBytes() const { return FixedBytes() + value_size(); }
 
  private:
-  static constexpr uint8_t kArmed = 128;  // in byte 6
+  // Bits of byte 6.
+  static constexpr uint8_t kArmed = 128;
+  static constexpr uint8_t kHasForm = 8;  // another one than kPlain
+  static constexpr uint8_t kFormBits = 12;
+
   static constexpr uint32_t kKeySizeAt = 10;
   static constexpr uint32_t kValueSizeAt = 11;
   static constexpr uint32_t kLong = 255;

@@ -60,6 +60,11 @@ class MemoryBudget {
     return headroom_ >= 0 && bytes <= static_cast<uint64_t>(headroom_);
   }
 
+  /// How many bytes more than at the last measurement stay within the limit.
+  [[nodiscard]] size_t headroom() const {
+    return headroom_ < 0 ? 0 : static_cast<size_t>(headroom_);
+  }
+
   /// Whether a batch whose ops have `batch_bytes` is sure to fit. If not, the caller must measure
   /// and compute what the batch needs.
   [[nodiscard]] bool Fits(size_t batch_bytes) {

@@ -99,6 +99,13 @@ size_t SlabHeap::Capacity(Block block) {
                                           : PageOf(block)->block_bytes;
 }
 
+void SlabHeap::ForEachOnPage(Block block, FunctionRef<void(const void*)> visit) {
+  if (block.kind == BlockKind::kMalloc) return;
+  Page* const page = PageOf(block);
+  for (uint32_t i = 0; i < page->unused; ++i)
+    if (page->At(i)[6] != kFreeMark) visit(page->At(i));
+}
+
 Block SlabHeap::AllocateFromMalloc(size_t bytes) {
   void* at = std::malloc(bytes);
   CHECK(at != nullptr);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "store/base/function_ref.h"
 #include "store/table/deferred_free.h"
 #include "store/table/page_arena.h"
 
@@ -55,6 +56,8 @@ class SlabHeap {
   [[nodiscard]] static constexpr size_t RoundUp(size_t bytes) { return BlockBytes(ClassOf(bytes)); }
   /// How many bytes `block` can hold. O(1).
   [[nodiscard]] static size_t Capacity(Block block);
+  /// Visits the blocks in use on the page of `block`. A block from malloc has no page.
+  static void ForEachOnPage(Block block, FunctionRef<void(const void*)> visit);
 
   /// The next block to move, so that a sparse page empties. The caller allocates another block of
   /// its size, copies, and frees this one, before any other call. nullptr: no class is sparse.

@@ -91,6 +91,10 @@ Entry* Table::Insert(const KeyRef& key, ValueType type, Encoding encoding, size_
 Entry* Table::Resize(const KeyRef& key, Entry* entry, size_t value_bytes) {
   CHECK(value_bytes <= UINT32_MAX);
   WillChange(key);
+  if (entry->form() != ValueForm::kPlain) [[unlikely]] {
+    CHECK(!entry->compressed());
+    entry->set_form(ValueForm::kPlain);  // the new value may shrink
+  }
   const Segment::Place place = impl_->index.PlaceOf(key.position, entry);
   const PlaceWord old = place.Load();
   const Block held{entry, KindOf(old)};
@@ -126,6 +130,7 @@ Block Table::Impl::Lengthen(Block old, size_t value_bytes) {
 
 void Table::Erase(const KeyRef& key, Entry* entry) {
   WillChange(key);
+  impl_->Uncount(*entry);
   const TimeMs deadline = entry->deadline();
   const PlaceWord word = impl_->index.Remove(key.position, entry);
   impl_->heap.Free({entry, KindOf(word)});

@@ -13,6 +13,7 @@
 
 namespace cloakroom {
 
+class CompressedValues;
 class TableCapture;
 
 /// The entries of one database, of the sessions, or of one large collection. A table consists of
@@ -29,6 +30,7 @@ class Table {
     /// Computes the position of an entry's key. Needed when blocks move and segments split.
     Position (*locate)(const void* context, std::string_view key) = nullptr;
     const void* context = nullptr;
+    CompressedValues* compressed = nullptr;  // nullptr: no entry is ever compressed
   };
 
   explicit Table(const Options& options);
@@ -54,6 +56,7 @@ class Table {
 
   /// Resizes the value of `entry` to `value_bytes`. Keeps the header, the key and the first
   /// min(old, new) bytes of the value. The block may move. O(1) and the copy.
+  ///   precondition  the entry is not compressed
   Entry* Resize(const KeyRef& key, Entry* entry, size_t value_bytes);
 
   /// Sets or clears the deadline of `entry`, and updates the wheel. A later deadline costs one
@@ -62,6 +65,28 @@ class Table {
 
   /// Frees the entry's block. The caller must have freed what the value points to.
   void Erase(const KeyRef& key, Entry* entry);
+
+  // Compressed values. `kept` is as in CompressedValues. Functions that return the entry move it.
+
+  /// Compresses a plain value if that saves a fifth. Otherwise marks it as incompressible.
+  Entry* Compress(const KeyRef& key, Entry* entry, size_t kept, uint8_t dictionary);
+  /// Makes a compressed value plain.
+  Entry* Expand(const KeyRef& key, Entry* entry, size_t kept);
+  /// Replaces the kept bytes of a compressed value.
+  Entry* ReplaceKept(const KeyRef& key, Entry* entry, size_t kept, std::string_view bytes);
+  /// Call this before the value of an entry that may be compressed is replaced as a whole. Its
+  /// bytes are undefined afterwards.
+  void WillReplace(const KeyRef& key, Entry& entry) {
+    if (entry.compressed()) [[unlikely]]
+      DropCompressed(key, entry);
+  }
+  /// Copies a value in any form into `to`, a new entry of this table with the same value_size.
+  void CopyValue(const Entry& from, Entry& to);
+  /// Whether any entry is compressed. Such a table must be drained, or its dictionaries stay.
+  [[nodiscard]] bool HasCompressed() const;
+  /// Visits the other entries on the page of `entry`. `visit` must not change the table.
+  void ForEachOnPage(const KeyRef& key, const Entry& entry,
+                     FunctionRef<void(const Entry&)> visit) const;
 
   /// Call this before the value of `key` changes in place. Call it also before anything that is
   /// needed to read the value changes or is set aside. Insert, Resize, SetDeadline and Erase call
@@ -160,6 +185,7 @@ class Table {
  private:
   friend class TableCapture;
   void NotifyCapture(const Position& position);
+  void DropCompressed(const KeyRef& key, Entry& entry);
 
   struct Impl;
   std::unique_ptr<Impl> impl_;

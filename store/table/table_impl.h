@@ -17,7 +17,8 @@ namespace cloakroom {
 __extension__ typedef unsigned __int128 DeadlineSum;
 
 /// The parts of a table. table.cc changes entries, table_scan.cc reads them all,
-/// table_expiry.cc keeps and fires the wheel, table_upkeep.cc compacts and drains.
+/// table_expiry.cc keeps and fires the wheel, table_upkeep.cc compacts and drains,
+/// table_compress.cc changes the form of values.
 struct Table::Impl {
   explicit Impl(const Options& given)
       : options(given), index(Locator{given.locate, given.context}) {
@@ -30,6 +31,7 @@ struct Table::Impl {
   std::unique_ptr<ExpiryWheel> wheel;       // made with the first deadline
   std::unique_ptr<uint32_t[]> slot_counts;  // made with the first entry
   size_t size = 0;
+  size_t compressed_size = 0;
   size_t with_deadline = 0;
   DeadlineSum deadline_sum = 0;
   uint32_t drain_from = 0;
@@ -40,6 +42,16 @@ struct Table::Impl {
 
   void NoteBlockSize();
   Block Lengthen(Block old, size_t value_bytes);
+  [[nodiscard]] Block Successor(const Entry& entry, size_t kept, size_t value_bytes,
+                                ValueForm form);
+  Entry* Succeed(const KeyRef& key, Entry* entry, Block block);
+  /// Takes an entry out of the counts of compressed ones, if it is one.
+  void Uncount(const Entry& entry) {
+    if (entry.compressed()) [[unlikely]]
+      UncountCompressed(entry);
+  }
+  void CountCompressed(const Entry& entry);
+  void UncountCompressed(const Entry& entry);
 
   /// Visits the entries that `timer` may mean, in every segment that holds its prefixes.
   template <typename Visit>

@@ -43,6 +43,7 @@ bool Table::Drain(size_t budget, FunctionRef<void(Entry*)> release) {
     if (word == 0) break;
     Entry* entry = EntryOf(word);
     release(entry);
+    t.Uncount(*entry);
     if (entry->deadline() != kNoDeadline) t.ForgetDeadline(entry->deadline());
     t.heap.Free({entry, KindOf(word)});
     --t.size;

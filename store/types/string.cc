@@ -90,8 +90,11 @@ std::string_view StringRange(std::string_view value, int64_t first, int64_t last
 std::string_view StringEncoding(const Entry& entry) {
   if (entry.encoding() == Encoding::kRaw) return "raw";
   int64_t value = 0;
-  if (entry.encoding() != Encoding::kText && ParseInteger(entry.value(), value)) return "int";
-  return entry.value_size() <= kEmbeddedBytesMax ? "embstr" : "raw";
+  // No integer is so long that it is compressed.
+  if (entry.encoding() != Encoding::kText && !entry.compressed() &&
+      ParseInteger(entry.value(), value))
+    return "int";
+  return entry.plain_size() <= kEmbeddedBytesMax ? "embstr" : "raw";
 }
 
 }  // namespace cloakroom

@@ -1,11 +1,15 @@
 #include "store/uv/uv_loop.h"
 
+#include <jemalloc/jemalloc.h>
 #include <sys/prctl.h>
 #include <time.h>
 
 #include <utility>
 
 #include "store/base/check.h"
+
+// A function of jemalloc, if the program is linked with it. A build with a sanitizer is not.
+extern "C" __attribute__((weak)) decltype(mallctl) mallctl;
 
 namespace cloakroom {
 namespace {
@@ -119,6 +123,21 @@ void UvLoop::SetTurn(std::function<bool()> turn) {
 }
 
 void UvLoop::RequestTurn() { uv_idle_start(&awake_, KeepAwake); }
+
+void UvLoop::Offload(std::function<void()> work) {
+  using Job = Owned<uv_work_t>;
+  auto* const job = new Job([work = std::move(work)] {
+    // The thread's cache would keep what the work frees, and maxmemory would count that.
+    bool caches = false;
+    if (mallctl != nullptr)
+      mallctl("thread.tcache.enabled", nullptr, nullptr, &caches, sizeof caches);
+    work();
+  });
+  const auto end = [](uv_work_t* request, int /*status*/) {
+    delete static_cast<Job*>(request->data);
+  };
+  CHECK(uv_queue_work(&loop_, &job->handle, Job::Fire, end) == 0);
+}
 
 void UvLoop::OnSignal(int number, std::function<void()> handle) {
   auto* owned = new Owned<uv_signal_t>(std::move(handle));

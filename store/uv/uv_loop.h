@@ -23,6 +23,7 @@ class UvLoop final : public Scheduler {
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override;
   void SetTurn(std::function<bool()> turn) override;
   void RequestTurn() override;
+  void Offload(std::function<void()> work) override;
   void SetPollPause(uint32_t pause_us) override { coalescer_.set_pause_us(pause_us); }
 
   /// Wakes a thread of lower priority that may have no other core, and sleeps at once for 0.15 ms.

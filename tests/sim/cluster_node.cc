@@ -5,6 +5,8 @@
 
 #include "redis_compat/modules/all_modules.h"
 #include "store/base/check.h"
+#include "store/keyspace/idle_compressor.h"
+#include "tests/sim/eager_compression.h"
 
 namespace cloakroom {
 namespace {
@@ -92,7 +94,12 @@ Result<void> ClusterProcess::Begin(const std::optional<PeerAddress>& primary) {
   // The configuration lacks some of these options, and refuses values as small as these.
   persistence.SetOptions(options_.persistence);
   replication.SetOptions(options_.replication);
-  return server_->Start();
+  TRY_VOID(server_->Start());
+  replication.SetOptions(options_.replication);  // the start has applied the configuration again
+  // The other nodes show that the state is the same without compression.
+  if (options_.node % 2 == 0)
+    shard.keys().compressor().set_options(EagerCompression(options_.node == 0));
+  return {};
 }
 
 }  // namespace cloakroom

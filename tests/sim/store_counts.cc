@@ -23,6 +23,7 @@ void StoreCounts::Add(const StoreCounts& other) {
   refused_writes += other.refused_writes;
   came_back += other.came_back;
   evictions += other.evictions;
+  compressed += other.compressed;
   log_switches += other.log_switches;
   clock_steps += other.clock_steps;
   timed_starts += other.timed_starts;
@@ -33,17 +34,17 @@ std::string StoreCounts::Text() const {
       "kills {}, power cuts {}, clean ends {}, ends in an image {}, in a start {}, cut back {}, "
       "failed syncs {}, images {}, failed {}, rotten {}, fallbacks {}, rotten logs {}, refused "
       "starts {}, refused writes {}, came back {}, evictions {}, log switches {}, clock steps {}, "
-      "timed starts {}",
+      "timed starts {}, compressed {}",
       kills, power_cuts, clean_ends, ends_in_image, ends_in_start, cut_back, failed_sync_stops,
       images, failed_images, rotten_images, fallbacks, rotten_logs, refused_starts, refused_writes,
-      came_back, evictions, log_switches, clock_steps, timed_starts);
+      came_back, evictions, log_switches, clock_steps, timed_starts, compressed);
 }
 
 uint64_t StoreCounts::Least() const {
-  return std::min({kills, power_cuts, clean_ends, ends_in_image, ends_in_start, cut_back,
-                   failed_sync_stops, images, failed_images, rotten_images, fallbacks, rotten_logs,
-                   refused_starts, refused_writes, came_back, evictions, log_switches, clock_steps,
-                   timed_starts});
+  return std::min({kills,     power_cuts,        clean_ends,     ends_in_image,  ends_in_start,
+                   cut_back,  failed_sync_stops, images,         failed_images,  rotten_images,
+                   fallbacks, rotten_logs,       refused_starts, refused_writes, came_back,
+                   evictions, log_switches,      clock_steps,    timed_starts,   compressed});
 }
 
 }  // namespace cloakroom

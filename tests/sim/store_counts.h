@@ -23,6 +23,7 @@ struct StoreCounts {
   uint64_t refused_writes = 0;
   uint64_t came_back = 0;  // times that writes were accepted again
   uint64_t evictions = 0;
+  uint64_t compressed = 0;    // values
   uint64_t log_switches = 0;  // times that the log was switched on or off
   uint64_t clock_steps = 0;   // steps of the wall clock
   uint64_t timed_starts = 0;  // starts whose time was checked

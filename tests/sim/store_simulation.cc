@@ -5,6 +5,7 @@
 #include "redis_compat/command/error_reply.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
+#include "store/keyspace/idle_compressor.h"
 #include "tests/sim/store_simulator.h"
 
 namespace cloakroom {
@@ -164,6 +165,10 @@ void StoreSimulator::Execute() {
       Problem("a write that was refused has made a record");
     CheckRefusal();
   }
+  IdleCompressor& compressor = process_->shard.keys().compressor();
+  const uint64_t compressed = compressor.figures().compressed;
+  for (int i = 0; i < 4; ++i) (void)compressor.Step(process_->shard.now(), 50, SIZE_MAX);
+  result_.counts.compressed += compressor.figures().compressed - compressed;
   process_->shard.EndTurn();
   process_->Release();
 }

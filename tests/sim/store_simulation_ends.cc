@@ -1,5 +1,6 @@
 // How the processes of a run start and end, and the faults of the disk in between.
 
+#include "tests/sim/eager_compression.h"
 #include "tests/sim/store_simulator.h"
 
 #include <charconv>
@@ -76,10 +77,12 @@ void StoreSimulator::AfterStart() {
   if (oracle_.last() < saved_) Problem("{} was in an image, {} is there", saved_, oracle_.last());
   result_.counts.cut_back += oracle_.last() < executed ? 1 : 0;
   Trace("started: {} of {} records", oracle_.last(), executed);
-  if (memory_bytes_ == 0) return;
   Shard::MemoryOptions memory;
-  memory.limit_bytes = shard.Measure().Used() + memory_bytes_;
-  memory.eviction.policy = eviction_;
+  if (memory_bytes_ != 0) {
+    memory.limit_bytes = shard.Measure().Used() + memory_bytes_;
+    memory.eviction.policy = eviction_;
+  }
+  if (oracle_.last() % 3 == 1) memory.compress = EagerCompression(false);
   shard.SetMemoryOptions(memory);
 }
 

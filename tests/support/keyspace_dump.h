@@ -53,7 +53,7 @@ inline KeyspaceDump DumpKeyspace(const Keyspace& keys, TimeMs now) {
     uint64_t cursor = 0;
     do {
       cursor = keys.Scan(db, cursor, now, [&](const Entry& entry) {
-        dump[db].emplace(entry.key(), DumpEntry(entry, now));
+        dump[db].emplace(entry.key(), DumpEntry(keys.Plain(entry), now));
       });
     } while (cursor != 0);
   }

@@ -2,6 +2,7 @@ cloakroom_test(keyspace_test SEEDED
   SOURCES
     field_deadline_test.cc
     hash_value_test.cc
+    idle_compressor_test.cc
     keyspace_digest_test.cc
     keyspace_memory_test.cc
     keyspace_property_test.cc

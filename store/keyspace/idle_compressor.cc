@@ -1,0 +1,296 @@
+#include "store/keyspace/idle_compressor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/keyspace/keyspace_impl.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint8_t kReadsOfWanted = CompressedTrailer::kReadsMax;
+constexpr size_t kWantedMax = 1024;
+constexpr size_t kBytesAUnit = 256;         // that are compressed in a microsecond
+constexpr size_t kVisitsAUnit = 8;          // entries that are looked at in a microsecond
+constexpr size_t kQueuedAhead = 4;          // whose buckets are prefetched
+constexpr TimeMs kPassesAnIdleTime = 8;     // at most
+constexpr uint64_t kVisitsAPauseMs = 1000;  // the pause behind a pass is several times its walk
+
+/// Whether the entry's type and size allow to compress it.
+bool MayCompress(const Entry& entry) {
+  const uint32_t size = entry.value_size();
+  // A session's head may grow while its values stay compressed.
+  constexpr uint32_t kSizeMax = CompressedTrailer::kPlainBytesMax - 767;
+  if (size < CompressedValues::kPlainBytesMin || size > kSizeMax) return false;
+  if (entry.type() == ValueType::kHash)
+    return entry.encoding() == Encoding::kPlain || entry.encoding() == Encoding::kWide;
+  return entry.type() == ValueType::kString || entry.type() == ValueType::kSession;
+}
+
+void SetReads(const Entry& entry, uint8_t reads) {
+  CompressedTrailer trailer = entry.trailer();
+  trailer.reads = reads;
+  entry.set_trailer(trailer);
+}
+
+}  // namespace
+
+IdleCompressor::IdleCompressor(Keyspace::Impl& keys, CompressedValues& values)
+    : keys_(keys), values_(values), kinds_(values, options_) {}
+
+void IdleCompressor::set_options(const CompressOptions& options) {
+  const bool changed = options.idle_ms != options_.idle_ms;
+  options_ = options;
+  if (!changed) return;
+  repeats_ = true;
+  if (options_.idle_ms) return;
+  in_pass_ = hurries_ = false;
+  kinds_.Clear();
+  values_.FreeUnused();
+  settled_overhead_ = values_.figures().overhead_bytes;
+}
+
+// Entries
+
+uint32_t IdleCompressor::sessions_table() const {
+  return static_cast<uint32_t>(keys_.databases.size());
+}
+
+Table* IdleCompressor::TableAt(uint32_t number) const {
+  return number == sessions_table() ? &keys_.sessions.table() : keys_.databases[number].table.get();
+}
+
+KeyRef IdleCompressor::RefIn(uint32_t number, std::string_view key) const {
+  return {key,
+          number == sessions_table() ? SessionKey::FromBytes(key).position() : keys_.Locate(key)};
+}
+
+size_t IdleCompressor::KeptOf(const Entry& entry) const {
+  return entry.type() == ValueType::kSession ? HeadBytes(keys_.sessions.View(entry), entry) : 0;
+}
+
+/// For how long nobody has used the entry, at least. Clocks are coarse.
+TimeMs IdleCompressor::UnusedFor(const Entry& entry, TimeMs now) const {
+  if (entry.type() != ValueType::kSession) return keys_.access.UnusedFor(entry, now);
+  return std::max<TimeMs>(now - SessionSpace::LastUse(entry, keys_.sessions.View(entry), now), 0);
+}
+
+/// No value: the entry is not to be compressed now. Notes when one in use will be idle.
+std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, TimeMs now) {
+  if (entry.compressed() || !MayCompress(entry)) return std::nullopt;
+  Idle idle;
+  if (entry.type() == ValueType::kSession) {
+    const SessionView session = keys_.sessions.View(entry);
+    idle = {HeadBytes(session, entry), keys_.sessions.NamespaceOf(session).name};
+    if (entry.value_size() - idle.kept < CompressedValues::kPlainBytesMin) return std::nullopt;
+  }
+  if (const TimeMs left = *options_.idle_ms - UnusedFor(entry, now); left > 0 && !hurries_) {
+    needed_ = std::min(needed_.value_or(now + left), now + left);
+    return std::nullopt;
+  }
+  if (entry.type() != ValueType::kSession) idle.kind_name = KeyPrefix(entry.key());
+  return idle;
+}
+
+// Entries that are in use again
+
+void IdleCompressor::NoteRead(uint32_t db, const Entry& entry) {
+  const uint8_t reads = entry.trailer().reads;
+  if (reads == kReadsOfWanted) return;
+  if (reads + 1 == kReadsOfWanted) {
+    if (wanted_.size() == kWantedMax) return;
+    wanted_.push_back(
+        {entry.type() == ValueType::kSession ? sessions_table() : db, std::string(entry.key())});
+  }
+  SetReads(entry, reads + 1);
+}
+
+size_t IdleCompressor::ExpandWanted(size_t& room_bytes) {
+  const Wanted wanted = std::move(wanted_.back());
+  wanted_.pop_back();
+  Table* const table = TableAt(wanted.table);
+  const KeyRef key = RefIn(wanted.table, wanted.key);
+  Entry* const entry = table == nullptr ? nullptr : table->Find(key);
+  if (entry == nullptr || !entry->compressed()) return 1;
+  const size_t size = entry->plain_size();
+  if (size > room_bytes) {
+    SetReads(*entry, 0);
+    return 1;
+  }
+  room_bytes -= size;
+  table->Expand(key, entry, KeptOf(*entry));
+  ++expanded_for_good_;
+  ++keys_.changes;
+  return 1 + size / kBytesAUnit / 2;
+}
+
+// A pass
+
+bool IdleCompressor::IsPassDue(TimeMs now) const {
+  if (!options_.idle_ms) return false;
+  if (repeats_) return true;
+  if (now < not_before_) return false;
+  return (needed_ && now >= *needed_) ||
+         (keys_.changes != began_changes_ && now >= began_ + *options_.idle_ms);
+}
+
+bool IdleCompressor::IsDue(TimeMs now) const {
+  return in_pass_ || !wanted_.empty() || kinds_.learns() || values_.may_free() || IsPassDue(now);
+}
+
+// A pass ends before the state has grown by a sixteenth of the limit, even if entries are small.
+bool IdleCompressor::Relieve(size_t used_bytes, bool is_complete) {
+  constexpr size_t kGrownBytesAUnit = 20;
+  constexpr size_t kLastUnits = 2000;  // for each call when the state is complete
+  const size_t limit = options_.table_bytes_max;
+  if (limit == 0 || !options_.idle_ms) return false;
+  const size_t grown =
+      used_bytes - std::min(used_bytes, std::exchange(relieved_bytes_, used_bytes));
+  hurried_bytes_ = std::min(hurried_bytes_, used_bytes);
+  if (!hurries_) {
+    const size_t growth_min = limit / (is_complete ? 256 : 32);
+    if (used_bytes <= limit / 4 * 3 || used_bytes <= hurried_bytes_ + growth_min) return false;
+    hurried_bytes_ = used_bytes;
+    Hurry();
+  }
+  const size_t saved_before = values_.figures().saved_bytes();
+  relieves_ = true;
+  (void)Step(keys_.time_ms, is_complete ? kLastUnits : grown / kGrownBytesAUnit + 1, 0);
+  relieves_ = false;
+  relieved_bytes_ -= std::min(relieved_bytes_, values_.figures().saved_bytes() - saved_before);
+  return hurries_;
+}
+
+void IdleCompressor::Hurry() {
+  if (options_.idle_ms && !hurries_) hurries_ = repeats_ = true;
+}
+
+size_t IdleCompressor::AdvanceBytes() const {
+  const size_t overhead = values_.figures().overhead_bytes;
+  return overhead - std::min(overhead, settled_overhead_) + kinds_.WorkBytes();
+}
+
+void IdleCompressor::BeginPass(TimeMs now) {
+  in_pass_ = true;
+  repeats_ = table_is_walked_ = false;
+  needed_.reset();
+  table_ = 0;
+  cursor_ = visited_ = queue_next_ = 0;
+  queue_.clear();
+  began_ = now;
+  began_changes_ = keys_.changes;
+  kinds_.BeginPass(now, keys_.changes, hurries_);
+}
+
+void IdleCompressor::EndPass(TimeMs now) {
+  in_pass_ = false;
+  ++passes_;
+  queue_ = {};
+  queued_keys_ = std::string();
+  if (const std::optional<TimeMs> needed = kinds_.EndPass()) {
+    repeats_ = repeats_ || *needed <= began_;
+    needed_ = std::min(needed_.value_or(*needed), *needed);
+  }
+  hurries_ = hurries_ && (repeats_ || kinds_.learns());
+  not_before_ = now + std::max(*options_.idle_ms / kPassesAnIdleTime,
+                               static_cast<TimeMs>(visited_ / kVisitsAPauseMs + 1));
+}
+
+void IdleCompressor::Enqueue(const Entry& entry, bool leads) {
+  const std::string_view key = entry.key();
+  queue_.push_back({RefIn(table_, key).position, static_cast<uint32_t>(queued_keys_.size()),
+                    static_cast<uint32_t>(key.size()), leads});
+  queued_keys_ += key;
+}
+
+void IdleCompressor::Visit(const Entry& entry, TimeMs now) {
+  if (entry.compressed()) {
+    if (entry.trailer().reads > 0 && UnusedFor(entry, now) >= *options_.idle_ms) SetReads(entry, 0);
+    return;
+  }
+  const std::optional<Idle> idle = AsIdle(entry, now);
+  if (!idle) return;
+  ValueKinds::Kind& kind = kinds_.Of(entry.type(), idle->kind_name, true);
+  if (!ValueKinds::DictionaryOf(kind))
+    kinds_.Offer(kind, entry.value().substr(idle->kept));
+  else if (entry.form() == ValueForm::kPlain || ValueKinds::Retries(kind))
+    Enqueue(entry, entry.form() == ValueForm::kPlain);
+}
+
+size_t IdleCompressor::Walk(TimeMs now) {
+  queue_.clear();
+  queued_keys_.clear();
+  queue_next_ = 0;
+  if (std::exchange(table_is_walked_, false) && table_++ == sessions_table()) {
+    EndPass(now);
+    return 1;
+  }
+  while (TableAt(table_) == nullptr) {
+    ++table_;
+    cursor_ = 0;
+  }
+  size_t visits = 0;
+  cursor_ = TableAt(table_)->Scan(cursor_, [&](const Entry& entry) {
+    ++visits;
+    Visit(entry, now);
+  });
+  table_is_walked_ = cursor_ == 0;
+  visited_ += visits;
+  return 1 + visits / kVisitsAUnit;
+}
+
+size_t IdleCompressor::CompressQueued(TimeMs now) {
+  const Queued queued = queue_[queue_next_++];
+  Table* const table = TableAt(table_);
+  if (table == nullptr) return 1;
+  if (queue_next_ + kQueuedAhead < queue_.size())
+    table->PrefetchBucket(queue_[queue_next_ + kQueuedAhead].position);
+  const auto key = [&]() -> KeyRef {
+    return {std::string_view(queued_keys_).substr(queued.key_at, queued.key_bytes),
+            queued.position};
+  };
+  Entry* entry = table->Find(key());
+  const std::optional<Idle> idle = entry == nullptr ? std::nullopt : AsIdle(*entry, now);
+  if (!idle) return 1;
+  ValueKinds::Kind& kind = kinds_.Of(entry->type(), idle->kind_name,
+                                     !queued.leads && entry->form() == ValueForm::kPlain);
+  const std::optional<uint8_t> dictionary = ValueKinds::DictionaryOf(kind);
+  if (!dictionary || (entry->form() != ValueForm::kPlain && !ValueKinds::Retries(kind))) return 1;
+  size_t neighbours = 0;
+  if (queued.leads)
+    table->ForEachOnPage(key(), *entry, [&](const Entry& other) {
+      ++neighbours;
+      if (other.form() == ValueForm::kPlain && AsIdle(other, now)) Enqueue(other, false);
+    });
+  const size_t plain_bytes = entry->value_size() - idle->kept;
+  kinds_.Offer(kind, entry->value().substr(idle->kept));
+  entry = table->Compress(key(), entry, idle->kept, *dictionary);
+  kinds_.Note(kind, plain_bytes, entry->value_size() - idle->kept);
+  return 1 + plain_bytes / kBytesAUnit + neighbours / kVisitsAUnit;
+}
+
+bool IdleCompressor::Step(TimeMs now, size_t budget, size_t room_bytes) {
+  size_t work = 0;
+  while (!wanted_.empty() && work < budget) work += ExpandWanted(room_bytes);
+  if (values_.may_free()) ++keys_.changes;  // a pass ends the kinds whose values are gone
+  values_.FreeUnused();
+  if (kinds_.learns() && kinds_.Learn(now, relieves_)) repeats_ = true;
+  // A pass that begins before the dictionaries are learned would have to be repeated.
+  if (!in_pass_ && !kinds_.learns()) {
+    hurries_ = hurries_ && repeats_;
+    if (IsPassDue(now)) BeginPass(now);
+  }
+  while (in_pass_ && work < budget)
+    work += queue_next_ < queue_.size() ? CompressQueued(now) : Walk(now);
+  if (!in_pass_ && !repeats_ && !kinds_.learns())
+    settled_overhead_ = values_.figures().overhead_bytes;
+  return !in_pass_ && (!hurries_ || kinds_.learns()) && wanted_.empty();
+}
+
+IdleCompressor::Figures IdleCompressor::figures() const {
+  Figures figures{values_.figures(), expanded_for_good_, passes_, kinds_.Incompressible()};
+  figures.overhead_bytes += kinds_.sample_bytes();
+  return figures;
+}
+
+}  // namespace cloakroom

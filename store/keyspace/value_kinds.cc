@@ -1,0 +1,386 @@
+#include "store/keyspace/value_kinds.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include "store/base/hash.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kSamplesMax = 1000;
+constexpr size_t kSampleBytesMax = 4 << 10;     // of one; the rest of a longer value is left out
+constexpr size_t kKindSampleBytes = 240 << 10;  // of all samples of a kind
+constexpr size_t kSamplersMax = 4;
+constexpr size_t kTableBytesAKind = 4 << 20;      // so dictionaries take a thirtieth at most
+constexpr size_t kLessonBytes = size_t{1} << 20;  // at most, without the samples
+constexpr size_t kTestEach = 4;  // one sample in so many is not learned from, but tests the result
+
+// These compare the bytes that values take with a dictionary.
+constexpr double kUseful = 0.95;        // to those without one
+constexpr double kClearlyBetter = 0.9;  // to those with the old one
+constexpr double kWorse = 1.15;         // to those in its test
+
+// Numbers of values. Both double each time that a new dictionary was no better.
+constexpr uint64_t kWindowMin = 256;   // over which the ratio is watched
+constexpr uint64_t kReviewMin = 2048;  // after which a new dictionary is tried in any case
+constexpr unsigned kDoublingsMax = 7;
+
+constexpr size_t kPrefixBytesMax = 64;
+constexpr size_t kPrefixPartsMax = 3;
+
+bool IsDecimalDigit(char c) { return c >= '0' && c <= '9'; }
+bool IsSmallLetter(char c) { return c >= 'a' && c <= 'z'; }
+bool IsCapitalLetter(char c) { return c >= 'A' && c <= 'Z'; }
+
+bool LooksLikeId(std::string_view part) {
+  constexpr ptrdiff_t kDigitsOfNameMax = 2;
+  constexpr ptrdiff_t kCapitalsOfNameMax = 4;
+  const ptrdiff_t digits = std::count_if(part.begin(), part.end(), IsDecimalDigit);
+  return digits > kDigitsOfNameMax || (digits > 0 && digits == std::ssize(part)) ||
+         (std::count_if(part.begin(), part.end(), IsCapitalLetter) > kCapitalsOfNameMax &&
+          std::any_of(part.begin(), part.end(), IsSmallLetter));
+}
+
+}  // namespace
+
+std::string_view KeyPrefix(std::string_view key) {
+  key = key.substr(0, kPrefixBytesMax);
+  size_t end = 0;
+  for (size_t parts = 0; parts < kPrefixPartsMax; ++parts) {
+    const size_t colon = key.find(':', end);
+    if (colon == key.npos || LooksLikeId(key.substr(end, colon - end))) break;
+    end = colon + 1;
+  }
+  if (end > 0) return key.substr(0, end);
+  // An id may contain these marks too, so only the first one counts.
+  const size_t mark = key.find_first_of("_-./|");
+  const std::string_view word = key.substr(0, mark);
+  if (mark == key.npos || !std::all_of(word.begin(), word.end(), IsSmallLetter)) return {};
+  return key.substr(0, mark + 1);
+}
+
+namespace {
+
+/// Values in one block. The allocator would keep the memory of many small strings.
+struct Samples {
+  std::string bytes;
+  std::vector<uint32_t> ends;
+
+  [[nodiscard]] size_t size() const { return ends.size(); }
+  [[nodiscard]] bool empty() const { return ends.empty(); }
+  [[nodiscard]] std::string_view operator[](size_t i) const {
+    const size_t begin = i == 0 ? 0 : ends[i - 1];
+    return std::string_view(bytes).substr(begin, ends[i] - begin);
+  }
+  void Add(std::string_view value) {
+    ends.push_back(static_cast<uint32_t>((bytes += value).size()));
+  }
+  void Free() { [[maybe_unused]] const Samples old = std::exchange(*this, {}); }
+};
+
+}  // namespace
+
+struct ValueKinds::Kind {
+  enum class State : uint8_t { kCompressing, kSampling, kLearning, kResting };
+
+  ValueType type{};
+  std::string name;
+  State state = State::kSampling;
+  std::optional<uint8_t> dictionary;
+  bool suspended = false;       // values wait for the next dictionary, since this one got worse
+  bool incompressible = false;  // the last samples did not shrink
+  unsigned futile = 0;          // lessons in a row that have brought nothing
+  Samples samples;
+  size_t sample_bytes = 0;
+  TimeMs rests_until = 0;
+  uint64_t sampled_changes = 0;  // of the keyspace, when the last samples were taken
+  uint64_t sampled_values = 0;   // that were idle in the pass that took them
+
+  // The dictionary's record.
+  double tested_ratio = 1;
+  uint64_t values = 0;  // since the last lesson
+  uint64_t window_values = 0;
+  uint64_t window_plain_bytes = 0;
+  uint64_t window_stored_bytes = 0;
+
+  // In this pass.
+  uint64_t offered = 0;
+  bool rested = false;  // from its beginning on
+  bool is_new = true;
+  bool seen = false;
+  bool passed_over = false;  // a value was neither compressed nor sampled
+  bool retries = false;
+  bool retries_next = false;
+};
+
+/// The work of learning one dictionary. Another thread may do it, and outlive the keyspace.
+struct ValueKinds::Lesson {
+  Samples samples;
+  std::shared_ptr<const Dictionary> old;  // nullptr: the kind has none
+
+  std::shared_ptr<const Dictionary> learned;
+  double learned_ratio = 1;
+  double old_ratio = 1;
+  std::atomic<bool> done = false;
+
+  void Run() {
+    std::vector<std::string_view> taught;
+    for (size_t i = 0; i < samples.size(); ++i)
+      if (i % kTestEach != 0) taught.emplace_back(samples[i]);
+    learned = Dictionary::Learn(taught);
+    learned_ratio = Test(*learned);
+    if (old != nullptr) old_ratio = Test(*old);
+    samples.Free();
+    done.store(true, std::memory_order_release);
+  }
+
+  [[nodiscard]] double Test(const Dictionary& dictionary) const {
+    BlockCodec codec;
+    size_t plain_bytes = 0;
+    size_t stored_bytes = 0;
+    for (size_t i = 0; i < samples.size(); i += kTestEach) {
+      const size_t size = samples[i].size();
+      const size_t block_max = CompressedValues::StoredBytesMax(size) - CompressedTrailer::kBytes;
+      const size_t block = codec.Compress(dictionary, samples[i], block_max).size();
+      plain_bytes += size;
+      stored_bytes += block == 0 ? size : block + CompressedTrailer::kBytes;
+    }
+    return static_cast<double>(stored_bytes) / static_cast<double>(plain_bytes);
+  }
+};
+
+using KindState = ValueKinds::Kind::State;
+
+ValueKinds::ValueKinds(CompressedValues& values, const CompressOptions& options)
+    : values_(values), options_(options) {}
+ValueKinds::~ValueKinds() = default;
+
+// Kinds
+
+ValueKinds::Kind* ValueKinds::Find(ValueType type, std::string_view name) {
+  for (const std::unique_ptr<Kind>& kind : kinds_)
+    if (kind->type == type && kind->name == name) return kind.get();
+  return nullptr;
+}
+
+ValueKinds::Kind& ValueKinds::Make(ValueType type, std::string_view name) {
+  Kind& kind = *kinds_.emplace_back(std::make_unique<Kind>());
+  kind.type = type;
+  kind.name = name;
+  kind.is_new = !name.empty();
+  return kind;
+}
+
+bool ValueKinds::HasRoomForKind() const {
+  const size_t limit = options_.table_bytes_max;
+  const auto named = static_cast<size_t>(std::count_if(
+      kinds_.begin(), kinds_.end(), [](const auto& kind) { return !kind->name.empty(); }));
+  return named < (limit == 0 ? kKindsMax : std::min(kKindsMax, limit / kTableBytesAKind));
+}
+
+bool ValueKinds::IsCommon(ValueType type, std::string_view name) {
+  const uint64_t hash = HashBytes(name, static_cast<uint64_t>(type));
+  Candidate& candidate = candidates_[(hash >> 32) % candidates_.size()];
+  if (candidate.count == 0) candidate.hash = static_cast<uint32_t>(hash);
+  if (candidate.hash == static_cast<uint32_t>(hash))
+    return ++candidate.count >= options_.samples_min;
+  --candidate.count;
+  return false;
+}
+
+ValueKinds::Kind& ValueKinds::Of(ValueType type, std::string_view name, bool counts) {
+  Kind* kind = Find(type, name);
+  if (kind == nullptr) {
+    Kind* const shared = Find(type, {});
+    if (counts && !name.empty() && HasRoomForKind() && IsCommon(type, name)) {
+      kind = &Make(type, name);
+      // The shared kind has got the first values of the new one.
+      if (shared != nullptr && shared->state == KindState::kSampling) {
+        StopSampling(*shared);
+        shared->is_new = true;
+      }
+    } else {
+      kind = shared != nullptr ? shared : &Make(type, {});
+    }
+  }
+  kind->seen = true;
+  return *kind;
+}
+
+std::optional<uint8_t> ValueKinds::DictionaryOf(const Kind& kind) {
+  return kind.suspended ? std::nullopt : kind.dictionary;
+}
+
+bool ValueKinds::Retries(const Kind& kind) { return kind.retries; }
+
+void ValueKinds::Clear() {
+  for (const std::unique_ptr<Kind>& kind : kinds_)
+    if (kind->dictionary) values_.Retire(*kind->dictionary);
+  kinds_.clear();
+  samplers_ = learners_ = 0;
+  lesson_.reset();
+  pupil_ = nullptr;
+}
+
+// A pass
+
+void ValueKinds::BeginPass(TimeMs now, uint64_t changes, bool wakes) {
+  pass_began_ = now;
+  pass_changes_ = changes;
+  candidates_ = {};
+  for (const std::unique_ptr<Kind>& kind : kinds_) {
+    kind->is_new = kind->seen = kind->passed_over = false;
+    kind->retries = std::exchange(kind->retries_next, false);
+    if (kind->state == KindState::kResting && (wakes || now >= kind->rests_until))
+      kind->state = KindState::kSampling;
+    kind->offered = 0;
+    kind->rested = kind->state == KindState::kResting;
+  }
+}
+
+void ValueKinds::Offer(Kind& kind, std::string_view value) {
+  ++kind.offered;
+  if (kind.state != KindState::kSampling) return;
+  if (kind.samples.empty()) {
+    kind.passed_over = kind.passed_over || samplers_ == kSamplersMax;
+    if (samplers_ == kSamplersMax) return;
+    ++samplers_;
+  }
+  kind.samples.Add(value.substr(0, kSampleBytesMax));
+  kind.sample_bytes = kind.samples.bytes.capacity();
+  if (kind.samples.size() == kSamplesMax || kind.samples.bytes.size() >= kKindSampleBytes)
+    AwaitLesson(kind);
+}
+
+void ValueKinds::Note(Kind& kind, size_t plain_bytes, size_t stored_bytes) {
+  if (kind.state != KindState::kCompressing) return;
+  const unsigned doublings = std::min(kind.futile, kDoublingsMax);
+  kind.window_plain_bytes += plain_bytes;
+  kind.window_stored_bytes += stored_bytes;
+  if (++kind.window_values >= kWindowMin << doublings) {
+    kind.suspended = static_cast<double>(kind.window_stored_bytes) >
+                     kWorse * kind.tested_ratio * static_cast<double>(kind.window_plain_bytes);
+    kind.window_values = kind.window_plain_bytes = kind.window_stored_bytes = 0;
+  }
+  if (++kind.values >= kReviewMin << doublings || kind.suspended) kind.state = KindState::kSampling;
+}
+
+void ValueKinds::StopSampling(Kind& kind) {
+  if (!kind.samples.empty()) --samplers_;
+  kind.samples.Free();
+  kind.sample_bytes = 0;
+}
+
+void ValueKinds::AwaitLesson(Kind& kind) {
+  kind.state = KindState::kLearning;
+  kind.sampled_changes = pass_changes_;
+  ++learners_;
+}
+
+std::optional<TimeMs> ValueKinds::EndPass() {
+  std::optional<TimeMs> next;
+  const auto need = [&next](TimeMs at) { next = std::min(next.value_or(at), at); };
+  for (const std::unique_ptr<Kind>& each : kinds_) {
+    Kind& kind = *each;
+    if (kind.retries_next) need(pass_began_);
+    if (!kind.rested) kind.sampled_values = kind.offered;
+    if (kind.rested && kind.seen &&
+        (kind.sampled_changes != pass_changes_ || kind.offered > kind.sampled_values))
+      need(kind.rests_until);
+    if (kind.state != KindState::kSampling) continue;
+    if (kind.samples.size() >= options_.samples_min) {
+      AwaitLesson(kind);
+      continue;
+    }
+    StopSampling(kind);
+    if (kind.dictionary) {
+      if (std::exchange(kind.suspended, false)) need(pass_began_);
+      kind.state = KindState::kCompressing;
+      kind.values = 0;
+    } else if (kind.is_new || kind.passed_over) {
+      need(pass_began_);
+    } else if (!kind.name.empty()) {
+      // The kind is too small after all. It ends, and its values go to the shared one.
+      if (std::exchange(kind.seen, false)) need(pass_began_);
+    }
+  }
+  std::erase_if(kinds_, [this](const std::unique_ptr<Kind>& kind) {
+    if (kind->seen || kind->state == KindState::kLearning) return false;
+    if (kind->dictionary && values_.IsUsed(*kind->dictionary)) return false;
+    if (kind->dictionary) values_.Retire(*kind->dictionary);
+    return true;
+  });
+  return next;
+}
+
+// Learning
+
+bool ValueKinds::Learn(TimeMs now, bool at_once) {
+  if (lesson_ == nullptr) {
+    pupil_ = std::find_if(kinds_.begin(), kinds_.end(), [](const std::unique_ptr<Kind>& kind) {
+               return kind->state == KindState::kLearning;
+             })->get();
+    lesson_ = std::make_shared<Lesson>();
+    lesson_->samples = std::exchange(pupil_->samples, {});
+    if (pupil_->dictionary) lesson_->old = values_.At(*pupil_->dictionary);
+    if (at_once || !options_.offload)
+      lesson_->Run();
+    else
+      options_.offload([lesson = lesson_] { lesson->Run(); });
+  }
+  if (!lesson_->done.load(std::memory_order_acquire)) return false;
+  const std::shared_ptr<Lesson> lesson = std::exchange(lesson_, nullptr);
+  Kind& kind = *std::exchange(pupil_, nullptr);
+  --learners_;
+  --samplers_;
+  kind.sample_bytes = 0;
+  const bool was_suspended = kind.suspended;
+  Conclude(kind, *lesson, now);
+  return was_suspended || kind.retries_next;
+}
+
+void ValueKinds::Conclude(Kind& kind, const Lesson& lesson, TimeMs now) {
+  kind.state = KindState::kCompressing;
+  kind.suspended = false;
+  kind.values = 0;
+  kind.incompressible = std::min(lesson.learned_ratio, lesson.old_ratio) > kUseful;
+  const bool is_better =
+      lesson.learned_ratio <= (kind.dictionary ? kClearlyBetter * lesson.old_ratio : kUseful);
+  const std::optional<uint8_t> added = is_better ? values_.Add(lesson.learned) : std::nullopt;
+  if (kind.dictionary && (added || kind.incompressible))
+    values_.Retire(*std::exchange(kind.dictionary, std::nullopt));
+  if (added) {
+    kind.dictionary = added;
+    kind.tested_ratio = lesson.learned_ratio;
+    kind.futile = 0;
+    kind.retries_next = true;
+    return;
+  }
+  kind.tested_ratio = lesson.old_ratio;
+  ++kind.futile;
+  if (kind.dictionary) return;
+  kind.state = KindState::kResting;
+  kind.rests_until =
+      now + ((options_.idle_ms.value_or(0) + 1) << std::min(kind.futile, kDoublingsMax - 2));
+}
+
+std::vector<std::string> ValueKinds::Incompressible() const {
+  std::vector<std::string> names;
+  for (const std::unique_ptr<Kind>& kind : kinds_)
+    if (kind->incompressible) names.push_back(kind->name);
+  return names;
+}
+
+size_t ValueKinds::WorkBytes() const {
+  return sample_bytes() + (lesson_ == nullptr ? 0 : kLessonBytes);
+}
+
+size_t ValueKinds::sample_bytes() const {
+  size_t bytes = 0;
+  for (const std::unique_ptr<Kind>& kind : kinds_) bytes += kind->sample_bytes;
+  return bytes;
+}
+
+}  // namespace cloakroom
