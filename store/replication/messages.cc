@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "store/base/clear_buffer.h"
 #include "store/base/coding.h"
 #include "store/base/crc32c.h"
 
@@ -205,8 +206,12 @@ Result<Record> DecodeRecord(std::string_view payload) {
 }
 
 void MessageReader::Append(std::string_view bytes) {
+  // A full sync leaves a buffer of megabytes, which maxmemory would count after a promotion. It is
+  // freed when the link is calm again.
+  constexpr size_t kKeptBytesMax = 1 << 20;
+  constexpr size_t kCalmBytesMax = 256;
   if (at_ == bytes_.size()) {
-    bytes_.clear();
+    ClearBuffer(bytes_, bytes.size() <= kCalmBytesMax ? kKeptBytesMax : SIZE_MAX);
     at_ = 0;
   } else if (at_ >= kMoveBytes && at_ >= bytes_.size() - at_) {
     bytes_.erase(0, at_);
