@@ -15,6 +15,7 @@ from row import Goal, Row
 
 ENTRIES = 1_000_000
 MIB = 1 << 20
+IDLE_CPU_S = 0.02  # a server that uses less between two looks has nothing to do
 METRICS = {
     "rss_mib": "RSS, MiB",
     "plain_rss_mib": "RSS before packing, MiB",
@@ -47,20 +48,22 @@ def send(server: peers.Running, requests: pathlib.Path) -> float:
 def pack(server: peers.Running, count: int) -> dict[str, float]:
     """Has the server pack its entries, and waits until it has."""
     plain_rss = server.settled_rss()
-    server.reset_longest_turn()
-    before = cpu_seconds(server)
+    before = last = cpu_seconds(server)
     server.call("CONFIG", "SET", "pack-after", 1)
-    end = time.monotonic() + 120
-    while int(server.info("memory")["packed_entries"]) < 0.99 * count:
-        if time.monotonic() > end:
-            raise RuntimeError("the server does not pack its entries")
-        time.sleep(0.5)
-    server.settled_rss()
+    server.reset_longest_turn()
+    # The server is asked nothing meanwhile, because INFO memory takes longer than a slice.
+    time.sleep(3)
+    while cpu_seconds(server) - last > IDLE_CPU_S:
+        last = cpu_seconds(server)
+        time.sleep(1.5)
+    slice_ms = server.longest_turn_ms()
     memory = server.info("memory")
+    if int(memory["packed_entries"]) < 0.99 * count:
+        raise RuntimeError("the server does not pack its entries")
     return {"plain_rss_mib": plain_rss / MIB,
             "share": int(memory["packed_bytes"]) / int(memory["packed_original_bytes"]),
             "pack_cpu_s": (cpu_seconds(server) - before) * ENTRIES / count,
-            "slice_ms": server.longest_turn_ms()}
+            "slice_ms": slice_ms}
 
 
 def run_strings(context: Context) -> typing.Any:
