@@ -364,7 +364,7 @@ class MovesTest(MovesCase):
         self.client.call("CLUSTER", "SET", "MOVES", "NO")
         for node in nodes_of(self.nodes, self.target):
             node.call("CONFIG", "SET", "maxmemory", int(node.info("used_memory")) + 2 * MB,
-                      "maxmemory-policy", "allkeys-lru")
+                      "maxmemory-policy", "allkeys-lru", "pack-after", 0)  # packed, all would fit
         self.weigh(self.target, self.source)
         wait_for(lambda: f"Shard {self.target} has no memory" in str(self.nodes[0].status()))
         self.doCleanups()
