@@ -15,6 +15,7 @@
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 
 namespace cloakroom {
@@ -25,20 +26,14 @@ namespace {
 ///   returns  whether the change is made. If not, the handler runs again
 template <typename Plan>
 Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
-  uint64_t& job = ctx.client.awaited_job;
-  if (job == 0) {
+  const auto begin = [&]() -> Result<uint64_t> {
     TRY(const AclUsers changes, plan());
-    const Result<uint64_t> begun = ctx.server.ChangeUsers(changes, ctx.client);
-    if (!begun && begun.error().code != Code::kVersionConflict)
-      return tl::unexpected(begun.error());
-    if (begun && *begun == 0) return true;
-    job = begun.value_or(0);
-  }
-  if (const auto outcome = job == 0 ? std::nullopt : ctx.server.UsersChanged(job)) {
-    job = 0;
-    if (*outcome) return true;
-    if (outcome->error().code != Code::kVersionConflict) return tl::unexpected(outcome->error());
-  }
+    return ctx.server.ChangeUsers(changes, ctx.client);
+  };
+  Result<bool> done = AwaitJob(ctx, begin, [&ctx](uint64_t job) {
+    return job == 0 ? std::optional(Result<void>()) : ctx.server.UsersChanged(job);
+  });
+  if (done ? *done : done.error().code != Code::kVersionConflict) return done;
   constexpr TimeMs kLookAgainMs = 20;
   ctx.waits = true;
   ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);

@@ -13,7 +13,7 @@ constexpr size_t kSamplesMax = 1000;
 constexpr size_t kSampleBytesMax = 4 << 10;     // of one; the rest of a longer value is left out
 constexpr size_t kKindSampleBytes = 240 << 10;  // of all samples of a kind
 constexpr size_t kSamplersMax = 4;
-constexpr size_t kTableBytesAKind = 4 << 20;      // so dictionaries take a thirtieth at most
+constexpr size_t kTableBytesAKind = 4 << 20;      // so dictionaries stay a small part of it
 constexpr size_t kLessonBytes = size_t{1} << 20;  // at most, without the samples
 constexpr size_t kTestEach = 4;  // one sample in so many is not learned from, but tests the result
 
