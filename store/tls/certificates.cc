@@ -6,25 +6,19 @@
 
 #include <algorithm>
 #include <cctype>
-#include <memory>
 #include <vector>
 
 #include "store/base/check.h"
+#include "store/tls/openssl_ptr.h"
 #include "store/tls/session_cache.h"
+#include "store/tls/verified_chains.h"
 
 namespace cloakroom {
 namespace {
 
-template <auto Free>
-struct FreeBy {
-  template <typename T>
-  void operator()(T* object) const {
-    Free(object);
-  }
-};
-using BioPtr = std::unique_ptr<BIO, FreeBy<BIO_free>>;
-using CertificatePtr = std::unique_ptr<X509, FreeBy<X509_free>>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, FreeBy<EVP_PKEY_free>>;
+using BioPtr = OpenSslPtr<BIO, BIO_free>;
+using CertificatePtr = OpenSslPtr<X509, X509_free>;
+using KeyPtr = OpenSslPtr<EVP_PKEY, EVP_PKEY_free>;
 
 BioPtr ReaderOf(const TlsInput& file) {
   BioPtr reader(BIO_new_mem_buf(file.text.data(), static_cast<int>(file.text.size())));
@@ -185,7 +179,7 @@ void InstallSessions(SSL_CTX* settings, const CertificateOptions& options) {
 }
 
 TimeMs UnixMs(const ASN1_TIME* time) {
-  const std::unique_ptr<ASN1_TIME, FreeBy<ASN1_TIME_free>> epoch(ASN1_TIME_set(nullptr, 0));
+  const OpenSslPtr<ASN1_TIME, ASN1_TIME_free> epoch(ASN1_TIME_set(nullptr, 0));
   int days = 0;
   int seconds = 0;
   ASN1_TIME_diff(&days, &seconds, epoch.get(), time);
@@ -207,6 +201,7 @@ Result<void> InstallForServer(SSL_CTX* settings, const CertificateOptions& optio
   TRY_VOID(InstallCommon(settings, options));
   TRY_VOID(InstallDhParameters(settings, options.dh_parameters));
   InstallSessions(settings, options);
+  VerifiedChains::Install(settings);
   if (options.prefers_own_ciphers) SSL_CTX_set_options(settings, SSL_OP_CIPHER_SERVER_PREFERENCE);
   if (options.clients == ClientCertificates::kRequired)
     SSL_CTX_set_verify(settings, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);

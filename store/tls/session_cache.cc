@@ -2,19 +2,8 @@
 
 #include <openssl/crypto.h>
 
-#include "store/base/check.h"
-
 namespace cloakroom {
 namespace {
-
-int CacheSlot() {
-  static const int slot =
-      SSL_CTX_get_ex_new_index(0, nullptr, nullptr, nullptr,
-                               [](void* /*settings*/, void* cache, CRYPTO_EX_DATA*, int, long,
-                                  void*) { delete static_cast<SessionCache*>(cache); });
-  CHECK(slot >= 0);
-  return slot;
-}
 
 std::string IdOf(const SSL_SESSION* session) {
   unsigned size_bytes = 0;
@@ -27,7 +16,7 @@ std::string IdOf(const SSL_SESSION* session) {
 SessionCache::Entry::~Entry() { OPENSSL_cleanse(encoded.data(), encoded.size()); }
 
 void SessionCache::Install(SSL_CTX* settings, uint32_t sessions_max) {
-  CHECK(SSL_CTX_set_ex_data(settings, CacheSlot(), new SessionCache(sessions_max)) == 1);
+  OwnedBySettings<SessionCache>::Give(settings, new SessionCache(sessions_max));
   SSL_CTX_set_session_cache_mode(settings, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_INTERNAL);
   SSL_CTX_sess_set_new_cb(settings, Add);
   SSL_CTX_sess_set_get_cb(settings, Find);
@@ -36,7 +25,7 @@ void SessionCache::Install(SSL_CTX* settings, uint32_t sessions_max) {
 }
 
 SessionCache& SessionCache::Of(const SSL_CTX* settings) {
-  return *static_cast<SessionCache*>(SSL_CTX_get_ex_data(settings, CacheSlot()));
+  return OwnedBySettings<SessionCache>::Of(settings);
 }
 
 /// Clients of TLS 1.2 keep OpenSSL's tickets, because some of them can resume in no other way.
@@ -62,7 +51,19 @@ int SessionCache::Add(SSL* connection, SSL_SESSION* session) {
   entry.encoded.resize(static_cast<size_t>(size_bytes));
   auto* out = reinterpret_cast<unsigned char*>(entry.encoded.data());
   i2d_SSL_SESSION(session, &out);
+  if (SSL_session_reused(connection) == 1) self.KeepParsed(entry, session);
   return 0;
+}
+
+/// A copy of a session shares its certificate.
+void SessionCache::KeepParsed(Entry& entry, const SSL_SESSION* session) {
+  if (parsed_ids_.size() == kParsedMax) {
+    if (const auto oldest = entries_.find(parsed_ids_.front()); oldest != entries_.end())
+      oldest->second.parsed.reset();
+    parsed_ids_.pop_front();
+  }
+  entry.parsed.reset(SSL_SESSION_dup(session));
+  parsed_ids_.push_back(IdOf(session));
 }
 
 void SessionCache::MakeRoom(int64_t now_s) {
@@ -79,13 +80,18 @@ void SessionCache::MakeRoom(int64_t now_s) {
 SSL_SESSION* SessionCache::Find(SSL* connection, const unsigned char* id, int id_bytes,
                                 int* copies) {
   *copies = 0;
-  const SessionCache& self = Of(SSL_get_SSL_CTX(connection));
+  SessionCache& self = Of(SSL_get_SSL_CTX(connection));
   const auto found =
       self.entries_.find({reinterpret_cast<const char*>(id), static_cast<size_t>(id_bytes)});
   if (found == self.entries_.end()) return nullptr;
-  const std::string& encoded = found->second.encoded;
-  const auto* in = reinterpret_cast<const unsigned char*>(encoded.data());
-  return d2i_SSL_SESSION(nullptr, &in, static_cast<long>(encoded.size()));
+  Entry& entry = found->second;
+  // OpenSSL changes the session that it resumes, so each connection gets a copy.
+  if (entry.parsed != nullptr) return SSL_SESSION_dup(entry.parsed.get());
+  const auto* in = reinterpret_cast<const unsigned char*>(entry.encoded.data());
+  SSL_SESSION* const session =
+      d2i_SSL_SESSION(nullptr, &in, static_cast<long>(entry.encoded.size()));
+  if (session != nullptr) self.KeepParsed(entry, session);
+  return session;
 }
 
 /// Called when a connection of `session` has failed.

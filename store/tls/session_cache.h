@@ -7,6 +7,8 @@
 #include <string>
 #include <unordered_map>
 
+#include "store/tls/openssl_ptr.h"
+
 namespace cloakroom {
 
 /// The sessions that the clients of an SSL_CTX can resume. With TLS 1.3 a ticket is only the name
@@ -15,7 +17,8 @@ namespace cloakroom {
 /// OpenSSL has two ways of its own. Its tickets carry the whole session, and it parses the client's
 /// certificate again for each one, which takes an eighth of a handshake. Its cache keeps parsed
 /// certificates, which are several times as large as encoded ones. This cache keeps encoded
-/// sessions.
+/// sessions. It keeps the newest ones of clients that do resume in parsed form too, because parsing
+/// a certificate takes a third of a resumption.
 class SessionCache {
  public:
   /// `settings` owns the cache from now on, and wipes it at its end.
@@ -23,9 +26,12 @@ class SessionCache {
   static void Install(SSL_CTX* settings, uint32_t sessions_max);
 
  private:
+  static constexpr size_t kParsedMax = 256;
+
   struct Entry {
     std::string encoded;
-    int64_t ends_s = 0;  // by the wall clock of OpenSSL
+    OpenSslPtr<SSL_SESSION, SSL_SESSION_free> parsed;  // or nullptr
+    int64_t ends_s = 0;                                // by the wall clock of OpenSSL
     ~Entry();
   };
 
@@ -36,10 +42,12 @@ class SessionCache {
   static SSL_SESSION* Find(SSL* connection, const unsigned char* id, int id_bytes, int* copies);
   static void Remove(SSL_CTX* settings, SSL_SESSION* session);
   void MakeRoom(int64_t now_s);
+  void KeepParsed(Entry& entry, const SSL_SESSION* session);
 
   const uint32_t sessions_max_;
   std::unordered_map<std::string, Entry> entries_;  // by id, which the server has drawn
   std::deque<std::string> ids_;                     // the oldest first; some may have been removed
+  std::deque<std::string> parsed_ids_;              // those of ids_ that were kept in parsed form
 };
 
 }  // namespace cloakroom

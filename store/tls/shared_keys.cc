@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "store/base/check.h"
+#include "store/tls/openssl_ptr.h"
 
 namespace cloakroom {
 namespace {
@@ -46,12 +47,6 @@ intptr_t Noted(const SSL* connection) {
   return reinterpret_cast<intptr_t>(SSL_get_ex_data(connection, NoteSlot()));
 }
 
-int KeysSlot(CRYPTO_EX_free* free) {
-  static const int slot = SSL_CTX_get_ex_new_index(0, nullptr, nullptr, nullptr, free);
-  CHECK(slot >= 0);
-  return slot;
-}
-
 }  // namespace
 
 void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets) {
@@ -80,10 +75,7 @@ void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets
     // By default a session expires after five minutes, and with it the key.
     SSL_SESSION_set_timeout(key.session.get(), kTimeoutS);
   }
-  const int slot = KeysSlot([](void* /*settings*/, void* keys, CRYPTO_EX_DATA*, int, long, void*) {
-    delete static_cast<SharedKeys*>(keys);
-  });
-  CHECK(SSL_CTX_set_ex_data(settings, slot, shared) == 1);
+  OwnedBySettings<SharedKeys>::Give(settings, shared);
   SSL_CTX_set_psk_use_session_callback(settings, Offer);
   SSL_CTX_set_psk_find_session_callback(settings, Find);
   // There are no certificates to trust, so a server that does not use the key is refused.
@@ -91,8 +83,7 @@ void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets
 }
 
 const SharedKeys& SharedKeys::Of(const SSL* connection) {
-  return *static_cast<const SharedKeys*>(
-      SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), KeysSlot(nullptr)));
+  return OwnedBySettings<SharedKeys>::Of(SSL_get_SSL_CTX(connection));
 }
 
 std::optional<size_t> SharedKeys::UsedBy(const SSL* connection) {

@@ -19,10 +19,8 @@ std::shared_ptr<SSL_CTX> CommonSettings() {
   std::shared_ptr<SSL_CTX> settings(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   CHECK(settings != nullptr);
   CHECK(SSL_CTX_set_min_proto_version(settings.get(), TLS1_3_VERSION) == 1);
-  // An idle connection keeps no buffers. That saves about 34 KB for each.
+  // A handshake that waits for its peer keeps no buffers. That saves about 34 KB for each.
   SSL_CTX_set_mode(settings.get(), SSL_MODE_RELEASE_BUFFERS);
-  // What was decrypted is wiped as soon as it has been handed on.
-  SSL_CTX_set_options(settings.get(), SSL_OP_CLEANSE_PLAINTEXT);
   SSL_CTX_set_session_cache_mode(settings.get(), SSL_SESS_CACHE_OFF);
   return settings;
 }

@@ -35,6 +35,14 @@ const char* Explained(int reason) {
   }
 }
 
+std::string InWords(unsigned long error) {
+  const bool of_tls = ERR_GET_LIB(error) == ERR_LIB_SSL;
+  if (const char* const explained = of_tls ? Explained(ERR_GET_REASON(error)) : nullptr)
+    return explained;
+  const char* const words = ERR_reason_error_string(error);
+  return std::string("TLS failed: ") + (words != nullptr ? words : "no reason is known");
+}
+
 }  // namespace
 
 std::string TakeTlsError(const SSL* connection) {
@@ -44,11 +52,17 @@ std::string TakeTlsError(const SSL* connection) {
   if (const long verdict = SSL_get_verify_result(connection); verdict != X509_V_OK)
     return std::string("the peer's certificate is refused: ") +
            X509_verify_cert_error_string(verdict);
-  const bool of_tls = ERR_GET_LIB(first) == ERR_LIB_SSL;
-  if (const char* const explained = of_tls ? Explained(ERR_GET_REASON(first)) : nullptr)
-    return explained;
-  const char* const words = ERR_reason_error_string(first);
-  return std::string("TLS failed: ") + (words != nullptr ? words : "no reason is known");
+  return InWords(first);
+}
+
+std::string TlsReasonInWords(int reason) {
+  OPENSSL_init_ssl(OPENSSL_INIT_LOAD_SSL_STRINGS, nullptr);
+  return InWords(ERR_PACK(ERR_LIB_SSL, 0, reason));
+}
+
+// Looking at an empty queue costs less than clearing it.
+void ForgetTlsErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
 }  // namespace cloakroom

@@ -7,14 +7,6 @@
 #include "store/tls/tls_stream.h"
 
 namespace cloakroom {
-namespace {
-
-// A busy connection saves a twentieth of its time if it keeps its 34 KB of buffers between
-// requests.
-constexpr size_t kKeepingMax = 256;
-constexpr TimeMs kKeepingMs = 200;
-
-}  // namespace
 
 TlsLayer::TlsLayer(Scheduler& scheduler, uint32_t records_max, TimeMs handshake_max_ms)
     : scheduler_(scheduler),
@@ -26,8 +18,8 @@ TlsLayer::~TlsLayer() { CHECK(later_.empty()); }
 
 StreamPtr TlsLayer::Secure(StreamPtr plain, TlsSide side, const TlsContext& context, Done done,
                            const std::string& host) {
-  auto* const stream = new TlsStream(*this, std::move(plain), context, std::move(done), host);
-  stream->Begin(side);
+  auto* const stream = new TlsStream(*this, std::move(plain), context.has_keys(), std::move(done));
+  stream->Begin(side, context, host);
   return StreamPtr(stream);
 }
 
@@ -41,20 +33,7 @@ void TlsLayer::Later(TlsStream& stream) {
   later_.push_back(&stream);
 }
 
-bool TlsLayer::LetKeepBuffers(TlsStream& stream) {
-  if (keeping_.size() == kKeepingMax) return false;
-  if (keeping_timer_ == nullptr)
-    keeping_timer_ = scheduler_.MakeTimer([this] {
-      for (TlsStream* const each : keeping_) each->FreeBuffers();
-      keeping_.clear();
-    });
-  if (keeping_.empty()) keeping_timer_->Start(kKeepingMs);
-  keeping_.push_back(&stream);
-  return true;
-}
-
 void TlsLayer::Forget(const TlsStream& stream) {
-  if (stream.keeps_buffers_) std::erase(keeping_, &stream);
   if (!stream.resumes_) return;
   std::erase(later_, &stream);
   for (TlsStream*& each : resuming_)

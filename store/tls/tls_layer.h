@@ -59,9 +59,8 @@ class TlsLayer {
   ///   programs end so. Their protocols show by themselves whether a message is whole.
   /// - Close tells the peer that this was the end, unless bytes are lost or the plain stream takes
   ///   nothing at that moment. Then the peer gets Broken.
-  /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte. For
-  /// a
-  ///   peer without TLS, `done` gets a TlsPeer without names.
+  /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte.
+  ///   For a peer without TLS, `done` gets a TlsPeer without names.
   ///
   /// `host` is that of TlsContext::NewConnection.
   [[nodiscard]] StreamPtr Secure(StreamPtr plain, TlsSide side, const TlsContext& context,
@@ -74,16 +73,11 @@ class TlsLayer {
   void Later(TlsStream& stream);
   void Forget(const TlsStream& stream);
   void ResumeAll();
-  /// Lets `stream` keep its buffers for a moment, and then calls its FreeBuffers. Returns false if
-  /// too many streams keep theirs.
-  [[nodiscard]] bool LetKeepBuffers(TlsStream& stream);
 
   Scheduler& scheduler_;
   uint32_t records_max_;
   TimeMs handshake_max_ms_;
   std::unique_ptr<Timer> timer_;
-  std::unique_ptr<Timer> keeping_timer_;  // nullptr until a stream keeps its buffers
-  std::vector<TlsStream*> keeping_;
   std::vector<TlsStream*> later_;
   std::vector<TlsStream*> resuming_;     // those of the present ResumeAll; nullptr: closed
   std::array<char, 64 << 10> received_;  // where the plain streams put encrypted bytes

@@ -1,29 +1,20 @@
 #include "store/tls/tls_stream.h"
 
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "store/base/check.h"
 #include "store/base/log.h"
-#include "store/tls/tls_error.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
+constexpr size_t kRecordBytes = TlsRecords::kPlainBytesMax;
 // A long Write is encrypted in parts of this size, each when the one before has been sent.
 constexpr size_t kPartBytes = 16 * kRecordBytes;
 // TLS answers some messages by itself. While the peer does not take so much of that, nothing is
 // read from it.
 constexpr size_t kUnsentMax = size_t{64} << 10;
-
-/// Empties OpenSSL's queue of errors. Looking at an empty queue costs less than clearing it.
-void ForgetErrors() {
-  if (ERR_peek_error() != 0) ERR_clear_error();
-}
 
 }  // namespace
 
@@ -50,31 +41,20 @@ class TlsStream::FromLoop {
   TlsStream& stream_;
 };
 
-void TlsStream::FreeConnection::operator()(SSL* connection) const { SSL_free(connection); }
-
-TlsStream::TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context,
-                     TlsLayer::Done done, const std::string& host)
+TlsStream::TlsStream(TlsLayer& layer, StreamPtr plain, bool between_nodes, TlsLayer::Done done)
     : layer_(layer),
       wire_(std::move(plain)),
-      context_(context),
-      tls_(context.NewConnection(host)),
-      done_(std::move(done)) {
-  BIO* const bio = wire_.NewBio();
-  SSL_set_bio(tls_.get(), bio, bio);  // takes over the one reference
-}
+      done_(std::move(done)),
+      between_nodes_(between_nodes) {}
 
-void TlsStream::Begin(TlsSide side) {
+void TlsStream::Begin(TlsSide side, const TlsContext& context, const std::string& host) {
+  handshake_ = std::make_unique<TlsHandshake>(context, wire_, side == TlsSide::kClient, host);
   wire_.plain().SetEvents(this);
   if (side == TlsSide::kServerOrClear)
     state_ = State::kUndecided;
   else
     BeginHandshake();
-  if (side == TlsSide::kClient) {
-    SSL_set_connect_state(tls_.get());
-    Handshake();
-  } else {
-    SSL_set_accept_state(tls_.get());
-  }
+  if (side == TlsSide::kClient) Handshake();
   SetPlainReading();
 }
 
@@ -86,6 +66,7 @@ void TlsStream::BeginHandshake() {
 
 void TlsStream::Resume() {
   const FromLoop from_loop(*this);
+  wire_.SendHeld();
   if (state_ == State::kFailed) return Break(failure_);
   WriteOn();
   Deliver();
@@ -108,7 +89,7 @@ void TlsStream::Ended() {
   if (!heard_) return Break(std::string(kTlsPeerSaidNothing));
   if (state_ == State::kHandshake)
     return Break("the peer closed the connection during the TLS handshake");
-  if (state_ != State::kOpen || context_.has_keys())
+  if (state_ != State::kOpen || between_nodes_)
     return Break("the connection was cut: it has no TLS end");
   ended_ = true;
   events_->Ended();
@@ -129,24 +110,26 @@ void TlsStream::Written() {
 
 void TlsStream::Decide(char first) {
   if (first == SSL3_RT_HANDSHAKE) return BeginHandshake();
-  tls_.reset();
-  Open({});
+  Open(std::make_unique<ClearRecords>(wire_), {});
 }
 
 void TlsStream::Handshake() {
-  ForgetErrors();
-  const int result = SSL_do_handshake(tls_.get());
-  const int error = SSL_get_error(tls_.get(), result);
-  wire_.Flush();
-  if (error == SSL_ERROR_WANT_READ) return;
-  if (error != SSL_ERROR_NONE) return Break(TakeTlsError(tls_.get()));
-  const Result<TlsPeer> peer = context_.PeerOf(tls_.get());
+  wire_.set_holds(true);
+  const Result<std::optional<TlsPeer>> peer = handshake_->Continue();
+  wire_.set_holds(false);
+  // If a request has come with the end of the handshake, the ticket waits a turn for the reply.
+  if (peer && peer->has_value() && wire_.has_input())
+    layer_.Later(*this);
+  else
+    wire_.SendHeld();
   if (!peer) return Break(peer.error().message);
-  Open(*peer);
+  if (peer->has_value()) Open(handshake_->HandOver(layer_.records_max_), **peer);
 }
 
-void TlsStream::Open(const TlsPeer& peer) {
+void TlsStream::Open(std::unique_ptr<TlsRecords> records, const TlsPeer& peer) {
   state_ = State::kOpen;
+  records_ = std::move(records);
+  handshake_.reset();
   limit_.reset();
   if (const TlsLayer::Done done = std::exchange(done_, nullptr)) done(peer);
   WriteOn();
@@ -154,10 +137,10 @@ void TlsStream::Open(const TlsPeer& peer) {
 
 /// Hands the user what can be decrypted, as far as it is wanted.
 void TlsStream::Deliver() {
-  while (state_ == State::kOpen && reading_ && !ended_ && has_input()) {
+  while (state_ == State::kOpen && reading_ && !ended_ && records_->has_input()) {
     const std::span<char> space = events_->ReadSpace();
     if (space.empty() || state_ != State::kOpen) return;
-    const size_t size_bytes = tls_ == nullptr ? wire_.Take(space) : Decrypt(space);
+    const size_t size_bytes = Decrypt(space);
     if (size_bytes == 0) return;
     events_->Received(size_bytes);
   }
@@ -166,46 +149,19 @@ void TlsStream::Deliver() {
 /// Returns how many bytes of the next record are in `space`. 0: the record is not whole, or the
 /// stream has ended or is broken.
 size_t TlsStream::Decrypt(std::span<char> space) {
-  SSL* const tls = tls_.get();
-  if (!keeps_buffers_) {
-    SSL_clear_mode(tls, SSL_MODE_RELEASE_BUFFERS);
-    // The heartbeats of idle nodes would keep the layer's timer running.
-    keeps_buffers_ = !context_.has_keys() && layer_.LetKeepBuffers(*this);
-  }
-  ForgetErrors();
-  size_t size_bytes = 0;
-  const int result = SSL_read_ex(tls, space.data(), space.size(), &size_bytes);
-  const int error = result == 1 ? SSL_ERROR_NONE : SSL_get_error(tls, result);
+  const Result<TlsRecords::Taken> taken = records_->Read(space);
   if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert
-  has_decrypted_ = result == 1 && size_bytes == space.size() && SSL_pending(tls) > 0;
-  between_records_ = result == 1 && !has_decrypted_;
-  if (!keeps_buffers_) FreeBuffers();
-  if (result == 1) return size_bytes;
-  EndDecrypting(error);
-  return 0;
-}
-
-/// OpenSSL has wiped each byte that it has handed out. If it freed its buffer by itself, it would
-/// wipe all 16 KiB again, which costs more than decrypting a request.
-void TlsStream::FreeBuffers() {
-  SSL* const tls = tls_.get();
-  keeps_buffers_ = false;
-  SSL_set_mode(tls, SSL_MODE_RELEASE_BUFFERS);
-  if (!between_records_) return;
-  SSL_clear_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
-  SSL_free_buffers(tls);
-  SSL_set_options(tls, SSL_OP_CLEANSE_PLAINTEXT);
-}
-
-void TlsStream::EndDecrypting(int error) {
-  if (error == SSL_ERROR_WANT_READ) return;
-  if (error == SSL_ERROR_ZERO_RETURN) {
-    ended_ = true;
-    return events_->Ended();
+  if (!taken) {
+    if (between_nodes_)
+      Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, taken.error().message);
+    Break(taken.error().message);
+    return 0;
   }
-  const std::string reason = TakeTlsError(tls_.get());
-  if (context_.has_keys()) Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, reason);
-  Break(reason);
+  if (taken->ended) {
+    ended_ = true;
+    events_->Ended();
+  }
+  return taken->size_bytes;
 }
 
 void TlsStream::StartReading() {
@@ -221,8 +177,8 @@ void TlsStream::StopReading() {
 /// Nothing more is received while there are bytes that the user has not taken.
 void TlsStream::SetPlainReading() {
   const bool wanted = state_ == State::kOpen && reading_ && !ended_;
-  const bool waiting = has_input();
-  if (wanted && waiting) layer_.Later(*this);
+  const bool waiting = wanted && records_->has_input();
+  if (waiting) layer_.Later(*this);
   const bool taken = wire_.output_bytes() <= kUnsentMax;
   const bool reading = opening() || (wanted && !waiting && taken);
   if (reading == std::exchange(plain_reading_, reading)) return;
@@ -235,26 +191,14 @@ void TlsStream::SetPlainReading() {
 // Writing.
 
 bool TlsStream::Encrypt(std::string_view bytes) {
-  if (tls_ == nullptr) {
-    wire_.Put(bytes);
-    wire_.Flush();
-    return true;
-  }
-  records_ += static_cast<uint32_t>((bytes.size() + kRecordBytes - 1) / kRecordBytes);
-  ForgetErrors();
-  // TLS 1.2 cannot replace a key.
-  if (records_ > layer_.records_max_ && SSL_version(tls_.get()) >= TLS1_3_VERSION &&
-      SSL_key_update(tls_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
-    records_ = 0;
-  size_t size_bytes = 0;
-  const bool done = SSL_write_ex(tls_.get(), bytes.data(), bytes.size(), &size_bytes) == 1;
-  if (!done) {
+  const Result<void> written = records_->Write(bytes);
+  if (!written) {
     state_ = State::kFailed;
-    failure_ = TakeTlsError(tls_.get());
+    failure_ = written.error().message;
     layer_.Later(*this);
   }
   wire_.Flush();
-  return done;
+  return written.has_value();
 }
 
 /// A record is either sent as a whole or not taken. But if the plain stream takes only a part of
@@ -341,13 +285,7 @@ void TlsStream::Break(const std::string& reason) {
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
-  if (whole && tls_ != nullptr) {
-    ForgetErrors();
-    SSL_shutdown(tls_.get());
-    ForgetErrors();
-  } else if (tls_ != nullptr) {
-    SSL_set_shutdown(tls_.get(), SSL_SENT_SHUTDOWN);  // otherwise OpenSSL forgets the session
-  }
+  if (whole) records_->End();
   state_ = State::kClosed;
   layer_.Forget(*this);
   wire_.Close();

@@ -8,7 +8,9 @@
 
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
+#include "store/tls/tls_handshake.h"
 #include "store/tls/tls_layer.h"
+#include "store/tls/tls_records.h"
 #include "store/tls/tls_wire.h"
 
 namespace cloakroom {
@@ -19,11 +21,11 @@ namespace cloakroom {
 /// that were decrypted before, or an error. Then the layer resumes the stream from the loop.
 class TlsStream final : public Stream, private StreamEvents {
  public:
-  TlsStream(TlsLayer& layer, StreamPtr plain, const TlsContext& context, TlsLayer::Done done,
-            const std::string& host);
+  ///   between_nodes  the ends share a key
+  TlsStream(TlsLayer& layer, StreamPtr plain, bool between_nodes, TlsLayer::Done done);
 
   /// Begins the handshake.
-  void Begin(TlsSide side);
+  void Begin(TlsSide side, const TlsContext& context, const std::string& host);
   /// Tells what calls have left to tell. Only the layer calls it, from the loop.
   void Resume();
 
@@ -64,26 +66,19 @@ class TlsStream final : public Stream, private StreamEvents {
   void Decide(char first);
   void BeginHandshake();
   void Handshake();
-  void Open(const TlsPeer& peer);
+  void Open(std::unique_ptr<TlsRecords> records, const TlsPeer& peer);
   void Deliver();
-  [[nodiscard]] bool has_input() const { return has_decrypted_ || wire_.has_input(); }
   [[nodiscard]] size_t Decrypt(std::span<char> space);
-  void FreeBuffers();
-  void EndDecrypting(int error);
   [[nodiscard]] bool Encrypt(std::string_view bytes);
   void EncryptPart();
   void WriteOn();
   void SetPlainReading();
   void Break(const std::string& reason);
 
-  struct FreeConnection {
-    void operator()(ssl_st* connection) const;
-  };
-
   TlsLayer& layer_;
   TlsWire wire_;
-  const TlsContext context_;
-  std::unique_ptr<ssl_st, FreeConnection> tls_;  // nullptr: the peer speaks in the clear
+  std::unique_ptr<TlsHandshake> handshake_;  // nullptr after it
+  std::unique_ptr<TlsRecords> records_;      // nullptr during the handshake
   StreamEvents* events_ = nullptr;
   TlsLayer::Done done_;
   std::unique_ptr<Timer> limit_;  // of the handshake; nullptr after it
@@ -92,19 +87,16 @@ class TlsStream final : public Stream, private StreamEvents {
   std::string write_;           // the present Write
   size_t encrypted_bytes_ = 0;  // of write_
   size_t ahead_bytes_ = 0;      // encrypted by TryWrite, but not reported as taken
-  uint32_t records_ = 0;        // encrypted with the present key of the connection
 
   State state_ = State::kHandshake;
+  const bool between_nodes_;
   bool resumes_ = false;    // the layer will call Resume
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;
-  bool writing_ = false;          // Written is yet to be told
-  bool ended_ = false;            // by the peer
-  bool has_decrypted_ = false;    // OpenSSL has the rest of a record
-  bool between_records_ = false;  // OpenSSL has handed out all that it has read
-  bool keeps_buffers_ = false;    // the layer will call FreeBuffers
-  bool heard_ = false;            // the peer has sent a byte
+  bool writing_ = false;  // Written is yet to be told
+  bool ended_ = false;    // by the peer
+  bool heard_ = false;    // the peer has sent a byte
 };
 
 }  // namespace cloakroom

@@ -34,29 +34,43 @@ void TlsWire::Offer(std::string_view bytes) {
   if (borrowed_) {
     input_ = bytes;
   } else {
-    kept_ = std::string(input_).append(bytes);
-    input_ = kept_;
+    input_ = kept_.erase(0, kept_.size() - input_.size()).append(bytes);
   }
 }
 
 void TlsWire::Keep() {
   if (input_.empty()) {
     std::string().swap(kept_);
-  } else if (std::exchange(borrowed_, false)) {
-    kept_ = input_;
+  } else if (std::exchange(borrowed_, false) || input_.size() < kept_.size() / 2) {
+    std::string(input_).swap(kept_);
     input_ = kept_;
   }
 }
 
-size_t TlsWire::Take(std::span<char> out) {
-  const size_t size_bytes = input_.copy(out.data(), out.size());
-  input_.remove_prefix(size_bytes);
-  return size_bytes;
+std::string_view TlsWire::Take(size_t size_bytes) {
+  const std::string_view taken = input_.substr(0, size_bytes);
+  input_.remove_prefix(taken.size());
+  return taken;
 }
 
+size_t TlsWire::Take(std::span<char> out) { return Take(out.size()).copy(out.data(), out.size()); }
+
 void TlsWire::Put(std::string_view bytes) {
+  std::string all;
+  if (holds_ || !held_.empty()) {
+    held_.append(bytes);
+    if (holds_) return;
+    all.swap(held_);
+    bytes = all;
+  }
   const bool direct = !gathering_ && output_.empty();
   output_.append(bytes.substr(direct ? plain_->TryWrite(bytes) : 0));
+}
+
+void TlsWire::SendHeld() {
+  if (held_.empty()) return;
+  Put({});
+  Flush();
 }
 
 int TlsWire::Read(BIO* bio, char* out, size_t size_bytes, size_t* read_bytes) {
@@ -66,7 +80,7 @@ int TlsWire::Read(BIO* bio, char* out, size_t size_bytes, size_t* read_bytes) {
     BIO_set_retry_read(bio);
     return 0;
   }
-  *read_bytes = self->Take({out, size_bytes});
+  *read_bytes = self->Take(std::span(out, size_bytes));
   return 1;
 }
 

@@ -25,25 +25,35 @@ class TlsWire {
   /// Closes the plain stream. After that nothing here may be used.
   void Close() { plain_.reset(); }
 
-  /// Gives OpenSSL received bytes to read. They are borrowed until Keep.
+  /// Offers received bytes for reading. They are borrowed until Keep.
   void Offer(std::string_view bytes);
   /// Copies what was not read of the bytes on offer. They are offered on.
   void Keep();
   [[nodiscard]] bool has_input() const { return !input_.empty(); }
+  /// The bytes on offer.
+  [[nodiscard]] std::string_view input() const { return input_; }
+  /// Takes the first `size_bytes` of the bytes on offer. They are valid until Offer or Keep.
+  [[nodiscard]] std::string_view Take(size_t size_bytes);
   /// Moves bytes that are on offer into `out`, and returns how many.
   [[nodiscard]] size_t Take(std::span<char> out);
   /// Sends `bytes`, or keeps them until Flush.
   void Put(std::string_view bytes);
 
+  /// While `holds`, written bytes are not sent. They go with the next bytes after that, or with
+  /// SendHeld. That saves a packet.
+  void set_holds(bool holds) { holds_ = holds; }
+  /// Sends what was held, and flushes.
+  void SendHeld();
+
   /// From now until Flush written bytes are gathered, about `size_bytes`. So Written will follow
   /// from the plain stream.
   void Gather(size_t size_bytes);
-  /// Begins to write what the plain stream has not taken at once. Call it after OpenSSL has
-  /// written.
+  /// Begins to write what the plain stream has not taken at once. Call it after each step that may
+  /// have written.
   void Flush();
   /// Whether the plain stream is still writing. If so, its event Written follows.
   [[nodiscard]] bool busy() const { return !output_.empty() || plain_->Unwritten() > 0; }
-  /// How many bytes OpenSSL has written that the plain stream was not given yet.
+  /// How many bytes were written that the plain stream was not given yet.
   [[nodiscard]] size_t output_bytes() const { return output_.size(); }
   [[nodiscard]] size_t unwritten_bytes() const { return output_.size() + plain_->Unwritten(); }
 
@@ -56,6 +66,8 @@ class TlsWire {
   bool borrowed_ = false;
   std::string kept_;
   std::string output_;
+  std::string held_;
+  bool holds_ = false;
   bool gathering_ = false;
 };
 

@@ -123,7 +123,9 @@ class Clients(ClientsCase):
                 admin.call("CONFIG", "SET", *between)
             second = self.connect(server, tls=context, session=session)
             second.call("PING")
-            return bool(second.socket.session_reused)
+            third = self.connect(server, tls=context, session=second.socket.session)
+            third.call("PING")
+            return bool(second.socket.session_reused and third.socket.session_reused)
 
         contexts = [self.ca.context(self.ca.client, each) for each in (*VERSIONS, VERSIONS[0])]
         contexts[-1].options |= ssl.OP_NO_TICKET

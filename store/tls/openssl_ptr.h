@@ -1,0 +1,48 @@
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include <memory>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+
+template <auto Free>
+struct FreeBy {
+  template <typename T>
+  void operator()(T* object) const {
+    Free(object);
+  }
+};
+
+/// Owns an object of OpenSSL, which the function `Free` frees.
+template <typename T, auto Free>
+using OpenSslPtr = std::unique_ptr<T, FreeBy<Free>>;
+
+using SslPtr = OpenSslPtr<SSL, SSL_free>;
+
+/// The one object of type T that an SSL_CTX owns, and deletes at its end.
+template <typename T>
+class OwnedBySettings {
+ public:
+  static T& Give(SSL_CTX* settings, T* object) {
+    CHECK(SSL_CTX_set_ex_data(settings, Slot(), object) == 1);
+    return *object;
+  }
+  [[nodiscard]] static T& Of(const SSL_CTX* settings) {
+    return *static_cast<T*>(SSL_CTX_get_ex_data(settings, Slot()));
+  }
+
+ private:
+  static int Slot() {
+    static const int slot =
+        SSL_CTX_get_ex_new_index(0, nullptr, nullptr, nullptr,
+                                 [](void* /*settings*/, void* object, CRYPTO_EX_DATA*, int, long,
+                                    void*) { delete static_cast<T*>(object); });
+    CHECK(slot >= 0);
+    return slot;
+  }
+};
+
+}  // namespace cloakroom
