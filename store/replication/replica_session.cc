@@ -69,7 +69,9 @@ Result<bool> ReplicaSession::ReadLine(std::string& out) {
   lines_.erase(0, end + 2);
   if (!line.starts_with('+')) {
     is_redis_ = state_ == State::kCommand && line.starts_with("-ERR unknown command");
-    return Fail(Code::kUnavailable, "{}", ShownAnswer(line));
+    // People search logs for the words that Redis has for this.
+    const char* const step = state_ == State::kAuth ? "Unable to AUTH to MASTER: " : "";
+    return Fail(Code::kUnavailable, "{}{}", step, ShownAnswer(line));
   }
   if (state_ == State::kAuth) {
     state_ = State::kCommand;
