@@ -6,8 +6,6 @@
 
 namespace cloakroom {
 
-void ZstdPacker::Free::operator()(ZSTD_CCtx_s* context) const { ZSTD_freeCCtx(context); }
-
 ZstdPacker::ZstdPacker(int level) : level_(level), context_(ZSTD_createCCtx()) {
   CHECK(context_ != nullptr);
 }
@@ -20,8 +18,6 @@ bool ZstdPacker::Pack(std::string_view bytes, std::string& out) {
   out.resize(size);
   return size < bytes.size();
 }
-
-void ZstdUnpacker::Free::operator()(ZSTD_DCtx_s* context) const { ZSTD_freeDCtx(context); }
 
 ZstdUnpacker::ZstdUnpacker() : context_(ZSTD_createDCtx()) { CHECK(context_ != nullptr); }
 

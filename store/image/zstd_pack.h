@@ -5,8 +5,7 @@
 #include <string>
 #include <string_view>
 
-struct ZSTD_CCtx_s;
-struct ZSTD_DCtx_s;
+#include "store/table/zstd_free.h"
 
 namespace cloakroom {
 
@@ -19,11 +18,8 @@ class ZstdPacker {
   [[nodiscard]] bool Pack(std::string_view bytes, std::string& out);
 
  private:
-  struct Free {
-    void operator()(ZSTD_CCtx_s* context) const;
-  };
   int level_;
-  std::unique_ptr<ZSTD_CCtx_s, Free> context_;
+  std::unique_ptr<ZSTD_CCtx_s, ZstdFree> context_;
 };
 
 class ZstdUnpacker {
@@ -34,10 +30,7 @@ class ZstdUnpacker {
   [[nodiscard]] bool Unpack(std::string_view bytes, size_t size, std::string& out);
 
  private:
-  struct Free {
-    void operator()(ZSTD_DCtx_s* context) const;
-  };
-  std::unique_ptr<ZSTD_DCtx_s, Free> context_;
+  std::unique_ptr<ZSTD_DCtx_s, ZstdFree> context_;
 };
 
 }  // namespace cloakroom

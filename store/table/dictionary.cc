@@ -47,11 +47,6 @@ char* PutLowBytes(char* at, uint32_t number, size_t bytes) {
 
 }  // namespace
 
-void ZstdFree::operator()(ZSTD_CCtx_s* context) const { ZSTD_freeCCtx(context); }
-void ZstdFree::operator()(ZSTD_DCtx_s* context) const { ZSTD_freeDCtx(context); }
-void ZstdFree::operator()(ZSTD_CDict_s* dictionary) const { ZSTD_freeCDict(dictionary); }
-void ZstdFree::operator()(ZSTD_DDict_s* dictionary) const { ZSTD_freeDDict(dictionary); }
-
 // The content has at most a quarter of the samples. The statistics must come from the others,
 // because a sample that is in the content is one long match.
 std::shared_ptr<const Dictionary> Dictionary::Learn(std::span<const std::string_view> samples) {

@@ -6,26 +6,16 @@
 #include <string>
 #include <string_view>
 
-struct ZSTD_CCtx_s;
-struct ZSTD_DCtx_s;
-struct ZSTD_CDict_s;
-struct ZSTD_DDict_s;
+#include "store/table/zstd_free.h"
 
 namespace cloakroom {
-
-struct ZstdFree {
-  void operator()(ZSTD_CCtx_s* context) const;
-  void operator()(ZSTD_DCtx_s* context) const;
-  void operator()(ZSTD_CDict_s* dictionary) const;
-  void operator()(ZSTD_DDict_s* dictionary) const;
-};
 
 /// A zstd dictionary for small values that look alike. It never changes, so threads can share it.
 class Dictionary {
  public:
   /// Makes a dictionary of some of the samples, with the statistics of all. Takes a few
-  /// milliseconds. zstd's search for the best pieces takes twenty times as long and 6 MB, and
-  /// gains less than 2 % on sessions.
+  /// milliseconds. zstd's search for the best pieces takes much longer, and gains little on
+  /// sessions.
   [[nodiscard]] static std::shared_ptr<const Dictionary> Learn(
       std::span<const std::string_view> samples);
 

@@ -1,0 +1,15 @@
+#pragma once
+
+#include <zstd.h>
+
+namespace cloakroom {
+
+/// The deleter of zstd's objects.
+struct ZstdFree {
+  void operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
+  void operator()(ZSTD_DCtx* context) const { ZSTD_freeDCtx(context); }
+  void operator()(ZSTD_CDict* dictionary) const { ZSTD_freeCDict(dictionary); }
+  void operator()(ZSTD_DDict* dictionary) const { ZSTD_freeDDict(dictionary); }
+};
+
+}  // namespace cloakroom
