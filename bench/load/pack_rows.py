@@ -49,6 +49,8 @@ def pack(server: peers.Running, count: int) -> dict[str, float]:
     """Has the server pack its entries, and waits until it has."""
     plain_rss = server.settled_rss()
     before = last = cpu_seconds(server)
+    # The pause keeps the first slices out of the turns that serve these commands.
+    server.call("CLIENT", "PAUSE", 500, "WRITE")
     server.call("CONFIG", "SET", "pack-after", 1)
     server.reset_longest_turn()
     # The server is asked nothing meanwhile, because INFO memory takes longer than a slice.

@@ -11,6 +11,13 @@ MemoryReturn::MemoryReturn(Clock& clock, Scheduler& scheduler, Process& process,
         scheduler.RequestTurn();  // or the meter would count the loop's next wait as work
       })) {}
 
+void MemoryReturn::Begin(bool after_slice) {
+  if (more_) return;
+  if (!after_slice) return Step();
+  more_ = true;
+  timer_->Start(kPauseMs);
+}
+
 void MemoryReturn::Step() {
   more_ = process_.ReturnMemory();
   if (more_) timer_->Start(kPauseMs);

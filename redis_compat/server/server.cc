@@ -296,7 +296,7 @@ void Server::Housekeep() {
   account_keeper_.FollowCluster();
   failed_logins_.LogSummary(now_us);
   WipeStack();  // commands have left copies of passwords there
-  memory_return_.Begin();
+  memory_return_.Begin(sweeper_.more());
   stop_.Advance();
   meter_.AddUpkeep(now_us, env_.clock.MonotonicUs());
   env_.scheduler.RequestTurn();  // for the sweep, and to destroy the clients that were closed

@@ -195,6 +195,8 @@ void Server::ApplyMemoryOptions() {
   memory.compress.offload = [this](std::function<void()> work) {
     env_.scheduler.Offload(std::move(work));
   };
+  // The first job starts the threads. That takes the loop longer than a slice of packing may.
+  if (memory.compress.idle_ms) memory.compress.offload([] {});
   shard_.SetMemoryOptions(memory);
   memory_meter_.Measure();
   if (changed && shard_.budget().IsOver())

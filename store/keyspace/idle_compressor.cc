@@ -185,8 +185,8 @@ void IdleCompressor::BeginPass(TimeMs now) {
 void IdleCompressor::EndPass(TimeMs now) {
   in_pass_ = false;
   ++passes_;
-  queue_ = {};
-  queued_keys_ = std::string();
+  std::vector<Queued>().swap(queue_);  // an assignment would keep the memory
+  std::string().swap(queued_keys_);
   if (const std::optional<TimeMs> needed = kinds_.EndPass()) {
     repeats_ = repeats_ || *needed <= began_;
     needed_ = std::min(needed_.value_or(*needed), *needed);

@@ -102,6 +102,8 @@ size_t SlabHeap::Capacity(Block block) {
 void SlabHeap::ForEachOnPage(Block block, FunctionRef<void(const void*)> visit) {
   if (block.kind == BlockKind::kMalloc) return;
   Page* const page = PageOf(block);
+  // The page is cold. Its blocks are fetched together, or each would wait for the one before.
+  for (uint32_t i = 0; i < page->unused; ++i) __builtin_prefetch(page->At(i));
   for (uint32_t i = 0; i < page->unused; ++i)
     if (page->At(i)[6] != kFreeMark) visit(page->At(i));
 }
