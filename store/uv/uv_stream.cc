@@ -131,11 +131,14 @@ void UvStream::Break() {
   events_->Broken();
 }
 
+/// libuv would call write, which passes the kernel's checks for files before it reaches the socket.
 size_t UvStream::TryWrite(std::string_view bytes) {
-  if (write_ != nullptr || bytes.empty()) return 0;
-  const size_t size = std::min(bytes.size(), kWriteBytesMax);
-  uv_buf_t buffer = uv_buf_init(const_cast<char*>(bytes.data()), static_cast<unsigned>(size));
-  const int taken = uv_try_write(handle(), &buffer, 1);
+  int fd = -1;
+  if (write_ != nullptr || broken_ || bytes.empty() ||
+      uv_fileno(reinterpret_cast<uv_handle_t*>(handle()), &fd) != 0)
+    return 0;
+  const ssize_t taken =
+      send(fd, bytes.data(), std::min(bytes.size(), kWriteBytesMax), MSG_DONTWAIT | MSG_NOSIGNAL);
   return taken > 0 ? static_cast<size_t>(taken) : 0;
 }
 
