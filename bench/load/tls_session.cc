@@ -50,6 +50,8 @@ void TlsSession::Begin(const TlsContext& context, const std::string& host,
   connection_.reset(context.NewConnection(host));
   if (earlier != nullptr) SSL_set_session(connection_.get(), earlier.get());
   if (!habits.group.empty()) SSL_set1_groups_list(connection_.get(), habits.group.c_str());
+  // The load must not be slower than the server.
+  SSL_clear_mode(connection_.get(), SSL_MODE_RELEASE_BUFFERS);
   received_ = BIO_new(BIO_s_mem());
   unsent_ = BIO_new(BIO_s_mem());
   SSL_set_bio(connection_.get(), received_, unsent_);

@@ -11,9 +11,9 @@ MemoryReturn::MemoryReturn(Clock& clock, Scheduler& scheduler, Process& process,
         scheduler.RequestTurn();  // or the meter would count the loop's next wait as work
       })) {}
 
-void MemoryReturn::Begin(bool after_slice) {
+void MemoryReturn::Begin(bool later) {
   if (more_) return;
-  if (!after_slice) return Step();
+  if (!later) return Step();
   more_ = true;
   timer_->Start(kPauseMs);
 }

@@ -18,8 +18,8 @@ class MemoryReturn {
 
   /// Gives back the first part and goes on by itself. Does nothing if that is under way. Called ten
   /// times a second.
-  ///   after_slice  the loop has just run a slice of upkeep, so it polls before the first part
-  void Begin(bool after_slice);
+  ///   later  the first part waits too, because the turn is long enough without it
+  void Begin(bool later);
 
  private:
   static constexpr TimeMs kPauseMs = 5;

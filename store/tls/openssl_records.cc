@@ -11,7 +11,7 @@ OpenSslRecords::OpenSslRecords(SslPtr connection, TlsWire& wire, uint32_t record
   FreeWipedBuffers();
 }
 
-// Without this mark OpenSSL forgets the session.
+// Without SSL_SENT_SHUTDOWN, SSL_free forgets the session.
 OpenSslRecords::~OpenSslRecords() { SSL_set_shutdown(connection_.get(), SSL_SENT_SHUTDOWN); }
 
 Result<TlsRecords::Taken> OpenSslRecords::Read(std::span<char> space) {

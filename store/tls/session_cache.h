@@ -47,7 +47,7 @@ class SessionCache {
   const uint32_t sessions_max_;
   std::unordered_map<std::string, Entry> entries_;  // by id, which the server has drawn
   std::deque<std::string> ids_;                     // the oldest first; some may have been removed
-  std::deque<std::string> parsed_ids_;              // those of ids_ that were kept in parsed form
+  std::deque<std::string> parsed_ids_;  // of parsed sessions; some may have been removed
 };
 
 }  // namespace cloakroom

@@ -9,7 +9,10 @@ namespace {
 
 constexpr size_t kHeaderBytes = TrafficKey::kHeaderBytes;
 constexpr size_t kTagBytes = TrafficKey::kTagBytes;
-constexpr size_t kBodyBytesMax = TlsRecords::kPlainBytesMax + 1 + kTagBytes;
+// Some clients pad a full record, which the RFC forbids and OpenSSL allows up to this size.
+constexpr size_t kBodyBytesMax = TlsRecords::kPlainBytesMax + 256;
+// So many records in a row may bring nothing, as in OpenSSL.
+constexpr uint8_t kEmptyRecordsMax = 32;
 
 uint8_t ByteAt(std::string_view bytes, size_t at) { return static_cast<uint8_t>(bytes[at]); }
 
@@ -37,14 +40,13 @@ bool Tls13Records::has_input() const {
          ByteAt(input, 0) != SSL3_RT_APPLICATION_DATA;
 }
 
+/// Takes one record at a time. So a peer that sends many new keys cannot hold up the loop.
 Result<TlsRecords::Taken> Tls13Records::Read(std::span<char> space) {
   if (!kept_.empty()) return Taken{TakeRest(space)};
-  while (has_input()) {
-    Result<Taken> taken = ReadRecord(space);
-    if (kept_.empty()) FreeRest();
-    if (!taken || taken->size_bytes > 0 || taken->ended) return taken;
-  }
-  return Taken{};
+  if (!has_input()) return Taken{};
+  Result<Taken> taken = ReadRecord(space);
+  if (kept_.empty()) FreeRest();
+  return taken;
 }
 
 Result<TlsRecords::Taken> Tls13Records::ReadRecord(std::span<char> space) {
@@ -67,10 +69,15 @@ Result<TlsRecords::Taken> Tls13Records::ReadRecord(std::span<char> space) {
   if (type_at == padded.npos) return Refuse(SSL_AD_UNEXPECTED_MESSAGE, SSL_R_BAD_RECORD_TYPE);
   const uint8_t type = ByteAt(padded, type_at);
   const std::string_view content = padded.substr(0, type_at);
+  if (content.size() > kPlainBytesMax)
+    return Refuse(SSL_AD_RECORD_OVERFLOW, SSL_R_DATA_LENGTH_TOO_LONG);
   if (type == SSL3_RT_HANDSHAKE) {
     TRY_VOID(ReadMessages(content));
     return Taken{};
   }
+  empty_records_ = type == SSL3_RT_ALERT || content.empty() ? empty_records_ + 1 : 0;
+  if (empty_records_ > kEmptyRecordsMax)
+    return Refuse(SSL_AD_UNEXPECTED_MESSAGE, SSL_R_RECORD_TOO_SMALL);
   if (type == SSL3_RT_ALERT) return ReadAlert(content);
   if (type != SSL3_RT_APPLICATION_DATA)
     return Refuse(SSL_AD_UNEXPECTED_MESSAGE, SSL_R_BAD_RECORD_TYPE);

@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// The records of TLS 1.3 after the handshake: RFC 8446, sections 4.6, 5 and 6. OpenSSL's own way
-/// costs a short request more than twice as much, and an idle connection five times the memory.
+/// The records of TLS 1.3 after the handshake: RFC 8446, sections 4.6, 5 and 6. OpenSSL's own
+/// records take about twice the time for a short request, and keep the state of the handshake.
 ///
 ///   | 23 | 3 3 | length, 2 bytes | content | its type | zeros | tag, 16 bytes |
 ///   |<-------- header --------->|<------- encrypted ------->|
@@ -50,7 +50,8 @@ class Tls13Records final : public TlsRecords {
   TrafficKey peer_key_;
   uint32_t records_max_;
   bool is_client_;
-  bool owes_update_ = false;  // the peer has asked for a new key
+  bool owes_update_ = false;   // the peer has asked for a new key
+  uint8_t empty_records_ = 0;  // in a row
 
   std::string rest_;       // a record that was too long for the reader's space
   std::string_view kept_;  // what the reader has not taken of rest_

@@ -38,18 +38,20 @@ void TlsHandshake::NoteSecret(const SSL* connection, const char* line) {
 void TlsHandshake::NoteMessage(int written, int /*version*/, int type, const void* bytes,
                                size_t size_bytes, SSL* connection, void* /*unused*/) {
   auto* const self = static_cast<TlsHandshake*>(SSL_get_app_data(connection));
-  if (type == SSL3_RT_HANDSHAKE && size_bytes > 0 &&
-      *static_cast<const unsigned char*>(bytes) == SSL3_MT_FINISHED) {
+  const int message =
+      type == SSL3_RT_HANDSHAKE && size_bytes > 0 ? *static_cast<const unsigned char*>(bytes) : -1;
+  if (message == SSL3_MT_FINISHED) {
     self->finishes_ = SSL_version(connection) == TLS1_3_VERSION;
     self->AskForSecrets(self->finishes_);
   }
+  if (message == SSL3_MT_NEWSESSION_TICKET && written == 1) ++self->tickets_;
   // A server sends its ticket with the key that the records will use. That uses up a nonce.
   TrafficSecret& secret = written == 1 ? self->own_ : self->peer_;
   if (type == SSL3_RT_HEADER && secret.size_bytes > 0) ++secret.records;
 }
 
 /// OpenSSL 3.0 takes 5 us to write out each secret. So it is asked only for the last ones. The
-/// question belongs to the settings, which all connections share.
+/// callback is set on the SSL_CTX, which all connections share. So a context serves one thread.
 void TlsHandshake::AskForSecrets(bool asks) {
   SSL_CTX_set_keylog_callback(SSL_get_SSL_CTX(connection_.get()), asks ? NoteSecret : nullptr);
 }
@@ -75,11 +77,13 @@ std::unique_ptr<TlsRecords> TlsHandshake::HandOver(uint32_t records_max) {
   const uint8_t limit = SSL_SESSION_get_max_fragment_length(SSL_get_session(tls));
   const bool is_limited =
       limit >= TLSEXT_max_fragment_length_512 && limit <= TLSEXT_max_fragment_length_4096;
-  if (!suite || is_limited || own_.size_bytes == 0 || peer_.size_bytes == 0)
+  // Invariant: each record that has used these keys is counted, and none has been read in part.
+  // Why: a wrong count would use a nonce twice.
+  const bool is_known = own_.size_bytes > 0 && peer_.size_bytes > 0 && own_.records == tickets_ &&
+                        peer_.records == 0 && SSL_has_pending(tls) == 0;
+  if (!suite || is_limited || !is_known)
     return std::make_unique<OpenSslRecords>(std::move(connection_), wire_, records_max);
-  // Invariant: OpenSSL does not read ahead, so the next record is on the wire as a whole.
-  CHECK(SSL_has_pending(tls) == 0);
-  SSL_set_shutdown(tls, SSL_SENT_SHUTDOWN);  // without this mark OpenSSL forgets the session
+  SSL_set_shutdown(tls, SSL_SENT_SHUTDOWN);  // otherwise SSL_free forgets the session
   return std::make_unique<Tls13Records>(
       Tls13Records::Secrets{*suite, own_, peer_, SSL_is_server(tls) == 0}, wire_, records_max);
 }

@@ -39,6 +39,7 @@ class TlsHandshake {
   TlsContext context_;
   TlsWire& wire_;
   bool finishes_ = false;  // TLS 1.3's message Finished has passed, so the last secrets follow
+  uint32_t tickets_ = 0;   // that were sent, each in a record of its own
   TrafficSecret own_;      // of size 0 until OpenSSL tells it
   TrafficSecret peer_;
   SslPtr connection_;

@@ -17,7 +17,7 @@ class TlsRecords {
   static constexpr size_t kPlainBytesMax = size_t{16} << 10;
 
   struct Taken {
-    size_t size_bytes = 0;  // 0: the next record is not whole yet, or there is none
+    size_t size_bytes = 0;  // 0: no record is whole, or the one that was read has no data
     bool ended = false;     // the peer has said that it sends no more
   };
 

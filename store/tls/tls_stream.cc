@@ -117,7 +117,8 @@ void TlsStream::Handshake() {
   wire_.set_holds(true);
   const Result<std::optional<TlsPeer>> peer = handshake_->Continue();
   wire_.set_holds(false);
-  // If a request has come with the end of the handshake, the ticket waits a turn for the reply.
+  // If a request has come with the end of the handshake, the last message waits a turn for the
+  // reply. That of a server is its ticket.
   if (peer && peer->has_value() && wire_.has_input())
     layer_.Later(*this);
   else
@@ -146,8 +147,8 @@ void TlsStream::Deliver() {
   }
 }
 
-/// Returns how many bytes of the next record are in `space`. 0: the record is not whole, or the
-/// stream has ended or is broken.
+/// Returns how many bytes of the next record are in `space`. 0: the record is not whole or has no
+/// data, or the stream has ended or is broken. Records behind it are read in the next iteration.
 size_t TlsStream::Decrypt(std::span<char> space) {
   const Result<TlsRecords::Taken> taken = records_->Read(space);
   if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert

@@ -36,11 +36,11 @@ class TlsWire {
   [[nodiscard]] std::string_view Take(size_t size_bytes);
   /// Moves bytes that are on offer into `out`, and returns how many.
   [[nodiscard]] size_t Take(std::span<char> out);
-  /// Sends `bytes`, or keeps them until Flush.
+  /// Sends what was held and `bytes`, or keeps them until Flush. See also set_holds.
   void Put(std::string_view bytes);
 
   /// While `holds`, written bytes are not sent. They go with the next bytes after that, or with
-  /// SendHeld. That saves a packet.
+  /// SendHeld. That saves a packet. The functions below do not count held bytes.
   void set_holds(bool holds) { holds_ = holds; }
   /// Sends what was held, and flushes.
   void SendHeld();

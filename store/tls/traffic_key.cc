@@ -15,12 +15,10 @@ OSSL_PARAM BytesParameter(const char* name, const void* bytes, size_t size_bytes
   return OSSL_PARAM_construct_octet_string(name, const_cast<void*>(bytes), size_bytes);
 }
 
-/// The parameters by which a cipher tells or learns the tag at the end of `record`.
-std::array<OSSL_PARAM, 2> TagParameters(std::string_view record) {
-  return {
-      BytesParameter(OSSL_CIPHER_PARAM_AEAD_TAG,
-                     record.data() + record.size() - TrafficKey::kTagBytes, TrafficKey::kTagBytes),
-      OSSL_PARAM_construct_end()};
+/// Has `cipher` tell or learn the tag at the end of `record`.
+bool PassTag(EVP_CIPHER_CTX* cipher, int request, std::string_view record) {
+  char* const tag = const_cast<char*>(record.data()) + record.size() - TrafficKey::kTagBytes;
+  return EVP_CIPHER_CTX_ctrl(cipher, request, TrafficKey::kTagBytes, tag) > 0;
 }
 
 }  // namespace
@@ -105,14 +103,13 @@ void TrafficKey::Seal(std::span<char> record) {
   int size_bytes = 0;
   CHECK(Crypt(whole, record.data() + kHeaderBytes) &&
         EVP_EncryptFinal_ex(cipher_.get(), &nothing, &size_bytes) == 1 &&
-        EVP_CIPHER_CTX_get_params(cipher_.get(), TagParameters(whole).data()) == 1);
+        PassTag(cipher_.get(), EVP_CTRL_AEAD_GET_TAG, whole));
 }
 
 bool TrafficKey::Open(std::string_view record, char* content) {
   unsigned char nothing = 0;
   int size_bytes = 0;
-  if (Crypt(record, content) &&
-      EVP_CIPHER_CTX_set_params(cipher_.get(), TagParameters(record).data()) == 1 &&
+  if (Crypt(record, content) && PassTag(cipher_.get(), EVP_CTRL_AEAD_SET_TAG, record) &&
       EVP_DecryptFinal_ex(cipher_.get(), &nothing, &size_bytes) == 1)
     return true;
   OPENSSL_cleanse(content, record.size() - kHeaderBytes - kTagBytes);

@@ -13,15 +13,16 @@ void VerifiedChains::Install(SSL_CTX* settings) {
 
 int VerifiedChains::Verify(X509_STORE_CTX* check, void* data) {
   auto& chains = static_cast<VerifiedChains*>(data)->chains_;
-  const Digest digest = DigestOf(check);
-  if (const auto known = chains.find(digest); known != chains.end()) {
+  const std::optional<Digest> digest = DigestOf(check);
+  if (!digest) return X509_verify_cert(check);
+  if (const auto known = chains.find(*digest); known != chains.end()) {
     if (Holds(known->second, check)) return 1;
     chains.erase(known);
   }
   const int verdict = X509_verify_cert(check);
   if (verdict != 1) return verdict;
   if (chains.size() == kChainsMax) chains.clear();
-  chains.emplace(digest, ValidityOf(check));
+  chains.emplace(*digest, ValidityOf(check));
   return verdict;
 }
 
@@ -34,17 +35,17 @@ bool VerifiedChains::Holds(const Validity& validity, const X509_STORE_CTX* check
   return X509_cmp_time(validity.begin.get(), now) < 0 && X509_cmp_time(validity.end.get(), now) > 0;
 }
 
-/// Covers all certificates that the peer has shown.
-VerifiedChains::Digest VerifiedChains::DigestOf(const X509_STORE_CTX* check) {
+/// Covers all certificates that the peer has shown. No value: one of them cannot be encoded.
+std::optional<VerifiedChains::Digest> VerifiedChains::DigestOf(const X509_STORE_CTX* check) {
   std::vector<Digest> digests;
   const auto add = [&digests](const X509* certificate) {
-    CHECK(X509_digest(certificate, EVP_sha256(), digests.emplace_back().data(), nullptr) == 1);
+    return X509_digest(certificate, EVP_sha256(), digests.emplace_back().data(), nullptr) == 1;
   };
   const X509* const own = X509_STORE_CTX_get0_cert(check);
-  add(own);
+  if (!add(own)) return std::nullopt;
   const STACK_OF(X509)* const shown = X509_STORE_CTX_get0_untrusted(check);
   for (int i = 0; i < sk_X509_num(shown); ++i)
-    if (sk_X509_value(shown, i) != own) add(sk_X509_value(shown, i));
+    if (sk_X509_value(shown, i) != own && !add(sk_X509_value(shown, i))) return std::nullopt;
   Digest all{};
   CHECK(SHA256(digests.front().data(), digests.size() * sizeof(Digest), all.data()) != nullptr);
   return all;

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <map>
+#include <optional>
 
 #include "store/tls/openssl_ptr.h"
 
@@ -31,7 +32,7 @@ class VerifiedChains {
 
   static int Verify(X509_STORE_CTX* check, void* data);
   [[nodiscard]] static bool Holds(const Validity& validity, const X509_STORE_CTX* check);
-  [[nodiscard]] static Digest DigestOf(const X509_STORE_CTX* check);
+  [[nodiscard]] static std::optional<Digest> DigestOf(const X509_STORE_CTX* check);
   [[nodiscard]] static Validity ValidityOf(const X509_STORE_CTX* check);
 
   std::map<Digest, Validity> chains_;

@@ -271,6 +271,7 @@ class ReplicationTest(ReplicaCase):
         replica.call("CONFIG", "SET", "masteruser", "nobody")
         replica.call("CONFIG", "SET", "masterauth", "secret")
         wait_for(lambda: "WRONGPASS" in info(replica).get("master_link_error", ""))
+        wait_for(lambda: "Unable to AUTH to MASTER" in replica.log())
         replica.call("CONFIG", "SET", "masteruser", "default")
         self.wait_level(primary, replica)
 

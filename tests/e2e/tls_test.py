@@ -141,6 +141,19 @@ class Clients(ClientsCase):
         admin.call("CONFIG", "SET", "tls-session-caching", "no")
         self.assertEqual([resumes(context) for context in contexts], [False] * 3)
 
+    def test_an_old_session_is_resumed_after_hundreds_of_newer_ones(self) -> None:
+        server = self.start()
+        context = self.ca.context(self.ca.client)
+        context.set_ecdh_curve("prime256v1")  # the fastest of the groups that every system allows
+        sessions = [None]
+        for number in range(300):
+            with contextlib.closing(server.connect(tls=context, session=sessions[-1])) as client:
+                client.call("PING")
+                self.assertEqual(client.socket.session_reused, number > 0)
+                sessions.append(client.socket.session)
+        late = self.connect(server, tls=context, session=sessions[2])
+        self.assertTrue(late.socket.session_reused)
+
     def test_protocols_and_ciphers_are_those_of_the_options(self) -> None:
         server = self.start("--tls-ciphersuites", "TLS_CHACHA20_POLY1305_SHA256", "--tls-ciphers",
                             "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384")

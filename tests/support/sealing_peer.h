@@ -9,6 +9,27 @@
 
 namespace cloakroom {
 
+/// A stream that appends what is written to a string.
+class SinkStream final : public Stream {
+ public:
+  explicit SinkStream(std::string& bytes) : bytes_(bytes) {}
+  [[nodiscard]] Info info() const override { return {}; }
+  void SetEvents(StreamEvents* /*events*/) override {}
+  void StartReading() override {}
+  void StopReading() override {}
+  [[nodiscard]] size_t TryWrite(std::string_view bytes) override {
+    bytes_ += bytes;
+    return bytes.size();
+  }
+  void Write(std::string bytes, size_t from) override { bytes_.append(bytes, from); }
+  [[nodiscard]] size_t Unwritten() const override { return 0; }
+  void SetKeepAlive(int /*seconds*/) override {}
+  void Close() override { delete this; }
+
+ private:
+  std::string& bytes_;
+};
+
 /// A Tls13Records, and a peer that has its keys and seals whatever it is told to.
 class SealingPeer {
  public:
@@ -16,7 +37,7 @@ class SealingPeer {
       : secrets_(SecretsOf(to_client, suite)),
         sealing_(TrafficKey::Use::kSeal, secrets_.suite, secrets_.peer),
         opening_(TrafficKey::Use::kOpen, secrets_.suite, secrets_.own),
-        wire_(StreamPtr(new Sink(written_))),
+        wire_(StreamPtr(new SinkStream(written_))),
         records_(secrets_, wire_, 1000) {}
 
   /// The next record.
@@ -58,26 +79,6 @@ class SealingPeer {
   }
 
  private:
-  class Sink final : public Stream {
-   public:
-    explicit Sink(std::string& bytes) : bytes_(bytes) {}
-    [[nodiscard]] Info info() const override { return {}; }
-    void SetEvents(StreamEvents* /*events*/) override {}
-    void StartReading() override {}
-    void StopReading() override {}
-    [[nodiscard]] size_t TryWrite(std::string_view bytes) override {
-      bytes_ += bytes;
-      return bytes.size();
-    }
-    void Write(std::string bytes, size_t from) override { bytes_.append(bytes, from); }
-    [[nodiscard]] size_t Unwritten() const override { return 0; }
-    void SetKeepAlive(int /*seconds*/) override {}
-    void Close() override { delete this; }
-
-   private:
-    std::string& bytes_;
-  };
-
   static Tls13Records::Secrets SecretsOf(bool to_client, uint16_t suite) {
     Tls13Records::Secrets secrets{TrafficSuite::Of(suite).value(), {}, {}, to_client};
     secrets.own.bytes.fill('o');

@@ -22,8 +22,8 @@ import servers  # noqa: E402
 UNITS = ("unit/acl", "unit/acl-v2", "unit/auth")
 STAND_INS = {
     r"\bLPUSH\b": "SADD",  # writes a key, and does not read it
-    r"\+@stream\n(\s*)r XADD .*\n\s*r XINFO .*":  # a category has the subcommands too
-        r"+@keyspace +incr\n\1r INCR key\n\1r OBJECT ENCODING key",
+    r"\+@stream\n\s*r XADD .*": r"+@keyspace +incr\nr INCR key",
+    r"XINFO STREAM key": "OBJECT ENCODING key",  # a subcommand in the category
     r"debug\|object": "debug|digest",
     r"DEBUG OBJECT key": "DEBUG DIGEST",
     r"function\|list": "script|load",

@@ -20,6 +20,16 @@ class OpenSslPeerTest : public testing::TestWithParam<std::tuple<std::string, bo
     SSL_set_bio(peer_.get(), in, BIO_new(BIO_s_mem()));
     (peer_serves_ ? SSL_set_accept_state : SSL_set_connect_state)(peer_.get());
     SSL_set1_groups_list(peer_.get(), "X25519:P-256");
+    SSL_set_msg_callback_arg(peer_.get(), this);
+    SSL_set_msg_callback(
+        peer_.get(), [](int written, int, int type, const void* bytes, size_t, SSL*, void* self) {
+          if (type != SSL3_RT_HANDSHAKE) return;
+          const int message = *static_cast<const char*>(bytes);
+          if (written == 0 && message == SSL3_MT_KEY_UPDATE)
+            ++static_cast<OpenSslPeerTest*>(self)->updates_;
+          if (written == 0 && message == SSL3_MT_NEWSESSION_TICKET)
+            ++static_cast<OpenSslPeerTest*>(self)->tickets_;
+        });
     (peer_serves_ ? pair_.server : pair_.client).stream.reset();
   }
 
@@ -33,10 +43,10 @@ class OpenSslPeerTest : public testing::TestWithParam<std::tuple<std::string, bo
   }
 
   /// Carries bytes both ways until all is quiet. Returns what the peer has read.
-  std::string Exchange() {
+  std::string Exchange(int rounds = 8) {
     std::string read;
     std::array<char, 4096> part{};
-    for (int round = 0; round < 8; ++round) {
+    for (int round = 0; round < rounds; ++round) {
       const std::string sent = std::exchange(own_.wire->from_server, {});
       BIO_write(SSL_get_rbio(peer_.get()), sent.data(), static_cast<int>(sent.size()));
       size_t size_bytes = 0;
@@ -70,6 +80,8 @@ class OpenSslPeerTest : public testing::TestWithParam<std::tuple<std::string, bo
   TlsPair pair_{clients_, servers_};
   TlsEnd& own_ = peer_serves_ ? pair_.client : pair_.server;
   const SslPtr peer_{(peer_serves_ ? servers_ : clients_).NewConnection()};
+  int updates_ = 0;  // new keys that the peer has got
+  int tickets_ = 0;
 };
 
 // The pair replaces its key after 20 records.
@@ -78,6 +90,7 @@ TEST_P(OpenSslPeerTest, BytesOfAnySizeArriveThroughNewKeysAndEnds) {
   SSL_set_block_padding(peer_.get(), 512);
   for (const size_t size_bytes : {1U, 16'383U, 16'384U, 16'385U, 50'000U}) ExpectEcho(size_bytes);
   for (size_t i = 1; i < 300; ++i) ExpectEcho(i);
+  EXPECT_GE(updates_, suite_.empty() ? 0 : 14);
   SSL_shutdown(peer_.get());
   Exchange();
   EXPECT_EQ(own_.events.back(), 'E');
@@ -87,19 +100,11 @@ TEST_P(OpenSslPeerTest, BytesOfAnySizeArriveThroughNewKeysAndEnds) {
 }
 
 TEST_P(OpenSslPeerTest, APeerThatAsksForANewKeyGetsIt) {
-  int updates = 0;
-  SSL_set_msg_callback_arg(peer_.get(), &updates);
-  SSL_set_msg_callback(
-      peer_.get(), [](int written, int, int type, const void* bytes, size_t, SSL*, void* count) {
-        if (written == 0 && type == SSL3_RT_HANDSHAKE &&
-            *static_cast<const char*>(bytes) == SSL3_MT_KEY_UPDATE)
-          ++*static_cast<int*>(count);
-      });
   Exchange();
   for (const int kind : {SSL_KEY_UPDATE_NOT_REQUESTED, SSL_KEY_UPDATE_REQUESTED}) {
     if (!suite_.empty()) SSL_key_update(peer_.get(), kind);
     for (int i = 0; i < 3; ++i) ExpectEcho(10);
-    EXPECT_EQ(updates, !suite_.empty() && kind == SSL_KEY_UPDATE_REQUESTED ? 1 : 0);
+    EXPECT_EQ(updates_, !suite_.empty() && kind == SSL_KEY_UPDATE_REQUESTED ? 1 : 0);
   }
 }
 
@@ -108,6 +113,25 @@ TEST_P(OpenSslPeerTest, AClientMayLimitTheRecords) {
   SSL_set_tlsext_max_fragment_length(peer_.get(), TLSEXT_max_fragment_length_512);
   Exchange();
   ExpectEcho(5000);
+}
+
+// A server keeps its ticket for the reply to such a request, but only for a turn.
+TEST_P(OpenSslPeerTest, ARequestWithTheLastMessageOfTheHandshakeNeedsNoReply) {
+  std::array<char, 8192> part{};
+  size_t size_bytes = 0;
+  Exchange(1);
+  while (SSL_write(peer_.get(), "PING", 4) != 4) {
+    ASSERT_EQ(SSL_get_error(peer_.get(), -1), SSL_ERROR_WANT_READ);
+    while (BIO_read_ex(SSL_get_wbio(peer_.get()), part.data(), part.size(), &size_bytes) == 1)
+      own_.wire->Send({part.data(), size_bytes});
+    pair_.network.Poll();
+    const std::string sent = std::exchange(own_.wire->from_server, {});
+    ASSERT_FALSE(sent.empty());
+    BIO_write(SSL_get_rbio(peer_.get()), sent.data(), static_cast<int>(sent.size()));
+  }
+  Exchange();
+  EXPECT_EQ(own_.received, "PING");
+  EXPECT_EQ(tickets_, peer_serves_ ? 0 : 1);
 }
 
 INSTANTIATE_TEST_SUITE_P(

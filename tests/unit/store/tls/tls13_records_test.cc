@@ -26,7 +26,7 @@ TEST(Tls13RecordsTest, PaddingAndEmptyRecordsAreSkipped) {
     std::string bytes = peer.Seal("ab\0\0"s + kDataType + std::string(100, '\0'));
     bytes += peer.Seal(kDataType);
     bytes += peer.Seal("\1\x5a"s + kAlertType);  // user_canceled
-    bytes += peer.Seal(std::string(16384, 'c') + kDataType);
+    bytes += peer.Seal(std::string(16384, 'c') + kDataType + std::string(15, '\0'));  // Mbed TLS
     bytes += peer.Seal("\1\0"s + kAlertType);
     bytes += peer.Seal("late" + kDataType);
     EXPECT_EQ(peer.Deliver(bytes, size_bytes, size_bytes),
@@ -65,6 +65,8 @@ TEST(Tls13RecordsTest, ABreachIsRefusedWithItsAlert) {
       {{"\x18\0\0\1\0"s + kMessageType, "old key" + kDataType}, SSL_AD_BAD_RECORD_MAC},
       {{""}, SSL_AD_BAD_RECORD_MAC},
       {{std::string(16385, 'x') + kDataType}, SSL_AD_RECORD_OVERFLOW},
+      {{kDataType + std::string(16384 + 240, '\0')}, SSL_AD_RECORD_OVERFLOW},
+      {std::vector<std::string>(33, kDataType), SSL_AD_UNEXPECTED_MESSAGE},
   };
   for (size_t i = 0; i < breaches.size(); ++i) {
     SealingPeer peer(false);

@@ -51,6 +51,14 @@ TEST_F(VerifiedChainsTest, AKnownChainGetsInWhileAllOfItIsValid) {
   EXPECT_THAT(Refusal(client_, middle_.pem()), HasSubstr("not yet valid"));
 }
 
+TEST_F(VerifiedChainsTest, AKnownChainIsNotCheckedAgain) {
+  const SslPtr connection(servers_.NewConnection());
+  SSL_CTX_set_verify(SSL_get_SSL_CTX(connection.get()), SSL_VERIFY_PEER,
+                     [](int /*verdict*/, X509_STORE_CTX* /*check*/) { return 0; });
+  EXPECT_EQ(Refusal(client_, middle_.pem()), "");
+  EXPECT_NE(Refusal(TestCertificate("other", &middle_), middle_.pem()), "");
+}
+
 TEST_F(VerifiedChainsTest, APartOfAKnownChainIsNotEnough) {
   const TestCertificate false_middle("middle", nullptr);
   const TestCertificate false_client("client", &false_middle);
