@@ -58,7 +58,8 @@ class TlsLayer {
   ///   Between nodes that share a key, that is Broken. With certificates it is Ended, because many
   ///   programs end so. Their protocols show by themselves whether a message is whole.
   /// - Close tells the peer that this was the end, unless bytes are lost or the plain stream takes
-  ///   nothing at that moment. Then the peer gets Broken.
+  ///   nothing at that moment. Then the peer gets Broken. A peer that has ended without saying so
+  ///   is not told.
   /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte.
   ///   For a peer without TLS, `done` gets a TlsPeer without names.
   ///

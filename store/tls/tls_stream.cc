@@ -91,7 +91,7 @@ void TlsStream::Ended() {
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || between_nodes_)
     return Break("the connection was cut: it has no TLS end");
-  ended_ = true;
+  ended_ = ended_bare_ = true;
   events_->Ended();
 }
 
@@ -286,7 +286,8 @@ void TlsStream::Break(const std::string& reason) {
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
-  if (whole) records_->End();
+  // A peer that has ended without a word is nearly always gone, and would answer with a reset.
+  if (whole && !ended_bare_) records_->End();
   state_ = State::kClosed;
   layer_.Forget(*this);
   wire_.Close();

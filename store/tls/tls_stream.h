@@ -94,9 +94,10 @@ class TlsStream final : public Stream, private StreamEvents {
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;
-  bool writing_ = false;  // Written is yet to be told
-  bool ended_ = false;    // by the peer
-  bool heard_ = false;    // the peer has sent a byte
+  bool writing_ = false;     // Written is yet to be told
+  bool ended_ = false;       // by the peer
+  bool ended_bare_ = false;  // without close_notify
+  bool heard_ = false;       // the peer has sent a byte
 };
 
 }  // namespace cloakroom
