@@ -1,5 +1,6 @@
 """Rows of packing: the memory of idle sessions, and what it costs to pack and to read them."""
 
+import os
 import pathlib
 import random
 import subprocess
@@ -22,6 +23,7 @@ METRICS = {
     "share": "bytes of packed values, to their plain ones",
     "pack_cpu_s": "server CPU to pack a million, s",
     "slice_ms": "longest turn meanwhile, ms of CPU",
+    "stall_ms": "longest turn of a loop that only reads its clock for as long, ms of CPU",
 }
 GET_METRICS = {"get_us": "server CPU a GET of a plain value, us",
                "get_extra_us": "what a GET of a packed value takes more, us"}
@@ -45,6 +47,19 @@ def send(server: peers.Running, requests: pathlib.Path) -> float:
     return cpu_seconds(server) - before
 
 
+def longest_stall_ms(seconds: float) -> float:
+    """A virtual machine stands still now and then, and that counts as CPU time of whoever runs."""
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, cores if peers.SERVER_CORE is None else {peers.SERVER_CORE})
+    began = last = time.thread_time()
+    longest = 0.0
+    while last - began < seconds:
+        now = time.thread_time()
+        longest, last = max(longest, now - last), now
+    os.sched_setaffinity(0, cores)
+    return longest * 1e3
+
+
 def pack(server: peers.Running, count: int) -> dict[str, float]:
     """Has the server pack its entries, and waits until it has."""
     plain_rss = server.settled_rss()
@@ -65,7 +80,7 @@ def pack(server: peers.Running, count: int) -> dict[str, float]:
     return {"plain_rss_mib": plain_rss / MIB,
             "share": int(memory["packed_bytes"]) / int(memory["packed_original_bytes"]),
             "pack_cpu_s": (cpu_seconds(server) - before) * ENTRIES / count,
-            "slice_ms": slice_ms}
+            "slice_ms": slice_ms, "stall_ms": longest_stall_ms(last - before)}
 
 
 def run_strings(context: Context) -> typing.Any:
