@@ -265,13 +265,13 @@ class ReplicationTest(ReplicaCase):
     def test_passwords(self):
         server, primary = self.start("--requirepass", "secret")
         primary.call("AUTH", "secret")
-        _, replica = self.start()
+        follower, replica = self.start()
         self.follow(replica, server.port)
         wait_for(lambda: "NOAUTH" in info(replica).get("master_link_error", ""))
         replica.call("CONFIG", "SET", "masteruser", "nobody")
         replica.call("CONFIG", "SET", "masterauth", "secret")
         wait_for(lambda: "WRONGPASS" in info(replica).get("master_link_error", ""))
-        wait_for(lambda: "Unable to AUTH to MASTER" in replica.log())
+        wait_for(lambda: "Unable to AUTH to MASTER" in follower.log())
         replica.call("CONFIG", "SET", "masteruser", "default")
         self.wait_level(primary, replica)
 
