@@ -41,7 +41,7 @@ class Planner {
 
   bool Plan() {
     if (HasOldNode(next_)) return false;
-    return RemoveEmpty() || Shrink() || Found() || Grow() || LendReplica();
+    return RemoveEmpty() || Reprieve() || Shrink() || Found() || Grow() || LendReplica();
   }
 
  private:
@@ -63,16 +63,19 @@ class Planner {
     return nodes;
   }
 
+  /// Whether a shard has slots, or is about to get some.
+  [[nodiscard]] bool IsUsed(ShardId id) const {
+    return std::any_of(next_.slots.begin(), next_.slots.end(),
+                       [id](const SlotRange& range) { return range.shard == id; }) ||
+           std::any_of(next_.shards.begin(), next_.shards.end(),
+                       [id](const TopologyShard& other) { return other.transfer.to == id; });
+  }
+
   /// Removes a shard that has handed over all its slots.
   bool RemoveEmpty() {
     for (const TopologyShard& shard : next_.shards) {
       const ShardId id = shard.id;
-      const bool is_used =
-          std::any_of(next_.slots.begin(), next_.slots.end(),
-                      [id](const SlotRange& range) { return range.shard == id; }) ||
-          std::any_of(next_.shards.begin(), next_.shards.end(),
-                      [id](const TopologyShard& other) { return other.transfer.to == id; });
-      if (!shard.leaves || is_used) continue;
+      if (!shard.leaves || IsUsed(id)) continue;
       for (TopologyNode& node : next_.nodes)
         if (node.shard == id) node.shard = kNoShard;
       Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", id);
@@ -80,6 +83,20 @@ class Planner {
       return true;
     }
     return false;
+  }
+
+  /// Lets a leaving shard stay if no other can take its slots. An empty shard gets slots only with
+  /// all its copies, and it may be waiting for the nodes of the leaving one. The empty shards
+  /// leave.
+  bool Reprieve() {
+    const bool is_stuck =
+        std::none_of(next_.shards.begin(), next_.shards.end(), [this](const TopologyShard& shard) {
+          return !shard.leaves && (IsUsed(shard.id) || NodesOf(shard).size() >= rules_.copies());
+        });
+    if (!is_stuck || Staying() == next_.shards.size()) return false;
+    for (TopologyShard& shard : next_.shards) shard.leaves = !IsUsed(shard.id);
+    Log(LogLevel::kNotice, "The shards without slots lack nodes: they leave, and the others stay");
+    return true;
   }
 
   /// Has a shard leave if there are too few nodes for all.

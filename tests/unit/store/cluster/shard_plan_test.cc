@@ -95,5 +95,19 @@ TEST_F(ShardPlanTest, AShardLeavesWhenTooFewNodesAreLeft) {
   EXPECT_EQ(topology.shards.size(), 1U);
 }
 
+// Shard 1 would wait for a node of shard 0, and shard 0 for shard 1 to take its slots.
+TEST_F(ShardPlanTest, AShardStaysIfNoOtherCanTakeItsSlots) {
+  while (topology.shards.size() < 2) ASSERT_TRUE(Plan());
+  topology.shards[1].primary = 3;
+  topology.shards[0].leaves = true;
+  EXPECT_FALSE(Plan()) << "shard 1 has all its nodes";
+  topology.nodes[3].leaves = true;
+  ASSERT_TRUE(Plan());
+  ASSERT_TRUE(Plan());
+  ASSERT_EQ(topology.shards.size(), 1U);
+  EXPECT_EQ(topology.shards[0].id, 0U);
+  EXPECT_FALSE(topology.shards[0].leaves);
+}
+
 }  // namespace
 }  // namespace cloakroom
