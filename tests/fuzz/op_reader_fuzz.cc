@@ -15,7 +15,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(reader.left() < left);
     if (op.count == 0) continue;
     size_t elements = 0;
-    for (ElementReader each(op.payload); each.more(); ++elements) CHECK(each.Next().size() <= size);
+    for (ElementReader each(op.payload); each.more(); ++elements) {
+      if (op.kind == cloakroom::OpKind::kHashDeadlines && elements % 2 == 1)
+        CHECK(each.NextDeadline() >= 0);
+      else
+        CHECK(each.Next().size() <= size);
+    }
     CHECK(elements == op.count || elements == 2 * size_t{op.count});
   }
   CHECK(!reader.ok() || reader.left() == 0);

@@ -153,6 +153,7 @@ void StoreSimulator::Execute() {
     const RandomCommands::Words words = commands_.Next();
     const uint64_t before = oracle_.last();
     const uint64_t evicted = process_->shard.evictor().counters().evicted_keys;
+    const bool was_over = process_->shard.budget().IsOver();
     const std::string reply = process_->Run(words);
     commands_.Learn(words, reply);
     result_.counts.evictions += process_->shard.evictor().counters().evicted_keys - evicted;
@@ -160,8 +161,9 @@ void StoreSimulator::Execute() {
           reply.substr(0, reply.find('\r')));
     if (reply.find("MISCONF") == std::string::npos) continue;
     ++result_.counts.refused_writes;
-    // In a transaction, one command may be refused after others have written.
-    if (reply.front() != '*' && oracle_.last() != before)
+    // In a transaction, one command may be refused after others have written. A server that is
+    // over its limit evicts with or without the command.
+    if (reply.front() != '*' && !was_over && oracle_.last() != before)
       Problem("a write that was refused has made a record");
     CheckRefusal();
   }
