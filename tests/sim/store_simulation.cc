@@ -156,14 +156,15 @@ void StoreSimulator::Execute() {
     const bool was_over = process_->shard.budget().IsOver();
     const std::string reply = process_->Run(words);
     commands_.Learn(words, reply);
-    result_.counts.evictions += process_->shard.evictor().counters().evicted_keys - evicted;
+    const uint64_t evictions = process_->shard.evictor().counters().evicted_keys - evicted;
+    result_.counts.evictions += evictions;
     Trace("{} {} -> {}", words[0], words.size() > 1 ? words[1] : "",
           reply.substr(0, reply.find('\r')));
     if (reply.find("MISCONF") == std::string::npos) continue;
     ++result_.counts.refused_writes;
     // In a transaction, one command may be refused after others have written. A server that is
     // over its limit evicts with or without the command.
-    if (reply.front() != '*' && !was_over && oracle_.last() != before)
+    if (reply.front() != '*' && oracle_.last() - before > (was_over ? evictions : 0))
       Problem("a write that was refused has made a record");
     CheckRefusal();
   }
