@@ -60,7 +60,10 @@ TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
               or_else(or_else(for_tls, cluster.announce_port), ClusterClientPortOf(settings)),
           .witness = cluster.witness,
           .delayed = settings.apply_delay_s > 0,
-          .memory_mib = MemoryMib(settings.memory_bytes_max, env_.process)};
+          .memory_mib = MemoryMib(settings.memory_bytes_max, env_.process),
+          .zone = cluster.zone,
+          .link_host = cluster.announce_hostname.empty() ? "" : cluster.announce_ip,
+          .no_failover = cluster.no_failover || settings.replica_priority == 0};
 }
 
 void ClusterNode::SetOptions(const Settings& settings) {
@@ -119,7 +122,7 @@ Result<void> ClusterNode::Open(const Settings& settings) {
                },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
-                             .address = {ClusterHostOf(settings), EntryFor(settings).link_port},
+                             .address = EntryFor(settings).link_address(),
                              .listen = ListenersFor(settings)};
   TRY(const std::vector<std::string> secrets, ReadClusterSecrets(settings.cluster.secret_file));
   if (!secrets.empty()) {
@@ -323,7 +326,7 @@ void ClusterNode::NoteStranger(const PeerAddress& from, std::string_view message
   const Topology* const known = topology();
   if (!read || known == nullptr || read->cluster == kNoCluster || read->cluster == known->cluster)
     return;
-  const bool is_new = stranger_.empty() || StrangerText().empty();
+  const bool is_new = !HasStranger();
   stranger_ = fmt::format(
       "The node at {}:{} belongs to another cluster, {:016x}. Stop the nodes of one of the two",
       from.host, from.port, read->cluster);
@@ -331,9 +334,14 @@ void ClusterNode::NoteStranger(const PeerAddress& from, std::string_view message
   if (is_new) Log(LogLevel::kWarning, "{}", stranger_);
 }
 
-std::string ClusterNode::StrangerText() const {
-  const bool is_recent = env_.clock.MonotonicUs() - stranger_us_ < kStrangerMs * 1000;
-  return is_recent ? stranger_ : std::string();
+bool ClusterNode::HasStranger() const {
+  return !stranger_.empty() && env_.clock.MonotonicUs() - stranger_us_ < kStrangerMs * 1000;
+}
+
+std::vector<std::string> ClusterNode::Warnings() const {
+  std::vector<std::string> warnings;
+  if (HasStranger()) warnings.push_back(stranger_);
+  return warnings;
 }
 
 void ClusterNode::ForEachLink(FunctionRef<void(const Link& link)> visit) const {

@@ -127,7 +127,7 @@ class ClusterNode final : public ClusterControl {
     // After a start, the other nodes may not be there to confirm what is on this disk.
     return member_->topology() != nullptr ? member_->topology() : member_->newest_heard();
   }
-  [[nodiscard]] std::string StrangerText() const override;
+  [[nodiscard]] std::vector<std::string> Warnings() const override;
   [[nodiscard]] bool serves() const override { return member_->Serves(); }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
   [[nodiscard]] const SlotSet* held_slots() const override {
@@ -174,6 +174,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Result<void> CheckVoters() const;
   [[nodiscard]] bool IsThere(NodeId node) const;
   void NoteStranger(const PeerAddress& from, std::string_view message);
+  [[nodiscard]] bool HasStranger() const;
 
   const Env env_;
   const int64_t started_us_;
@@ -206,7 +207,7 @@ class ClusterNode final : public ClusterControl {
   bool has_fresh_copy_ = false;
   int64_t gives_up_from_us_ = 0;  // before, a refusing disk is no reason to hand over
   size_t voters_ = 0;             // how many the topology has
-  std::string stranger_;          // see StrangerText
+  std::string stranger_;          // a warning: see NoteStranger
   int64_t stranger_us_ = 0;       // when that was
 
   std::unique_ptr<Timer> leaving_;  // asks whether the role is handed over; see LeaveBeforeStop

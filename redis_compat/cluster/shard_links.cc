@@ -16,7 +16,7 @@ void ShardLinks::Learn(const Topology& newest, NodeId self) {
     if (primary == nullptr)
       entry.link->SetPrimary(kNoNode, {});
     else
-      entry.link->SetPrimary(primary->id, {primary->host, primary->link_port});
+      entry.link->SetPrimary(primary->id, primary->link_address());
     if (std::exchange(entry.primary, now) != now) events_.changed(id);
   }
 }

@@ -78,9 +78,9 @@ class ClusterControl {
     TimeMs created_ms = 0;    // unix time
     size_t queued_bytes = 0;  // not sent yet
   };
-  /// A warning for people if a node of another cluster talks to this one. Empty: none does.
-  [[nodiscard]] virtual std::string StrangerText() const = 0;
   virtual void ForEachLink(FunctionRef<void(const Link& link)> visit) const = 0;
+  /// Warnings for people that do not follow from the topology and HeardOf alone.
+  [[nodiscard]] virtual std::vector<std::string> Warnings() const = 0;
 
   // Requests. Each returns the number of a job at once, or an error that names what is wrong. The
   // number is never 0.

@@ -35,6 +35,8 @@ struct ClusterSettings {
   uint16_t announce_port = 0;      // for cluster-aware clients; 0: the one that listens
   uint16_t announce_tls_port = 0;  // in place of announce_port, if the cluster has TLS
   uint16_t announce_bus_port = 0;  // for other nodes; 0: the one that listens
+  std::string zone;                // see TopologyNode::zone
+  bool no_failover = false;        // see TopologyNode::no_failover
   bool witness = false;            // the node votes, but keeps no data
   uint32_t replicas = 1;           // of each shard of a new cluster: see ShardRules
   uint32_t shards = 0;  // at most so many in a new cluster; 0: as many as there are nodes for
@@ -152,12 +154,13 @@ struct Settings {
   int replicas_lag_max_s = 0;
   // replica-max-lag: a replica that is further behind refuses reads; 0: never
   int replica_lag_max_ms = 0;
-  int apply_delay_s = 0;       // replica-apply-delay
-  std::string announce_host;   // replica-announce-ip
-  bool replica_reads = false;  // in a cluster, each node answers reads itself
-  bool serves_stale = true;    // replica-serve-stale-data
-  std::string copy_out;        // the Redis to copy to; empty: none
-  uint16_t announce_port = 0;  // port that replicas announce; 0: the port they listen on
+  int apply_delay_s = 0;            // replica-apply-delay
+  std::string announce_host;        // replica-announce-ip
+  bool replica_reads = false;       // in a cluster, each node answers reads itself
+  bool serves_stale = true;         // replica-serve-stale-data
+  std::string copy_out;             // the Redis to copy to; empty: none
+  uint16_t announce_port = 0;       // port that replicas announce; 0: the port they listen on
+  uint32_t replica_priority = 100;  // 0: the replica shall not become the primary
   ClusterSettings cluster;
 };
 

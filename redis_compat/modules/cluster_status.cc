@@ -158,8 +158,7 @@ std::vector<std::string> Warnings(const ClusterView& view) {
   if (view.topology().Find(view.control().self()) == nullptr)
     warnings.emplace_back(
         "This node was removed from the cluster. Start it with an empty directory to add it again");
-  if (std::string text = view.control().StrangerText(); !text.empty())
-    warnings.push_back(std::move(text));
+  for (std::string& text : view.control().Warnings()) warnings.push_back(std::move(text));
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);
   WarnOfShards(view, warnings);

@@ -82,6 +82,16 @@ enum class Bug : uint8_t {
   kForgetsRefusedLogin,  // a login is undone, and the other shard may have made the session
   kMovesLoginTooEarly,   // the other shard makes the session while this one may forget that it left
   kInsertsSuccessorTwice,  // a repeated message makes the user's session again
+  // Whole nodes of a cluster.
+  kFeedsUnappointed,       // a process that nobody has appointed feeds replicas
+  kTrustsCopiedDirectory,  // a copy keeps its life although its directory was put back
+  kHurriesAfterRestart,    // a copy that has just restarted is appointed without the others' word
+  kAdmitsClone,            // a second process with the id of a live node is heard
+  kDetourHasNoTarget,      // a detour ends at the primary of another shard, which answers
+  kStaysOnDetour,          // a node keeps a detour although the direct way is open again
+  kAnswersBeforeTopology,  // a node that knows no topology takes the cluster for one shard
+  kWaitsForLostWrite,      // WAIT counts replicas for a write that a failover has lost
+  kLosesLoginAtHandOver,   // a login that is under way is lost with the primary's role
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

@@ -17,8 +17,6 @@ constexpr TimeMs kUnfitMs = 10'000;  // how long a copy that could not lead give
 // How far a recovery raises the epoch. Nobody else can have got there meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
 
-PeerAddress LinkAddressOf(const TopologyNode& node) { return {node.host, node.link_port}; }
-
 }  // namespace
 
 ClusterMember::ClusterMember(const Env& env, Options options, Events events)
@@ -166,7 +164,7 @@ void ClusterMember::FindDetours(const Topology& newest) {
           env_.clock, node(), [this](NodeId to, const ShardMessage& message) { Send(to, message); },
           [this, id = shard.id](NodeId via) {
             if (const TopologyNode* const found = topology()->Find(via))
-              events_.detour(id, LinkAddressOf(*found));
+              events_.detour(id, found->link_address());
           });
     finder->Step(newest, shard, SilentMs(shard.primary));
   }
@@ -181,13 +179,13 @@ void ClusterMember::Send(NodeId to, const ShardMessage& message) {
   }
   const Topology* const newest = topology();
   const TopologyNode* const peer = newest == nullptr ? nullptr : newest->Find(to);
-  if (peer != nullptr) Answer(to, LinkAddressOf(*peer), message);
+  if (peer != nullptr) Answer(to, peer->link_address(), message);
 }
 
 void ClusterMember::Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
   const Topology* const newest = topology();
   if (const TopologyNode* const peer = newest == nullptr ? nullptr : newest->Find(to))
-    register_->Post(to, LinkAddressOf(*peer), kind, payload);
+    register_->Post(to, peer->link_address(), kind, payload);
 }
 
 void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMessage& message) {
@@ -292,7 +290,7 @@ void ClusterMember::Direct() {
     return lease_->Begin(shard_, led_epoch_);
   }
   if (is_sealed || shard->primary == kNoNode) return Rest();
-  const PeerAddress address = LinkAddressOf(*newest.Find(shard->primary));
+  const PeerAddress address = newest.Find(shard->primary)->link_address();
   if (followed_epoch_ == shard->epoch && followed_ == address) return;
   followed_epoch_ = shard->epoch;
   followed_ = address;

@@ -38,6 +38,8 @@ Result<void> CheckNodes(const Topology& topology) {
     if (node.id == kNoNode) return Fail(Code::kInvalid, "a node has no id");
     if (const std::string_view fault = HostNameFault(node.host); !fault.empty())
       return Fail(Code::kInvalid, "the host of node {:016x} cannot be one: {}", node.id, fault);
+    if (const std::string_view fault = HostNameFault(node.link_address().host); !fault.empty())
+      return Fail(Code::kInvalid, "the address of node {:016x} cannot be one: {}", node.id, fault);
     if (node.link_port == 0)
       return Fail(Code::kInvalid, "node {:016x} has no port for other nodes", node.id);
   }

@@ -9,6 +9,7 @@
 
 #include "store/base/result.h"
 #include "store/base/slot_set.h"
+#include "store/env/network.h"
 #include "store/ring/shard_list.h"
 
 namespace cloakroom {
@@ -25,7 +26,8 @@ inline constexpr ClusterId kNoCluster = 0;
 ///   1  several shards, between which slots move
 ///   2  messages about users with sessions in several shards; ops of any size in those about slots
 ///   3  policies with quotas
-inline constexpr uint32_t kNodeBuild = 3;
+///   4  zones, addresses for other nodes, and nodes that avoid the primary's role
+inline constexpr uint32_t kNodeBuild = 4;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.
@@ -53,8 +55,16 @@ struct TopologyNode {
   uint32_t build = 0;                // see kNodeBuild
   uint32_t memory_mib = 0;           // how much it has for data; 0: not known
   ShardId shard = kNoShard;          // whose copy it shall have; kNoShard: any
+  std::string zone{};                // machines that may fail together; empty: not known
+  std::string link_host{};           // where other nodes reach it; empty: at `host`
+  bool no_failover = false;          // it becomes the primary only if no other copy can
   std::string later{};
   friend bool operator==(const TopologyNode&, const TopologyNode&) = default;
+
+  /// Where other nodes reach this one.
+  [[nodiscard]] PeerAddress link_address() const {
+    return {link_host.empty() ? host : link_host, link_port};
+  }
 };
 
 /// One node's copy of a shard's state.

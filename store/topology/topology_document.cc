@@ -12,6 +12,8 @@ namespace {
 constexpr uint64_t kWitness = 1;
 constexpr uint64_t kLeaves = 2;
 constexpr uint64_t kDelayed = 4;
+// Further flags of a node. They stand apart, because older builds keep only those that they know.
+constexpr uint64_t kNoFailover = 1;
 
 // Flags of a shard.
 constexpr uint64_t kShardLeaves = 1;
@@ -57,10 +59,16 @@ void AppendNode(std::string& out, const TopologyNode& node) {
   AppendVarint(out, (node.witness ? kWitness : 0) | (node.leaves ? kLeaves : 0) |
                         (node.delayed ? kDelayed : 0));
   const bool is_plain = node.build == 0 && node.memory_mib == 0 && node.shard == kNoShard;
-  if (is_plain && node.later.empty()) return;
+  const bool has_more =
+      !node.zone.empty() || !node.link_host.empty() || node.no_failover || !node.later.empty();
+  if (is_plain && !has_more) return;
   AppendVarint(out, node.build);
   AppendVarint(out, node.memory_mib);
   AppendShardOrNone(out, node.shard);
+  if (!has_more) return;
+  AppendSized(out, node.zone);
+  AppendSized(out, node.link_host);
+  AppendVarint(out, node.no_failover ? kNoFailover : 0);
 }
 
 void AppendCopy(std::string& out, const ShardCopy& copy) {
@@ -166,6 +174,10 @@ TopologyNode ReadNode(ByteReader& in) {
   node.build = SmallVarint<uint32_t>(in);
   node.memory_mib = SmallVarint<uint32_t>(in);
   node.shard = ReadShardOrNone(in);
+  if (in.left() == 0) return node;
+  node.zone = in.Sized();
+  node.link_host = in.Sized();
+  node.no_failover = (in.Varint() & kNoFailover) != 0;
   return node;
 }
 

@@ -23,8 +23,6 @@ constexpr TimeMs kSettleSpreadMs = 200;
 // finishes that document itself. Up to kHearMs are added at random.
 constexpr TimeMs kFinishMs = 500;
 
-PeerAddress AddressOf(const TopologyNode& node) { return {node.host, node.link_port}; }
-
 bool ChangesVoters(const Topology& topology) { return topology.list == topology.version; }
 
 }  // namespace
@@ -53,7 +51,7 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
                  for (Change& change : changes_)
                    if (message.document && message.document == change.document)
                      change.proposed = true;
-                 Send(to.id, AddressOf(to), message);
+                 Send(to.id, to.link_address(), message);
                },
            .chosen = [this](Ballot ballot,
                             const TopologyDocumentPtr& document) { Chosen(ballot, document); },
@@ -223,7 +221,7 @@ void TopologyRegister::AskForNews() {
   for (const PeerAddress& seed : options_.seeds) others.push_back({kNoNode, seed});
   if (const auto& document = newest_ ? newest_ : voter_.vote().document)
     for (const TopologyNode& each : document->topology.nodes)
-      if (each.id != node()) others.push_back({each.id, AddressOf(each)});
+      if (each.id != node()) others.push_back({each.id, each.link_address()});
   if (others.empty()) return;
   const RegisterMessage news{.kind = NodeMessageKind::kNews,
                              .version = newest_ ? newest_->topology.version : 0};
@@ -269,7 +267,7 @@ void TopologyRegister::Learn(Ballot ballot, const TopologyDocumentPtr& document)
 void TopologyRegister::Chosen(Ballot ballot, const TopologyDocumentPtr& document) {
   for (const TopologyNode& each : document->topology.nodes)
     if (each.id != node())
-      Send(each.id, AddressOf(each),
+      Send(each.id, each.link_address(),
            {.kind = NodeMessageKind::kChosen, .ballot = ballot, .document = document});
   Learn(ballot, document);
 }

@@ -23,7 +23,7 @@ class FakeClusterControl final : public ClusterControl {
     const auto found = heard.find(node);
     return found == heard.end() ? Heard{} : found->second;
   }
-  [[nodiscard]] std::string StrangerText() const override { return stranger; }
+  [[nodiscard]] std::vector<std::string> Warnings() const override { return warnings; }
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override {
     for (const Link& link : links) visit(link);
   }
@@ -60,7 +60,7 @@ class FakeClusterControl final : public ClusterControl {
   bool has_lease = true;
   bool has_copy = true;
   TimeMs lease_ms = 330;
-  std::string stranger;
+  std::vector<std::string> warnings;
   std::map<NodeId, Heard> heard;
   std::vector<Link> links;
   std::vector<std::string> requests;

@@ -31,7 +31,10 @@ TEST(TopologyDocumentTest, ACutOffOneIsRefused) {
 TEST(TopologyDocumentTest, LaterFieldsSurviveAChange) {
   Topology newer = ExampleTopology();
   newer.later = "more";
-  newer.nodes[1].later = std::string("\0zone", 5);
+  newer.nodes[1].later = std::string("\0rack", 5);
+  newer.nodes[0].zone = "west";
+  newer.nodes[0].link_host = "10.0.0.1";
+  newer.nodes[0].no_failover = true;
   newer.shards[0].later = "x";
   newer.shards[0].copies[0].later = "y";
   Topology changed = (*DecodeTopology((*EncodeTopology(newer))->bytes))->topology;
