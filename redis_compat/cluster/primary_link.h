@@ -29,6 +29,7 @@ class PrimaryLink {
   /// ends, the direct way is tried again.
   ///   is_told  whether that node is told whom to reach. Otherwise it knows only one primary
   void SetDetour(const PeerAddress& via, bool is_told);
+  [[nodiscard]] bool is_up() const { return channels_ != nullptr; }
   /// Opens a channel. nullptr: there is no connection now.
   [[nodiscard]] StreamPtr Open(std::string_view greeting);
 

@@ -29,6 +29,11 @@ class ShardLinks {
   void Learn(const Topology& newest, NodeId self);
   /// See PrimaryLink::SetDetour.
   void SetDetour(ShardId shard, const PeerAddress& via);
+  /// Whether there is a connection to the primary of `shard`, directly or through another node.
+  [[nodiscard]] bool IsUp(ShardId shard) const {
+    const auto found = shards_.find(shard);
+    return found != shards_.end() && found->second.link->is_up();
+  }
   /// Opens a channel to the primary of `shard`. nullptr: there is no connection to it now.
   [[nodiscard]] StreamPtr Open(ShardId shard, std::string_view greeting);
 
