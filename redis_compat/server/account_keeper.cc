@@ -16,7 +16,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr std::string_view kUserSetting = "user:";
 constexpr TimeMs kOfferAgainMs = 1000;
 // Half of what a topology can hold. With more, nodes could neither join nor fail over.
 constexpr size_t kUsersBytesMax = 512 << 10;

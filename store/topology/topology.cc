@@ -149,6 +149,14 @@ SlotSet SlotsOf(const SlotTransfer& transfer) {
   return slots;
 }
 
+SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard) {
+  SlotSet slots;
+  for (const SlotRange& range : topology.slots)
+    if (range.shard == shard)
+      for (size_t slot = range.first; slot <= range.last; ++slot) slots.set(slot);
+  return slots;
+}
+
 uint64_t OwnersNumber(const Topology& topology) {
   std::string bytes;
   for (const SlotRange& range : topology.slots)

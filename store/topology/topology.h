@@ -153,12 +153,17 @@ inline constexpr size_t kVotersMax = 7;
 /// there in other shards than those of their users.
 inline constexpr std::string_view kScatteredSetting = "scattered:";
 
+/// With the name of a user behind it, a setting that has the user's rules. Empty: it was removed.
+inline constexpr std::string_view kUserSetting = "user:";
+
 /// A setting. "no": people have stopped all moves of slots.
 inline constexpr std::string_view kMovesSetting = "slots-move";
 [[nodiscard]] bool MayMoveSlots(const Topology& topology);
 
 /// The slots of a transfer.
 [[nodiscard]] SlotSet SlotsOf(const SlotTransfer& transfer);
+
+[[nodiscard]] SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard);
 
 /// A number that names the owners of all slots. Nodes that know the same owners have the same. It
 /// is never 0.
