@@ -1,7 +1,5 @@
 #include "store/uv/uv_connecting.h"
 
-#include <netdb.h>
-
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,57 +12,50 @@ namespace {
 
 class UvConnecting final : public Connecting {
  public:
-  UvConnecting(UvLoop& loop, std::function<void(Result<StreamPtr>)> done)
-      : loop_(loop), done_(std::move(done)) {
-    resolve_.data = connect_.data = this;
+  UvConnecting(UvLoop& loop, UvResolver& resolver, uint16_t port,
+               std::function<void(Result<StreamPtr>)> done)
+      : loop_(loop), resolver_(resolver), port_(port), done_(std::move(done)) {
+    connect_.data = this;
   }
 
-  void Resolve(const PeerAddress& peer) {
-    if (const std::string_view fault = HostNameFault(peer.host); !fault.empty())
-      return FailSoon(fault);
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICSERV;
-    const std::string port = std::to_string(peer.port);
-    // A name that cannot be written in ASCII is refused at once. Everything else is reported to
-    // Resolved.
-    const int failed =
-        uv_getaddrinfo(loop_.raw(), &resolve_, Resolved, peer.host.c_str(), port.c_str(), &hints);
-    if (failed != 0) return FailSoon(uv_strerror(failed));
-    pending_ = true;
+  void Resolve(const std::string& host) {
+    if (const std::string_view fault = HostNameFault(host); !fault.empty())
+      return ResolvedSoon(Fail(Code::kUnavailable, fault));
+    if (const auto numeric = NumericAddress(host)) return ResolvedSoon(HostAddresses{*numeric});
+    const Result<uint64_t> ticket =
+        resolver_.Resolve(host, [this](const Result<HostAddresses>& found) { Resolved(found); });
+    if (!ticket) return ResolvedSoon(tl::unexpected(ticket.error()));
+    ticket_ = *ticket;
   }
 
   // The running call of libuv ends with a callback, which then deletes this object.
   void Close() override {
     closed_ = true;
+    if (ticket_ != 0) resolver_.Cancel(ticket_);
     stream_.reset();
     if (!pending_) delete this;
   }
 
  private:
-  ~UvConnecting() {
-    if (found_ != nullptr) uv_freeaddrinfo(found_);
+  ~UvConnecting() = default;
+
+  /// Goes on from the loop, because `done` must not be called within Connect.
+  void ResolvedSoon(Result<HostAddresses> found) {
+    soon_ = loop_.MakeTimer([this, found = std::move(found)] { Resolved(found); });
+    soon_->Start(0);
   }
 
-  /// Reports an error from the loop, because `done` must not be called within Connect.
-  void FailSoon(std::string_view reason) {
-    failed_ = loop_.MakeTimer(
-        [this, reason = std::string(reason)] { Complete(Fail(Code::kUnavailable, "{}", reason)); });
-    failed_->Start(0);
-  }
-
-  static void Resolved(uv_getaddrinfo_t* request, int status, addrinfo* found) {
-    auto* self = static_cast<UvConnecting*>(request->data);
-    self->pending_ = false;
-    self->found_ = self->next_ = found;
-    if (self->closed_) return delete self;
-    if (status != 0) return self->Complete(Fail(Code::kUnavailable, uv_strerror(status)));
-    self->TryNext("no address");
+  void Resolved(const Result<HostAddresses>& found) {
+    ticket_ = 0;
+    if (!found) return Complete(tl::unexpected(found.error()));
+    found_ = *found;
+    TryNext("no address");
   }
 
   void TryNext(std::string reason) {
-    while (next_ != nullptr) {
-      const sockaddr* const address = std::exchange(next_, next_->ai_next)->ai_addr;
+    while (next_ < found_.size()) {
+      const sockaddr_storage where = WithPort(found_[next_++], port_);
+      const auto* const address = reinterpret_cast<const sockaddr*>(&where);
       Result<StreamPtr> stream = UvStream::Connect(loop_.raw(), address, &connect_, Connected);
       if (stream) {
         stream_ = *std::move(stream);
@@ -89,12 +80,14 @@ class UvConnecting final : public Connecting {
   void Complete(Result<StreamPtr> result) { std::exchange(done_, nullptr)(std::move(result)); }
 
   UvLoop& loop_;
+  UvResolver& resolver_;
+  const uint16_t port_;
   std::function<void(Result<StreamPtr>)> done_;
-  uv_getaddrinfo_t resolve_{};
+  uint64_t ticket_ = 0;  // of the resolver, while it is asked
   uv_connect_t connect_{};
-  std::unique_ptr<Timer> failed_;  // reports an error that came at once
-  addrinfo* found_ = nullptr;
-  addrinfo* next_ = nullptr;
+  std::unique_ptr<Timer> soon_;
+  HostAddresses found_;
+  size_t next_ = 0;
   StreamPtr stream_;
   bool pending_ = false;  // a call of libuv is running
   bool closed_ = false;
@@ -102,11 +95,11 @@ class UvConnecting final : public Connecting {
 
 }  // namespace
 
-ConnectingPtr ConnectToPeer(UvLoop& loop, const PeerAddress& peer,
+ConnectingPtr ConnectToPeer(UvLoop& loop, UvResolver& resolver, const PeerAddress& peer,
                             std::function<void(Result<StreamPtr>)> done) {
-  auto* connecting = new UvConnecting(loop, std::move(done));
+  auto* connecting = new UvConnecting(loop, resolver, peer.port, std::move(done));
   ConnectingPtr owner(connecting);
-  connecting->Resolve(peer);
+  connecting->Resolve(peer.host);
   return owner;
 }
 

@@ -4,11 +4,13 @@
 
 #include "store/env/network.h"
 #include "store/uv/uv_loop.h"
+#include "store/uv/uv_resolver.h"
 
 namespace cloakroom {
 
-/// Implements UvNetwork::Connect. The system's resolver runs on a thread of libuv's pool.
-[[nodiscard]] ConnectingPtr ConnectToPeer(UvLoop& loop, const PeerAddress& peer,
+/// Implements UvNetwork::Connect.
+[[nodiscard]] ConnectingPtr ConnectToPeer(UvLoop& loop, UvResolver& resolver,
+                                          const PeerAddress& peer,
                                           std::function<void(Result<StreamPtr>)> done);
 
 }  // namespace cloakroom

@@ -1,7 +1,6 @@
 #include "store/uv/uv_network.h"
 
 #include <grp.h>
-#include <netdb.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -148,22 +147,9 @@ Result<sockaddr_storage> ResolveHost(std::string host, uint16_t port) {
   if (host == "::*") host = "::";
   if (const std::string_view fault = HostNameFault(host); !fault.empty())
     return Fail(Code::kInvalid, fault);
-  sockaddr_storage out{};
-  if (uv_ip4_addr(host.c_str(), port, reinterpret_cast<sockaddr_in*>(&out)) == 0) return out;
-  if (uv_ip6_addr(host.c_str(), port, reinterpret_cast<sockaddr_in6*>(&out)) == 0) return out;
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  if (const int failed = getaddrinfo(host.c_str(), nullptr, &hints, &found); failed != 0)
-    return Fail(Code::kUnavailable, std::string_view(gai_strerror(failed)));
-  std::memcpy(&out, found->ai_addr, found->ai_addrlen);
-  freeaddrinfo(found);
-  if (out.ss_family == AF_INET6)
-    reinterpret_cast<sockaddr_in6*>(&out)->sin6_port = htons(port);
-  else
-    reinterpret_cast<sockaddr_in*>(&out)->sin_port = htons(port);
-  return out;
+  if (const auto numeric = NumericAddress(host)) return WithPort(*numeric, port);
+  TRY(const HostAddresses found, LookUpNow(host));
+  return WithPort(found.front(), port);
 }
 
 bool Set(int fd, int level, int option) {
@@ -233,7 +219,7 @@ Result<ListenerPtr> UvNetwork::Listen(const ListenAddress& address,
 
 ConnectingPtr UvNetwork::Connect(const PeerAddress& peer,
                                  std::function<void(Result<StreamPtr>)> done) {
-  return ConnectToPeer(loop_, peer, std::move(done));
+  return ConnectToPeer(loop_, resolver_, peer, std::move(done));
 }
 
 }  // namespace cloakroom

@@ -2,13 +2,14 @@
 
 #include "store/env/network.h"
 #include "store/uv/uv_loop.h"
+#include "store/uv/uv_resolver.h"
 
 namespace cloakroom {
 
-/// TCP and unix sockets on libuv's loop.
+/// TCP and unix sockets on libuv's loop. It must outlive the connections that are being made.
 class UvNetwork final : public Network {
  public:
-  explicit UvNetwork(UvLoop& loop) : loop_(loop) {}
+  explicit UvNetwork(UvLoop& loop) : loop_(loop), resolver_(loop) {}
 
   [[nodiscard]] Result<ListenerPtr> Listen(const ListenAddress& address,
                                            std::function<void(StreamPtr stream)> accepted) override;
@@ -17,6 +18,7 @@ class UvNetwork final : public Network {
 
  private:
   UvLoop& loop_;
+  UvResolver resolver_;
 };
 
 }  // namespace cloakroom

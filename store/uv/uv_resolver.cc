@@ -1,0 +1,152 @@
+#include "store/uv/uv_resolver.h"
+
+#include <netdb.h>
+#include <pthread.h>
+
+#include <cstring>
+#include <iterator>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kLookupStackBytes = size_t{1} << 20;
+
+/// What a lookup shares with its thread, which may outlive the loop.
+struct Question {
+  std::string host;
+  UvResolver::LookUp look_up = nullptr;
+  std::mutex mutex;
+  uv_async_t* wake = nullptr;  // nullptr: the loop does not listen any more
+  Result<HostAddresses> answer;
+};
+
+void* AnswerQuestion(void* given) {
+  const std::unique_ptr<std::shared_ptr<Question>> share(
+      static_cast<std::shared_ptr<Question>*>(given));
+  Question& question = **share;
+  Result<HostAddresses> answer = question.look_up(question.host);
+  const std::lock_guard lock(question.mutex);
+  question.answer = std::move(answer);
+  if (question.wake != nullptr) uv_async_send(question.wake);
+  return nullptr;
+}
+
+/// Returns 0 or errno.
+int StartAnswering(const std::shared_ptr<Question>& question) {
+  pthread_attr_t options;
+  CHECK(pthread_attr_init(&options) == 0);
+  CHECK(pthread_attr_setdetachstate(&options, PTHREAD_CREATE_DETACHED) == 0);
+  CHECK(pthread_attr_setstacksize(&options, kLookupStackBytes) == 0);
+  auto* const share = new std::shared_ptr<Question>(question);
+  pthread_t thread{};
+  const int error = pthread_create(&thread, &options, AnswerQuestion, share);
+  if (error != 0) delete share;
+  pthread_attr_destroy(&options);
+  return error;
+}
+
+}  // namespace
+
+std::optional<sockaddr_storage> NumericAddress(const std::string& host) {
+  sockaddr_storage out{};
+  if (uv_ip4_addr(host.c_str(), 0, reinterpret_cast<sockaddr_in*>(&out)) == 0) return out;
+  // libuv would drop a scope that is given as a number.
+  if (host.find('%') == std::string::npos &&
+      uv_ip6_addr(host.c_str(), 0, reinterpret_cast<sockaddr_in6*>(&out)) == 0)
+    return out;
+  return std::nullopt;
+}
+
+sockaddr_storage WithPort(sockaddr_storage address, uint16_t port) {
+  if (address.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6*>(&address)->sin6_port = htons(port);
+  else
+    reinterpret_cast<sockaddr_in*>(&address)->sin_port = htons(port);
+  return address;
+}
+
+Result<HostAddresses> LookUpNow(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  // Unlike getaddrinfo, libuv takes names that are not ASCII. Without a callback it works on this
+  // thread, and uses the loop for nothing but a count of requests.
+  uv_loop_t unused{};
+  uv_getaddrinfo_t request{};
+  if (const int failed = uv_getaddrinfo(&unused, &request, nullptr, host.c_str(), nullptr, &hints);
+      failed != 0)
+    return Fail(Code::kUnavailable, std::string_view(uv_strerror(failed)));
+  addrinfo* const found = request.addrinfo;
+  HostAddresses addresses;
+  for (const addrinfo* each = found; each != nullptr; each = each->ai_next)
+    std::memcpy(&addresses.emplace_back(), each->ai_addr, each->ai_addrlen);
+  uv_freeaddrinfo(found);
+  return addresses;
+}
+
+struct UvResolver::Lookup {
+  UvResolver& resolver;
+  const uint64_t began_ms;
+  const std::shared_ptr<Question> question = std::make_shared<Question>();
+  uv_async_t wake{};
+
+  /// Returns the answer, if the thread has given one. The object deletes itself later.
+  Result<HostAddresses> Close() {
+    const std::lock_guard lock(question->mutex);
+    question->wake = nullptr;
+    uv_close(reinterpret_cast<uv_handle_t*>(&wake),
+             [](uv_handle_t* closed) { delete static_cast<Lookup*>(closed->data); });
+    return std::move(question->answer);
+  }
+};
+
+UvResolver::~UvResolver() {
+  for (const auto& [host, lookup] : running_) static_cast<void>(lookup->Close());
+}
+
+Result<uint64_t> UvResolver::Resolve(const std::string& host, Done done) {
+  const size_t running = running_.count(host);
+  const auto age_ms = [&] {
+    return uv_now(loop_.raw()) - std::prev(running_.upper_bound(host))->second->began_ms;
+  };
+  if (running == 0 || (running < kLookupsMax && age_ms() >= running * again_ms_))
+    TRY_VOID(Begin(host));
+  waiting_.emplace(++tickets_, Waiting{host, std::move(done)});
+  return tickets_;
+}
+
+Result<void> UvResolver::Begin(const std::string& host) {
+  auto* const lookup = new Lookup{.resolver = *this, .began_ms = uv_now(loop_.raw())};
+  lookup->wake.data = lookup;
+  const auto woken = [](uv_async_t* wake) {
+    auto* const ended = static_cast<Lookup*>(wake->data);
+    ended->resolver.Ended(*ended);
+  };
+  CHECK(uv_async_init(loop_.raw(), &lookup->wake, woken) == 0);
+  lookup->question->host = host;
+  lookup->question->look_up = look_up_;
+  lookup->question->wake = &lookup->wake;
+  if (const int error = StartAnswering(lookup->question); error != 0) {
+    static_cast<void>(lookup->Close());
+    return Fail(Code::kUnavailable, "no thread to look up the name: {}", std::strerror(error));
+  }
+  running_.emplace(host, lookup);
+  return {};
+}
+
+void UvResolver::Ended(Lookup& lookup) {
+  std::erase_if(running_, [&lookup](const auto& each) { return each.second == &lookup; });
+  const Result<HostAddresses> found = lookup.Close();
+  // A `done` may cancel other tickets, and ask again.
+  std::vector<uint64_t> tickets;
+  for (const auto& [ticket, waiting] : waiting_)
+    if (waiting.host == lookup.question->host) tickets.push_back(ticket);
+  for (const uint64_t ticket : tickets)
+    if (const auto taken = waiting_.extract(ticket)) taken.mapped().done(found);
+}
+
+}  // namespace cloakroom
