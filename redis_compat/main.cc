@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <limits.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -19,7 +20,6 @@
 
 #include "redis_compat/admin/admin_pages.h"
 #include "redis_compat/admin/http_server.h"
-#include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/command_line.h"
 #include "redis_compat/config/cluster_secrets.h"
@@ -28,13 +28,12 @@
 #include "redis_compat/data_files.h"
 #include "redis_compat/first_state.h"
 #include "redis_compat/log_file.h"
+#include "redis_compat/server/assembly.h"
 #include "redis_compat/server/file_limit.h"
-#include "redis_compat/server/server.h"
 #include "redis_compat/server/server_tls.h"
 #include "redis_compat/supervisor.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
-#include "store/topology/vote_file.h"
 #include "store/uv/core_dump.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
@@ -110,6 +109,14 @@ class DirectoryLock {
     if (!locked)
       static_cast<void>(Lock(LOCK_SH));  // the failed attempt has released the shared lock
     return locked;
+  }
+  /// A number that is another one in each copy of the directory. The lock file is never written,
+  /// so only copying it, or giving it another owner, changes its inode.
+  [[nodiscard]] uint64_t Stamp() const {
+    struct stat status {};
+    if (fstat(file_, &status) != 0) return 0;
+    return status.st_ino + static_cast<uint64_t>(status.st_ctim.tv_sec) * 1'000'000'000 +
+           static_cast<uint64_t>(status.st_ctim.tv_nsec);
   }
 
  private:
@@ -219,35 +226,17 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   TRY_VOID(tls->Start(settings));
   supervisor.Loading();
   const UvHugePages huge_pages(loop);
-  Shard shard(clock, *random,
-              {.databases = settings.databases, .backlog_bytes_max = 0});  // see Replication
-  Persistence::Options kept = settings.persistence;
-  kept.until = invocation.data.until;
-  TRY(kept.first, FindFirstState(disk, settings, invocation.data));
-  Persistence persistence(clock, *random, loop, disk, shard, std::move(kept));
-  persistence.SetClaim([&lock] { return lock.Claim(); });
-  std::unique_ptr<ClusterNode> cluster;
-  if (settings.cluster.enabled) {
-    TRY(cluster, ClusterNode::Start({clock, loop, network, disk, *random, process}, settings));
-  } else if (const ClusterId id = VoteFile::FindCluster(disk, settings.persistence.directory);
-             id != kNoCluster) {
-    return Fail(
-        Code::kInvalid,
-        "{} has the data of a node of cluster {:016x}, and cluster-enabled is no. Set it to "
-        "yes, or remove topology.0 and topology.1 to serve this data without the cluster",
-        settings.persistence.directory, id);
-  }
-  Network& replica_network = cluster == nullptr ? tls->to_primary() : cluster->network();
-  const auto replication =
-      std::make_unique<Replication>(Replication::Env{clock, *random, loop, replica_network, &disk},
-                                    shard, &persistence, Replication::Options{});
+  Assembly::Directory directory{.until = invocation.data.until,
+                                .stamp = lock.Stamp(),
+                                .claim = [&lock] { return lock.Claim(); }};
+  TRY(directory.first, FindFirstState(disk, settings, invocation.data));
   invocation.server.supervisor = supervisor.name();
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
-  const auto server =
-      std::make_unique<Server>(ServerEnv{clock, *random, loop, network, process, &disk, tls.get()},
-                               std::move(invocation.server), invocation.registry, shard,
-                               &persistence, replication.get(), cluster.get());
+  TRY(const std::unique_ptr<Assembly> assembly,
+      Assembly::Make({clock, *random, loop, network, process, &disk, tls.get()},
+                     std::move(invocation.server), invocation.registry, std::move(directory)));
+  Server* const server = &assembly->server();
   AdminPages pages(clock, *server, server->dispatcher());
   HttpServer admin({clock, loop, tls->for_admin()}, kAdminConnectionsMax,
                    [&pages](const HttpRequest& request) { return pages.Answer(request); });

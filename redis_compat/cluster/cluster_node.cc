@@ -72,9 +72,10 @@ void ClusterNode::SetOptions(const Settings& settings) {
   if (moves_ != nullptr) moves_->SetOptions(move_options_);
 }
 
-Result<std::unique_ptr<ClusterNode>> ClusterNode::Start(const Env& env, const Settings& settings) {
+Result<std::unique_ptr<ClusterNode>> ClusterNode::Start(const Env& env, const Settings& settings,
+                                                        uint64_t directory_stamp) {
   std::unique_ptr<ClusterNode> self(new ClusterNode(env, settings));
-  TRY_VOID(self->Open(settings));
+  TRY_VOID(self->Open(settings, directory_stamp));
   return self;
 }
 
@@ -98,13 +99,14 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
                     .bytes_per_second = settings.cluster.migration_bandwidth},
       moves_timer_(env.scheduler.MakeTimer([] {})) {}
 
-Result<void> ClusterNode::Open(const Settings& settings) {
+Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stamp) {
   TRY(member_,
       ClusterMember::Start(
           {env_.clock, env_.scheduler, env_.disk, env_.random},
           {.directory = settings.persistence.directory,
            .self = EntryFor(settings),
-           .settings = ShardRules::SettingsOf(settings.cluster.replicas, settings.cluster.shards)},
+           .settings = ShardRules::SettingsOf(settings.cluster.replicas, settings.cluster.shards),
+           .directory_stamp = directory_stamp},
           {.send =
                [this](const PeerAddress& to, std::string message) {
                  if (links_) links_->Send(to, std::move(message));

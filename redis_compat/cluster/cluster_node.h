@@ -76,9 +76,11 @@ class ClusterNode final : public ClusterControl {
   };
 
   /// Starts to vote and to listen for other nodes. The shard may still be loading. Blocks.
-  ///   errors  those of ClusterMember::Start and NodeLinks::Start; a bad secret
+  ///   directory_stamp  see ClusterMember::Options
+  ///   errors           those of ClusterMember::Start and NodeLinks::Start; a bad secret
   [[nodiscard]] static Result<std::unique_ptr<ClusterNode>> Start(const Env& env,
-                                                                  const Settings& settings);
+                                                                  const Settings& settings,
+                                                                  uint64_t directory_stamp);
 
   /// Applies changed options: where others reach this node, its memory, and how fast slots move.
   void SetOptions(const Settings& settings);
@@ -161,7 +163,7 @@ class ClusterNode final : public ClusterControl {
 
  private:
   ClusterNode(const Env& env, const Settings& settings);
-  [[nodiscard]] Result<void> Open(const Settings& settings);
+  [[nodiscard]] Result<void> Open(const Settings& settings, uint64_t directory_stamp);
   [[nodiscard]] TopologyNode EntryFor(const Settings& settings) const;
   void Accepted(NodeConnection connection);
   void TopologyChanged();

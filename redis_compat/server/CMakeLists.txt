@@ -1,6 +1,7 @@
 cloakroom_library(server
   SOURCES
     account_keeper.cc
+    assembly.cc
     backup_path.cc
     backup_rotation.cc
     backups.cc

@@ -37,6 +37,8 @@ class ClusterMember {
     TopologyNode self{};    // how others reach this node; id and build are set here
     /// The settings with which Found founds a cluster.
     std::map<std::string, std::string> settings{};
+    /// Is another number after the directory was copied, or put back from a copy.
+    uint64_t directory_stamp = 0;
   };
   struct Events {
     std::function<void(const PeerAddress& to, std::string message)> send;

@@ -16,11 +16,10 @@ constexpr uint16_t kFirstPort = 7000;
 constexpr int kReadsMax = 8;  // reads of a stream in one pass
 constexpr std::string_view kSubnet = "10.0.0.";
 
-/// The machine with this address.
+/// The machine with this address. Its last number tells, whatever the subnet.
 size_t MachineOf(std::string_view host) {
   size_t number = 0;
-  CHECK(host.starts_with(kSubnet));
-  std::from_chars(host.data() + kSubnet.size(), host.data() + host.size(), number);
+  std::from_chars(host.data() + host.rfind('.') + 1, host.data() + host.size(), number);
   return number - 1;
 }
 
@@ -53,22 +52,33 @@ class SimCluster::SimStream final : public Stream {
       : cluster_(cluster),
         connection_(std::move(connection)),
         side_(side),
-        info_(std::move(info)) {}
+        info_(std::move(info)),
+        machine_(cluster.machine(connection_->ends[side].machine)) {
+    machine_.streams_.push_back(this);
+    machine_.WakeAt(0);
+  }
 
   [[nodiscard]] Info info() const override { return info_; }
   void SetEvents(StreamEvents* events) override { events_ = events; }
-  void StartReading() override { reading_ = true; }
+  void StartReading() override {
+    reading_ = true;
+    machine_.WakeAt(DueUs());
+  }
   void StopReading() override { reading_ = false; }
   [[nodiscard]] size_t TryWrite(std::string_view bytes) override {
     if (!pending_.empty() || broken_) return 0;
     return cluster_.Put(*connection_, side_, bytes);
   }
-  void Write(std::string bytes, size_t from) override { pending_ = bytes.substr(from); }
+  void Write(std::string bytes, size_t from) override {
+    pending_ = bytes.substr(from);
+    machine_.WakeAt(0);
+  }
   [[nodiscard]] size_t Unwritten() const override { return pending_.size(); }
   void SetKeepAlive(int /*seconds*/) override {}
   void Close() override {
     cluster_.Close(*connection_, side_);
     closed_ = true;
+    *std::ranges::find(machine_.streams_, this) = nullptr;
     if (!polling_) delete this;
   }
 
@@ -77,10 +87,24 @@ class SimCluster::SimStream final : public Stream {
     polling_ = true;
     TellAll();
     polling_ = false;
-    if (closed_) delete this;
+    if (closed_) return delete this;
+    machine_.WakeAt(DueUs());
   }
 
  private:
+  /// When there may be something to tell.
+  [[nodiscard]] int64_t DueUs() const {
+    const Connection::End& end = connection_->ends[side_];
+    if (broken_ || events_ == nullptr) return INT64_MAX;
+    if (reading_ && !end.arrived.empty()) return 0;
+    int64_t due_us = pending_.empty() ? INT64_MAX : cluster_.now_us_ + 1;
+    if (cluster_.direction(connection_->ends[1 - side_].machine, end.machine).blocked)
+      return due_us;
+    if (!end.wire.empty()) due_us = std::min(due_us, end.wire.front().due_us);
+    if (reading_ && !ended_) due_us = std::min(due_us, end.end_us.value_or(INT64_MAX));
+    return std::min(due_us, end.break_us.value_or(INT64_MAX));
+  }
+
   void TellAll() {
     Connection::End& end = connection_->ends[side_];
     const size_t from = connection_->ends[1 - side_].machine;
@@ -134,6 +158,7 @@ class SimCluster::SimStream final : public Stream {
   std::shared_ptr<Connection> connection_;
   const size_t side_;
   Info info_;
+  Machine& machine_;
   StreamEvents* events_ = nullptr;
   std::string pending_;
   bool reading_ = false;
@@ -185,7 +210,10 @@ class SimCluster::Machine::SimTimer final : public Timer {
     machine_.timers_.push_back(this);
   }
   ~SimTimer() override { std::erase(machine_.timers_, this); }
-  void Start(TimeMs delay_ms) override { due_us = machine_.clock.MonotonicUs() + delay_ms * 1000; }
+  void Start(TimeMs delay_ms) override {
+    due_us = machine_.clock.MonotonicUs() + delay_ms * 1000;
+    machine_.timer_due_us_ = std::min(machine_.timer_due_us_, *due_us);
+  }
   void Stop() override { due_us.reset(); }
 
   std::function<void()> fire;
@@ -220,7 +248,7 @@ std::shared_ptr<SimCluster::Connection> SimCluster::Establish(size_t from, size_
   const std::string here = fmt::format("10.0.0.{}:{}", from + 1, 50'000 + connection->id);
   const std::string there = fmt::format("10.0.0.{}:{}", to + 1, port);
   Stream::Info info;
-  info.loopback = from == to;
+  info.loopback = from == to || all_loopback;
   for (size_t side = 0; side < 2; ++side) {
     info.peer = side == 0 ? there : here;
     info.local = side == 0 ? here : there;
@@ -244,9 +272,11 @@ size_t SimCluster::Put(Connection& connection, size_t side, std::string_view byt
   if (!peer.deaf && peer.stream == nullptr) {  // the other machine answers with a reset
     Connection::End& own = connection.ends[side];
     if (!own.break_us) own.break_us = now_us_ + 2 * way.delay_us;
+    machines_[from]->WakeAt(*own.break_us);
     return size;
   }
   peer.bytes += size;
+  if (!way.blocked) machines_[peer.machine]->WakeAt(peer.newest_due_us);
   if (!peer.deaf) peer.wire.push_back({std::string(bytes.substr(0, size)), peer.newest_due_us});
   return size;
 }
@@ -260,6 +290,7 @@ void SimCluster::Close(Connection& connection, size_t side) {
   } else if (!peer.deaf && !peer.end_us) {
     const int64_t delay_us = direction(own.machine, peer.machine).delay_us;
     peer.end_us = std::max(now_us_ + delay_us, peer.newest_due_us);
+    machines_[peer.machine]->WakeAt(*peer.end_us);
   }
   if (peer.stream == nullptr)
     std::erase_if(connections_, [&](const auto& each) { return each.get() == &connection; });
@@ -300,15 +331,20 @@ void SimCluster::Heal() {
 
 void SimCluster::Machine::Poll() {
   if (stopped || off) return;
+  network_due_us_ = timer_due_us_ = INT64_MAX;
   FireTimers();
   TryConnects();
   Accept();
-  // A callback may close a stream, which is destroyed only later, in the turn.
-  const std::vector<std::shared_ptr<Connection>> all = cluster_.connections_;
-  for (const auto& each : all)
-    for (Connection::End& end : each->ends)
-      if (end.machine == index_ && end.stream != nullptr) end.stream->Poll();
-  if (turn_) static_cast<void>(turn_());
+  for (size_t i = 0, count = streams_.size(); i < count; ++i)
+    if (streams_[i] != nullptr) streams_[i]->Poll();
+  std::erase(streams_, nullptr);
+  if (turn_ && turn_()) WakeAt(0);
+  for (const SimTimer* each : timers_)
+    timer_due_us_ = std::min(timer_due_us_, each->due_us.value_or(INT64_MAX));
+}
+
+bool SimCluster::Machine::IsDue() {
+  return network_due_us_ <= cluster_.now_us_ || timer_due_us_ <= clock.MonotonicUs();
 }
 
 void SimCluster::Machine::FireTimers() {
@@ -340,6 +376,7 @@ void SimCluster::Machine::TryConnects() {
     Machine& target = *cluster_.machines_[each->to];
     const bool blocked = cluster_.direction(index_, each->to).blocked ||
                          cluster_.direction(each->to, index_).blocked || target.off;
+    if (!blocked) WakeAt(each->due_us);
     if (each->due_us > cluster_.now_us_ || blocked) continue;
     std::erase(connecting_, each);
     const auto done = std::exchange(each->done, nullptr);
@@ -377,10 +414,13 @@ Result<ListenerPtr> SimCluster::Machine::Listen(const ListenAddress& address,
 
 ConnectingPtr SimCluster::Machine::Connect(const PeerAddress& peer,
                                            std::function<void(Result<StreamPtr>)> done) {
-  auto* const made = new SimConnecting(*this, MachineOf(peer.host), peer.port, std::move(done));
-  CHECK(made->to < cluster_.size());
-  made->due_us = cluster_.now_us_ + cluster_.direction(index_, made->to).delay_us +
+  const auto named = cluster_.names.find(peer.host);
+  const Name to = named == cluster_.names.end() ? Name{MachineOf(peer.host)} : named->second;
+  CHECK(to.machine < cluster_.size());
+  auto* const made = new SimConnecting(*this, to.machine, peer.port, std::move(done));
+  made->due_us = cluster_.now_us_ + to.lookup_us + cluster_.direction(index_, made->to).delay_us +
                  cluster_.direction(made->to, index_).delay_us;
+  WakeAt(made->due_us);
   connecting_.push_back(made);
   return ConnectingPtr(made);
 }

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -65,6 +67,15 @@ class SimCluster {
   bool CutAny(bool half, bool newest = false);
   void Heal();
 
+  /// The answer of the name service for one name.
+  struct Name {
+    size_t machine = 0;
+    int64_t lookup_us = 0;
+  };
+  std::map<std::string, Name, std::less<>> names;
+  /// Whether all peers count as being on the same machine, so that nodes need no secret.
+  bool all_loopback = false;
+
   /// Adds an event to hash(), which depends on all events and their order.
   void Note(uint64_t value) { hash_ = (hash_ ^ value) * 0x9E3779B97F4A7C15U + (hash_ >> 29); }
   [[nodiscard]] uint64_t hash() const { return hash_; }
@@ -103,6 +114,9 @@ class SimCluster::Machine final : public Network, public Scheduler {
 
   /// Runs the loop once: due timers, connections, reads, writes, then the turn.
   void Poll();
+  /// Whether a real loop would end its wait for events. A direction that is opened again, or a
+  /// connection that is cut, is noticed by the next Poll.
+  [[nodiscard]] bool IsDue();
 
   // Network
   [[nodiscard]] Result<ListenerPtr> Listen(const ListenAddress& address,
@@ -112,7 +126,7 @@ class SimCluster::Machine final : public Network, public Scheduler {
   // Scheduler
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override;
   void SetTurn(std::function<bool()> turn) override { turn_ = std::move(turn); }
-  void RequestTurn() override {}  // each pass runs a turn
+  void RequestTurn() override { WakeAt(0); }
   void SetPollPause(uint32_t /*pause_us*/) override {}
 
  private:
@@ -121,6 +135,7 @@ class SimCluster::Machine final : public Network, public Scheduler {
   class SimConnecting;
   class SimTimer;
   [[nodiscard]] SimListener* ListenerAt(uint16_t port) const;
+  void WakeAt(int64_t at_us) { network_due_us_ = std::min(network_due_us_, at_us); }
   void FireTimers();
   void TryConnects();
   void Accept();
@@ -128,7 +143,10 @@ class SimCluster::Machine final : public Network, public Scheduler {
   SimCluster& cluster_;
   const size_t index_;
   uint64_t next_timer_ = 1;
+  int64_t network_due_us_ = 0;  // by the time of the cluster
+  int64_t timer_due_us_ = 0;    // by the machine's clock
   std::function<bool()> turn_;
+  std::vector<SimStream*> streams_;  // oldest first; nullptr: closed since the last Poll
   std::vector<SimTimer*> timers_;
   std::vector<SimConnecting*> connecting_;
   std::vector<SimListener*> listeners_;

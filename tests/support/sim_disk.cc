@@ -78,11 +78,25 @@ void SimDisk::Crash() {
     if (inode) inode->Crash(random_, inode->newest_write == newest, counts_);
 }
 
-void SimDisk::Replace() {
+SimDisk::Files SimDisk::Copy() const {
+  Files files;
+  for (const auto& [path, inode] : names_)
+    files[path] = inode ? std::optional(inode->live()) : std::nullopt;
+  return files;
+}
+
+void SimDisk::Replace(const Files& files) {
   CHECK(calls_.empty());
   names_.clear();
-  platter_names_.clear();
   changes_.clear();
+  for (const auto& [path, bytes] : files) {
+    InodePtr& inode = names_[path];
+    if (!bytes) continue;
+    inode = std::make_shared<SimInode>();
+    inode->Write(0, *bytes);
+    inode->EndSync(inode->BeginSync(), true);
+  }
+  platter_names_ = names_;
 }
 
 void SimDisk::FlipBit(const std::string& path, uint64_t bit) {

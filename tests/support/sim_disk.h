@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -44,8 +45,11 @@ class SimDisk final : public Disk {
   /// Turns the power off, too. Data that was not synced survives as a whole, in part, or not at
   /// all.
   void Crash();
-  /// Replaces the disk by an empty one. The process must have ended.
-  void Replace();
+  /// The names and bytes of all files as processes see them. A directory has no bytes.
+  using Files = std::map<std::string, std::optional<std::string>>;
+  [[nodiscard]] Files Copy() const;
+  /// Replaces the disk by one with these files, all synced. The process must have ended.
+  void Replace(const Files& files = {});
   /// Flips a bit of a file. The file must exist and have that bit.
   void FlipBit(const std::string& path, uint64_t bit);
 

@@ -1,0 +1,47 @@
+#include "redis_compat/server/assembly.h"
+
+#include <utility>
+
+#include "redis_compat/server/server_tls.h"
+#include "store/topology/vote_file.h"
+
+namespace cloakroom {
+
+Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, Server::Options&& options,
+                                                 const Registry& registry, Directory directory) {
+  const Settings& settings = options.config.settings();  // valid until the server is constructed
+  Disk& disk = *env.disk;
+  std::unique_ptr<Assembly> self(new Assembly);
+  self->shard_ = std::make_unique<Shard>(
+      env.clock, env.random,
+      Shard::Options{.databases = settings.databases, .backlog_bytes_max = 0});  // see Replication
+  Persistence::Options kept = settings.persistence;
+  kept.until = directory.until;
+  kept.first = std::move(directory.first);
+  self->persistence_ = std::make_unique<Persistence>(env.clock, env.random, env.scheduler, disk,
+                                                     *self->shard_, std::move(kept));
+  self->persistence_->SetClaim(std::move(directory.claim));
+  Network* to_primary = env.tls == nullptr ? &env.network : &env.tls->to_primary();
+  if (settings.cluster.enabled) {
+    TRY(self->cluster_,
+        ClusterNode::Start({env.clock, env.scheduler, env.network, disk, env.random, env.process},
+                           settings, directory.stamp));
+    to_primary = &self->cluster_->network();
+  } else if (const ClusterId id = VoteFile::FindCluster(disk, settings.persistence.directory);
+             id != kNoCluster) {
+    return Fail(
+        Code::kInvalid,
+        "{} has the data of a node of cluster {:016x}, and cluster-enabled is no. Set it to "
+        "yes, or remove topology.0 and topology.1 to serve this data without the cluster",
+        settings.persistence.directory, id);
+  }
+  self->replication_ = std::make_unique<Replication>(
+      Replication::Env{env.clock, env.random, env.scheduler, *to_primary, &disk}, *self->shard_,
+      self->persistence_.get(), Replication::Options{});
+  self->server_ = std::make_unique<Server>(env, std::move(options), registry, *self->shard_,
+                                           self->persistence_.get(), self->replication_.get(),
+                                           self->cluster_.get());
+  return self;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/command/registry.h"
+#include "redis_compat/server/server.h"
+#include "redis_compat/server/server_env.h"
+#include "store/base/result.h"
+#include "store/node/persistence.h"
+#include "store/node/replication.h"
+#include "store/node/shard.h"
+
+namespace cloakroom {
+
+/// A whole server with its shard, its files, its replication and its part in a cluster. The program
+/// and the simulation both make their servers here, each on its own kind of machine.
+class Assembly {
+ public:
+  /// What is known of the data directory before it is opened.
+  struct Directory {
+    RecoverUntil until{};
+    FirstState first{};
+    uint64_t stamp = 0;  // see ClusterMember::Options::directory_stamp
+    /// See Persistence::SetClaim.
+    std::function<Result<void>()> claim = [] { return Result<void>(); };
+  };
+
+  /// Makes all parts. A node of a cluster votes from now on. The caller starts server().
+  ///   env     must have a disk
+  ///   errors  those of ClusterNode::Start; kInvalid: the directory is that of a node of a cluster,
+  ///           and cluster-enabled is no
+  [[nodiscard]] static Result<std::unique_ptr<Assembly>> Make(const ServerEnv& env,
+                                                              Server::Options&& options,
+                                                              const Registry& registry,
+                                                              Directory directory);
+
+  [[nodiscard]] Server& server() { return *server_; }
+
+ private:
+  Assembly() = default;
+
+  // Each part uses those above it.
+  std::unique_ptr<Shard> shard_;
+  std::unique_ptr<Persistence> persistence_;
+  std::unique_ptr<ClusterNode> cluster_;  // nullptr: the server stands alone
+  std::unique_ptr<Replication> replication_;
+  std::unique_ptr<Server> server_;
+};
+
+}  // namespace cloakroom
