@@ -14,6 +14,8 @@ constexpr size_t kWaitingMax = size_t{4} << 20;  // with more waiting bytes, not
 constexpr size_t kStepBytes = size_t{64} << 10;  // between two readings of the clock
 constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
 constexpr TimeMs kRetrySoonMs = 20;  // before the next connection, if the last one has lasted
+// The longest pause of a replica that keeps ending connections itself, as with a full disk.
+constexpr TimeMs kBackOffMaxMs = 5000;
 
 }  // namespace
 
@@ -91,11 +93,12 @@ bool ReplicaLink::Step(int64_t slice_us) {
     if (stepped) continue;
     lost_ = stepped.error().message;
     last_end_ = session_->denied() ? End::kDenied : End::kBroken;
+    gives_up_ = !session_->denied() && session_->state() >= ReplicaSession::State::kWelcome;
   }
   // One message may be larger than the limit of waiting bytes.
   const bool has_room = !more || session_->waiting_bytes() <= kWaitingMax / 2;
   if (session_ != nullptr && !reading_ && !lost_ && has_room) ReadOn();
-  if (online()) {
+  if (online() && !gives_up_) {
     if (!was_online) Log(LogLevel::kNotice, "In step with the primary's records");
     if (target_.newest().sequence >= session_->primary_newest())
       caught_up_us_ = std::max(caught_up_us_, heard_us_ - session_->behind_ms() * 1000);
@@ -110,7 +113,11 @@ bool ReplicaLink::Step(int64_t slice_us) {
 }
 
 void ReplicaLink::Drop() {
-  fails_again_ = session_ == nullptr && lost_ == last_error_;
+  const bool gave_up = std::exchange(gives_up_, false);
+  const TimeMs lasted_ms = (env_.clock.MonotonicUs() - began_us_) / 1000;
+  if (lasted_ms >= kBackOffMaxMs) back_off_ms_ = 0;
+  fails_again_ = (session_ == nullptr || (gave_up && back_off_ms_ > 0)) && lost_ == last_error_;
+  if (gave_up) back_off_ms_ = std::clamp(2 * back_off_ms_, kRetrySoonMs, kBackOffMaxMs);
   last_error_ = *std::exchange(lost_, std::nullopt);
   if (session_ != nullptr) {
     if (online()) down_since_us_ = env_.clock.MonotonicUs();
@@ -124,8 +131,8 @@ void ReplicaLink::Drop() {
   out_.clear();
   const TimeMs defer_ms = std::exchange(defer_ms_, 0);
   if (found_redis_) return;
-  const TimeMs lasted_ms = (env_.clock.MonotonicUs() - began_us_) / 1000;
-  retry_timer_->Start(std::max({options_.retry_ms - lasted_ms, kRetrySoonMs, defer_ms}));
+  const TimeMs pause_ms = gave_up ? back_off_ms_ : kRetrySoonMs;
+  retry_timer_->Start(std::max({options_.retry_ms - lasted_ms, pause_ms, defer_ms}));
 }
 
 void ReplicaLink::Retry() {

@@ -107,6 +107,8 @@ class ReplicaLink final : public StreamEvents {
   std::unique_ptr<ReplicaSession> session_;
   std::string out_;
   std::optional<std::string> lost_;  // why the connection has ended; set until the turn handles it
+  bool gives_up_ = false;   // this node ends it, because it cannot take what the primary has sent
+  TimeMs back_off_ms_ = 0;  // the pause after that; it doubles each time
   TimeMs defer_ms_ = 0;
   Ack last_ack_;
   int64_t began_us_ = 0;  // when it began to connect
