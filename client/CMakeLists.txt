@@ -52,8 +52,8 @@ cloakroom_library(tools
 
 # CLI11 throws, so the program alone is built with exceptions.
 find_package(CLI11 REQUIRED)
-add_executable(cloakroom-cli main.cc cluster_command.cc cluster_link.cc cluster_local.cc cluster_moves.cc copy_command.cc
-                             ready_command.cc ring_command.cc)
+add_executable(cloakroom-cli main.cc cluster_command.cc cluster_link.cc cluster_local.cc cluster_moves.cc cluster_progress.cc
+                             copy_command.cc ready_command.cc ring_command.cc)
 target_compile_options(cloakroom-cli PRIVATE -fexceptions)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_tools cloakroom_uv
                                             CLI11::CLI11)

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdio>
 #include <optional>
 #include <string_view>
@@ -13,6 +14,7 @@
 #include "client/cluster_link.h"
 #include "client/cluster_local.h"
 #include "client/cluster_moves.h"
+#include "client/cluster_progress.h"
 #include "client/cluster_report.h"
 #include "client/cluster_secret.h"
 #include "store/base/host_name.h"
@@ -22,6 +24,8 @@ namespace cloakroom {
 namespace {
 
 constexpr int kClusterFailed = 1, kWrongClusterUsage = 2;
+// For what needs no agreement. It is longer than a command may hold a node up.
+constexpr std::chrono::seconds kAnswerTime{8};
 
 struct ClusterArguments {
   std::string node;
@@ -35,16 +39,22 @@ struct ClusterArguments {
   LocalClusterOptions local;
 };
 
+/// The node knows best what is to do: it may be joining, or have been removed.
+tl::unexpected<Error> NotInCluster(const Endpoint& endpoint, const ClusterReport& report) {
+  return Fail(Code::kUnavailable, "the node at {}:{} belongs to no cluster: {}", endpoint.host,
+              endpoint.port,
+              report.warnings.empty() ? "found one with cluster create" : report.warnings.front());
+}
+
 Result<std::string> Create(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
-  TRY_VOID(AskNode(link, {"CLUSTER", "CREATE"}));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "CREATE"}));
   TRY(const ClusterReport report, AskReport(link));
   return fmt::format("founded cluster {} with this node; cluster add adds others\n",
                      report.cluster);
 }
 
-Result<std::string> Status(Endpoint endpoint, bool json) {
-  endpoint.timeout = Endpoint().timeout;  // the answer needs no agreement
+Result<std::string> Status(const Endpoint& endpoint, bool json) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const std::string text, AskNode(link, {"CLUSTER", "STATUS"}));
   if (json) return text + "\n";
@@ -59,17 +69,13 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   TRY(Link member, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(member));
   const ClusterReport::Node* const self = report.Find(report.self);
-  if (report.cluster.empty() || self == nullptr)
-    return Fail(Code::kUnavailable,
-                "the node at {}:{} belongs to no cluster: found one with cluster create",
-                endpoint.host, endpoint.port);
+  if (report.cluster.empty() || self == nullptr) return NotInCluster(endpoint, report);
   Endpoint joins = endpoint;
   joins.host = split->host;
   joins.port = split->port;
   joins.socket.clear();
-  TRY(Link link, Link::Open(joins));
-  const Result<std::string> joined = AskNode(
-      link,
+  const Result<void> joined = AskPatiently(
+      joins,
       {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
   if (!joined) {
     const std::string& why = joined.error().message;
@@ -103,7 +109,7 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
     return Fail(Code::kUnavailable,
                 "{} is silent: start it again, or use cluster forget if it is gone for good",
                 NameOf(node));
-  TRY_VOID(AskNode(link, {"CLUSTER", "FORGET", node.id}));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FORGET", node.id}));
   TRY_VOID(AwaitMoves(endpoint));
   return fmt::format("{} is no longer in the cluster\n", NameOf(node));
 }
@@ -125,11 +131,9 @@ Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
 Result<std::string> Failover(const Endpoint& endpoint, const std::string& name) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
-  if (report.cluster.empty())
-    return Fail(Code::kUnavailable,
-                "this node belongs to no cluster: found one with cluster create");
+  if (report.cluster.empty()) return NotInCluster(endpoint, report);
   TRY(const ClusterReport::Node node, name.empty() ? BestReplica(report) : NodeNamed(report, name));
-  TRY_VOID(AskNode(link, {"CLUSTER", "FAILOVER", "TO", node.id}));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FAILOVER", "TO", node.id}));
   return fmt::format("{} is the primary\n", NameOf(node));
 }
 
@@ -158,7 +162,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
                   NameOf(node), NameOf(*self));
     }
   }
-  TRY_VOID(AskNode(link, {"CLUSTER", "RECOVER"}));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "RECOVER"}));
   std::string text = "a new cluster has begun with this node and its data\n";
   if (!silent.empty())
     text +=
@@ -184,7 +188,8 @@ bool ManagesCluster(const std::vector<std::string>& words) {
           std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
 }
 
-int RunClusterCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) {
+  endpoint.timeout = kAnswerTime;
   ClusterArguments arguments;
   CLI::App app(
       "Found, show and change the cluster of the node that -h and -p name.\n"
@@ -226,7 +231,11 @@ int RunClusterCommand(const Endpoint& endpoint, const std::vector<std::string>& 
   rebalance->add_flag("--stop", arguments.stops, "Stop all moves instead");
   CLI::App* const backup = app.add_subcommand(
       "backup", "Save a backup of each shard; cloakroom-server --merge-backup makes one of them");
-  backup->add_option("NAME", arguments.name, "The file's name in each backup-dir")->required();
+  backup
+      ->add_option(
+          "NAME", arguments.name,
+          "The file's name in each backup-dir; %Y %m %d %H %M %S and %F are the time in UTC")
+      ->required();
   CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
   set->add_option("--replicas", arguments.replicas, "How many replicas each shard has");
   set->add_option("--shards", arguments.shards,

@@ -15,6 +15,6 @@ namespace cloakroom {
 ///   endpoint  a node of the cluster
 ///   words     the command line from "cluster" on
 ///   returns   the exit code: 0, 1 if the command has failed, 2 if the arguments are wrong
-int RunClusterCommand(const Endpoint& endpoint, const std::vector<std::string>& words);
+int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words);
 
 }  // namespace cloakroom

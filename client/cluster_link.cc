@@ -1,5 +1,7 @@
 #include "client/cluster_link.h"
 
+#include <utility>
+
 namespace cloakroom {
 
 // The main port of a node may be one without TLS. Its cluster-client-port has TLS if any port has.
@@ -10,11 +12,15 @@ Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known) {
   return known;
 }
 
-Result<std::string> AskNode(Link& link, const std::vector<std::string>& words) {
-  TRY(const ReplyPtr reply, link.Call(words));
+Result<std::string> TextOf(Result<ReplyPtr> answered) {
+  TRY(const ReplyPtr reply, std::move(answered));
   std::string text(reply->str == nullptr ? "" : reply->str, reply->len);
   if (reply->type == REDIS_REPLY_ERROR) return Fail(Code::kVerbatim, "{}", text);
   return text;
+}
+
+Result<std::string> AskNode(Link& link, const std::vector<std::string>& words) {
+  return TextOf(link.Call(words));
 }
 
 Result<ClusterReport> AskReport(Link& link) {

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <cstdio>
@@ -21,10 +22,12 @@
 #include <fstream>
 #include <string_view>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "client/cluster_link.h"
 #include "client/cluster_moves.h"
+#include "client/cluster_progress.h"
 #include "client/cluster_report.h"
 #include "client/link.h"
 
@@ -36,6 +39,8 @@ namespace fs = std::filesystem;
 constexpr const char* kLocalHost = "127.0.0.1";
 constexpr const char* kLogName = "cloakroom.log";
 constexpr int kAwareClientsDistance = 1000;  // from port to cluster-client-port
+constexpr int kFormsMs = 15'000;  // what lasts longer while the cluster forms is worth a word
+constexpr int kCalmLooks = 4;
 
 /// The signals that this process waits for, instead of being interrupted by them.
 sigset_t AwaitedSignals() {
@@ -96,48 +101,70 @@ std::string LastLine(const std::string& path) {
   return last;
 }
 
+Endpoint LocalEndpoint(int port) {
+  return {.host = kLocalHost, .port = port, .timeout = std::chrono::milliseconds(kFormsMs)};
+}
+
+Result<ClusterReport> ReportAt(int port) {
+  TRY(Link link, Link::Open(LocalEndpoint(port)));
+  return AskReport(link);
+}
+
 /// Waits until there are as many shards as there are nodes for, and each has its slots.
 Result<void> AwaitShards(const LocalClusterOptions& options) {
-  Endpoint endpoint;
-  endpoint.port = options.port;
-  endpoint.timeout = {};
-  TRY(Link link, Link::Open(endpoint));
   const auto wanted = static_cast<size_t>(options.nodes / (1 + options.replicas));
   for (size_t shards = 0; shards < wanted;) {
-    TRY_VOID(AwaitMoves(endpoint));
-    TRY(const ClusterReport report, AskReport(link));
+    TRY_VOID(AwaitMoves(LocalEndpoint(options.port), kFormsMs));
+    TRY(const ClusterReport report, ReportAt(options.port));
     shards = report.shards.size();
+  }
+  return {};
+}
+
+/// Whether the node has heard all others, and knows all copies to be in step.
+bool IsWhole(const ClusterReport& report) {
+  return std::all_of(report.nodes.begin(), report.nodes.end(), [](const ClusterReport::Node& node) {
+    return node.silent_ms && (!node.shard || node.in_step);
+  });
+}
+
+/// Waits until what the nodes tell has stopped changing, so that the first `cluster status` warns
+/// of nothing that passes by itself. The directory of a larger cluster never gets whole.
+Result<void> AwaitCalm(const LocalClusterOptions& options) {
+  std::string before;
+  for (int calm = 0, looks = 0; calm < kCalmLooks && looks < kFormsMs / Progress::kLookEachMs;
+       ++looks) {
+    std::string told;
+    bool is_whole = true;
+    for (int i = 0; i < options.nodes; ++i) {
+      TRY(const ClusterReport report, ReportAt(options.port + i));
+      told += fmt::format("{} {}\n", report.version, fmt::join(report.warnings, " "));
+      is_whole = is_whole && IsWhole(report);
+    }
+    calm = is_whole && told == before ? calm + 1 : 0;
+    before = std::move(told);
+    poll(nullptr, 0, Progress::kLookEachMs);
   }
   return {};
 }
 
 /// Makes the nodes a cluster, unless they are one.
 Result<void> Found(const LocalClusterOptions& options) {
-  const auto ask = [](int port, const std::vector<std::string>& words) -> Result<std::string> {
-    Endpoint endpoint;
-    endpoint.port = port;
-    endpoint.timeout = {};  // Ctrl-C ends this process
-    TRY(Link link, Link::Open(endpoint));
-    return AskNode(link, words);
-  };
-  std::string first_link_port;
+  std::vector<std::string> meet;
   for (int i = 0; i < options.nodes; ++i) {
     const int port = options.port + i;
-    TRY(const std::string text, ask(port, {"CLUSTER", "STATUS"}));
-    TRY(const ClusterReport report, ReadClusterReport(text));
+    TRY(const ClusterReport report, ReportAt(port));
     if (i == 0) {
       const ClusterReport::Node* const self = report.Find(report.self);
-      first_link_port = std::to_string(self == nullptr ? 0 : self->link_port);
+      meet = {"CLUSTER", "MEET", kLocalHost, std::to_string(port),
+              std::to_string(self == nullptr ? 0 : self->link_port)};
     }
     if (!report.cluster.empty()) continue;
-    if (i == 0) {
-      TRY_VOID(ask(port, {"CLUSTER", "CREATE"}));
-    } else {
-      TRY_VOID(ask(port,
-                   {"CLUSTER", "MEET", kLocalHost, std::to_string(options.port), first_link_port}));
-    }
+    TRY_VOID(AskPatiently(LocalEndpoint(port),
+                          i == 0 ? std::vector<std::string>{"CLUSTER", "CREATE"} : meet, kFormsMs));
   }
-  return options.nodes >= 2 * (1 + options.replicas) ? AwaitShards(options) : Result<void>();
+  if (options.nodes >= 2 * (1 + options.replicas)) TRY_VOID(AwaitShards(options));
+  return AwaitCalm(options);
 }
 
 /// The children of this process: the servers, and for a moment the one that makes them a cluster.

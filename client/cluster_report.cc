@@ -139,6 +139,7 @@ std::string NameOf(const ClusterReport::Node& node) {
 
 std::string MovesText(const ClusterReport& report) {
   std::string text = fmt::format("{} slots left", report.slots_to_move);
+  if (report.moves_stopped) return text + ", but cluster rebalance --stop has stopped them";
   if (report.move_seconds_left == 0) return text;
   return text + fmt::format(", about {:.1f} MB at {:.1f} MB/s: {} s",
                             static_cast<double>(report.move_bytes_left) / 1e6,
@@ -173,9 +174,7 @@ std::string ClusterTables(const ClusterReport& report) {
     if (rows.size() > 1) text += "\n" + Table(rows);
   }
   if (report.slots_to_move > 0)
-    text +=
-        fmt::format("\nslots move to other shards: {}{}\n", MovesText(report),
-                    report.moves_stopped ? ", but cluster rebalance --stop has stopped them" : "");
+    text += fmt::format("\nslots move to other shards: {}\n", MovesText(report));
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
   return text;

@@ -1,8 +1,10 @@
 #include "client/link.h"
 
+#include <poll.h>
 #include <sys/time.h>
 
 #include <array>
+#include <cerrno>
 #include <cstring>
 #include <string_view>
 #include <utility>
@@ -68,10 +70,12 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
 Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
 
 Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
-  if (tls_ != nullptr) {
-    TRY_VOID(SendOverTls(words));
-    return NextOverTls();
-  }
+  TRY_VOID(Send(words));
+  return Next();
+}
+
+Result<void> Link::Send(std::span<const std::string> words) {
+  if (tls_ != nullptr) return SendOverTls(words);
   if (context_->err != 0) return Fail(Code::kUnavailable, "connection lost: {}", context_->errstr);
   std::vector<const char*> starts;
   std::vector<size_t> sizes;
@@ -83,13 +87,23 @@ Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
   }
   redisAppendCommandArgv(context_.get(), static_cast<int>(words.size()), starts.data(),
                          sizes.data());
-  return Next();
+  for (int is_sent = 0; is_sent == 0;)
+    if (redisBufferWrite(context_.get(), &is_sent) != REDIS_OK)
+      return Fail(Code::kUnavailable, "connection lost: {}", context_->errstr);
+  return {};
+}
+
+bool Link::HasReply(std::chrono::milliseconds patience) const {
+  pollfd file{.fd = context_->fd, .events = POLLIN, .revents = 0};
+  return poll(&file, 1, static_cast<int>(patience.count())) > 0;
 }
 
 Result<ReplyPtr> Link::Next() {
   if (tls_ != nullptr) return NextOverTls();
   void* reply = nullptr;
   if (redisGetReply(context_.get(), &reply) != REDIS_OK) {
+    if (context_->err == REDIS_ERR_IO && errno == EAGAIN)
+      return Fail(Code::kUnavailable, "connection lost: the server has not answered in time");
     const bool is_other = context_->err == REDIS_ERR_PROTOCOL;
     return Fail(Code::kUnavailable, "{}: {}",
                 is_other ? "the port is not one for clients" : "connection lost", context_->errstr);

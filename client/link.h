@@ -69,6 +69,12 @@ class Link {
   ///   errors  kUnavailable  the connection is broken, or there was no reply in time
   [[nodiscard]] Result<ReplyPtr> Call(std::span<const std::string> words);
 
+  /// The first half of Call. Next returns the reply.
+  [[nodiscard]] Result<void> Send(std::span<const std::string> words);
+  /// Waits up to `patience` for the reply to what Send has sent. True: it begins to arrive, or the
+  /// connection has ended.
+  [[nodiscard]] bool HasReply(std::chrono::milliseconds patience) const;
+
   /// Waits for another reply, such as a line of MONITOR.
   [[nodiscard]] Result<ReplyPtr> Next();
 

@@ -12,7 +12,6 @@ cloakroom_library(server
     clients.cc
     connection.cc
     copy_out_jobs.cc
-    dated_name.cc
     dump_saves.cc
     dump_transfers.cc
     failed_logins.cc

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/server/dated_name.h"
+#include "store/base/dated_name.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "redis_compat/server/backup_path.h"
-#include "redis_compat/server/dated_name.h"
+#include "store/base/dated_name.h"
 
 namespace cloakroom {
 

@@ -14,10 +14,11 @@ from on_disk import info, tool, wait_for
 class ClusterBackupTest(ShardsCase):
     def back_up(self, nodes: list[Node]) -> str:
         """Returns the path of one backup of all shards."""
-        printed = nodes[0].manage("backup", "nightly.img")
-        ports = re.findall(r"^shard \d+: nightly.img in the backup-dir of .*:(\d+)$", printed, re.M)
+        printed = nodes[0].manage("backup", "nightly-%F.img")
+        name = re.search(r"nightly-20\d\d-\d\d-\d\d.img", printed)[0]
+        ports = re.findall(rf"^shard \d+: {name} in the backup-dir of .*:(\d+)$", printed, re.M)
         self.assertEqual(len(ports), len(nodes[0].status()["shards"]), printed)
-        parts = [os.path.join(node.folder, "backups", "nightly.img")
+        parts = [os.path.join(node.folder, "backups", name)
                  for node in nodes if str(node.port) in ports]
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="cloakroom-backup-"))
         code, printed = tool(folder, *(word for part in parts for word in ("--merge-backup", part)),

@@ -123,6 +123,20 @@ class ToolTest(unittest.TestCase):
         self.assertIn("connect to another one", error)
         self.assertEqual(run("remove", "10.0.0.3:6379", port=node.port)[0], 2)
 
+    def test_it_says_what_it_waits_for_and_why_it_is_refused(self):
+        node = self.member(60000)
+        node.status["slots_to_move"] = 12
+        node.may_answer.clear()
+        self.addCleanup(node.may_answer.set)
+        with subprocess.Popen([CLI, "-p", str(node.port), "cluster", "forget", "10.0.0.2:6379"],
+                              stderr=subprocess.PIPE, text=True) as tool:
+            said = tool.stderr.readline() + tool.stderr.readline()
+            node.error = "it has the last copy"
+            node.may_answer.set()
+            self.assertIn("ERR it has the last copy", tool.stderr.read())
+        self.assertRegex(said, r"^waiting for .*FORGET.*: 12 slots left\nwarning: mind the gap\n")
+        self.assertEqual(tool.returncode, 1)
+
     def test_failover_chooses_a_replica_that_has_everything(self):
         node = self.member()
         for words in (["failover"], ["failover", "00000000000000B2"]):

@@ -9,6 +9,7 @@ import signal
 import socket
 import socketserver
 import sys
+import threading
 
 ID = "00000000000000a1000000000000000000000000"
 
@@ -40,12 +41,15 @@ class FakeNode(socketserver.ThreadingTCPServer):
         self.status = alone(self.port)
         self.error = None  # what it answers to each change
         self.asked = []
+        self.may_answer = threading.Event()  # a change
+        self.may_answer.set()
 
     def answer(self, words):
         if words == ["CLUSTER", "STATUS"]:
             text = json.dumps(self.status)
             return f"${len(text)}\r\n{text}\r\n".encode()
         self.note(" ".join(words))
+        self.may_answer.wait()
         if self.error:
             return f"-ERR {self.error}\r\n".encode()
         if words[:2] in (["CLUSTER", "CREATE"], ["CLUSTER", "MEET"]):

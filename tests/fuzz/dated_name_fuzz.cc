@@ -6,8 +6,8 @@
 #include <optional>
 #include <string_view>
 
-#include "redis_compat/server/dated_name.h"
 #include "store/base/check.h"
+#include "store/base/dated_name.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;

@@ -3,7 +3,6 @@ cloakroom_test(server_test
     backup_path_test.cc
     backup_rotation_test.cc
     client_pause_test.cc
-    dated_name_test.cc
     failed_logins_test.cc
     file_limit_test.cc
     forwarding_loss_test.cc

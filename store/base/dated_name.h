@@ -20,6 +20,9 @@ class DatedName {
   ///   errors  kInvalid  the pattern has an unknown conversion, or lacks a unit; the message says
   ///                     which
   [[nodiscard]] static Result<DatedName> Parse(std::string_view pattern);
+  /// Parses a pattern with any units or none, such as "daily-%d.img". It is only good for At.
+  ///   errors  kInvalid  the pattern has an unknown conversion
+  [[nodiscard]] static Result<DatedName> ParseAny(std::string_view pattern);
 
   /// The name for `time`, unix milliseconds.
   [[nodiscard]] std::string At(TimeMs time) const;

@@ -1,4 +1,4 @@
-#include "redis_compat/server/dated_name.h"
+#include "store/base/dated_name.h"
 
 #include <fmt/format.h>
 
@@ -42,13 +42,9 @@ TimeMs TimeFrom(const Fields& fields) {
 
 }  // namespace
 
-Result<DatedName> DatedName::Parse(std::string_view pattern) {
+Result<DatedName> DatedName::ParseAny(std::string_view pattern) {
   DatedName name;
-  std::string given;
-  const auto add = [&](char unit) {
-    name.parts_.push_back({unit, ""});
-    given += unit;
-  };
+  const auto add = [&name](char unit) { name.parts_.push_back({unit, ""}); };
   while (!pattern.empty()) {
     const size_t percent = std::min(pattern.find('%'), pattern.size());
     name.AddText(pattern.substr(0, percent));
@@ -67,10 +63,18 @@ Result<DatedName> DatedName::Parse(std::string_view pattern) {
     } else if (conversion.size() == 2 && kDateUnits.find(conversion[1]) != kDateUnits.npos) {
       add(conversion[1]);
     } else {
-      return Fail(Code::kInvalid, "'{}' is nothing that a name with KEEP can have, only {}",
+      return Fail(Code::kInvalid, "'{}' is nothing that a name with the date can have, only {}",
                   conversion, kTaken);
     }
   }
+  return name;
+}
+
+Result<DatedName> DatedName::Parse(std::string_view pattern) {
+  TRY(DatedName name, ParseAny(pattern));
+  std::string given;
+  for (const Part& part : name.parts_)
+    if (part.unit != 0) given += part.unit;
   if (given.empty())
     return Fail(Code::kInvalid, "KEEP needs a name with the date, such as nightly-%Y%m%d.img");
   const size_t smallest = kDateUnits.find_last_of(given);

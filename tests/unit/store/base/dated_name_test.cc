@@ -1,4 +1,4 @@
-#include "redis_compat/server/dated_name.h"
+#include "store/base/dated_name.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,6 +18,7 @@ TEST(DatedNameTest, NamesTellTheirTimeInUtc) {
   EXPECT_EQ(Name("nightly-%Y%m%d.img").At(kNow), "nightly-20261231.img");
   EXPECT_EQ(Name("%F").At(kNow), "2026-12-31");
   EXPECT_EQ(Name("100%%-%d.%m.%Y_%H-%M-%S").At(kNow), "100%-31.12.2026_01-00-05");
+  EXPECT_EQ(DatedName::ParseAny("daily-%d.img")->At(kNow), "daily-31.img");
 }
 
 TEST(DatedNameTest, WhatWasWrittenIsReadBack) {
