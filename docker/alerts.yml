@@ -14,7 +14,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not serve clients; /readyz says why"
+          summary: "{{ $labels.instance }} is not ready; /readyz says why"
       - alert: CloakroomLogFails
         expr: cloakroom_log_ok == 0
         labels: {severity: critical}
@@ -64,7 +64,12 @@ groups:
         annotations:
           summary: "The replica {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
       - alert: CloakroomReplicaLost
-        expr: cloakroom_connected_replicas < max_over_time(cloakroom_connected_replicas[1h])
+        # A primary that has handed its role over has lost nothing. A cluster moves replicas on
+        # purpose, and has CloakroomCopiesMissing.
+        expr: >
+          cloakroom_connected_replicas < max_over_time(cloakroom_connected_replicas[1h])
+          unless (cloakroom_is_replica == 1 and changes(cloakroom_is_replica[1h]) > 0)
+          unless cloakroom_cluster_nodes
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -97,3 +102,37 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Somebody uses replaced tokens of {{ $labels.namespace }}: a bug, or a theft"
+      - alert: CloakroomNoQuorum
+        expr: cloakroom_cluster_has_quorum == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears no majority of the voters"
+      - alert: CloakroomShardWithoutPrimary
+        expr: cloakroom_cluster_shards_without_primary > 0 unless cloakroom_cluster_has_quorum == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no primary of {{ $value }} shards"
+      - alert: CloakroomCopiesMissing
+        expr: >
+          cloakroom_cluster_copies_in_step < ignoring(shard) group_left cloakroom_cluster_copies_wanted
+          unless ignoring(shard) cloakroom_cluster_has_quorum == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has only {{ $value }} copies in step"
+      - alert: CloakroomNodeSilent
+        expr: cloakroom_cluster_silent_nodes > 0 unless cloakroom_cluster_has_quorum == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear {{ $value }} nodes; cluster status names them"
+      - alert: CloakroomMovesStuck
+        expr: >
+          cloakroom_cluster_slots_to_move > 0 and changes(cloakroom_cluster_slots_to_move[10m]) == 0
+          unless cloakroom_cluster_move_left_bytes < 0.99 * (cloakroom_cluster_move_left_bytes offset 10m)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} slots are to move, and do not; cluster status says why"

@@ -50,7 +50,7 @@ metadata: {name: cloakroom}
 spec:
   serviceName: cloakroom
   replicas: 4
-  podManagementPolicy: Parallel  # no node waits for another one
+  podManagementPolicy: Parallel  # a node is not ready alone, so none may wait for another one
   minReadySeconds: 10  # after a restart, until it can take over again
   selector: {matchLabels: {app: cloakroom}}
   template:
@@ -66,7 +66,7 @@ spec:
         runAsGroup: 10001
         fsGroup: 10001
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:  # the cluster takes each pod for a machine of its own
+      topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
@@ -78,11 +78,14 @@ spec:
           args: ["--requirepass", "$(REDISCLI_AUTH)", "--maxmemory", "1gb", "--cluster-enabled", "yes",
                  "--cluster-secret-file", "/secret/cluster",
                  "--cluster-announce-hostname", "$(POD_NAME).cloakroom",
+                 "--cluster-zone", "$(NODE_NAME)",  # copies and votes spread over the machines
                  "--cluster-join", "cloakroom-0.cloakroom:16379", "cloakroom-1.cloakroom:16379",
                  "cloakroom-2.cloakroom:16379"]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: REDISCLI_AUTH  # for cloakroom-cli, too
               valueFrom: {secretKeyRef: {name: cloakroom, key: password}}
           ports:
@@ -90,11 +93,11 @@ spec:
             - {name: aware, containerPort: 7379}
             - {name: nodes, containerPort: 16379}
             - {name: admin, containerPort: 9121}
-          startupProbe:  # a large state may load for half an hour
-            httpGet: {path: /readyz, port: admin}
+          startupProbe:  # not /readyz: a restart does not help a node that waits for others
+            httpGet: {path: /healthz, port: admin}
             periodSeconds: 2
             failureThreshold: 900
-          readinessProbe:
+          readinessProbe:  # a rollout stops the next node only when this one is in step
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 5
           livenessProbe:

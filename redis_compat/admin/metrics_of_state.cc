@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "redis_compat/admin/metrics_page.h"
+#include "redis_compat/command/cluster_control.h"
 #include "store/keyspace/idle_compressor.h"
 #include "store/sessions/session_space.h"
 
@@ -65,6 +66,12 @@ void AddReplicas(const ReplicationStatus& status, MetricsText& text) {
              status.replicas.size());
   text.Begin(kGauge, "replica_behind_records", "Records that a replica has not acknowledged yet.");
   for (const auto& [address, records] : behind) text.Add(records, {{"replica", address}});
+}
+
+/// Whether the server is a node of a cluster that has no primary to follow: a spare or a witness.
+bool HasNoCopy(const ClusterControl* cluster) {
+  return cluster != nullptr && (cluster->topology() == nullptr ||
+                                cluster->topology()->ShardWith(cluster->self()) == nullptr);
 }
 
 }  // namespace
@@ -147,9 +154,11 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
 
 void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
   const ReplicationStatus status = source.server.replication_status();
-  text.Gauge("is_replica", "1: a replica, 0: a primary.", status.is_replica ? 1 : 0);
+  const bool is_replica = status.is_replica && !HasNoCopy(source.server.cluster());
+  text.Gauge("is_replica", "1: a replica. 0: a primary, or a node of a cluster without a copy.",
+             is_replica ? 1 : 0);
   text.Gauge("newest_record", "Number of the newest record.", status.newest);
-  if (status.is_replica) {
+  if (is_replica) {
     const bool up = status.link == ReplicationStatus::Link::kConnected;
     text.Gauge("primary_link_up", "Whether this replica is connected to its primary.", up ? 1 : 0);
     if (status.lag_ms >= 0)

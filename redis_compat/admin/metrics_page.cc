@@ -114,6 +114,7 @@ std::string MetricsPage(const MetricsSource& source, std::string old) {
   }
   AddDiskMetrics(source, text);
   AddReplicationMetrics(source, text);
+  AddClusterMetrics(source, text);
   return text.Take();
 }
 

@@ -31,5 +31,6 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text);
 void AddSessionMetrics(const MetricsSource& source, MetricsText& text);
 void AddDiskMetrics(const MetricsSource& source, MetricsText& text);
 void AddReplicationMetrics(const MetricsSource& source, MetricsText& text);
+void AddClusterMetrics(const MetricsSource& source, MetricsText& text);
 
 }  // namespace cloakroom

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_health.h"
+
 namespace cloakroom {
 namespace {
 
@@ -29,6 +32,7 @@ std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
     return fmt::format("loading the data: {} of {} bytes", status.loaded_bytes, status.total_bytes);
   }
   if (dispatcher.busy()) return "a slow script is running, and other clients get BUSY";
+  if (ClusterControl* const cluster = server.cluster()) return cluster->Health().why_not_ready;
   return shard.following() ? WhyReplicaNotReady(server.replication_status(), shard) : std::string();
 }
 

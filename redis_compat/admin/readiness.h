@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-/// Why clients would not be served now. Empty: they would.
+/// Why clients would not be served now, or a node of a cluster is not in step. Empty: it is ready.
 [[nodiscard]] std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher);
 
 }  // namespace cloakroom

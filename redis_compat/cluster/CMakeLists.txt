@@ -1,3 +1,4 @@
 cloakroom_library(cluster_node
-  SOURCES cluster_jobs.cc cluster_node.cc cluster_node_requests.cc event_relay.cc primary_link.cc primary_relay.cc shard_links.cc
+  SOURCES admission.cc health_watch.cc
+          cluster_jobs.cc cluster_node.cc cluster_node_requests.cc event_relay.cc primary_link.cc primary_relay.cc shard_links.cc
   DEPS base cluster config env links logins node slots tls topology)

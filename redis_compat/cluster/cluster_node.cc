@@ -112,8 +112,11 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  if (links_) links_->Send(to, std::move(message));
                },
            .changed = [this] { TopologyChanged(); },
-           .detour = [this](ShardId shard,
-                            const PeerAddress& via) { shard_links_->SetDetour(shard, via); },
+           .detour =
+               [this](ShardId shard, const PeerAddress& via) {
+                 health_.NoteDetour(shard);
+                 shard_links_->SetDetour(shard, via);
+               },
            .heard = [this](const PeerAddress& /*from*/,
                            const NodeMessage& message) { TakeMessage(message); },
            .change =
@@ -145,6 +148,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
       ShardLinks::Events{.up = [this] { events_.link_is_up(); },
                          .changed = [this](ShardId shard) { with_new_primary_.push_back(shard); }});
   relay_ = std::make_unique<PrimaryRelay>(*links_);
+  admission_.Ask(seeds_);
   return links_->Start();
 }
 
@@ -157,7 +161,6 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
 
 Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool state_is_whole) {
   shard_ = &shard;
-  if (!seeds_.empty() && !member_->has_cluster()) TRY_VOID(CheckEmpty());
   if (is_witness_ && IsWorthKeeping(shard.keys(), shard.now()))
     return Fail(Code::kUnavailable,
                 "a witness keeps no data, and this node has some. Start it without "
@@ -179,10 +182,15 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
   moves_->SetBusy([this](const SlotSet& slots) { return logins_->IsUnderWay(slots); });
   member_->Begin(*copy_, state_is_whole);
   LearnSlots();
-  if (!seeds_.empty()) member_->Join(seeds_);
-  if (!member_->has_cluster() && seeds_.empty())
+  if (!seeds_.empty() && !member_->has_cluster() && !CheckEmpty()) {
+    admission_.StayOut();
+    Log(LogLevel::kWarning, "{}", admission_.WhyOutside(nullptr, self()));
+  } else if (!seeds_.empty()) {
+    member_->Join(seeds_);
+  } else if (!member_->has_cluster()) {
     Log(LogLevel::kNotice,
         "This node belongs to no cluster yet. `cloakroom-cli cluster create` founds one");
+  }
   return {};
 }
 
@@ -219,6 +227,7 @@ void ClusterNode::Accepted(NodeConnection connection) {
 void ClusterNode::TopologyChanged() {
   const Topology& newest = *member_->topology();
   links_->SetCluster(newest.cluster);
+  admission_.Learn(newest, self());
   shard_links_->Learn(newest, self());
   LearnSlots();
   if (std::exchange(voters_, newest.voters.size()) != newest.voters.size()) {
@@ -291,6 +300,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
     gives_up_from_us_ = now_us + kGiveUpAgainUs;
     member_->HandOver();
   }
+  if (now_us >= health_due_us_) static_cast<void>(Health());
   if (jobs_.Step(member_->topology())) events_.job_ended();
   if (member_->topology() != nullptr && events_.has_subscribers()) {
     event_relay_.Announce(*member_->topology(), self());
@@ -321,6 +331,25 @@ ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
   return heard;
 }
 
+ClusterHealth ClusterNode::Health() {
+  health_due_us_ = env_.clock.MonotonicUs() + HealthWatch::kLookMs * 1000;
+  ClusterHealth health;
+  if (topology() != nullptr)
+    health =
+        health_.Look({.topology = *topology(),
+                      .is_chosen = member_->topology() != nullptr,
+                      .self = self(),
+                      .is_new = admission_.is_new(),
+                      .serves = serves(),
+                      .life = member_->life(),
+                      .has_fresh_copy = has_fresh_copy_,
+                      .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },
+                      .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
+  if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
+    health.why_not_ready = std::move(why);
+  return health;
+}
+
 /// Notes a message that was refused because its sender is of another cluster. Perhaps one of the
 /// two was recovered from the other.
 void ClusterNode::NoteStranger(const PeerAddress& from, std::string_view message) {
@@ -342,6 +371,11 @@ bool ClusterNode::HasStranger() const {
 
 std::vector<std::string> ClusterNode::Warnings() const {
   std::vector<std::string> warnings;
+  if (std::string text = admission_.WhyOutside(topology(), self()); !text.empty())
+    warnings.push_back(std::move(text));
+  if (topology() == nullptr) return warnings;
+  if (std::string text = admission_.WhoHasAnotherSecret(*topology()); !text.empty())
+    warnings.push_back(std::move(text));
   if (HasStranger()) warnings.push_back(stranger_);
   return warnings;
 }

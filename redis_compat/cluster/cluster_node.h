@@ -10,8 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/cluster/admission.h"
 #include "redis_compat/cluster/cluster_jobs.h"
 #include "redis_compat/cluster/event_relay.h"
+#include "redis_compat/cluster/health_watch.h"
 #include "redis_compat/cluster/primary_relay.h"
 #include "redis_compat/cluster/shard_links.h"
 #include "redis_compat/command/cluster_control.h"
@@ -147,6 +149,7 @@ class ClusterNode final : public ClusterControl {
   }
   [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return member_->MayServeFor(busy_ms); }
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
+  [[nodiscard]] ClusterHealth Health() override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
   [[nodiscard]] Result<uint64_t> Create() override;
   [[nodiscard]] Result<uint64_t> Join(const PeerAddress& member) override;
@@ -193,6 +196,10 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<Timer> events_timer_;      // asks for a turn while there are subscribers
   std::list<StreamMultiplexerPtr> clients_;  // of other nodes, whose clients are forwarded
   std::vector<PeerAddress> seeds_;
+  Admission admission_{env_.clock,
+                       [this](const PeerAddress& to) { return links_->TroubleWith(to); }};
+  HealthWatch health_{env_.clock};
+  int64_t health_due_us_ = 0;  // when it is to look next
 
   Shard* shard_ = nullptr;  // nullptr: it is loading
   std::unique_ptr<ClusterCopy> copy_;

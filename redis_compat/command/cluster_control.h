@@ -17,6 +17,7 @@
 
 namespace cloakroom {
 
+struct ClusterHealth;
 class FarLogins;
 class UserChecks;
 
@@ -70,6 +71,9 @@ class ClusterControl {
     uint64_t epoch = 0;     // of that record, if the node is this one
   };
   [[nodiscard]] virtual Heard HeardOf(NodeId node) const = 0;
+
+  /// Whether this node is of use to clients now, and what the cluster lacks.
+  [[nodiscard]] virtual ClusterHealth Health() = 0;
 
   /// A connection to another node.
   struct Link {

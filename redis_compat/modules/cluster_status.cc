@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster.h"
 #include "redis_compat/modules/cluster_view.h"
 #include "store/base/format.h"
@@ -14,6 +15,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kFailoverVotersMin = 3;
+constexpr size_t kNamedUsersMax = 50;
 
 std::string JsonText(std::string_view text) {
   std::string json = "\"";
@@ -148,20 +150,34 @@ void WarnOfShards(const ClusterView& view, std::vector<std::string>& warnings) {
                  shard);
 }
 
-std::vector<std::string> Warnings(const ClusterView& view) {
-  std::vector<std::string> warnings;
-  if (view.topology().cluster == kNoCluster)
-    return {
-        "This node belongs to no cluster. `cluster create` founds one, and `cluster add` has it "
-        "join "
-        "one"};
-  if (view.topology().Find(view.control().self()) == nullptr)
-    warnings.emplace_back(
-        "This node was removed from the cluster. Start it with an empty directory to add it again");
-  for (std::string& text : view.control().Warnings()) warnings.push_back(std::move(text));
+void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
+  const std::string path = server.ConfigGet("aclfile").value_or("");
+  if (path.empty()) return;
+  const Result<AclUsers> changes = server.ReadUserFile();
+  if (changes && changes->empty()) return;
+  std::string& text = warnings.emplace_back("This node's ACL file " + path);
+  if (!changes) {  // the error may quote the file, which is not for everybody who may ask this
+    text += " cannot be loaded, so the node would not start again. `ACL LOAD` tells why";
+    return;
+  }
+  text += " differs from the cluster in the users";
+  size_t named = 0;
+  for (auto each = changes->begin(); each != changes->end() && named < kNamedUsersMax; ++each)
+    AppendFormat(text, "{} {}", named++ == 0 ? "" : ",", each->first);
+  if (named < changes->size()) AppendFormat(text, " and {} more", changes->size() - named);
+  text += ". `ACL LOAD` gives all nodes the users of the file, and `ACL SAVE` rewrites the file";
+}
+
+std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server) {
+  std::vector<std::string> warnings = view.control().Warnings();
+  // A node outside of the cluster is not talked to, so it would take all others for silent.
+  if (view.topology().cluster == kNoCluster ||
+      view.topology().Find(view.control().self()) == nullptr)
+    return warnings;
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);
   WarnOfShards(view, warnings);
+  WarnOfUserFile(server, warnings);
   return warnings;
 }
 
@@ -188,7 +204,8 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
         shard.transfer.to != kNoShard);
   }
   std::vector<std::string> warnings;
-  for (const std::string& warning : Warnings(view)) warnings.push_back(JsonText(warning));
+  for (const std::string& warning : Warnings(view, ctx.server))
+    warnings.push_back(JsonText(warning));
   std::string cluster = "null";
   if (topology.cluster != kNoCluster) {
     cluster.clear();

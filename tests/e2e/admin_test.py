@@ -8,6 +8,7 @@ import subprocess
 import unittest
 
 import servers
+from clusters import ClusterCase, Node
 from on_disk import wait_for
 from replicas import QUIET, ReplicaCase
 from resp import Connection
@@ -144,6 +145,36 @@ class Http(AdminCase):
             taken = other.getsockname()[1]
             with self.assertRaisesRegex(RuntimeError, f"listen on admin-port 127.0.0.1:{taken}: "):
                 servers.cloakroom(*QUIET, "--admin-port", taken).stop()
+
+
+class InACluster(AdminCase):
+    def test_nodes_are_ready_from_its_founding_until_they_are_cut_off(self) -> None:
+        first, replica, witness = nodes = [Node() for _ in range(3)]
+        ports = {node: servers.free_port() for node in nodes}
+        with servers.cloakroom(folder=first.folder) as server:
+            client = server.connect()
+            self.addCleanup(client.close)
+            client.call("SET", "older", "than the cluster")
+        for node in nodes:
+            self.addCleanup(ClusterCase.end, node)
+            node.start("--admin-port", ports[node],
+                       "--cluster-join", f"127.0.0.1:{first.link_port}",
+                       "--cluster-witness", "yes" if node is witness else "no")
+        self.assertRegex(str(self.get(ports[first], "/readyz")), "503.*has data of its own")
+        self.assertRegex(str(self.get(ports[replica], "/readyz")), "503.*waiting to join")
+
+        first.call("CLUSTER", "CREATE")
+        for node in nodes:
+            self.wait_metric(ports[node], "cloakroom_ready", 1)
+            self.assertEqual(node.insist("GET", "older"), b"than the cluster")
+        self.wait_metric(ports[witness], 'cloakroom_cluster_copies_in_step{shard="0"}', 2)
+        self.assertNotIn("cloakroom_primary_link_up", self.metrics(ports[witness]))
+
+        self.wait_metric(ports[witness], "cloakroom_cluster_voters", 3)
+        first.kill()
+        replica.kill()
+        wait_for(lambda: "cut off" in self.get(ports[witness], "/readyz")[1])
+        self.wait_metric(ports[witness], "cloakroom_cluster_has_quorum", 0)
 
 
 if __name__ == "__main__":

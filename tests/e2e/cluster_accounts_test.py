@@ -92,6 +92,10 @@ class ClusterAccountsTest(ShardsCase):
         late = self.log_in(nodes[1], "admin")
         wait_for(lambda: late.call("ACL", "LIST") == listed)
         self.assertEqual(late.call("SET", "a", 1), b"OK")
+        self.assertIn(b"users.acl differs from the cluster in the users admin, default, gone. ",
+                      late.call("CLUSTER", "STATUS"))
+        late.call("ACL", "SAVE")
+        self.assertNotIn(b"users.acl", late.call("CLUSTER", "STATUS"))
 
         # A node that reaches no other one is not open to all.
         for node in nodes:

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_health.h"
 
 namespace cloakroom {
 
@@ -24,6 +25,7 @@ class FakeClusterControl final : public ClusterControl {
     return found == heard.end() ? Heard{} : found->second;
   }
   [[nodiscard]] std::vector<std::string> Warnings() const override { return warnings; }
+  [[nodiscard]] ClusterHealth Health() override { return health; }
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override {
     for (const Link& link : links) visit(link);
   }
@@ -61,6 +63,7 @@ class FakeClusterControl final : public ClusterControl {
   bool has_copy = true;
   TimeMs lease_ms = 330;
   std::vector<std::string> warnings;
+  ClusterHealth health;
   std::map<NodeId, Heard> heard;
   std::vector<Link> links;
   std::vector<std::string> requests;

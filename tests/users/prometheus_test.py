@@ -11,6 +11,7 @@ import urllib.parse
 import urllib.request
 
 import servers
+from clusters import ClusterCase, Node
 from on_disk import wait_for
 
 DOCKER = servers.ROOT / "docker"
@@ -39,6 +40,18 @@ CAUSES = {
         'cloakroom_loop_turn_duration_seconds_bucket{le="0.01"}': "0+10x17 170x5"},
     "CloakroomRestarted": {"cloakroom_start_time_seconds": "100x15 900x5"},
     "CloakroomTokensReused": {'cloakroom_session_token_reuses_total{namespace="web"}': "0x17 1x5"},
+    "CloakroomNoQuorum": {"cloakroom_cluster_has_quorum": "1 0x20",
+                          "cloakroom_cluster_silent_nodes": "0 2x20",
+                          "cloakroom_cluster_shards_without_primary": "0 1x20",
+                          'cloakroom_cluster_copies_in_step{shard="0"}': "2 1x20",
+                          "cloakroom_cluster_copies_wanted": "2x20"},
+    "CloakroomShardWithoutPrimary": {"cloakroom_cluster_shards_without_primary": "0 1x20"},
+    "CloakroomCopiesMissing": {'cloakroom_cluster_copies_in_step{shard="0"}': "2x20",
+                               'cloakroom_cluster_copies_in_step{shard="1"}': "2 1x20",
+                               "cloakroom_cluster_copies_wanted": "2x20"},
+    "CloakroomNodeSilent": {"cloakroom_cluster_silent_nodes": "0 1x20"},
+    "CloakroomMovesStuck": {"cloakroom_cluster_slots_to_move": "0 500x20",
+                            "cloakroom_cluster_move_left_bytes": "0 9000+1x20"},
 }
 # Nothing is wrong with these: no alert may come.
 QUIET = {
@@ -54,6 +67,16 @@ QUIET = {
     'cloakroom_loop_turn_duration_seconds_bucket{le="0.01"}': "2+10x20",
     "cloakroom_start_time_seconds": "100x20",
     'cloakroom_session_token_reuses_total{namespace="web"}': "3x20",
+}
+# Nor with what an operator has asked for.
+PLANNED = {
+    "a failover": {"cloakroom_is_replica": "0x5 1x15", "cloakroom_connected_replicas": "1x5 0x15"},
+    "a replica goes to a new shard": {
+        "cloakroom_cluster_nodes": "3x5 4x15", "cloakroom_connected_replicas": "2x5 1x15",
+        'cloakroom_cluster_copies_in_step{shard="0"}': "3x5 2x15",
+        "cloakroom_cluster_copies_wanted": "2x20", "cloakroom_cluster_slots_to_move": "900-9x20"},
+    "a slow move": {"cloakroom_cluster_slots_to_move": "500x20",
+                    "cloakroom_cluster_move_left_bytes": "9000-100x20"},
 }
 
 
@@ -89,6 +112,9 @@ class Alerts(unittest.TestCase):
 
     def test_none_comes_while_all_is_well(self) -> None:
         self.check(None, QUIET)
+        for what, series in PLANNED.items():
+            with self.subTest(what):
+                self.check(None, series)
 
     def test_each_is_explained(self) -> None:
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
@@ -129,12 +155,16 @@ class Scrape(unittest.TestCase):
         wait_for(up)
 
     def test_it_knows_what_dashboard_and_alerts_ask_for(self) -> None:
-        admin = [servers.free_port(), servers.free_port()]
+        admin = [servers.free_port() for _ in range(3)]
         targets = [f"127.0.0.1:{port}" for port in admin]
         primary = self.enterContext(
             servers.cloakroom("--admin-port", admin[0], "--maxmemory", "1gb"))
         self.enterContext(servers.cloakroom("--admin-port", admin[1],
                                             "--replicaof", f"127.0.0.1 {primary.port}"))
+        node = Node()
+        self.addCleanup(ClusterCase.end, node)
+        node.start("--admin-port", admin[2])
+        node.call("CLUSTER", "CREATE")
         client = primary.connect()
         client.call("SESSION.CREATE", b'caf\xe9 "x"', "ana")
         client.call("SET", "k", "v")

@@ -1,0 +1,126 @@
+#include "redis_compat/cluster/health_watch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "store/cluster/shard_plan.h"
+
+namespace cloakroom {
+namespace {
+
+using Facts = HealthWatch::Facts;
+
+bool IsHeard(const Facts& facts, NodeId node) {
+  return node == facts.self || facts.silent_ms(node).value_or(INT64_MAX) <= HealthWatch::kSilentMs;
+}
+
+bool IsInStep(const Facts& facts, const TopologyShard& shard) {
+  // After a restart the topology still tells of the last process.
+  if (shard.primary == facts.self) return facts.has_fresh_copy;
+  return std::any_of(shard.copies.begin(), shard.copies.end(), [&facts](const ShardCopy& copy) {
+    return copy.node == facts.self && copy.in_step && copy.life == facts.life;
+  });
+}
+
+/// A shard with a copy on a silent node, or nullptr.
+const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
+  for (const TopologyShard& shard : facts.topology.shards)
+    for (const ShardCopy& copy : shard.copies)
+      if (!IsHeard(facts, copy.node)) return &shard;
+  return nullptr;
+}
+
+}  // namespace
+
+bool HealthWatch::IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) const {
+  return since_us && clock_.MonotonicUs() - *since_us < span_ms * 1000;
+}
+
+/// Whether clients get to the primary of a shard, if that is another node.
+bool HealthWatch::Reaches(const Facts& facts, const TopologyShard& shard) const {
+  if (shard.primary == kNoNode || !facts.has_link(shard.id)) return false;
+  const auto detour = detours_us_.find(shard.id);
+  return IsHeard(facts, shard.primary) ||
+         (detour != detours_us_.end() && IsWithin(detour->second, kSilentMs));
+}
+
+ClusterHealth HealthWatch::Look(const Facts& facts) {
+  const Topology& topology = facts.topology;
+  ClusterHealth health;
+  for (const TopologyNode& node : topology.nodes) {
+    if (!IsHeard(facts, node.id))
+      ++health.silent_nodes;
+    else if (HasNode(topology.voters, node.id))
+      ++health.voters_heard;
+  }
+  health.has_quorum = facts.serves || 2 * health.voters_heard > topology.voters.size();
+  health.copies_wanted = ShardRules::Of(topology).copies();
+  std::set<ShardId> with_slots;
+  for (const SlotRange& range : topology.slots) with_slots.insert(range.shard);
+  for (const TopologyShard& shard : topology.shards) {
+    if (!with_slots.contains(shard.id)) continue;
+    ClusterHealth::Shard& its = health.shards.emplace_back();
+    its.id = shard.id;
+    // A primary that is heard has no lease if the voters are gone.
+    its.is_served =
+        shard.primary == facts.self ? facts.serves : health.has_quorum && Reaches(facts, shard);
+    for (const ShardCopy& copy : shard.copies)
+      if (copy.in_step && IsHeard(facts, copy.node)) ++its.copies_in_step;
+  }
+  health.why_not_ready = WhyNoAnswers(facts, health);
+  const TopologyNode* const self = topology.Find(facts.self);
+  if (self == nullptr || !facts.is_chosen) return health;
+  std::string why = WhyNotInPlace(facts, *self);
+  if (!health.why_not_ready.empty()) return health;
+  was_in_place_ = was_in_place_ || why.empty();
+  health.why_not_ready = std::move(why);
+  return health;
+}
+
+/// One shard is enough. Otherwise the death of a shard would take all nodes out of service.
+std::string HealthWatch::WhyNoAnswers(const Facts& facts, const ClusterHealth& health) {
+  if (!facts.is_chosen) return "this node has not reached a majority of the voters since its start";
+  if (std::any_of(health.shards.begin(), health.shards.end(),
+                  [](const ClusterHealth::Shard& shard) { return shard.is_served; }))
+    answered_us_ = clock_.MonotonicUs();
+  if (IsWithin(answered_us_, kFailoverMs)) return {};
+  if (health.has_quorum) return "this node reaches no primary";
+  return fmt::format("this node is cut off: it hears {} of {} voters", health.voters_heard,
+                     facts.topology.voters.size());
+}
+
+/// Why the cluster cannot yet count on this node as it did on the one before it.
+std::string HealthWatch::WhyNotInPlace(const Facts& facts, const TopologyNode& self) {
+  const Topology& topology = facts.topology;
+  if (!member_us_) member_us_ = clock_.MonotonicUs();
+  if (self.leaves) return {};
+  const bool keeps_data = !self.witness && !self.delayed;  // a delayed copy is never in step
+  const TopologyShard* const own = topology.ShardWith(self.id);
+  if (keeps_data && own != nullptr) {
+    if (!IsInStep(facts, *own) || (!was_in_place_ && !facts.has_fresh_copy))
+      return fmt::format("this node's copy of shard {} is not in step", own->id);
+  } else if (keeps_data && self.shard != kNoShard) {
+    return fmt::format("this node is to get a copy of shard {}", self.shard);
+  }
+  if (was_in_place_) return {};
+
+  // A node that has returned empty has never heard its predecessor.
+  const bool may_replace = facts.is_new && IsWithin(member_us_, kReplacedMs);
+  if (keeps_data && own == nullptr) {
+    const TopologyShard* const lacking = may_replace ? ShardWithSilentCopy(facts) : nullptr;
+    if (lacking != nullptr || !unplaced_us_) unplaced_us_ = clock_.MonotonicUs();
+    if (lacking != nullptr)
+      return fmt::format("this node may have to replace a silent copy of shard {}", lacking->id);
+    if (IsWithin(unplaced_us_, kPlacedMs))
+      return "it is not decided yet whether this node gets a copy";
+  }
+  const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),
+                                    [&facts](NodeId voter) { return IsHeard(facts, voter); });
+  if (may_replace && !all_vote && !HasNode(topology.voters, self.id))
+    return "this node may have to replace a silent voter";
+  return {};
+}
+
+}  // namespace cloakroom

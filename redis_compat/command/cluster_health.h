@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "store/topology/topology.h"
+
+namespace cloakroom {
+
+/// The state of a node and its cluster, as that node sees it.
+struct ClusterHealth {
+  struct Shard {
+    ShardId id = kNoShard;
+    bool is_served = false;     // it has a primary that clients of this node get to
+    size_t copies_in_step = 0;  // with the primary's own, and without those of silent nodes
+  };
+
+  /// Why clients should go to other nodes, or a rollout should wait. Empty: the node is ready.
+  std::string why_not_ready;
+  size_t silent_nodes = 0;
+  size_t voters_heard = 0;  // with this node, if it votes
+  bool has_quorum = false;
+  size_t copies_wanted = 0;   // of each shard
+  std::vector<Shard> shards;  // those that have slots
+};
+
+}  // namespace cloakroom
