@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "store/base/result.h"
 #include "store/base/time.h"
@@ -24,6 +25,11 @@ class ClusterJobs {
     TimeMs patience_ms = 10'000;
     /// Why it may not have ended in time. Empty: that is not known.
     std::function<std::string()> trouble = [] { return std::string(); };
+    /// The job also ends if it has had trouble for so long without a break.
+    std::optional<TimeMs> trouble_ms{};
+    /// Nothing is changed until this has succeeded. If it fails, so does the job. No value: it is
+    /// not known yet.
+    std::function<std::optional<Result<void>>()> check{};
   };
 
   explicit ClusterJobs(Clock& clock) : clock_(clock) {}
@@ -41,9 +47,12 @@ class ClusterJobs {
   struct Entry {
     uint64_t number;
     Job job;
-    int64_t until_us;
+    int64_t began_us;
+    int64_t untroubled_us;  // when it had no trouble last
     std::optional<Result<void>> outcome;
   };
+  [[nodiscard]] std::optional<Result<void>> Look(Entry& entry, const Topology* newest);
+
   Clock& clock_;
   std::deque<Entry> jobs_;
   uint64_t last_ = 0;

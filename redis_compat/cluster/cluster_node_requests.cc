@@ -18,7 +18,7 @@ namespace {
 
 constexpr TimeMs kRemoveMs = 60'000;
 constexpr TimeMs kMoveMs = 24 * 3'600'000;  // slots may have to move first
-constexpr TimeMs kLostMs = 2000;            // a node that is silent for longer is not there
+constexpr TimeMs kAwayMs = 2000;            // a node that is silent for longer is not there
 
 }  // namespace
 
@@ -93,7 +93,7 @@ Result<void> ClusterNode::CheckVoters() const {
 /// waited for it.
 bool ClusterNode::IsThere(NodeId node) const {
   const TimeMs up_ms = (env_.clock.MonotonicUs() - started_us_) / 1000;
-  return node == self() || member_->SilentMs(node).value_or(up_ms) < kLostMs;
+  return node == self() || member_->SilentMs(node).value_or(up_ms) < kAwayMs;
 }
 
 Result<uint64_t> ClusterNode::Remove(NodeId node) {
@@ -120,10 +120,10 @@ Result<uint64_t> ClusterNode::Remove(NodeId node) {
 /// Refuses to give up a cluster that can go on.
 Result<void> ClusterNode::CheckLost() const {
   const TimeMs up_ms = (env_.clock.MonotonicUs() - started_us_) / 1000;
-  if (up_ms < kLostMs)
+  if (up_ms < kAwayMs)
     return Fail(Code::kUnavailable,
                 "this node has just started: whether the cluster is lost will be known in {} ms",
-                kLostMs - up_ms);
+                kAwayMs - up_ms);
   const Topology* const newest = member_->newest_heard();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->ShardWith(self());
   if (shard == nullptr) return {};

@@ -7,7 +7,9 @@
 #include "store/base/log.h"
 #include "store/cluster/cluster_member.h"
 #include "store/cluster/membership.h"
+#include "store/cluster/placement.h"
 #include "store/cluster/shard_plan.h"
+#include "store/cluster/votes.h"
 
 namespace cloakroom {
 namespace {
@@ -16,10 +18,6 @@ constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a copy that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
-constexpr TimeMs kJoinsMs = 2000;    // nodes that are started together join within that time
-constexpr size_t kCopiesWanted = 3;  // if there are nodes for no further shard
-constexpr size_t kVotersWanted = 3;
-constexpr size_t kVotersOfMany = 5;  // in a cluster of several shards
 
 /// The entry of a shard, or nullptr.
 TopologyShard* ShardIn(Topology& topology, ShardId id) {
@@ -44,6 +42,7 @@ void ClusterMember::Tick() {
   if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) host_->Wake();
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
+  if (newest != nullptr) attendance_.Learn(*newest);
   if (newest != nullptr && !proposing_) {
     Topology next = *newest;
     bool changes = HasNode(next.voters, node()) && succession_->Step(next);
@@ -96,58 +95,34 @@ bool ClusterMember::ChangeCopies(Topology& next) {
     return false;
   }
   if (leaving_ == Leaving::kProposed) return false;
-  if (leaving_ == Leaving::kWaits) return Leave(*shard);
+  if (leaving_ == Leaving::kWaits) return Leave(next, *shard);
+  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
+  const std::vector<NodeId> released = ReleasedCopies(next, *shard, silent_ms);
+  const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
+  const bool wishes = (hands_over_ || HasNode(released, node())) && !HeirsOf(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
-  if (IsAskedToLeave(next, *shard) && now_us >= leaving_until_us_) {
+  if ((is_asked || wishes) && now_us >= leaving_until_us_) {
     Log(LogLevel::kNotice, "Commands wait until a copy has everything and can take over");
     leaving_ = Leaving::kWaits;
     leaving_until_us_ = now_us + kHandOverMs * 1000;
-    return Leave(*shard);
+    return Leave(next, *shard);
   }
-  std::vector<NodeId> leaving, delayed;
-  for (const TopologyNode& node : next.nodes) {
-    if (node.leaves || IsMeantForAnother(node)) leaving.push_back(node.id);
-    if (node.delayed) delayed.push_back(node.id);
-  }
-  const bool added = AddCopy(next, *shard, CopiesWanted(next), newest,
-                             [this](NodeId node) { return SilentMs(node); });
-  return copies_->Change(next.version + 1, *shard, leaving, delayed) || added;
-}
-
-/// How many copies the shard takes. A node that will soon belong to a new shard would be filled in
-/// vain. In a cluster of several shards, a node that has just joined may be the first of such
-/// nodes.
-size_t ClusterMember::CopiesWanted(const Topology& next) {
-  const int64_t now_us = env_.clock.BootUs();
-  if (std::exchange(nodes_, next.nodes.size()) < next.nodes.size()) joined_us_ = now_us;
-  const bool expects_more = next.shards.size() > 1 && now_us - joined_us_ < kJoinsMs * 1000;
-  const auto silent_ms = [this](NodeId id) { return id == node() ? 0 : SilentMs(id); };
-  const size_t needed = ShardRules::Of(next).copies();
-  if (expects_more || HasNodesForAnotherShard(next, silent_ms)) return needed;
-  return std::max(kCopiesWanted, needed + 1);
-}
-
-/// Whether a node is to have a copy of another shard than this node's.
-bool ClusterMember::IsMeantForAnother(const TopologyNode& node) const {
-  return node.shard != kNoShard && node.shard != shard_;
-}
-
-bool ClusterMember::IsAskedToLeave(const Topology& next, const TopologyShard& shard) const {
-  const TopologyNode* const self = next.Find(node());
-  const bool others =
-      std::any_of(shard.copies.begin(), shard.copies.end(),
-                  [this](const ShardCopy& copy) { return copy.in_step && copy.node != node(); });
-  const bool wanted = shard.wanted != kNoNode && shard.wanted != node();
-  const bool leaves = self != nullptr && (self->leaves || IsMeantForAnother(*self));
-  return wanted || (others && (hands_over_ || leaves));
+  const bool added = AddCopies(next, *shard, newest, silent_ms);
+  std::vector<NodeId> delayed;
+  for (const ShardCopy& copy : shard->copies)
+    if (next.Find(copy.node)->delayed) delayed.push_back(copy.node);
+  return copies_->Change(next.version + 1, *shard, released, delayed) || added;
 }
 
 /// Begins the next epoch if a copy has everything. If that takes too long, this node goes on.
-bool ClusterMember::Leave(TopologyShard& shard) {
-  if (host_->HasAnswered() && copies_->Has(shard.wanted, host_->newest().sequence)) {
+bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
+  const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
+  for (const NodeId heir : is_asked ? std::vector{shard.wanted} : HeirsOf(next, shard)) {
+    if (!host_->HasAnswered() || !copies_->Has(heir, host_->newest().sequence)) continue;
     ++shard.epoch;
     shard.primary = kNoNode;
     shard.run = 0;
+    shard.wanted = heir;
     leaving_ = Leaving::kProposed;
     return true;
   }
@@ -171,14 +146,19 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   const bool joins = !is_member && !was_member_ && joins_ && may_vote;
   if (is_member) self.leaves = next.Find(self.id)->leaves;
   const bool entered = (is_member || joins) && EnterNode(next, self);
-  const auto silent_ms = [this](NodeId id) -> std::optional<TimeMs> {
-    return id == node() ? 0 : SilentMs(id);
-  };
-  const bool decides = next.Find(self.id) != nullptr && DecidesForAll(next, self.id, silent_ms);
-  const bool planned = decides && PlanShards(next, silent_ms);
-  const size_t voters = next.shards.size() > 1 ? kVotersOfMany : kVotersWanted;
-  const bool mended = MendVoters(next, self.id, voters, silent_ms);
-  return entered || planned || mended;
+  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
+  plan_.expects_more = attendance_.expects_more();
+  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, silent_ms)) {
+    const bool places = led_epoch_ != 0 && !AllKnowPlacement(next);
+    return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
+  }
+  const bool planned = PlanShards(next, silent_ms, plan_);
+  const bool removed = RemoveLeftNodes(next);
+  return MendVoters(next, self.id, silent_ms) || entered || planned || removed;
+}
+
+std::optional<TimeMs> ClusterMember::AbsentMs(NodeId id) const {
+  return id == node() ? 0 : attendance_.SilentMs(id, SilentMs(id));
 }
 
 }  // namespace cloakroom

@@ -11,12 +11,14 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/attendance.h"
 #include "store/cluster/copies_in_step.h"
 #include "store/cluster/detour_finder.h"
 #include "store/cluster/lease.h"
 #include "store/cluster/lease_voter.h"
 #include "store/cluster/shard_host.h"
 #include "store/cluster/shard_message.h"
+#include "store/cluster/shard_plan.h"
 #include "store/cluster/succession.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
@@ -81,6 +83,8 @@ class ClusterMember {
   [[nodiscard]] const Topology* newest_heard() const { return register_->newest_heard(); }
   /// For how long nothing was heard of a node. No value: it was never heard.
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
+  /// The silence by which nodes are placed: see Attendance::SilentMs. That of this node is 0.
+  [[nodiscard]] std::optional<TimeMs> AbsentMs(NodeId node) const;
 
   /// Has Events::change called soon.
   void Consider() { tick_->Start(0); }
@@ -183,10 +187,7 @@ class ClusterMember {
   [[nodiscard]] bool IsCalm();
   void Propose(Topology next);
   [[nodiscard]] bool ChangeCopies(Topology& next);
-  [[nodiscard]] size_t CopiesWanted(const Topology& next);
-  [[nodiscard]] bool IsMeantForAnother(const TopologyNode& node) const;
-  [[nodiscard]] bool IsAskedToLeave(const Topology& next, const TopologyShard& shard) const;
-  [[nodiscard]] bool Leave(TopologyShard& shard);
+  [[nodiscard]] bool Leave(const Topology& next, TopologyShard& shard);
   [[nodiscard]] bool ChangeMembers(Topology& next);
 
   const Env env_;
@@ -208,8 +209,8 @@ class ClusterMember {
   bool proposing_ = false;
   bool was_member_ = false;  // this node has been in the topology
   bool joins_ = false;       // it shall be
-  size_t nodes_ = 0;         // how many the topology had when CopiesWanted looked last
-  int64_t joined_us_ = 0;    // when that number has risen last
+  Attendance attendance_{env_.clock};
+  PlanState plan_;
 
   // This node's copy.
   ShardId shard_ = kNoShard;

@@ -1,18 +1,19 @@
 #include "store/cluster/shard_plan.h"
 
 #include <algorithm>
-#include <set>
+#include <optional>
 #include <string>
+#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "store/base/log.h"
 #include "store/base/number.h"
+#include "store/cluster/placement.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kAliveMs = 3000;
-constexpr TimeMs kLostMs = 60'000;
 /// How many shards the cluster has had. Each id is used once.
 constexpr std::string_view kMadeSetting = "shards-made";
 
@@ -24,210 +25,150 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
   return static_cast<size_t>(number);
 }
 
-/// Whether the node can have a copy that counts.
-bool Serves(const TopologyNode& node) { return !node.witness && !node.leaves && !node.delayed; }
-
 /// Whether a node could not read a topology with several shards.
 bool HasOldNode(const Topology& topology) {
   return std::any_of(topology.nodes.begin(), topology.nodes.end(),
                      [](const TopologyNode& node) { return node.build < 1; });
 }
 
-/// Decides about the shards of one topology.
-class Planner {
- public:
-  Planner(Topology& next, SilenceOf silent_ms)
-      : next_(next), silent_ms_(silent_ms), rules_(ShardRules::Of(next)) {}
+size_t Staying(const Topology& topology) {
+  return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
+}
 
-  bool Plan() {
-    if (HasOldNode(next_)) return false;
-    return RemoveEmpty() || Reprieve() || Shrink() || Found() || Grow() || LendReplica();
-  }
+/// Whether the rules allow one shard more than those that stay, and enough nodes are alive for it.
+bool HasNodesForAnother(const Topology& topology, SilenceOf silent_ms) {
+  const ShardRules rules = ShardRules::Of(topology);
+  const size_t shards = Staying(topology);
+  if (HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max)) return false;
+  const auto nodes = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
+    return Serves(node) && IsAlive(silent_ms(node.id));
+  });
+  return static_cast<size_t>(nodes) >= (shards + 1) * rules.copies();
+}
 
- private:
-  [[nodiscard]] bool IsHeard(NodeId node, TimeMs within_ms) const {
-    return silent_ms_(node).value_or(INT64_MAX) < within_ms;
-  }
-  [[nodiscard]] size_t Staying() const {
-    return static_cast<size_t>(std::count_if(next_.shards.begin(), next_.shards.end(),
-                                             [](const auto& shard) { return !shard.leaves; }));
-  }
-  /// The nodes of a shard that stay and are not lost.
-  [[nodiscard]] std::vector<const TopologyNode*> NodesOf(const TopologyShard& shard) const {
-    std::vector<const TopologyNode*> nodes;
-    for (const ShardCopy& copy : shard.copies) {
-      const TopologyNode* const node = next_.Find(copy.node);
-      const bool is_meant = node->shard == kNoShard || node->shard == shard.id;
-      if (Serves(*node) && is_meant && IsHeard(node->id, kLostMs)) nodes.push_back(node);
-    }
-    return nodes;
-  }
+/// How many copies of a shard are on nodes that stay there and are not lost.
+size_t NodesOf(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms) {
+  return static_cast<size_t>(std::ranges::count_if(shard.copies, [&](const ShardCopy& copy) {
+    const TopologyNode& node = *topology.Find(copy.node);
+    const bool is_meant = node.shard == kNoShard || node.shard == shard.id;
+    return Serves(node) && is_meant && !IsLost(silent_ms(node.id));
+  }));
+}
 
-  /// Whether a shard has slots, or is about to get some.
-  [[nodiscard]] bool IsUsed(ShardId id) const {
-    return std::any_of(next_.slots.begin(), next_.slots.end(),
-                       [id](const SlotRange& range) { return range.shard == id; }) ||
-           std::any_of(next_.shards.begin(), next_.shards.end(),
-                       [id](const TopologyShard& other) { return other.transfer.to == id; });
-  }
+/// Whether a shard has slots, or is about to get some.
+bool IsUsed(const Topology& topology, ShardId shard) {
+  return HasSlots(topology, shard) ||
+         std::ranges::any_of(topology.shards,
+                             [shard](const auto& other) { return other.transfer.to == shard; });
+}
 
-  /// Removes a shard that has handed over all its slots.
-  bool RemoveEmpty() {
-    for (const TopologyShard& shard : next_.shards) {
-      const ShardId id = shard.id;
-      if (!shard.leaves || IsUsed(id)) continue;
-      for (TopologyNode& node : next_.nodes)
-        if (node.shard == id) node.shard = kNoShard;
-      Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", id);
-      std::erase_if(next_.shards, [id](const TopologyShard& each) { return each.id == id; });
-      return true;
-    }
-    return false;
+/// Has a shard without slots leave that would wait in vain for a primary.
+bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
+  for (TopologyShard& shard : next.shards) {
+    if (shard.leaves || shard.primary != kNoNode || HasSlots(next, shard.id)) continue;
+    const bool is_vain = std::ranges::any_of(shard.copies, [&](const ShardCopy& copy) {
+      const std::optional<TimeMs> silent = silent_ms(copy.node);
+      if (next.Find(copy.node)->leaves) return !IsAlive(silent);
+      return shard.epoch == FirstEpochOf(shard.id) && IsLost(silent);  // it never had one
+    });
+    if (is_vain) return shard.leaves = true;
   }
+  return false;
+}
 
-  /// Lets a leaving shard stay if no other can take its slots. An empty shard gets slots only with
-  /// all its copies, and it may be waiting for the nodes of the leaving one. The empty shards
-  /// leave.
-  bool Reprieve() {
-    const bool is_stuck =
-        std::none_of(next_.shards.begin(), next_.shards.end(), [this](const TopologyShard& shard) {
-          return !shard.leaves && (IsUsed(shard.id) || NodesOf(shard).size() >= rules_.copies());
-        });
-    if (!is_stuck || Staying() == next_.shards.size()) return false;
-    for (TopologyShard& shard : next_.shards) shard.leaves = !IsUsed(shard.id);
-    Log(LogLevel::kNotice, "The shards without slots lack nodes: they leave, and the others stay");
-    return true;
+/// Lets a leaving shard stay if nodes have come for it, or if no other can take its slots. An empty
+/// shard gets slots only with all its copies, and it may be waiting for the nodes of the leaving
+/// one. Then the empty shards leave.
+bool Reprieve(Topology& next, SilenceOf silent_ms) {
+  if (Staying(next) == next.shards.size()) return false;
+  if (AllKnowPlacement(next) && HasNodesForAnother(next, silent_ms))
+    for (TopologyShard& shard : next.shards)
+      if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
+  const size_t copies = ShardRules::Of(next).copies();
+  const bool is_stuck = std::ranges::none_of(next.shards, [&](const TopologyShard& shard) {
+    return !shard.leaves && (IsUsed(next, shard.id) || NodesOf(next, shard, silent_ms) >= copies);
+  });
+  if (!is_stuck) return false;
+  for (TopologyShard& shard : next.shards) shard.leaves = !HasSlots(next, shard.id);
+  return true;
+}
+
+/// Has shards leave until there are enough nodes for the others.
+bool Shrink(Topology& next, SilenceOf silent_ms) {
+  const ShardRules rules = ShardRules::Of(next);
+  // A death alone ends no shard. But a node that leaves cannot wait for a lost one to replace it.
+  const bool is_asked = std::ranges::any_of(next.nodes, [&next](const TopologyNode& node) {
+    return node.leaves && !node.delayed && next.ShardWith(node.id) != nullptr;
+  });
+  const auto nodes = std::ranges::count_if(next.nodes, [&](const TopologyNode& node) {
+    if (!Serves(node)) return false;
+    return !IsLost(silent_ms(node.id)) || (!is_asked && next.ShardWith(node.id) != nullptr);
+  });
+  size_t allowed = std::max<size_t>(static_cast<size_t>(nodes) / rules.copies(), 1);
+  if (rules.shards_max != 0) allowed = std::min(allowed, rules.shards_max);
+  const size_t staying = Staying(next);
+  for (size_t left = staying; left > allowed; --left) {
+    const auto takers = std::ranges::count_if(
+        next.shards, [](const TopologyShard& shard) { return !shard.leaves && shard.weight > 0; });
+    const auto rank_of = [&](const TopologyShard& shard) {
+      const bool is_last_taker = takers == 1 && shard.weight > 0;
+      const bool is_dead = shard.primary == kNoNode && HasSlots(next, shard.id) &&
+                           std::ranges::all_of(shard.copies, [&](const ShardCopy& copy) {
+                             return IsSilent(silent_ms(copy.node));
+                           });
+      return std::tuple(shard.leaves, is_last_taker, is_dead, NodesOf(next, shard, silent_ms),
+                        shard.weight > 0, kNoShard - shard.id);
+    };
+    std::ranges::min_element(next.shards, {}, rank_of)->leaves = true;
   }
+  return staying > allowed;
+}
 
-  /// Has a shard leave if there are too few nodes for all.
-  bool Shrink() {
-    const size_t staying = Staying();
-    if (staying != next_.shards.size() || staying < 2) return false;
-    const auto nodes =
-        static_cast<size_t>(std::count_if(next_.nodes.begin(), next_.nodes.end(), Serves));
-    const bool too_many = rules_.shards_max != 0 && staying > rules_.shards_max;
-    if (nodes >= staying * rules_.copies() && !too_many) return false;
-    TopologyShard* fewest = nullptr;
-    for (TopologyShard& shard : next_.shards)
-      if (fewest == nullptr || NodesOf(shard).size() <= NodesOf(*fewest).size()) fewest = &shard;
-    Log(LogLevel::kNotice, "There are too many shards for {} nodes: shard {} hands over its slots",
-        nodes, fewest->id);
-    return fewest->leaves = true;
+/// Removes a shard that has handed over all its slots.
+bool RemoveEmpty(Topology& next) {
+  const auto empty = std::ranges::find_if(next.shards, [&next](const TopologyShard& shard) {
+    return shard.leaves && !IsUsed(next, shard.id);
+  });
+  if (empty == next.shards.end()) return false;
+  Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", empty->id);
+  next.shards.erase(empty);
+  return true;
+}
+
+/// Frees the nodes that are meant for a shard which neither exists nor is `coming`, and those that
+/// have become spares.
+bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
+  bool changes = false;
+  for (TopologyNode& node : next.nodes) {
+    if (node.shard == kNoShard || next.FindShard(node.shard) != nullptr) continue;
+    if (node.shard == coming && Serves(node) && !IsSilent(silent_ms(node.id))) continue;
+    if (node.shard == kSpare && next.ShardWith(node.id) != nullptr) continue;
+    node.shard = kNoShard;
+    changes = true;
   }
+  return changes;
+}
 
-  /// Makes the shard for which nodes were set aside, once they are free.
-  bool Found() {
-    std::vector<TopologyNode*> members;
-    for (TopologyNode& node : next_.nodes)
-      if (node.shard != kNoShard && next_.FindShard(node.shard) == nullptr)
-        members.push_back(&node);
-    if (members.empty()) return false;
-    const bool are_there =
-        members.size() >= rules_.copies() &&
-        std::all_of(members.begin(), members.end(), [this](const TopologyNode* node) {
-          return Serves(*node) && IsHeard(node->id, kLostMs);
-        });
-    if (!are_there) {
-      for (TopologyNode* const node : members) node->shard = kNoShard;
-      return true;
-    }
-    const bool are_free =
-        std::all_of(members.begin(), members.end(), [this](const TopologyNode* node) {
-          return next_.ShardWith(node->id) == nullptr && IsHeard(node->id, kAliveMs);
-        });
-    if (!are_free) return false;
-    TopologyShard shard{.id = members.front()->shard,
-                        .epoch = FirstEpochOf(members.front()->shard)};
-    for (const TopologyNode* const node : members) shard.copies.push_back({.node = node->id});
-    Log(LogLevel::kNotice, "Shard {} is made, with {} copies", shard.id, shard.copies.size());
-    next_.settings[std::string(kMadeSetting)] = std::to_string(shard.id + 1);
-    next_.shards.push_back(std::move(shard));
-    return true;
+/// Makes the shard `id`, once the nodes that are meant for it are free.
+bool Found(Topology& next, ShardId id, SilenceOf silent_ms) {
+  TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
+  for (const TopologyNode& node : next.nodes) {
+    if (node.shard != id) continue;
+    if (next.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) return false;
+    shard.copies.push_back({.node = node.id});
   }
+  if (shard.copies.size() < ShardRules::Of(next).copies()) return false;
+  Log(LogLevel::kNotice, "Shard {} is made, with {} copies", id, shard.copies.size());
+  next.settings[std::string(kMadeSetting)] = std::to_string(id + 1);
+  next.shards.push_back(std::move(shard));
+  return true;
+}
 
-  /// Sets nodes aside for a new shard.
-  bool Grow() {
-    if (!HasNodesForAnotherShard(next_, silent_ms_)) return false;
-    // Each shard keeps its primary, and the replicas that are best for it.
-    std::set<NodeId> kept;
-    for (const TopologyShard& shard : next_.shards) {
-      if (shard.primary == kNoNode || shard.copies.size() < rules_.copies()) return false;
-      kept.insert(shard.primary);
-      for (size_t count = 1; count < rules_.copies(); ++count) {
-        const NodeId best = BestReplica(shard, kept);
-        if (best == kNoNode) return false;
-        kept.insert(best);
-      }
-    }
-    std::vector<TopologyNode*> others;
-    for (TopologyNode& node : next_.nodes)
-      if (Serves(node) && !kept.contains(node.id) && IsHeard(node.id, kAliveMs))
-        others.push_back(&node);
-    if (others.size() < rules_.copies()) return false;
-    const auto id = static_cast<ShardId>(
-        std::max<size_t>(NumberIn(next_, kMadeSetting, 0), next_.shards.back().id + size_t{1}));
-    std::set<std::string> hosts;
-    size_t chosen = 0;
-    for (const bool apart : {true, false}) {
-      for (TopologyNode* const node : others) {
-        if (chosen == rules_.copies() || node->shard == id) continue;
-        if (!hosts.insert(node->host).second && apart) continue;
-        node->shard = id;
-        ++chosen;
-      }
-    }
-    return chosen > 0;  // the nodes may be set aside already, and not be free yet
-  }
-
-  /// The replica that a shard should keep beside those in `kept`: if possible one on another host
-  /// than the primary, and one in step.
-  [[nodiscard]] NodeId BestReplica(const TopologyShard& shard, const std::set<NodeId>& kept) const {
-    NodeId best = kNoNode;
-    int best_score = -1;
-    for (const ShardCopy& copy : shard.copies) {
-      const TopologyNode& node = *next_.Find(copy.node);
-      if (kept.contains(copy.node) || !Serves(node) || !IsHeard(node.id, kLostMs)) continue;
-      const bool apart = node.host != next_.Find(shard.primary)->host;
-      const int score = (apart ? 2 : 0) + (copy.in_step ? 1 : 0);
-      if (score <= best_score) continue;
-      best = copy.node;
-      best_score = score;
-    }
-    return best;
-  }
-
-  /// Gives a replica of a shard that has more than it needs to one that lacks some.
-  bool LendReplica() {
-    const TopologyShard* needy = nullptr;
-    for (const TopologyShard& shard : next_.shards)
-      if (!shard.leaves && shard.primary != kNoNode && NodesOf(shard).size() < rules_.copies())
-        needy = &shard;
-    if (needy == nullptr) return false;
-    for (const TopologyNode& node : next_.nodes)  // a free node is better, and one may be under way
-      if (Serves(node) && next_.ShardWith(node.id) == nullptr && IsHeard(node.id, kAliveMs))
-        return false;
-    for (const TopologyNode& node : next_.nodes) {
-      const TopologyShard* const has = next_.ShardWith(node.id);
-      if (node.shard == needy->id && has != nullptr && has != needy) return false;
-    }
-    for (const TopologyShard& shard : next_.shards) {
-      if (NodesOf(shard).size() <= rules_.copies() || shard.primary == kNoNode) continue;
-      std::set<NodeId> kept = {shard.primary};
-      while (kept.size() < rules_.copies()) kept.insert(BestReplica(shard, kept));
-      const NodeId lent = BestReplica(shard, kept);
-      for (TopologyNode& node : next_.nodes) {
-        if (node.id != lent) continue;
-        node.shard = needy->id;
-        return true;
-      }
-    }
-    return false;
-  }
-
-  Topology& next_;
-  const SilenceOf silent_ms_;
-  const ShardRules rules_;
-};
+/// Whether a node that is left over should get a copy. In a cluster of several shards, one that has
+/// just joined may be the first of a new shard.
+bool WantsFurtherCopies(const Topology& next, SilenceOf silent_ms, const PlanState& state) {
+  return !(state.expects_more && next.shards.size() > 1) && !HasNodesForAnother(next, silent_ms);
+}
 
 }  // namespace
 
@@ -247,20 +188,39 @@ std::map<std::string, std::string> ShardRules::SettingsOf(size_t replicas, size_
           {std::string(kShardsSetting), std::to_string(shards_max)}};
 }
 
-bool HasNodesForAnotherShard(const Topology& topology, SilenceOf silent_ms) {
-  const ShardRules rules = ShardRules::Of(topology);
-  const size_t shards = topology.shards.size();
-  const bool any_leaves = std::any_of(topology.shards.begin(), topology.shards.end(),
-                                      [](const TopologyShard& shard) { return shard.leaves; });
-  if (any_leaves || HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max))
-    return false;
-  const auto nodes = static_cast<size_t>(
-      std::count_if(topology.nodes.begin(), topology.nodes.end(), [&](const TopologyNode& node) {
-        return Serves(node) && silent_ms(node.id).value_or(INT64_MAX) < kAliveMs;
-      }));
-  return nodes >= (shards + 1) * rules.copies();
+bool HasSlots(const Topology& topology, ShardId shard) {
+  return std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
 }
 
-bool PlanShards(Topology& next, SilenceOf silent_ms) { return Planner(next, silent_ms).Plan(); }
+bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms) {
+  return GiveUpEmpty(next, silent_ms) || Reprieve(next, silent_ms) || Shrink(next, silent_ms);
+}
+
+bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
+  if (next.shards.empty()) return false;
+  if (ChooseLeavingShards(next, silent_ms)) {
+    Log(LogLevel::kNotice, "{} of {} shards stay, and any others hand over their slots",
+        Staying(next), next.shards.size());
+    return true;
+  }
+  const bool has_removed = RemoveEmpty(next);
+  const auto id = static_cast<ShardId>(
+      std::max<size_t>(NumberIn(next, kMadeSetting, 0), next.shards.back().id + size_t{1}));
+  const bool grows = Staying(next) == next.shards.size() && HasNodesForAnother(next, silent_ms);
+  const ShardId coming = grows ? id : kNoShard;
+  if (FreeNodes(next, coming, silent_ms) || has_removed) return true;
+  const Placing placing = PlaceNodes(
+      next, silent_ms,
+      {.coming = coming, .further_copies = WantsFurtherCopies(next, silent_ms, state)}, state.turn);
+  if (placing != Placing::kRests) return placing == Placing::kMoved;
+  const bool are_served = std::ranges::count(next.shards, kNoNode, &TopologyShard::primary) == 0;
+  return grows && are_served && Found(next, id, silent_ms);
+}
+
+bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state) {
+  const PlacementOptions options{.further_copies = WantsFurtherCopies(next, silent_ms, state),
+                                 .only_free = true};
+  return PlaceNodes(next, silent_ms, options, state.turn) == Placing::kMoved;
+}
 
 }  // namespace cloakroom

@@ -1,11 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <string>
 #include <string_view>
 
-#include "store/cluster/membership.h"
+#include "store/cluster/attendance.h"
 #include "store/topology/topology.h"
 
 namespace cloakroom {
@@ -28,16 +29,30 @@ struct ShardRules {
                                                                      size_t shards_max);
   /// The copies of one shard that count for its safety.
   [[nodiscard]] size_t copies() const { return replicas + 1; }
+  /// How many copies a shard takes if there are nodes for no further shard.
+  [[nodiscard]] size_t copies_max() const { return std::max<size_t>(3, copies() + 1); }
 };
 
-/// Whether the rules allow a further shard, and enough nodes are alive for it.
-[[nodiscard]] bool HasNodesForAnotherShard(const Topology& topology, SilenceOf silent_ms);
+[[nodiscard]] bool HasSlots(const Topology& topology, ShardId shard);
 
-/// Makes new shards if there are nodes for them, and removes shards if there are too few nodes.
-/// Until there are enough nodes for a new shard, they are further replicas of the others. Moves
-/// replicas to shards that lack some. Only the node that decides for all may do it: see
-/// DecidesForAll.
+/// Has shards leave if there are too few nodes for all, or more shards than the rules allow. Lets
+/// one stay after all if that has changed.
 ///   returns  whether `next` has changed
-[[nodiscard]] bool PlanShards(Topology& next, SilenceOf silent_ms);
+[[nodiscard]] bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms);
+
+/// What a node keeps between its plans.
+struct PlanState {
+  bool expects_more = false;  // see Attendance::expects_more
+  size_t turn = 0;            // see PlaceNodes
+};
+
+/// Takes one step: makes a shard if there are nodes for it, removes one if there are too few, or
+/// places a node. Only the node that decides for all may do it: see DecidesForAll.
+///   returns  whether `next` has changed
+[[nodiscard]] bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state);
+
+/// Gives a shard to a node that has none. A voter of a build before 4 leaves that to the primaries.
+///   returns  whether `next` has changed
+[[nodiscard]] bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state);
 
 }  // namespace cloakroom

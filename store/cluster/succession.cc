@@ -118,13 +118,17 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
   };
   // Of equally advanced copies, one that is not delayed becomes the primary: the one that somebody
   // has asked for, or else one that was not the primary before. That one may have handed its role
-  // over.
+  // over. Then comes one that does not avoid failover.
+  const auto avoids = [&](const ShardCopy& copy) {
+    const TopologyNode* const node = topology.Find(copy.node);
+    return node != nullptr && node->no_failover && copy.node != shard.wanted;
+  };
   const auto rank_of = [&](const ShardCopy& copy) {
     const Report& report = *report_of(copy);
     const TopologyNode* const node = topology.Find(copy.node);
     const bool is_delayed = node != nullptr && node->delayed;
     return std::tuple(report.last_epoch, report.last_sequence, !is_delayed,
-                      copy.node == shard.wanted, !report.led);
+                      copy.node == shard.wanted, !report.led, !avoids(copy));
   };
   // A copy in step that has kept its life has every promised record.
   bool sure = false;
@@ -143,12 +147,22 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
     if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(copy)) best_in_step = &copy;
   }
   if (best == nullptr) return false;
+  // If only a copy that avoids failover has the newest records, it brings them to this one.
+  NodeId heir = kNoNode;
   if (sure) {
     const bool waited = clock_.BootUs() - state.since_us >= kOthersMs * 1000;
     if (lacks_in_step && !waited) return false;
     // The copy that somebody has asked for is alive, so it gets more time.
     const auto wanted = state.reports.find(shard.wanted);
-    const bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
+    bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
+    // So does one that can stand in for a copy that avoids failover.
+    for (const ShardCopy& copy : shard.copies) {
+      if (!avoids(*best_in_step) || !copy.in_step || avoids(copy)) continue;
+      const Report* const report = report_of(copy);
+      if (report == nullptr && copy.node != state.former) waits = true;
+      if (report != nullptr && report->life == copy.life && !report->led) heir = copy.node;
+    }
+    waits = waits && heir == kNoNode;
     if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
     best = best_in_step;
   } else {
@@ -172,7 +186,7 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
   }
   shard.primary = best->node;
   shard.run = chosen.run;
-  shard.wanted = kNoNode;
+  shard.wanted = heir;
   best->life = chosen.life;
   best->in_step = true;
   best->out_epoch = best->out_sequence = 0;

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "store/base/check.h"
+#include "store/cluster/memory_survey.h"
 #include "store/logins/login_message.h"
 #include "store/logins/user_message.h"
 #include "store/op/op_reader.h"
@@ -48,6 +49,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 7:
       if (const auto report = DecodeSlotsReport(input))
         CHECK(*DecodeSlotsReport(Encode(*report)) == *report);
+      static_cast<void>(DecodeNodeMemory(input));
       break;
     default: {
       OpReader reader(input);

@@ -2,111 +2,104 @@
 
 #include <gtest/gtest.h>
 
-#include <optional>
-#include <string>
-#include <utility>
-
-#include "store/base/hash.h"
+#include "tests/unit/store/cluster/model_cluster.h"
 
 namespace cloakroom {
 namespace {
 
 class ShardPlanTest : public testing::Test {
  protected:
-  /// Shard 0 has the nodes 1 and 2. The others are free.
-  explicit ShardPlanTest(size_t nodes = 4) {
-    topology.cluster = 1;
-    topology.settings = ShardRules::SettingsOf(1, 0);
-    for (NodeId id = 1; id <= nodes; ++id) AddNode(id, "host" + std::to_string(id));
-    topology.shards = {{.id = 0,
-                        .epoch = 5,
-                        .primary = 1,
-                        .copies = {{.node = 1, .in_step = true}, {.node = 2, .in_step = true}}}};
-    topology.slots = {{.first = 0, .last = kSlotCount - 1, .shard = 0}};
+  ShardPlanTest() { cluster.Grow("abc"); }
+  [[nodiscard]] size_t Shards() {
+    cluster.Settle();
+    return topology.shards.size();
   }
 
-  void AddNode(NodeId id, std::string host) {
-    topology.nodes.push_back(
-        {.id = id, .host = std::move(host), .link_port = 7000, .build = kNodeBuild});
-  }
-  bool Plan() {
-    return PlanShards(topology, [this](NodeId node) -> std::optional<TimeMs> {
-      return node == silent ? 10'000 : 100;
-    });
-  }
-
-  Topology topology;
-  NodeId silent = kNoNode;
+  ModelCluster cluster;
+  Topology& topology = cluster.topology;
 };
 
 TEST_F(ShardPlanTest, EnoughNodesMakeAShard) {
-  ASSERT_TRUE(Plan());
-  ASSERT_TRUE(Plan());
-  ASSERT_EQ(topology.shards.size(), 2U);
+  EXPECT_EQ(cluster.Text(), "abc");
+  cluster.Join("d");
+  ASSERT_EQ(Shards(), 2U);
   EXPECT_EQ(topology.shards[1].id, 1U);
   EXPECT_EQ(ShardOfEpoch(topology.shards[1].epoch), 1U);
-  ASSERT_EQ(topology.shards[1].copies.size(), 2U);
-  EXPECT_EQ(topology.shards[1].copies[0].node, 3U);
-  EXPECT_EQ(topology.shards[1].copies[1].node, 4U);
-  EXPECT_EQ(topology.slots.size(), 1U) << "it has no slots yet";
-  topology.shards[1].primary = 3;
-  EXPECT_FALSE(Plan());
-}
-
-TEST_F(ShardPlanTest, TooFewNodesStandBy) {
-  topology.nodes.pop_back();
-  EXPECT_FALSE(Plan());
+  EXPECT_EQ(topology.shards[1].copies.size(), 2U);
 }
 
 TEST_F(ShardPlanTest, SilentNodesDoNotCount) {
-  silent = 4;
-  EXPECT_FALSE(Plan());
+  cluster.silent_ms[cluster.Join("d")] = kAliveMs;
+  EXPECT_EQ(Shards(), 1U);
 }
 
 TEST_F(ShardPlanTest, AnOldNodeKeepsTheClusterAtOneShard) {
-  topology.nodes[1].build = 0;
-  EXPECT_FALSE(Plan());
+  cluster.node(cluster.Join("d")).build = 0;
+  EXPECT_EQ(Shards(), 1U);
 }
 
 TEST_F(ShardPlanTest, PeopleLimitTheShards) {
+  cluster.Grow("def");
   topology.settings = ShardRules::SettingsOf(1, 1);
-  EXPECT_FALSE(Plan());
+  EXPECT_EQ(Shards(), 1U);
   topology.settings.clear();  // as an older build has founded it
-  EXPECT_FALSE(Plan());
+  EXPECT_EQ(Shards(), 1U);
 }
 
-TEST_F(ShardPlanTest, TheNodesOfAShardAreOnDifferentHosts) {
-  topology.nodes[3].host = topology.nodes[2].host;
-  AddNode(5, "host5");
-  ASSERT_TRUE(Plan());
-  ASSERT_TRUE(Plan());
-  ASSERT_EQ(topology.shards.size(), 2U);
-  EXPECT_EQ(topology.shards[1].copies[0].node, 3U);
-  EXPECT_EQ(topology.shards[1].copies[1].node, 5U);
+TEST_F(ShardPlanTest, ANodeThatLeavesKeepsItsCopyUntilTheSlotsHaveMoved) {
+  cluster.Grow("d");
+  const NodeId leaving = cluster.ReplicaOf(0);
+  cluster.node(leaving).leaves = true;
+  cluster.slots_move = false;
+  ASSERT_EQ(Shards(), 2U);
+  EXPECT_TRUE(topology.shards[0].leaves);
+  EXPECT_EQ(cluster.ReplicaOf(0), leaving);
+  cluster.slots_move = true;
+  EXPECT_EQ(Shards(), 1U);
+  EXPECT_EQ(topology.Find(leaving), nullptr);
+  EXPECT_EQ(cluster.risks, 0U);
 }
 
-TEST_F(ShardPlanTest, AShardLeavesWhenTooFewNodesAreLeft) {
-  while (topology.shards.size() < 2) ASSERT_TRUE(Plan());
-  topology.shards[1].primary = 3;
-  topology.nodes[3].leaves = true;
-  ASSERT_TRUE(Plan());
-  EXPECT_TRUE(topology.shards[1].leaves);
-  ASSERT_TRUE(Plan()) << "it has no slots, so it is removed";
-  EXPECT_EQ(topology.shards.size(), 1U);
+TEST_F(ShardPlanTest, ALeavingShardStaysIfANodeComesForIt) {
+  cluster.Grow("d");
+  const NodeId leaving = cluster.ReplicaOf(0);
+  cluster.node(leaving).leaves = true;
+  cluster.slots_move = false;
+  cluster.Settle();
+  cluster.Grow("e");
+  EXPECT_FALSE(topology.shards[0].leaves);
+  EXPECT_EQ(topology.Find(leaving), nullptr);
+  EXPECT_EQ(cluster.risks, 0U);
+}
+
+TEST_F(ShardPlanTest, TheOnlyShardThatTakesSlotsDoesNotLeave) {
+  cluster.Grow("d");
+  topology.shards[1].weight = 0;
+  cluster.node(cluster.ReplicaOf(0)).leaves = true;
+  ASSERT_EQ(Shards(), 1U);
+  EXPECT_EQ(topology.shards[0].id, 0U);
 }
 
 // Shard 1 would wait for a node of shard 0, and shard 0 for shard 1 to take its slots.
 TEST_F(ShardPlanTest, AShardStaysIfNoOtherCanTakeItsSlots) {
-  while (topology.shards.size() < 2) ASSERT_TRUE(Plan());
-  topology.shards[1].primary = 3;
+  cluster.slots_move = false;
+  cluster.Grow("d");
   topology.shards[0].leaves = true;
-  EXPECT_FALSE(Plan()) << "shard 1 has all its nodes";
-  topology.nodes[3].leaves = true;
-  ASSERT_TRUE(Plan());
-  ASSERT_TRUE(Plan());
-  ASSERT_EQ(topology.shards.size(), 1U);
+  cluster.node(cluster.ReplicaOf(1)).leaves = true;
+  ASSERT_EQ(Shards(), 1U);
   EXPECT_EQ(topology.shards[0].id, 0U);
   EXPECT_FALSE(topology.shards[0].leaves);
+}
+
+TEST_F(ShardPlanTest, ADeadShardWithoutSlotsEndsWhenItsNodeIsForgotten) {
+  cluster.slots_move = false;
+  cluster.Grow("de");
+  const NodeId forgotten = topology.shards[1].primary;
+  for (const ShardCopy& copy : topology.shards[1].copies) cluster.silent_ms[copy.node] = kAliveMs;
+  topology.voters = topology.voters_before = {topology.shards[0].primary};
+  cluster.node(forgotten).leaves = true;
+  EXPECT_EQ(Shards(), 1U);
+  EXPECT_EQ(topology.Find(forgotten), nullptr);
 }
 
 }  // namespace

@@ -85,6 +85,35 @@ TEST_F(SuccessionTest, ADelayedCopyGivesWayToOneWithTheSameRecords) {
   EXPECT_EQ(shard().primary, 2U);
 }
 
+TEST_F(SuccessionTest, ACopyThatAvoidsFailoverWaitsForAnother) {
+  next.nodes[1].no_failover = true;
+  Report(2, 100);
+  EXPECT_FALSE(Appoints(Succession::kQuietMs / 2));
+  Report(3, 100);
+  ASSERT_TRUE(Appoints(100));
+  EXPECT_EQ(shard().primary, 3U);
+  EXPECT_EQ(shard().wanted, kNoNode);
+}
+
+TEST_F(SuccessionTest, ACopyThatAvoidsFailoverLeadsIfNoOtherIsInStep) {
+  next.nodes[1].no_failover = true;
+  shard().copies[2].in_step = false;
+  Report(2, 100);
+  Report(3, 100);
+  ASSERT_TRUE(Appoints(Succession::kQuietMs));
+  EXPECT_EQ(shard().primary, 2U);
+}
+
+// WAIT may have confirmed what it alone has.
+TEST_F(SuccessionTest, ACopyThatAvoidsFailoverHandsItsNewerRecordsOver) {
+  next.nodes[1].no_failover = true;
+  Report(2, 101);
+  Report(3, 100);
+  ASSERT_TRUE(Appoints(100));
+  EXPECT_EQ(shard().primary, 2U);
+  EXPECT_EQ(shard().wanted, 3U);
+}
+
 // Any of them may have what was promised.
 TEST_F(SuccessionTest, IfNoCopyHasKeptItsLifeAllMustAnswer) {
   Report(2, 100, 77);

@@ -1,4 +1,4 @@
-#include "store/cluster/membership.h"
+#include "store/cluster/votes.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,19 +7,23 @@
 #include <optional>
 
 #include "tests/unit/store/cluster/cluster_topology.h"
+#include "tests/unit/store/cluster/model_cluster.h"
 
 namespace cloakroom {
 namespace {
 
 using testing::ElementsAre;
 
-class MembershipTest : public testing::Test {
+class VotesTest : public testing::Test {
  protected:
   bool Mend(NodeId self) {
-    return MendVoters(topology, self, 3, [this](NodeId node) -> std::optional<TimeMs> {
+    const auto silence = [this](NodeId node) -> std::optional<TimeMs> {
       const auto found = silent_ms.find(node);
       return found == silent_ms.end() ? 100 : found->second;
-    });
+    };
+    if (!DecidesForAll(topology, self, silence)) return false;
+    const bool removed = RemoveLeftNodes(topology);
+    return MendVoters(topology, self, silence) || removed;
   }
   void Settle() { topology.voters_before = topology.voters; }
 
@@ -27,27 +31,27 @@ class MembershipTest : public testing::Test {
   std::map<NodeId, std::optional<TimeMs>> silent_ms;
 };
 
-TEST_F(MembershipTest, NothingChangesWhileAllIsWell) { EXPECT_FALSE(Mend(1)); }
+TEST_F(VotesTest, NothingChangesWhileAllIsWell) { EXPECT_FALSE(Mend(1)); }
 
-TEST_F(MembershipTest, OnlyTheFirstLivingVoterMends) {
+TEST_F(VotesTest, OnlyTheFirstLivingVoterMends) {
   silent_ms[3] = 61'000;
   EXPECT_FALSE(Mend(2));
   ASSERT_TRUE(Mend(1));
   EXPECT_THAT(topology.voters, ElementsAre(1, 2, 4));
 }
 
-TEST_F(MembershipTest, AVoterMayBeSilentForAMinute) {
+TEST_F(VotesTest, AVoterMayBeSilentForAMinute) {
   silent_ms[3] = 59'000;
   EXPECT_FALSE(Mend(1));
 }
 
-TEST_F(MembershipTest, ALostVoterStaysIfNobodyCanReplaceIt) {
+TEST_F(VotesTest, ALostVoterStaysIfNobodyCanReplaceIt) {
   topology = ClusterTopology(3);
   silent_ms[3] = 61'000;
   EXPECT_FALSE(Mend(1));
 }
 
-TEST_F(MembershipTest, TheNumberOfVotersIsOdd) {
+TEST_F(VotesTest, TheNumberOfVotersIsOdd) {
   topology = ClusterTopology(2);
   topology.voters = {1};
   Settle();
@@ -59,7 +63,7 @@ TEST_F(MembershipTest, TheNumberOfVotersIsOdd) {
   EXPECT_THAT(topology.voters, ElementsAre(1, 2, 3));
 }
 
-TEST_F(MembershipTest, ANodeThatLeavesIsReplacedAndThenRemoved) {
+TEST_F(VotesTest, ANodeThatLeavesIsReplacedAndThenRemoved) {
   topology.nodes[1].leaves = true;
   ASSERT_TRUE(Mend(1));
   EXPECT_THAT(topology.voters, ElementsAre(1, 3, 4));
@@ -71,7 +75,7 @@ TEST_F(MembershipTest, ANodeThatLeavesIsReplacedAndThenRemoved) {
   EXPECT_EQ(topology.Find(2), nullptr);
 }
 
-TEST_F(MembershipTest, OneOfThreeNodesCanLeave) {
+TEST_F(VotesTest, OneOfThreeNodesCanLeave) {
   topology = ClusterTopology(3);
   topology.nodes[2].leaves = true;
   ASSERT_TRUE(Mend(1));
@@ -79,7 +83,7 @@ TEST_F(MembershipTest, OneOfThreeNodesCanLeave) {
 }
 
 // A vote of a dead node would leave nobody who could go on.
-TEST_F(MembershipTest, ANodeCanLeaveWhileAnotherOneIsDead) {
+TEST_F(VotesTest, ANodeCanLeaveWhileAnotherOneIsDead) {
   topology = ClusterTopology(3);
   topology.nodes[0].leaves = true;
   silent_ms[3] = 5000;
@@ -88,7 +92,7 @@ TEST_F(MembershipTest, ANodeCanLeaveWhileAnotherOneIsDead) {
 }
 
 // It is not known yet that the third node is dead. As the only voter it would stop the cluster.
-TEST_F(MembershipTest, TheLastVoterIsOneThatIsSurelyAlive) {
+TEST_F(VotesTest, TheLastVoterIsOneThatIsSurelyAlive) {
   topology = ClusterTopology(3);
   topology.nodes[0].leaves = true;
   EXPECT_FALSE(Mend(1));
@@ -97,7 +101,7 @@ TEST_F(MembershipTest, TheLastVoterIsOneThatIsSurelyAlive) {
 }
 
 // Nobody knows yet that node 4 is dead. The living ones must be most of the voters nevertheless.
-TEST_F(MembershipTest, ThreeNodesThatLeaveAtOnceAreReplacedOneByOne) {
+TEST_F(VotesTest, ThreeNodesThatLeaveAtOnceAreReplacedOneByOne) {
   for (size_t i = 0; i < 3; ++i) topology.nodes[i].leaves = true;
   ASSERT_TRUE(Mend(1));
   EXPECT_THAT(topology.voters, ElementsAre(1, 3, 4));
@@ -112,7 +116,7 @@ TEST_F(MembershipTest, ThreeNodesThatLeaveAtOnceAreReplacedOneByOne) {
 }
 
 // Then the death of the other node stops nothing.
-TEST_F(MembershipTest, OfTwoNodesThePrimaryVotes) {
+TEST_F(VotesTest, OfTwoNodesThePrimaryVotes) {
   topology = ClusterTopology(2);
   topology.voters = {1};
   topology.shards[0].primary = 2;
@@ -124,32 +128,37 @@ TEST_F(MembershipTest, OfTwoNodesThePrimaryVotes) {
   EXPECT_THAT(topology.voters, ElementsAre(2));
 }
 
-TEST_F(MembershipTest, ADelayedNodeGetsACopyBesidesTheOthers) {
-  topology = ClusterTopology(4);
-  TopologyShard& shard = topology.shards[0];
-  const auto silence = [](NodeId /*node*/) { return std::optional<TimeMs>(100); };
-  ASSERT_EQ(shard.copies.size(), 3U);
-  EXPECT_FALSE(AddCopy(topology, shard, 3, 77, silence));
-  topology.nodes[3].delayed = true;
-  ASSERT_TRUE(AddCopy(topology, shard, 3, 77, silence));
-  EXPECT_EQ(shard.copies.back().node, 4U);
-  EXPECT_EQ(shard.copies.size(), 4U);
-  EXPECT_FALSE(AddCopy(topology, shard, 3, 77, silence));
+TEST_F(VotesTest, ThreeVotersAreBetterThanFiveOfWhichOneMachineHasMost) {
+  ModelCluster cluster;
+  cluster.Grow("aaaabc");
+  EXPECT_EQ(cluster.VotersText(), "abc");
+  cluster.Grow("b");
+  EXPECT_EQ(cluster.VotersText(), "aabbc");
 }
 
-TEST_F(MembershipTest, NewNodesGetCopies) {
-  TopologyShard& shard = topology.shards[0];
-  shard.copies.pop_back();
-  const auto silence = [](NodeId node) { return std::optional<TimeMs>(node == 3 ? 9000 : 100); };
-  ASSERT_TRUE(AddCopy(topology, shard, 3, 77, silence));
-  EXPECT_EQ(shard.copies.back().node, 4U) << "node 3 is silent";
-  EXPECT_FALSE(shard.copies.back().in_step);
-  EXPECT_EQ(shard.copies.back().out_sequence, 77U);
-  EXPECT_FALSE(AddCopy(topology, shard, 3, 77, silence));
-  const auto lost = [](NodeId node) { return std::optional<TimeMs>(node == 4 ? 61'000 : 100); };
-  ASSERT_TRUE(AddCopy(topology, shard, 3, 78, lost));
-  ASSERT_EQ(shard.copies.size(), 3U);
-  EXPECT_EQ(shard.copies.back().node, 3U);
+// People drain a shard in order to stop its nodes.
+TEST_F(VotesTest, ADrainedShardGivesUpItsMajority) {
+  ModelCluster cluster;
+  cluster.Grow("abcd");
+  for (TopologyShard& shard : cluster.topology.shards) {
+    shard.weight = 0;
+    EXPECT_THAT(cluster.Warnings(), testing::IsEmpty());
+    cluster.Settle();
+    EXPECT_EQ(std::ranges::count_if(shard.copies,
+                                    [&cluster](const ShardCopy& copy) {
+                                      return HasNode(cluster.topology.voters, copy.node);
+                                    }),
+              1);
+    shard.weight = kWeightOne;
+  }
+}
+
+TEST_F(VotesTest, DrainedShardsThatMustKeepMostVotesAreNamed) {
+  ModelCluster cluster(0);
+  cluster.Grow("abc");
+  cluster.topology.shards[0].weight = cluster.topology.shards[1].weight = 0;
+  cluster.Settle();
+  EXPECT_THAT(cluster.Warnings(), ElementsAre(testing::HasSubstr("drained shards have most")));
 }
 
 }  // namespace
