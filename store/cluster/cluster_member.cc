@@ -110,7 +110,8 @@ void ClusterMember::KeepMark() {
   register_->KeepCopy(mark_, [this, life = mark_.life] { kept_life_ = life; });
 }
 
-/// A cluster with this node as its only one, and the state that it has.
+/// A cluster with this node as its only one, and the state that it has. The shard keeps the id that
+/// its records have in their epochs.
 Topology ClusterMember::Alone(uint64_t epoch) const {
   Topology first;
   TopologyNode self = options_.self;
@@ -118,27 +119,33 @@ Topology ClusterMember::Alone(uint64_t epoch) const {
   self.build = kNodeBuild;
   first.nodes = {std::move(self)};
   first.settings = options_.settings;
-  first.shards = {{.id = 0,
+  first.shards = {{.id = ShardOfEpoch(epoch),
                    .epoch = epoch,
                    .primary = node(),
                    .run = run(),
                    .copies = {{.node = node(), .life = mark_.life, .in_step = true}}}};
-  first.slots = {{.first = 0, .last = kSlotCount - 1, .shard = 0}};
+  first.slots = {{.first = 0, .last = kSlotCount - 1, .shard = ShardOfEpoch(epoch)}};
   return first;
 }
 
 Result<void> ClusterMember::Found() {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
-  return register_->Found(Alone(std::max<uint64_t>(host_->newest().epoch, 1) + 1));
+  Topology first = Alone(std::max<uint64_t>(host_->newest().epoch, 1) + 1);
+  if (const auto origin = DecodeTopology(std::string(host_->origin())))
+    for (const auto& setting : (*origin)->topology.settings)
+      if (setting.first.starts_with(kUserSetting)) first.settings.insert(setting);
+  return register_->Found(std::move(first));
 }
 
 Result<void> ClusterMember::Recover() {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   uint64_t epoch = std::max(mark_.sealed_epoch, host_->newest().epoch);
-  if (const Topology* const heard = register_->newest_heard())
-    if (const TopologyShard* const shard = heard->FindShard(shard_))
-      epoch = std::max(epoch, shard->epoch);
-  return register_->FoundAgain(Alone(epoch + kRecoveredEpochs));
+  const Topology* const heard = register_->newest_heard();
+  if (const TopologyShard* const shard = heard == nullptr ? nullptr : heard->FindShard(shard_))
+    epoch = std::max(epoch, shard->epoch);
+  Topology first = Alone(epoch + kRecoveredEpochs);
+  if (heard != nullptr) first.settings.insert(heard->settings.begin(), heard->settings.end());
+  return register_->FoundAgain(std::move(first));
 }
 
 std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {

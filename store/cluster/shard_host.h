@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "store/env/network.h"
 #include "store/topology/topology.h"
@@ -20,6 +21,9 @@ class ShardHost {
   };
   /// The newest record that this copy has.
   [[nodiscard]] virtual Position newest() const = 0;
+
+  /// The topology of the cluster from which the state comes, encoded. Empty: it is not known.
+  [[nodiscard]] virtual std::string_view origin() const { return {}; }
 
   /// Whether a command is under way that pauses for the events of the loop. Until it has ended, the
   /// copy cannot change its role, and newest() may lack what the command has written.

@@ -51,6 +51,12 @@ Result<void> ImageDecoder::Item(ItemKind kind) {
       return Shape();
     case ItemKind::kNamespace:
       return Namespace();
+    case ItemKind::kOrigin: {
+      const std::string_view origin = in_.Sized();
+      if (!in_.ok()) return NotWellFormed();
+      if (loader_ != nullptr) loader_->SetOrigin(origin);
+      return {};
+    }
     case ItemKind::kSerial: {
       const uint64_t serial = in_.Varint();
       if (!in_.ok()) return NotWellFormed();

@@ -16,16 +16,21 @@ namespace {
 
 constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
 
-}  // namespace
-
-bool NeedsNewestFormat(const Keyspace& keys) {
-  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().HasQuotas();
+uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
+  if (!origin.empty()) return 3;
+  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().HasQuotas() ? 2 : 1;
 }
 
-ImageEncoder::ImageEncoder(const ImageHeader& header, bool newest_format, int zstd_level)
-    : time_(header.time_ms), out_(EncodeImageHeader(header, newest_format)) {
+}  // namespace
+
+ImageEncoder::ImageEncoder(const ImageHeader& header, const Keyspace& keys, std::string_view origin,
+                           int zstd_level)
+    : time_(header.time_ms), out_(EncodeImageHeader(header, FormatFor(keys, origin))) {
   salt_ = ImageSalt(out_);
   if (zstd_level != 0) packer_.emplace(zstd_level);
+  if (origin.empty()) return;
+  Begin(ItemKind::kOrigin);
+  AppendSized(items_, origin);
 }
 
 std::string ImageEncoder::Take() { return std::exchange(out_, {}); }

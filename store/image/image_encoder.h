@@ -15,14 +15,13 @@ namespace cloakroom {
 
 class Keyspace;
 
-/// Whether the image of `keys` has anything that format 1 lacks.
-[[nodiscard]] bool NeedsNewestFormat(const Keyspace& keys);
-
 /// Encodes what a KeyspaceCapture hands out as the blocks of an image.
 class ImageEncoder final : public CaptureSink {
  public:
-  /// `zstd_level` 0: blocks are not compressed.
-  ImageEncoder(const ImageHeader& header, bool newest_format, int zstd_level);
+  /// `zstd_level` 0: blocks are not compressed. `origin` is that of `keys`, or empty to leave it
+  /// out.
+  ImageEncoder(const ImageHeader& header, const Keyspace& keys, std::string_view origin,
+               int zstd_level);
 
   /// Ends the image: writes the last block and the end.
   void Finish();

@@ -36,10 +36,10 @@ constexpr TimeMs kSameClockMs = 100;
 
 }  // namespace
 
-std::string EncodeImageHeader(const ImageHeader& header, bool newest_format) {
+std::string EncodeImageHeader(const ImageHeader& header, uint32_t format) {
   std::string out(kImageHeaderBytes, '\0');
   std::memcpy(out.data(), kMagic.data(), kMagic.size());
-  StoreInt(out.data() + kVersionAt, newest_format ? kImageVersion : 1U);
+  StoreInt(out.data() + kVersionAt, format);
   StoreInt(out.data() + kHeaderSizeAt, static_cast<uint32_t>(kImageHeaderBytes));
   std::memcpy(out.data() + kHistoryAt, header.history.data(), header.history.size());
   StoreInt(out.data() + kSequenceAt, header.sequence);

@@ -23,12 +23,11 @@ struct ImageHeader {
   TimeMs clock_skew_ms = 0;  // the machine's own wall clock less the one that clients see
 };
 
-/// The newest format. An image without deadlines of hash fields and without quotas has format 1, so
-/// that older builds read it.
-inline constexpr uint32_t kImageVersion = 2;
+/// The newest format. An image has the oldest one that can hold it, so that older builds read it.
+inline constexpr uint32_t kImageVersion = 3;
 inline constexpr size_t kImageHeaderBytes = 96;
 
-[[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header, bool newest_format = false);
+[[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header, uint32_t format = 1);
 
 /// Reads the header at the beginning of `bytes`.
 ///   errors  kUnavailable  a newer build has written it
@@ -93,6 +92,7 @@ enum class ItemKind : uint8_t {
   kField = 11,
   kMember = 12,
   kTimedField = 13,
+  kOrigin = 14,
 };
 
 }  // namespace cloakroom

@@ -27,7 +27,7 @@ class ImageScan {
   /// must outlive it.
   ///   header  names the newest record, and a time that is not before that record's or any Sweep's
   ImageScan(Keyspace& keys, const ImageHeader& header, const Options& options)
-      : encoder_(header, NeedsNewestFormat(keys), options.zstd_level),
+      : encoder_(header, keys, keys.origin(), options.zstd_level),
         capture_(keys, header.time_ms, encoder_) {}
 
   /// Scans about `units` entries, elements or KiB of large strings, about 1 us each. True: the

@@ -116,6 +116,8 @@ void ChangedParts::WillApply(const Op& op) {
         replaced.insert(db);
       }
       break;
+    case OpKind::kSetOrigin:
+      break;
     case OpKind::kRename:
       Add({.db = op.db, .key = op.key});
       [[fallthrough]];

@@ -48,6 +48,8 @@ void Keyspace::Reset() {
 
 uint32_t Keyspace::databases() const { return static_cast<uint32_t>(impl_->databases.size()); }
 
+std::string_view Keyspace::origin() const { return impl_->origin; }
+
 TimeMs Keyspace::applied_time() const { return impl_->time_ms; }
 
 KeyRef Keyspace::Ref(std::string_view key) const { return {key, impl_->Locate(key)}; }

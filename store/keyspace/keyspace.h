@@ -117,6 +117,10 @@ class Keyspace {
   [[nodiscard]] const SessionSpace& sessions() const;
   [[nodiscard]] SessionSpace& sessions();
 
+  /// Tells of which cluster the state is a part, and which of its slots it has whole: see
+  /// store/slots/PROTOCOL.md. Empty: that is not known. The keyspace only keeps these bytes.
+  [[nodiscard]] std::string_view origin() const;
+
   /// Applies the ops of one record, or of one command whose record is still open. Cannot fail: what
   /// an op relies on is CHECKed.
   ///   header     the record's header, or the one that the open record will get

@@ -41,6 +41,9 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
       case OpKind::kSwapDb:
         impl.SwapDb(op.db, op.db2);
         break;
+      case OpKind::kSetOrigin:
+        impl.origin = op.payload;
+        break;
       case OpKind::kRename: {
         const KeyRef key = known.Of(op.key);
         impl.Rename(op, key, known.Of(op.key2));

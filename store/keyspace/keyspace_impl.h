@@ -122,6 +122,7 @@ struct Keyspace::Impl {
   DetachedTables detached;
   PackedLimits limits;
   AccessClock access;
+  std::string origin;
   const SlotSet* own_slots = nullptr;
   const SlotSet* held_slots = nullptr;
   KeyObserver* observer = nullptr;

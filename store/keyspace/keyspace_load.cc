@@ -162,6 +162,8 @@ Result<void> KeyspaceLoader::End(uint64_t number) {
   return {};
 }
 
+void KeyspaceLoader::SetOrigin(std::string_view origin) { keys_.impl_->origin = origin; }
+
 Result<void> KeyspaceLoader::Finish() const {
   if (large_.empty()) return {};
   return Fail(Code::kDamaged, "{} large values lack some of their parts", large_.size());

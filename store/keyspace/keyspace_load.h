@@ -28,6 +28,7 @@ class KeyspaceLoader {
   KeyspaceLoader(Keyspace& keys, TimeMs time);
 
   [[nodiscard]] SessionLoader& sessions() { return sessions_; }
+  void SetOrigin(std::string_view origin);
 
   /// A key with its value, as it is stored.
   struct Stored {

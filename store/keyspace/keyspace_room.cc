@@ -306,7 +306,7 @@ void Keyspace::RoomPlan::Add(std::string_view ops, std::span<const Position> pos
                op.kind == OpKind::kAppendString || op.kind == OpKind::kWriteString) {
       AddString(op, known.Of(op.key));
     } else if (op.kind != OpKind::kFlushDb && op.kind != OpKind::kFlushAll &&
-               op.kind != OpKind::kSwapDb) {
+               op.kind != OpKind::kSwapDb && op.kind != OpKind::kSetOrigin) {
       (void)Of(op.db, known.Of(op.key));  // removals need no memory
     }
   }

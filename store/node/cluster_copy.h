@@ -48,6 +48,7 @@ class ClusterCopy final : public ShardHost {
 
   // ShardHost
   [[nodiscard]] Position newest() const override;
+  [[nodiscard]] std::string_view origin() const override { return shard_.keys().origin(); }
   [[nodiscard]] bool IsBusy() const override { return events_.is_busy(); }
   [[nodiscard]] bool CanWrite() const override { return !shard_.Refuses(); }
   [[nodiscard]] bool HasAnswered() const override;

@@ -44,7 +44,7 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
     : keys_(keys),
       options_(options),
       time_(header.time_ms),
-      image_(std::make_unique<ImageEncoder>(header, NeedsNewestFormat(keys), options.zstd_level)) {
+      image_(std::make_unique<ImageEncoder>(header, keys, /*origin=*/"", options.zstd_level)) {
   std::string& head = out_.Tail();
   head = fmt::format("REDIS{:04}", kRdbVersionWritten);
   if (keys.AnyFieldHasDeadline(time_)) {

@@ -53,6 +53,8 @@ const StoreClock& Shard::clock() const { return impl_->clock; }
 uint64_t Shard::Commit(WriteBatch& batch) {
   Impl& impl = *impl_;
   if (batch.empty()) return impl.log.last() + (impl.open_ops.empty() ? 0 : 1);
+  if (!impl.keeps_origin && !impl.loading && !impl.keys.origin().empty()) [[unlikely]]
+    batch.SetOrigin({});
   const RecordHeader header = impl.NextHeader();
   impl.changes += std::max<size_t>(batch.positions().size(), 1);
   if (impl.open)
@@ -163,6 +165,8 @@ void Shard::set_following(bool following) {
   impl_->following = following;
 }
 bool Shard::following() const { return impl_->following; }
+
+void Shard::KeepOrigin() { impl_->keeps_origin = true; }
 
 void Shard::set_lacks_replicas(bool lacks) { impl_->lacks_replicas = lacks; }
 bool Shard::lacks_replicas() const { return impl_->lacks_replicas; }

@@ -91,6 +91,9 @@ class Shard {
 
   // The state as a whole.
 
+  /// Says that a cluster keeps Keyspace::origin true from now on. Otherwise the first change after
+  /// loading removes it, because the state is then no longer that of the shard.
+  void KeepOrigin();
   /// Applies a record from the log on disk. Recovery calls this for each record in order.
   ///   precondition  header.sequence follows the newest, no record is open
   void Replay(const RecordHeader& header, std::string_view ops);

@@ -86,6 +86,7 @@ struct Shard::Impl {
   bool loading = false;
   bool disk_incomplete = false;
   bool following = false;
+  bool keeps_origin = false;
   ReplicaAcks replica_acks;
   AwaitedCopies copies;
   bool lacks_replicas = false;

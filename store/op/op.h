@@ -28,6 +28,7 @@ enum class OpKind : uint8_t {
   kSwapDb = 14,         // no key; db2 varint
   kPutText = 15,        // as kPutString, for a value that OBJECT ENCODING never calls an int
   kHashDeadlines = 16,  // count varint, then so many pairs of field and deadline varint, 0 = none
+  kSetOrigin = 17,      // no key, db 0; bytes: see Keyspace::origin
   // Ops of sessions are numbered from 64 on: see session_op.h. Payload: varint size, bytes.
   kSessionFirst = 64,
 };

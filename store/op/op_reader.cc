@@ -20,7 +20,8 @@ TimeMs ReadDeadline(ByteReader& bytes) {
 }
 
 bool HasKey(OpKind kind) {
-  return kind != OpKind::kFlushDb && kind != OpKind::kFlushAll && kind != OpKind::kSwapDb;
+  return kind != OpKind::kFlushDb && kind != OpKind::kFlushAll && kind != OpKind::kSwapDb &&
+         kind != OpKind::kSetOrigin;
 }
 
 }  // namespace
@@ -67,6 +68,9 @@ void OpReader::ReadPayload(Op& op) {
       break;
     case OpKind::kSwapDb:
       op.db2 = ReadDb(bytes_);
+      break;
+    case OpKind::kSetOrigin:
+      op.payload = bytes_.Sized();
       break;
     case OpKind::kDelete:
     case OpKind::kFlushDb:

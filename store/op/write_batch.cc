@@ -127,6 +127,11 @@ void WriteBatch::SwapDb(uint32_t db, uint32_t db2) {
   AppendVarint(bytes_, db2);
 }
 
+void WriteBatch::SetOrigin(std::string_view origin) {
+  Keyless(OpKind::kSetOrigin, 0);
+  AppendSized(bytes_, origin);
+}
+
 void WriteBatch::Add(OpKind kind, uint32_t db, const KeyRef& key, std::string_view payload) {
   CHECK(kind >= OpKind::kSessionFirst);
   Prefix(kind, db, key, {payload.size()});

@@ -62,6 +62,7 @@ class WriteBatch {
   /// Ends every key of every database and every session. Policies stay.
   void FlushAll();
   void SwapDb(uint32_t db, uint32_t db2);
+  void SetOrigin(std::string_view origin);
 
   /// Adds an op of a session. `kind` defines what `payload` means.
   void Add(OpKind kind, uint32_t db, const KeyRef& key, std::string_view payload);
@@ -79,7 +80,7 @@ class WriteBatch {
   /// count as very large.
   [[nodiscard]] size_t reach() const { return bytes_.size() + beyond_; }
   /// The positions of all keys in the batch, in order. kRename and kCopy have two; kFlushDb,
-  /// kFlushAll and kSwapDb have none.
+  /// kFlushAll, kSwapDb and kSetOrigin have none.
   [[nodiscard]] const std::vector<Position>& positions() const { return positions_; }
 
  private:

@@ -106,7 +106,8 @@ void SlotExport::SendPiece() {
                                               .ops = piece,
                                               .wall = ToWall(filled_, shard_.ahead()),
                                               .goes_on = !unsent_.empty(),
-                                              .hurries = holds_ || haste_ > 0})});
+                                              .hurries = holds_ || haste_ > 0,
+                                              .holds = holds_})});
   send_(sent_.back().payload);
 }
 

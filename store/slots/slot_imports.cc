@@ -20,8 +20,13 @@ constexpr TimeMs kSameClockMs = 50;
 
 }  // namespace
 
-SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer)
-    : clock_(clock), shard_(shard), sweeper_(sweeper), answer_(std::move(answer)) {
+SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer,
+                         std::function<void()> whole_changed)
+    : clock_(clock),
+      shard_(shard),
+      sweeper_(sweeper),
+      answer_(std::move(answer)),
+      whole_changed_(std::move(whole_changed)) {
   shard_.keys().AddChangeObserver(*this);
 }
 SlotImports::~SlotImports() { shard_.keys().RemoveChangeObserver(*this); }
@@ -81,6 +86,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   const auto [at, is_first] = imports_.try_emplace(attempt.from);
   Import& import = at->second;
   if (is_first || import.attempt < attempt) {
+    SetWhole(import, false);
     import = Import();
     import.attempt = attempt;
     import.slots = SlotsOf(sender->transfer);
@@ -92,7 +98,8 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   if (message.sequence > import.taken + import.queue.size()) import.hurries = message.hurries;
   if (message.sequence == import.taken + import.queue.size() + 1 &&
       import.queue.size() < QueueMax(import, message))
-    import.queue.push_back({std::string(message.ops), message.now, message.wall, message.goes_on});
+    import.queue.push_back(
+        {std::string(message.ops), message.now, message.wall, message.goes_on, message.holds});
   else
     import.answers = true;  // it has come before
 }
@@ -135,6 +142,15 @@ bool SlotImports::WaitsForAnother(ShardId from) const {
          });
 }
 
+bool SlotImports::IsWhole(ShardId from) const {
+  const auto found = imports_.find(from);
+  return found != imports_.end() && found->second.is_whole;
+}
+
+void SlotImports::SetWhole(Import& import, bool is_whole) {
+  if (std::exchange(import.is_whole, is_whole) != is_whole) whole_changed_();
+}
+
 void SlotImports::NoteSafe(Import& import, uint64_t safe) {
   while (!import.records.empty() && import.records.front().second <= safe) {
     import.safe = import.records.front().first;
@@ -166,6 +182,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   const bool applied =
       ApplyOps(import, whole.empty() ? message.ops : whole, ShiftOf(import, message));
   applies_ = false;
+  SetWhole(import, applied && message.holds);
   shard_.CloseRecord();
   if (!applied) import.state = SlotsAnswer::State::kAnew;
   const uint64_t record = shard_.newest().sequence;

@@ -25,7 +25,9 @@ class SlotImports final : public ChangeObserver {
  public:
   using Answer = std::function<void(NodeId to, std::string_view payload)>;
 
-  SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer);
+  /// `whole_changed` is called when IsWhole has another answer, before the state changes further.
+  SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer,
+              std::function<void()> whole_changed);
   ~SlotImports() override;
   SlotImports(const SlotImports&) = delete;
   SlotImports& operator=(const SlotImports&) = delete;
@@ -46,6 +48,8 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool empty() const { return imports_.empty(); }
   /// The slots that are arriving.
   [[nodiscard]] const SlotSet& slots() const { return slots_; }
+  /// Whether the slots of a shard have arrived, and that shard holds them for the change of owner.
+  [[nodiscard]] bool IsWhole(ShardId from) const;
 
   // ChangeObserver
   void WillApply(const Op& op) override;
@@ -57,6 +61,7 @@ class SlotImports final : public ChangeObserver {
     TimeMs now = 0;  // see SlotsMessage
     TimeMs wall = 0;
     bool goes_on = false;
+    bool holds = false;
   };
   struct Import {
     SlotAttempt attempt;
@@ -71,6 +76,7 @@ class SlotImports final : public ChangeObserver {
         INT64_MAX;  // the least by which the sender's store time has seemed to be behind
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
     bool hurries = false;  // by its newest message
+    bool is_whole = false;
     bool answers = false;  // an answer is due
   };
   [[nodiscard]] size_t QueueMax(const Import& import, const SlotsMessage& message) const;
@@ -80,6 +86,7 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool ApplyOps(const Import& import, std::string_view ops, TimeMs shift);
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
   [[nodiscard]] bool WaitsForAnother(ShardId from) const;
+  void SetWhole(Import& import, bool is_whole);
   void NoteSafe(Import& import, uint64_t safe);
   void Spoil(uint32_t slot);
   void SpoilAll();
@@ -89,6 +96,7 @@ class SlotImports final : public ChangeObserver {
   Shard& shard_;
   SlotSweeper& sweeper_;
   const Answer answer_;
+  const std::function<void()> whole_changed_;
   Topology topology_;  // what matters of the newest one
   ShardId self_ = kNoShard;
   uint64_t epoch_ = 0;

@@ -9,6 +9,7 @@ namespace {
 
 constexpr uint64_t kGoesOn = 1;
 constexpr uint64_t kHurries = 2;
+constexpr uint64_t kHolds = 4;
 
 void AppendAttempt(std::string& out, const SlotAttempt& attempt) {
   AppendVarint(out, attempt.from);
@@ -39,7 +40,8 @@ std::string Encode(const SlotsMessage& message) {
   AppendVarint(out, message.sequence);
   AppendVarint(out, static_cast<uint64_t>(message.now));
   AppendVarint(out, static_cast<uint64_t>(message.wall));
-  AppendVarint(out, (message.goes_on ? kGoesOn : 0) | (message.hurries ? kHurries : 0));
+  AppendVarint(out, (message.goes_on ? kGoesOn : 0) | (message.hurries ? kHurries : 0) |
+                        (message.holds ? kHolds : 0));
   out += message.ops;
   return out;
 }
@@ -85,6 +87,7 @@ Result<SlotsMessage> DecodeSlotsMessage(std::string_view bytes) {
   const uint64_t flags = in.Varint();
   message.goes_on = (flags & kGoesOn) != 0;
   message.hurries = (flags & kHurries) != 0;
+  message.holds = (flags & kHolds) != 0;
   message.ops = in.Bytes(in.left());
   if (!in.ok() || std::max(now, wall) > static_cast<uint64_t>(kDeadlineMax) ||
       message.sequence == 0)

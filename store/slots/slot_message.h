@@ -40,6 +40,7 @@ struct SlotsMessage {
   TimeMs wall = 0;       // the sender's wall clock at `now`
   bool goes_on = false;  // `ops` ends within an op, whose rest follows in the next message
   bool hurries = false;  // clients wait for the slots, or change them faster than they are sent
+  bool holds = false;    // all was said once, and the slots are held for the last changes
 };
 
 /// What a shard that hands over slots tells all nodes, for people.

@@ -35,10 +35,14 @@ SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Op
       released_(std::move(released)),
       pace_(clock),
       reports_(clock),
+      origin_(shard),
       sweeper_(shard),
-      imports_(clock, shard, sweeper_, [this](NodeId to, std::string_view payload) {
-        member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
-      }) {
+      imports_(
+          clock, shard, sweeper_,
+          [this](NodeId to, std::string_view payload) {
+            member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
+          },
+          [this] { WriteOrigin(); }) {
   SetOptions(options);
 }
 
@@ -48,17 +52,21 @@ void SlotMoves::Learned() {
   needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
   const TopologyShard* const shard = newest->FindShard(member_.shard());
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
-  const SlotSet before = std::exchange(own_, {});
-  for (const SlotRange& range : newest->slots)
-    if (range.shard == member_.shard())
-      for (size_t slot = range.first; slot <= range.last; ++slot) own_.set(slot);
+  const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
   imports_.Learned(*newest, member_.shard(), member_.led_epoch());
+  WriteOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
   // Another primary may have left anything.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
   if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
   sweeper_.Spare(own_);
   if (export_ && InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Add(export_->slots());
+}
+
+void SlotMoves::WriteOrigin() {
+  if (member_.led_epoch() == 0 || shard_.following()) return;
+  origin_.Write(*member_.topology(), member_.shard(),
+                [this](ShardId from) { return imports_.IsWhole(from); });
 }
 
 /// Whether the topology still knows the transfer, between the same two primaries.

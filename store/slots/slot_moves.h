@@ -13,6 +13,7 @@
 #include "store/node/shard.h"
 #include "store/slots/move_pace.h"
 #include "store/slots/move_reports.h"
+#include "store/slots/origin_writer.h"
 #include "store/slots/slot_export.h"
 #include "store/slots/slot_imports.h"
 #include "store/slots/slot_plan.h"
@@ -82,6 +83,7 @@ class SlotMoves {
   [[nodiscard]] uint64_t OwnRecord() const;
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;
+  void WriteOrigin();
   void BeginExport();
   bool StepExport(int64_t slice_us);
   bool Sweep(int64_t until_us);
@@ -100,6 +102,7 @@ class SlotMoves {
   };
   MovePace pace_;
   MoveReports reports_;
+  OriginWriter origin_;
   SlotSweeper sweeper_;
   SlotImports imports_;
   SlotPlan plan_;
