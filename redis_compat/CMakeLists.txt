@@ -19,4 +19,4 @@ if(NOT CLOAKROOM_SANITIZE)
   target_link_libraries(cloakroom-server PRIVATE PkgConfig::JEMALLOC)
 endif()
 target_link_libraries(cloakroom-server PRIVATE cloakroom_server cloakroom_admin cloakroom_modules cloakroom_uv
-                                               spdlog::spdlog)
+                                               cloakroom_merge spdlog::spdlog)

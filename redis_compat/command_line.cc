@@ -21,11 +21,11 @@ constexpr const char* kHelp =
     "\n"
     "To fill an empty data directory (--dir):\n"
     "       --restore FILE               a backup, as BACKUP wrote it\n"
-    "       --merge-backup FILE --merge-backup FILE --into FILE\n"
-    "                                    makes one backup of those of several shards\n"
-    "       --restore-revoked yes        with --restore: ends the sessions of the\n"
-    "                                    backup. Otherwise sessions that were ended\n"
-    "                                    since the backup are live again\n"
+    "       --recover-from PATH...       the data directories or backups of a cluster's\n"
+    "                                    shards; with cluster-enabled, founds a new cluster\n"
+    "       --recover-partly yes         with --recover-from: even if shards are missing\n"
+    "       --restore-revoked yes        with either: ends all sessions. Otherwise those\n"
+    "                                    that were ended since a backup are live again\n"
     "       --import-rdb FILE            a dump.rdb of Redis or Valkey\n"
     "       --import-aof PATH            an append-only file: the manifest, its directory,\n"
     "                                    or the single file of Redis 6\n"
@@ -38,6 +38,9 @@ constexpr const char* kHelp =
     "Tools, which run instead of the server:\n"
     "       --export-rdb FILE            writes the state as a dump.rdb for redis-server 7, with\n"
     "                                    --recover-until an earlier state; changes nothing else\n"
+    "       --merge-backup PATH... --into FILE\n"
+    "                                    makes one backup of the backups or data directories\n"
+    "                                    of several shards\n"
     "       --check-log                  checks the log, and describes its contents\n"
     "       --truncate-log-at SEQUENCE   deletes this record and all later ones\n"
     "\n"
@@ -55,6 +58,18 @@ std::string AbsoluteNewPath(const std::string& path) {
   return AbsolutePath(".") + "/" + path;
 }
 
+/// Takes the values of an option, from `at` up to the next option. Leaves `at` at the last one.
+Result<void> TakePaths(const std::vector<std::string>& arguments, size_t& at,
+                       std::vector<std::string>& paths) {
+  const std::string& option = arguments[at - 1];
+  for (;; ++at) {
+    if (arguments[at].empty() || arguments[at].starts_with("--"))
+      return Fail(Code::kInvalid, "{} needs a value", option);
+    paths.push_back(AbsoluteNewPath(AbsolutePath(arguments[at])));
+    if (at + 1 == arguments.size() || arguments[at + 1].starts_with('-')) return {};
+  }
+}
+
 /// Removes the options of DataRequest from `arguments`, and parses them. The options of the server
 /// stay.
 Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& request) {
@@ -68,7 +83,8 @@ Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& r
     const bool known = word == "--restore" || word == "--restore-revoked" ||
                        word == "--import-rdb" || word == "--import-aof" || word == "--export-rdb" ||
                        word == "--recover-until" || word == "--truncate-log-at" ||
-                       word == "--merge-backup" || word == "--into";
+                       word == "--merge-backup" || word == "--into" || word == "--recover-from" ||
+                       word == "--recover-partly";
     if (!known) {
       rest.push_back(word);
       continue;
@@ -77,12 +93,14 @@ Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& r
       return Fail(Code::kInvalid, "{} needs a value", word);
     const std::string& value = arguments[i];
     if (word == "--restore") request.restore = AbsolutePath(value);
-    if (word == "--restore-revoked") {
-      request.restore_revoked = EqualsIgnoreCase(value, "yes");
-      if (!*request.restore_revoked && !EqualsIgnoreCase(value, "no"))
-        return Fail(Code::kInvalid, "--restore-revoked '{}', must be yes or no", value);
+    if (word == "--restore-revoked" || word == "--recover-partly") {
+      const bool yes = EqualsIgnoreCase(value, "yes");
+      if (!yes && !EqualsIgnoreCase(value, "no"))
+        return Fail(Code::kInvalid, "{} '{}', must be yes or no", word, value);
+      (word == "--restore-revoked" ? request.restore_revoked : request.recover_partly) = yes;
     }
-    if (word == "--merge-backup") request.merge_backups.push_back(AbsolutePath(value));
+    if (word == "--merge-backup") TRY_VOID(TakePaths(arguments, i, request.merge_backups));
+    if (word == "--recover-from") TRY_VOID(TakePaths(arguments, i, request.recover_from));
     if (word == "--into") request.merge_into = AbsoluteNewPath(value);
     if (word == "--import-rdb") request.import_rdb = AbsolutePath(value);
     if (word == "--import-aof") request.import_aof = AbsolutePath(value);

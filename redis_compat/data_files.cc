@@ -9,17 +9,14 @@
 #include "store/env/disk_path.h"
 #include "store/image/image_files.h"
 #include "store/image/rdb_export.h"
-#include "store/image/recovery.h"
 #include "store/node/clock_file.h"
+#include "store/node/read_state.h"
 #include "store/node/store_clock.h"
 #include "store/sessions/session_space.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {
 namespace {
-
-constexpr size_t kPieceBytes = size_t{1} << 20;
-constexpr size_t kSweepUnits = 4096;  // entries to free after each piece of the log
 
 std::string LogDirectory(const Settings& settings) {
   return settings.persistence.directory + "/" + settings.persistence.log_name;
@@ -65,29 +62,12 @@ class DumpFile final : public RdbOutput {
 /// of the newest record.
 Result<RecordHeader> LoadReadOnly(Disk& disk, const Settings& settings, const RecoverUntil& until,
                                   Shard& shard) {
-  TRY(StoreClock::State clock, ClockFile::Load(disk, settings.persistence.directory));
-  Recovery recovery(disk, {.directory = settings.persistence.directory,
-                           .backup = "",
-                           .log_directory = LogDirectory(settings),
-                           .until = until,
-                           .offsets = clock.offsets,
-                           .read_only = true});
-  const auto loaded = [&shard](const RecordHeader& newest) { shard.Continue(newest); };
-  const auto replay = [&shard](const RecordHeader& header, std::string_view ops) {
-    shard.Replay(header, ops);
-  };
-  shard.set_loading(true);
-  TRY_VOID(recovery.Open());
-  for (bool more = true; more;) {
-    TRY(more, recovery.Step(kPieceBytes, Recovery::Target{shard.keys(), loaded, replay}));
-    // Deleted values are freed during the recovery, so that they do not fill memory.
-    static_cast<void>(shard.keys().Sweep(shard.newest().time_ms, kSweepUnits));
-  }
-  shard.set_loading(false);
-  clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
-  shard.clock().Resume(clock, recovery.newest().time_ms);
+  TRY(const StateEnd end,
+      ReadState(disk, settings.persistence.directory, LogDirectory(settings), until, shard.keys()));
+  if (end.newest.epoch > 0) shard.Continue(end.newest);
+  shard.clock().Resume(end.clock, end.newest.time_ms);
   shard.clock().Lead();
-  return recovery.newest();
+  return end.newest;
 }
 
 Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings& settings,
@@ -134,6 +114,7 @@ Result<void> CheckDataRequest(const DataRequest& request) {
   const bool until = request.until.sequence || request.until.time_ms;
   const std::pair<const char*, bool> asked[] = {
       {"--restore", !request.restore.empty()},
+      {"--recover-from", !request.recover_from.empty()},
       {"--import-rdb", !request.import_rdb.empty()},
       {"--import-aof", !request.import_aof.empty()},
       {"--export-rdb", !request.export_rdb.empty()},
@@ -149,8 +130,10 @@ Result<void> CheckDataRequest(const DataRequest& request) {
   }
   if (request.merge_backups.empty() != request.merge_into.empty())
     return Fail(Code::kInvalid, "--merge-backup and --into need each other");
-  if (request.restore_revoked && request.restore.empty())
-    return Fail(Code::kInvalid, "--restore-revoked needs --restore");
+  if (request.restore_revoked && request.restore.empty() && request.recover_from.empty())
+    return Fail(Code::kInvalid, "--restore-revoked needs --restore or --recover-from");
+  if (request.recover_partly && request.recover_from.empty())
+    return Fail(Code::kInvalid, "--recover-partly needs --recover-from");
   if (until && first != nullptr && request.export_rdb.empty())
     return both(first, "--recover-until");
   return {};
@@ -159,7 +142,7 @@ Result<void> CheckDataRequest(const DataRequest& request) {
 Result<void> RunDataTool(Disk& disk, Clock& clock, Random& random, const Settings& settings,
                          const DataRequest& request) {
   if (!request.merge_into.empty())
-    return MergeBackups(disk, settings.databases, request.merge_backups, request.merge_into);
+    return MergeBackups(disk, settings, request.merge_backups, request.merge_into);
   const std::string log = LogDirectory(settings);
   if (request.check_log) {
     TRY(const StoreClock::State kept, ClockFile::Load(disk, settings.persistence.directory));

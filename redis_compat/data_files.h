@@ -16,10 +16,12 @@ namespace cloakroom {
 
 /// What the command line asks to do with the data directory, before serving or instead of it.
 struct DataRequest {
-  std::string restore;                  // a backup to begin with; the directory must be empty
-  std::optional<bool> restore_revoked;  // whether the sessions of the backup are ended
-  std::string import_rdb;               // a dump file of a Redis to begin with
-  std::string import_aof;               // an append-only file of a Redis to begin with
+  std::string restore;                    // a backup to begin with; the directory must be empty
+  std::optional<bool> restore_revoked;    // whether the sessions of the backup are ended
+  std::string import_rdb;                 // a dump file of a Redis to begin with
+  std::string import_aof;                 // an append-only file of a Redis to begin with
+  std::vector<std::string> recover_from;  // directories and backups of a cluster to begin with
+  std::optional<bool> recover_partly;     // whether shards may be missing among them
   RecoverUntil until;
   // Tools, which run instead of the server.
   std::string export_rdb;  // writes the state, as of `until` if it is set, to a dump file

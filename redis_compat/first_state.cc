@@ -11,11 +11,13 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/merge_backups.h"
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
 #include "store/image/image_files.h"
 #include "store/image/recovery.h"
 #include "store/node/dump_file.h"
+#include "store/topology/vote_file.h"
 
 namespace cloakroom {
 namespace {
@@ -169,11 +171,29 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
   return first;
 }
 
+Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
+                                     const DataRequest& request) {
+  const Persistence::Options& kept = settings.persistence;
+  TRY(const bool empty, HasNoState(disk, kept.directory, kept.directory + "/" + kept.log_name));
+  if (!empty || VoteFile::FindCluster(disk, kept.directory) != kNoCluster)
+    return Fail(Code::kInvalid,
+                "--recover-from: the data directory holds an image, a log or a topology already. "
+                "Nothing was changed; name an empty directory with --dir, or start without "
+                "--recover-from if the recovery is done");
+  FirstState first;
+  first.ends_sessions = request.restore_revoked.value_or(false);
+  TRY_VOID(RecoverShards(disk, settings, request.recover_from,
+                         request.recover_partly.value_or(false), first));
+  return first;
+}
+
 }  // namespace
 
 Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
                                   const DataRequest& request) {
+  if (!request.recover_from.empty()) return RecoverFirstState(disk, settings, request);
   TRY(FirstState first, ChooseFiles(disk, settings, request));
+  TRY_VOID(KeepOwnSlots(disk, settings, first));
   TRY_VOID(ReadDumpAsItIs(disk, settings.persistence.directory, first));
   return first;
 }

@@ -246,7 +246,10 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
     ended = tl::unexpected(error);
     loop.Stop();
   });
-  server->OnReady([&server, &supervisor] {
+  server->OnReady([&] {
+    if (server->cluster() != nullptr && !invocation.data.recover_from.empty())
+      if (const Result<uint64_t> founded = server->cluster()->Create(); !founded)
+        Log(LogLevel::kWarning, "No cluster was founded: {}", founded.error().message);
     Log(LogLevel::kNotice, "Ready to accept connections on {}", Where(server->settings()));
     supervisor.Ready();
   });

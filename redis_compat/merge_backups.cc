@@ -1,75 +1,95 @@
 #include "redis_compat/merge_backups.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
+#include <unistd.h>
 
-#include <cstdio>
-#include <memory>
-#include <utility>
+#include <algorithm>
+#include <cerrno>
+#include <span>
 
-#include "store/image/image_loader.h"
-#include "store/image/image_writer.h"
-#include "store/keyspace/keyspace.h"
-#include "store/op/op_reader.h"
-#include "store/slots/slot_sender.h"
+#include "store/base/log.h"
+#include "store/merge/merge_report.h"
+#include "store/merge/state_merge.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPieceBytes = size_t{1} << 20;
-constexpr size_t kSweepUnits = 4096;
-
-Result<ImageHeader> Load(Disk& disk, const std::string& path, Keyspace& keys) {
-  TRY(ImageLoader loader, ImageLoader::Open(disk, path));
-  for (bool more = true; more;) {
-    TRY(more, loader.Step(keys, kPieceBytes));
-  }
-  return loader.header();
+SourceSettings SourceSettingsOf(const Settings& settings) {
+  return {.databases = settings.databases, .log_name = settings.persistence.log_name};
 }
 
-/// Copies all of `from` to `to`. Each state has its own store time.
-Result<void> CopyState(Keyspace& from, const ImageHeader& its_header, const std::string& its_path,
-                       Keyspace& to, ImageHeader& header) {
-  const SlotSet all = ~SlotSet();
-  const TimeMs shift = its_header.ahead_ms - header.ahead_ms;
-  SlotSender sender(from, all, 1, /*with_policies=*/true);
-  WriteBatch ops;
-  WriteBatch taken;
-  for (bool has_finished = false; !has_finished || sender.waiting() > 0;) {
-    if (sender.walked() && sender.waiting() == 0) {
-      sender.Finish();
-      has_finished = true;
-    }
-    ops.Clear();
-    sender.Fill(its_header.time_ms, kPieceBytes, ops);
-    OpReader reader(ops.bytes());
-    for (Op op; reader.Next(op);) {
-      taken.Clear();
-      if (!TakeStateOp(to, header.time_ms, all, op, shift, taken))
-        return Fail(Code::kDamaged, "{}: a value does not fit the other backups", its_path);
-      ++header.sequence;
-      to.Apply({header.sequence, header.epoch, header.time_ms}, taken.bytes(), taken.positions());
-    }
-    static_cast<void>(to.Sweep(header.time_ms, kSweepUnits));
+bool IsInUse(const std::string& directory) {
+  const int file = open((directory + "/cloakroom.lock").c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const bool is_locked = flock(file, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  close(file);
+  return is_locked;
+}
+
+Result<std::vector<MergeSource>> ExamineAll(Disk& disk, const Settings& settings,
+                                            const std::vector<std::string>& paths) {
+  for (const std::string& path : paths)
+    if (IsInUse(path))
+      return Fail(Code::kUnavailable, "{} is the dir of a server that runs: stop it first", path);
+  std::vector<MergeSource> sources;
+  for (const std::string& path : paths) {
+    TRY(sources.emplace_back(), ExamineSource(disk, path, SourceSettingsOf(settings)));
   }
+  return sources;
+}
+
+Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
+                             std::span<const MergeSource> sources, bool may_lack,
+                             FirstState& first) {
+  TRY(const MergePlan plan, PlanMerge(sources, WithoutTopology::kNewerSource));
+  const MergeReport report = ReportOf(plan, sources);
+  for (const std::string& line : report.facts) LogLine(LogLevel::kNotice, line);
+  for (const std::string& line : report.warnings) LogLine(LogLevel::kWarning, line);
+  for (const std::string& line : report.missing) LogLine(LogLevel::kWarning, line);
+  if (!may_lack && !report.missing.empty())
+    return Fail(Code::kInvalid,
+                "Nothing was recovered, because data is missing. Add a directory or a backup of "
+                "each shard that is named above, or go on without by --recover-partly yes");
+  const std::string merged = settings.persistence.directory + "/image-of-shards.tmp";
+  TRY_VOID(MergeStates(disk, plan, settings.databases, merged));
+  first.backup = merged;
+  first.backup_is_copy = true;
+  first.is_past = std::ranges::any_of(
+      plan.parts, [](const MergePart& part) { return part.currency != Currency::kCurrent; });
   return {};
 }
 
 }  // namespace
 
-Result<void> MergeBackups(Disk& disk, uint32_t databases, const std::vector<std::string>& files,
-                          const std::string& into) {
-  constexpr uint64_t kSeed = 1;  // nobody else names these keys
-  Keyspace keys(databases, kSeed);
-  TRY(ImageHeader header, Load(disk, files.front(), keys));
-  for (size_t i = 1; i < files.size(); ++i) {
-    const auto from = std::make_unique<Keyspace>(databases, kSeed);
-    TRY(const ImageHeader its_header, Load(disk, files[i], *from));
-    TRY_VOID(CopyState(*from, its_header, files[i], keys, header));
-  }
-  TRY(const ImageInfo info, SaveImageNow(disk, keys, header, into));
-  fmt::print("{}: {} entries of {} backups, {} bytes\n", into, info.entries, files.size(),
+Result<void> MergeBackups(Disk& disk, const Settings& settings,
+                          const std::vector<std::string>& paths, const std::string& into) {
+  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths));
+  TRY(const MergePlan plan, PlanMerge(sources, WithoutTopology::kLaterSource));
+  const MergeReport report = ReportOf(plan, sources);
+  for (const auto* const lines : {&report.facts, &report.warnings, &report.missing})
+    for (const std::string& line : *lines) fmt::print("{}\n", line);
+  TRY(const ImageInfo info, MergeStates(disk, plan, settings.databases, into));
+  fmt::print("{}: {} entries of {} backups, {} bytes\n", into, info.entries, plan.parts.size(),
              info.bytes);
   return {};
+}
+
+Result<void> RecoverShards(Disk& disk, const Settings& settings,
+                           const std::vector<std::string>& paths, bool may_lack,
+                           FirstState& first) {
+  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths));
+  return BeginWithMerged(disk, settings, sources, may_lack, first);
+}
+
+Result<void> KeepOwnSlots(Disk& disk, const Settings& settings, FirstState& first) {
+  if (first.backup.empty()) return {};
+  // Whoever loads the file says what is wrong with it.
+  const Result<MergeSource> source = ExamineSource(disk, first.backup, SourceSettingsOf(settings));
+  if (!source || source->origin == nullptr) return {};
+  if (SlotsOwnedBy(source->origin->topology, ShardOfEpoch(source->end.epoch)).all()) return {};
+  return BeginWithMerged(disk, settings, {&*source, 1}, /*may_lack=*/true, first);
 }
 
 }  // namespace cloakroom

@@ -22,6 +22,7 @@ struct SaveRule {
 struct FirstState {
   std::string backup;             // an image that BACKUP wrote
   bool backup_is_copy = false;    // whether it was made for this start, which removes it
+  bool is_past = true;            // whether the backup may lack confirmed changes
   bool ends_sessions = false;     // whether the sessions of the backup are ended
   std::string dump;               // a dump file of a Redis
   std::string commands;           // an append-only file of a Redis, or its manifest

@@ -15,6 +15,12 @@ constexpr const char* kReplacedMark = "replaced";
 /// Says that a full sync has replaced the state here, and nothing of the new one was kept.
 constexpr const char* kSyncedMark = "synced";
 
+Result<bool> HasMarkFile(Disk& disk, const std::string& directory, const char* mark) {
+  const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + mark, Disk::Mode::kRead);
+  if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
+  return file.has_value();
+}
+
 }  // namespace
 
 StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& shard,
@@ -40,9 +46,8 @@ Result<void> StateDirectory::BeginKeeping() {
 }
 
 Result<void> StateDirectory::FinishReplacing() {
-  const Result<DiskFilePtr> mark = disk_.OpenNow(path() + "/" + kReplacedMark, Disk::Mode::kRead);
-  if (!mark)
-    return mark.error().code == Code::kNotFound ? Result<void>() : tl::unexpected(mark.error());
+  TRY(const bool is_half, IsHalfReplaced(disk_, path()));
+  if (!is_half) return {};
   Log(LogLevel::kWarning,
       "A full sync did not come to its end: what is left of the states before and after it goes");
   if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
@@ -140,12 +145,12 @@ Result<void> StateDirectory::RemoveSegments(uint64_t from, uint64_t before) {
 }
 
 Result<bool> WasReplaced(Disk& disk, const std::string& directory) {
-  for (const char* mark : {kReplacedMark, kSyncedMark}) {
-    const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + mark, Disk::Mode::kRead);
-    if (file) return true;
-    if (file.error().code != Code::kNotFound) return tl::unexpected(file.error());
-  }
-  return false;
+  TRY(const bool is_half, IsHalfReplaced(disk, directory));
+  return is_half ? true : HasMarkFile(disk, directory, kSyncedMark);
+}
+
+Result<bool> IsHalfReplaced(Disk& disk, const std::string& directory) {
+  return HasMarkFile(disk, directory, kReplacedMark);
 }
 
 }  // namespace cloakroom

@@ -91,5 +91,7 @@ class StateDirectory {
 /// Whether a full sync has replaced the state in `directory`, or had begun to. Then the files that
 /// a Redis has left there are out of date, even if there are no others.
 [[nodiscard]] Result<bool> WasReplaced(Disk& disk, const std::string& directory);
+/// Whether a full sync has begun in `directory` and not ended. Then its files are no whole state.
+[[nodiscard]] Result<bool> IsHalfReplaced(Disk& disk, const std::string& directory);
 
 }  // namespace cloakroom

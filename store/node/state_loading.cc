@@ -141,7 +141,8 @@ Result<void> StateLoading::EndKept() {
   // The server that a backup was taken from may have continued. So this state begins a new history.
   loaded_.needs_image = loaded_.new_history || is_backup;
   loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
-  is_old_state_ = recovered.went_back || is_backup;
+  const FirstState& first = options_.first;
+  is_old_state_ = recovered.went_back || (is_backup && (first.is_past || first.ends_sessions));
   return {};
 }
 

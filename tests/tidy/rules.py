@@ -28,6 +28,8 @@ MAY_INCLUDE = {
                     "store/cluster", "store/topology", "store/ring", "store/env"],
     "store/logins": [*STATE, "store/slots", "store/cluster", "store/types", "store/node/shard.h",
                      "store/topology", "store/env"],
+    "store/merge": [*STATE, "store/slots", "store/node", "store/image", "store/wal", "store/types",
+                    "store/topology", "store/env"],
     "store/uv": ["store/env"],
     "store/tls": ["store/env"],
     "store/links": ["store/topology/topology.h", "store/tls", "store/env"],

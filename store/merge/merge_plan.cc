@@ -1,0 +1,164 @@
+#include "store/merge/merge_plan.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace cloakroom {
+namespace {
+
+/// The slots that a source has whole.
+struct Claim {
+  MergePart part;
+  const Topology* view = nullptr;  // that fits its data; nullptr: it knows none
+  SlotSet whole{};
+};
+
+/// The newest topology that any source knows.
+Result<const Topology*> NewestTopology(std::span<const MergeSource> sources) {
+  const Topology* newest = nullptr;
+  const MergeSource* knower = nullptr;
+  for (const MergeSource& source : sources) {
+    for (const TopologyDocument* const document : {source.origin.get(), source.vote.get()}) {
+      if (document == nullptr) continue;
+      const Topology& known = document->topology;
+      if (newest != nullptr && known.cluster != newest->cluster)
+        return Fail(Code::kInvalid,
+                    "the inputs are of different clusters: {} is of cluster {:016x}, and {} of "
+                    "cluster {:016x}",
+                    knower->path, newest->cluster, source.path, known.cluster);
+      if (newest != nullptr && std::pair(known.version, source.wall_ms()) <=
+                                   std::pair(newest->version, knower->wall_ms()))
+        continue;
+      newest = &known;
+      knower = &source;
+    }
+  }
+  return newest;
+}
+
+/// Builds before 4 gave the first shard of a cluster the id 0, whichever epochs its records had.
+ShardId ShardOfSource(const MergeSource& source, const Topology* newest) {
+  const ShardId by_epoch = ShardOfEpoch(source.end.epoch);
+  if (newest != nullptr)
+    for (const TopologyShard& shard : newest->shards)
+      if (ShardOfEpoch(shard.epoch) == by_epoch) return shard.id;
+  return by_epoch;
+}
+
+bool WasInStep(const MergeSource& source, ShardId id, const Topology* newest) {
+  const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
+  return shard != nullptr && std::ranges::any_of(shard->copies, [&source](const ShardCopy& copy) {
+           return copy.node == source.node && copy.in_step;
+         });
+}
+
+Currency CurrencyOf(const MergeSource& source, ShardId shard, const Topology* newest) {
+  if (!source.is_directory) return Currency::kBackup;
+  if (source.log_directory.empty()) return Currency::kNoLog;
+  return WasInStep(source, shard, newest) ? Currency::kCurrent : Currency::kNotInStep;
+}
+
+Claim ClaimOf(const MergeSource& source, const Topology* newest) {
+  const ShardId shard = ShardOfSource(source, newest);
+  Claim claim{.part = {&source, shard, CurrencyOf(source, shard, newest)}};
+  if (newest == nullptr) return claim;
+  const TopologyDocumentPtr& view = source.origin != nullptr ? source.origin : source.vote;
+  const SlotSet owned_last = SlotsOwnedBy(*newest, shard);
+  if (view == nullptr) {
+    claim.whole = owned_last;
+    return claim;
+  }
+  claim.view = &view->topology;
+  claim.whole = SlotsOwnedBy(view->topology, shard);
+  // The source may have ended before it heard that a transfer had succeeded. An origin names only
+  // transfers that have arrived. A vote names all, but no owner changes before each copy in step
+  // has everything.
+  if (source.origin == nullptr && claim.part.currency != Currency::kCurrent) return claim;
+  for (const TopologyShard& sender : view->topology.shards)
+    if (sender.transfer.to == shard) claim.whole |= SlotsOf(sender.transfer) & owned_last;
+  return claim;
+}
+
+/// Whether `a` has owned a slot later than `b`, which is of another shard.
+bool OwnedLater(const Claim& a, const Claim& b) {
+  if (a.view != nullptr && b.view != nullptr && a.view->version != b.view->version)
+    return a.view->version > b.view->version;
+  return a.part.source->wall_ms() > b.part.source->wall_ms();
+}
+
+/// The claims of all sources with a state: by shard, and the most advanced of each shard first.
+std::vector<Claim> SortedClaims(std::span<const MergeSource> sources, const Topology* newest) {
+  std::vector<Claim> claims;
+  for (const MergeSource& source : sources)
+    if (source.has_state) claims.push_back(ClaimOf(source, newest));
+  const auto rank = [](const Claim& claim) {
+    const MergeSource& source = *claim.part.source;
+    return std::tuple(claim.part.shard, source.end.epoch, source.end.sequence,
+                      claim.part.currency == Currency::kCurrent, std::string_view(source.path));
+  };
+  std::ranges::sort(claims, std::greater(), rank);
+  return claims;
+}
+
+Claim* BestClaim(std::vector<Claim>& claims, uint32_t slot) {
+  Claim* best = nullptr;
+  ShardId seen = kNoShard;
+  for (Claim& claim : claims) {
+    if (!claim.whole[slot] || std::exchange(seen, claim.part.shard) == claim.part.shard) continue;
+    if (best == nullptr || OwnedLater(claim, *best)) best = &claim;
+  }
+  return best;
+}
+
+void ChooseSlots(std::vector<Claim>& claims, MergePlan& plan) {
+  std::set<ShardId> present;
+  for (const Claim& claim : claims) present.insert(claim.part.shard);
+  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
+    const TopologyShard* const owning = plan.newest->OwnerOf(slot);
+    const ShardId owner = owning == nullptr ? kNoShard : owning->id;
+    Claim* const best = BestClaim(claims, slot);
+    const bool is_outdated = best != nullptr && owning != nullptr && best->part.shard != owner &&
+                             best->view->version < plan.newest->version;
+    const bool lacks_owner = is_outdated && !present.contains(owner);
+    // People expect the past of a backup. A directory would bring it back unnoticed.
+    if (best == nullptr || (lacks_owner && best->part.source->is_directory)) {
+      plan.missing[owner].set(slot);
+      continue;
+    }
+    if (lacks_owner) plan.missing.try_emplace(owner);
+    best->part.slots.set(slot);
+    best->part.outdated.set(slot, is_outdated);
+  }
+}
+
+}  // namespace
+
+Result<MergePlan> PlanMerge(std::span<const MergeSource> sources, WithoutTopology rule) {
+  MergePlan plan;
+  TRY(plan.newest, NewestTopology(sources));
+  std::vector<Claim> claims = SortedClaims(sources, plan.newest);
+  const bool keeps_order = plan.newest == nullptr && rule == WithoutTopology::kLaterSource;
+  if (plan.newest != nullptr) {
+    ChooseSlots(claims, plan);
+  } else {
+    ShardId seen = kNoShard;
+    for (Claim& claim : claims)
+      if (std::exchange(seen, claim.part.shard) != claim.part.shard || keeps_order)
+        claim.part.slots.set();
+  }
+  for (const Claim& claim : claims)
+    if (claim.part.slots.any()) plan.parts.push_back(claim.part);
+  if (plan.parts.empty())
+    return Fail(Code::kInvalid, "none of the inputs has the data of any slot");
+  if (keeps_order)
+    std::ranges::sort(plan.parts, {}, &MergePart::source);
+  else
+    std::ranges::sort(plan.parts, {}, [](const MergePart& part) {
+      return std::tuple(part.source->wall_ms(), part.shard, std::string_view(part.source->path));
+    });
+  return plan;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,89 @@
+#include "store/merge/merge_report.h"
+
+#include <fmt/chrono.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <ctime>
+
+namespace cloakroom {
+namespace {
+
+/// "5 slots (0-3, 9)". A shard has hundreds of ranges, so only the first ones are named.
+std::string SlotsText(const SlotSet& slots) {
+  constexpr size_t kRangesMax = 8;
+  std::vector<std::string> ranges;
+  for (size_t slot = 0; slot < kSlotCount; ++slot) {
+    if (!slots[slot]) continue;
+    const size_t first = slot;
+    while (slot + 1 < kSlotCount && slots[slot + 1]) ++slot;
+    ranges.push_back(first == slot ? std::to_string(slot) : fmt::format("{}-{}", first, slot));
+  }
+  if (const size_t count = ranges.size(); count > kRangesMax + 1) {
+    ranges.resize(kRangesMax);
+    ranges.push_back(fmt::format("and {} more ranges", count - kRangesMax));
+  }
+  return fmt::format("{} slots ({})", slots.count(), fmt::join(ranges, ", "));
+}
+
+std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots) {
+  const TopologyShard* const shard = newest.FindShard(id);
+  if (shard == nullptr) return fmt::format("missing: {}", SlotsText(slots));
+  std::vector<std::string> nodes;
+  for (const ShardCopy& copy : shard->copies)
+    nodes.push_back(
+        fmt::format("{}:{}", newest.Find(copy.node)->host, newest.Find(copy.node)->port));
+  return fmt::format("missing: shard {}{}. Its nodes were {}", id,
+                     slots.any() ? ", " + SlotsText(slots) : "", fmt::join(nodes, ", "));
+}
+
+void ReportPart(const MergePart& part, bool knows_slots, MergeReport& report) {
+  const MergeSource& source = *part.source;
+  report.facts.push_back(fmt::format(
+      "shard {}: {} from {}, as of record {} of {:%F %T} UTC", part.shard,
+      knows_slots ? fmt::format("{} slots", part.slots.count()) : "all entries", source.path,
+      source.end.sequence, fmt::gmtime(static_cast<std::time_t>(source.wall_ms() / 1000))));
+  const auto warn = [&](std::string_view what) {
+    report.warnings.push_back(fmt::format("{} {}", source.path, what));
+  };
+  if (part.currency == Currency::kNoLog) warn("has no log: changes after its last image are lost");
+  if (part.currency == Currency::kNotInStep && source.vote != nullptr)
+    warn("is of a node that was not in step: it may lack confirmed writes and logouts");
+  if (part.outdated.any())
+    warn(fmt::format("gives {} that have moved away since. No input has a later state of them",
+                     SlotsText(part.outdated)));
+  if (knows_slots && source.origin == nullptr && source.vote == nullptr)
+    warn(
+        fmt::format("does not tell its cluster and its slots. It is taken to have those that "
+                    "shard {} owned last, and no others",
+                    part.shard));
+}
+
+}  // namespace
+
+MergeReport ReportOf(const MergePlan& plan, std::span<const MergeSource> sources) {
+  MergeReport report;
+  if (const Topology* const newest = plan.newest) {
+    const auto users = std::ranges::count_if(newest->settings, [](const auto& setting) {
+      return setting.first.starts_with(kUserSetting) && !setting.second.empty();
+    });
+    report.facts.push_back(fmt::format("cluster {:016x}, version {}: {} shards, {} users",
+                                       newest->cluster, newest->version, newest->shards.size(),
+                                       users));
+    for (const auto& [shard, slots] : plan.missing)
+      report.missing.push_back(MissingText(*newest, shard, slots));
+  } else {
+    report.warnings.emplace_back(
+        "No input tells its cluster and its slots. So there are no users, and whether a shard is "
+        "missing is not known. Where two have the same key, the one that is listed later counts");
+  }
+  for (const MergePart& part : plan.parts) ReportPart(part, plan.newest != nullptr, report);
+  for (const MergeSource& source : sources)
+    if (std::ranges::find(plan.parts, &source, &MergePart::source) == plan.parts.end())
+      report.facts.push_back(fmt::format(
+          "nothing from {}: {}", source.path,
+          source.has_state ? "it has no slot in a newer state than the others" : "it has no data"));
+  return report;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,123 @@
+#include "store/merge/merge_source.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "store/image/image_loader.h"
+#include "store/node/read_state.h"
+#include "store/node/state_directory.h"
+#include "store/topology/vote_file.h"
+#include "store/wal/wal_segment.h"
+
+namespace cloakroom {
+namespace {
+
+/// The newer of a node's two votes. No value: it has none.
+Result<std::optional<StoredVote>> ReadNewestVote(Disk& disk, const std::string& directory) {
+  std::optional<StoredVote> newest;
+  for (const char* const name : {"/topology.0", "/topology.1"}) {
+    const Result<DiskFilePtr> file = disk.OpenNow(directory + name, Disk::Mode::kRead);
+    if (!file && file.error().code == Code::kNotFound) continue;
+    if (!file) return tl::unexpected(file.error());
+    TRY(const uint64_t size, (*file)->SizeNow());
+    std::string bytes(std::min<uint64_t>(size, 2 * kTopologyBytesMax), '\0');
+    TRY_VOID((*file)->ReadNow(0, bytes));
+    Result<StoredVote> stored = DecodeVote(bytes);
+    if (!stored && stored.error().code != Code::kDamaged) return tl::unexpected(stored.error());
+    if (stored && (!newest || stored->serial > newest->serial)) newest = *std::move(stored);
+  }
+  return newest;
+}
+
+/// The directory of the log. The node may have had another name for it than this process. Empty:
+/// there is none.
+Result<std::string> FindLog(Disk& disk, const std::string& directory, const std::string& usual) {
+  TRY(std::vector<std::string> names, disk.ListNow(directory));
+  std::erase_if(names, [](const std::string& name) {
+    return name == "delayed" || name.starts_with("diverged-");
+  });
+  names.insert(names.begin(), usual);
+  for (const std::string& name : names) {
+    const std::string path = fmt::format("{}/{}", directory, name);
+    if (name != usual && !disk.ListNow(path)) continue;
+    TRY(const std::vector<WalSegment> segments, ListWalSegments(disk, path));
+    if (!std::ranges::all_of(segments, &WalSegment::empty)) return path;
+  }
+  return std::string();
+}
+
+Result<StateEnd> ReadDirectory(Disk& disk, const MergeSource& source, Keyspace& keys) {
+  // Without a log, the directory itself stands in for an empty one.
+  const std::string& log = source.log_directory.empty() ? source.path : source.log_directory;
+  return ReadState(disk, source.path, log, {}, keys);
+}
+
+Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSource& source,
+                              Keyspace& keys) {
+  TRY(const std::optional<StoredVote> stored, ReadNewestVote(disk, source.path));
+  if (stored) {
+    source.vote = stored->vote.document;
+    source.node = stored->vote.node;
+  }
+  TRY(const bool is_half, IsHalfReplaced(disk, source.path));
+  source.has_state = false;
+  if (is_half) return {};
+  TRY(source.log_directory, FindLog(disk, source.path, log_name));
+  TRY(const StateEnd end, ReadDirectory(disk, source, keys));
+  source.has_state = end.newest.sequence > 0;
+  if (!source.has_state && !stored)
+    return Fail(Code::kInvalid,
+                "it has no image, no log and no topology. Name the dir of a node, or the file of a "
+                "backup");
+  source.end = {.sequence = end.newest.sequence,
+                .epoch = end.newest.epoch,
+                .time_ms = end.newest.time_ms,
+                .ahead_ms = end.clock.offsets.newest(),
+                .clock_skew_ms = end.clock.ahead_ms - end.clock.offsets.newest()};
+  return {};
+}
+
+Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& source) {
+  Keyspace keys(settings.databases, /*hash_seed=*/1);
+  if (source.is_directory) {
+    TRY_VOID(ExamineDirectory(disk, settings.log_name, source, keys));
+  } else {
+    TRY(ImageLoader loader, ImageLoader::Open(disk, source.path));
+    TRY_VOID(loader.Step(keys, 1));  // the origin is in the first block
+    source.end = loader.header();
+  }
+  if (keys.origin().empty()) return {};
+  TRY(source.origin, DecodeTopology(std::string(keys.origin())));
+  // The state was restored, and has no record of the cluster that was founded with it.
+  if (source.vote != nullptr && source.vote->topology.cluster != source.origin->topology.cluster)
+    source.origin = nullptr;
+  return {};
+}
+
+}  // namespace
+
+Result<MergeSource> ExamineSource(Disk& disk, const std::string& path,
+                                  const SourceSettings& settings) {
+  MergeSource source{.path = path, .is_directory = disk.ListNow(path).has_value()};
+  const Result<void> examined = Examine(disk, settings, source);
+  if (examined) return source;
+  const Error& error = examined.error();
+  if (error.message.find(path) != std::string::npos) return tl::unexpected(error);
+  return Fail(error.code, "{}: {}", path, error.message);
+}
+
+Result<void> LoadSource(Disk& disk, const MergeSource& source, Keyspace& keys) {
+  if (source.is_directory) {
+    TRY_VOID(ReadDirectory(disk, source, keys));
+    return {};
+  }
+  TRY(ImageLoader loader, ImageLoader::Open(disk, source.path));
+  for (bool more = true; more;) {
+    TRY(more, loader.Step(keys, size_t{1} << 20));
+  }
+  return {};
+}
+
+}  // namespace cloakroom

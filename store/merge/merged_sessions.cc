@@ -1,0 +1,98 @@
+#include "store/merge/merged_sessions.h"
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "store/types/far_login.h"
+#include "store/types/session_rules.h"
+
+namespace cloakroom {
+namespace {
+
+/// Visits each token that a session has or had last, whether that lives or has ended.
+void ForEachToken(const SessionSpace& sessions, TimeMs now,
+                  FunctionRef<void(const SessionKey&, const SessionSpace::Found&)> visit) {
+  const SlotSet all = ~SlotSet();
+  uint64_t cursor = 0;
+  do {
+    cursor = sessions.ScanSlots(all, cursor, [&](const SessionKey& key) {
+      const SessionSpace::Found found = sessions.Find(key, now);
+      if (found.key == key) visit(key, found);
+    });
+  } while (cursor != 0);
+}
+
+/// A key without its slot. A session has the same while it waits and when it has arrived.
+SessionKey WithoutSlot(SessionKey key) {
+  StoreInt(key.bytes.data(), uint16_t{0});
+  return key;
+}
+
+/// The sessions of users that have had another token, as those of visitors have after a login.
+struct PastLogins {
+  std::map<SessionHandle, TimeMs> at;        // when the user logged in
+  std::map<SessionKey, SessionKey> arrived;  // their keys, by WithoutSlot
+};
+
+PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
+  PastLogins logins;
+  ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
+    if (found.entry == nullptr || found.view.anonymous() || found.view.own_handle == nullptr)
+      return;
+    logins.at[found.view.handle()] = found.view.abs_start;
+    logins.arrived[WithoutSlot(key)] = key;
+  });
+  return logins;
+}
+
+/// Whether a later source than that of a live session knows that it has ended.
+bool HasEndedSince(const SessionSpace& sessions, const SessionView& session, TimeMs as_of,
+                   const PastLogins& logins, TimeMs now) {
+  if (!session.anonymous())
+    return sessions.RevokedAt(sessions.NamespaceOf(session), session.user, now) > as_of;
+  const auto login = logins.at.find(session.handle());
+  return login != logins.at.end() && login->second >= as_of;
+}
+
+}  // namespace
+
+void SettleMergedSessions(const SessionSpace& sessions, TimeMs now,
+                          FunctionRef<SlotAge(uint32_t slot)> age_of,
+                          FunctionRef<void(WriteBatch& batch)> commit) {
+  using TokenState = SessionSpace::TokenState;
+  const PastLogins logins = FindPastLogins(sessions, now);
+  std::vector<LeavingSession> waiting;
+  std::vector<SessionKey> ended;
+  ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
+    const SlotAge age = age_of(key.slot());
+    if (found.entry == nullptr) {  // it may have ended while it waited
+      const auto arrived = logins.arrived.find(WithoutSlot(key));
+      if (age.is_current && arrived != logins.arrived.end()) ended.push_back(arrived->second);
+    } else if (found.view.anonymous() && IsLeaving(sessions, found, now)) {
+      waiting.push_back(LeavingOf(sessions, found, now));
+    } else if (!age.is_current && HasEndedSince(sessions, found.view, age.as_of, logins, now)) {
+      ended.push_back(key);
+    }
+  });
+  WriteBatch batch;
+  for (const LeavingSession& login : waiting) {
+    if (age_of(login.parked.slot()).is_current) {
+      RefuseArrival(sessions, login.next, now, batch);
+      UndoLeaving(sessions, login, now, batch);
+    } else if (sessions.Find(login.next, now).state == TokenState::kUnknown) {
+      UndoLeaving(sessions, login, now, batch);
+    } else {
+      ended.push_back(login.parked);
+    }
+    commit(batch);
+  }
+  for (const SessionKey& key : ended) {
+    const SessionSpace::Found found = sessions.Find(key, now);
+    if (found.entry == nullptr) continue;
+    AddEnd(sessions, sessions.NamespaceOf(found.view), key, SessionEnd::kRevoked, now, batch);
+    commit(batch);
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,170 @@
+#include "store/merge/state_merge.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "store/image/image_writer.h"
+#include "store/merge/merged_sessions.h"
+#include "store/op/op_reader.h"
+#include "store/slots/slot_plan.h"
+#include "store/slots/slot_sender.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kCopiedAtOnceBytes = size_t{1} << 20;
+constexpr size_t kFreedAtOnce = 4096;
+constexpr uint64_t kMergeSeed = 1;  // nobody else names these keys
+// A directory that ends so long before the newest source may be a snapshot of a running node.
+constexpr TimeMs kSameEndMs = 10'000;
+
+/// The state that the parts are copied into. It has the time of the newest one.
+class MergedState {
+ public:
+  MergedState(const MergePlan& plan, uint32_t databases)
+      : plan_(plan),
+        keys_(databases, kMergeSeed),
+        header_(std::ranges::max(plan.parts, {},
+                                 [](const MergePart& part) { return part.source->wall_ms(); })
+                    .source->end),
+        shard_(std::ranges::min(plan.parts, {}, &MergePart::shard).shard) {
+    header_.epoch = FirstEpochOf(shard_);
+  }
+
+  [[nodiscard]] Result<void> Copy(const MergePart& part, Keyspace& from) {
+    const MergeSource& source = *part.source;
+    const TimeMs shift = source.end.ahead_ms - header_.ahead_ms;
+    const SlotAge age{source.end.time_ms + shift,
+                      part.currency == Currency::kCurrent &&
+                          source.end.time_ms + shift + kSameEndMs > header_.time_ms};
+    for (uint32_t slot = 0; slot < kSlotCount; ++slot)
+      if (part.slots[slot] && from.sessions().SlotSize(slot) > 0) ages_[slot] = age;
+    if (plan_.newest == nullptr) NoteEnded(from.sessions(), source.end.time_ms, shift);
+    CopyRevocations(from.sessions(), shift);
+    return CopyEntries(part, from, shift);
+  }
+
+  [[nodiscard]] Result<ImageInfo> Save(Disk& disk, const std::string& into) {
+    for (const auto& [key, until] : ended_) {
+      const SessionSpace::Found found = keys_.sessions().Find(key, header_.time_ms);
+      if (found.entry == nullptr || found.key != key) continue;
+      Add(batch_, SessionEndOp{key, SessionEnd::kDestroyed, until});
+      Commit(batch_);
+    }
+    SettleMergedSessions(
+        keys_.sessions(), header_.time_ms, [this](uint32_t slot) { return ages_[slot]; },
+        [this](WriteBatch& batch) { Commit(batch); });
+    if (plan_.newest != nullptr) {
+      TRY(const TopologyDocumentPtr origin, EncodeTopology(Origin()));
+      batch_.SetOrigin(origin->bytes);
+      Commit(batch_);
+    }
+    return SaveImageNow(disk, keys_, header_, into);
+  }
+
+ private:
+  void Commit(WriteBatch& batch) {
+    keys_.Apply({++header_.sequence, header_.epoch, header_.time_ms}, batch.bytes(),
+                batch.positions());
+    batch.Clear();
+  }
+
+  /// Notes the sessions that had ended in a source, because another one may have a copy of them.
+  void NoteEnded(const SessionSpace& from, TimeMs its_end, TimeMs shift) {
+    const SlotSet all = ~SlotSet();
+    SessionSpace::Placed placed;
+    uint64_t cursor = 0;
+    do {
+      cursor = from.ScanSlots(all, cursor, [&](const SessionKey& key) {
+        if (!from.PlaceOf(key, its_end, all, placed)) return;
+        ShiftTimes(placed.op, shift);
+        if (placed.op.form == SessionPlaceOp::Form::kEnded && placed.op.until > header_.time_ms)
+          ended_.emplace_back(key, placed.op.until);
+      });
+    } while (cursor != 0);
+  }
+
+  /// Keeps the last REVOKE ALL of each user. It is true whoever owns the user's slot.
+  void CopyRevocations(const SessionSpace& from, TimeMs shift) {
+    const SessionSpace& sessions = keys_.sessions();
+    const SlotSet all = ~SlotSet();
+    uint64_t cursor = 0;
+    do {
+      cursor = from.ScanRevoked(all, cursor, header_.time_ms - shift, [&](UserRevokedOp revoked) {
+        ShiftTimes(revoked, shift);
+        const Namespace* const ns = sessions.FindNamespace(revoked.ns);
+        if (ns != nullptr && sessions.RevokedAt(*ns, revoked.user, header_.time_ms) >= revoked.at)
+          return;
+        Add(batch_, revoked);
+        Commit(batch_);
+      });
+    } while (cursor != 0);
+  }
+
+  /// Copies keys, sessions and policies. What has expired by the time of this state is left out.
+  [[nodiscard]] Result<void> CopyEntries(const MergePart& part, Keyspace& from, TimeMs shift) {
+    SlotSender sender(from, part.slots, kMergeSeed, /*with_policies=*/true);
+    WriteBatch ops;
+    for (bool has_finished = false; !has_finished || sender.waiting() > 0;) {
+      if (sender.walked() && sender.waiting() == 0) {
+        sender.Finish();
+        has_finished = true;
+      }
+      ops.Clear();
+      sender.Fill(header_.time_ms - shift, kCopiedAtOnceBytes, ops);
+      OpReader reader(ops.bytes());
+      for (Op op; reader.Next(op);) {
+        if (op.kind == kOpUserRevoked) continue;
+        if (!TakeStateOp(keys_, header_.time_ms, part.slots, op, shift, batch_))
+          return Fail(Code::kDamaged, "{}: a value does not fit the other inputs",
+                      part.source->path);
+        Commit(batch_);
+      }
+      static_cast<void>(keys_.Sweep(header_.time_ms, kFreedAtOnce));
+    }
+    return {};
+  }
+
+  [[nodiscard]] Topology Origin() const {
+    Topology origin = *plan_.newest;
+    for (TopologyShard& shard : origin.shards) {
+      shard.transfer = {};
+      if (ShardOfEpoch(shard.epoch) != shard.id) shard.epoch = FirstEpochOf(shard.id);
+    }
+    if (origin.FindShard(shard_) == nullptr) {  // it has left the cluster since
+      origin.shards.push_back({.id = shard_, .epoch = header_.epoch});
+      std::ranges::sort(origin.shards, {}, &TopologyShard::id);
+    }
+    std::erase_if(origin.slots, [this](const SlotRange& range) { return range.shard == shard_; });
+    std::vector<SlotSpan> copied;
+    for (const MergePart& part : plan_.parts)
+      for (uint16_t slot = 0; slot < kSlotCount; ++slot)
+        if (part.slots[slot]) copied.push_back({slot, slot});
+    AssignSlots(origin, copied, shard_);
+    return origin;
+  }
+
+  const MergePlan& plan_;
+  Keyspace keys_;
+  ImageHeader header_;
+  const ShardId shard_;
+  WriteBatch batch_;
+  std::vector<SlotAge> ages_ = std::vector<SlotAge>(kSlotCount);
+  std::vector<std::pair<SessionKey, TimeMs>> ended_;  // and until when their tokens are refused
+};
+
+}  // namespace
+
+Result<ImageInfo> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,
+                              const std::string& into) {
+  MergedState merged(plan, databases);
+  for (const MergePart& part : plan.parts) {
+    Keyspace from(databases, kMergeSeed);
+    TRY_VOID(LoadSource(disk, *part.source, from));
+    TRY_VOID(merged.Copy(part, from));
+  }
+  return merged.Save(disk, into);
+}
+
+}  // namespace cloakroom
