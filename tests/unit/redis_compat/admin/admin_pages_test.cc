@@ -7,6 +7,7 @@
 #include <string>
 
 #include "redis_compat/modules/all_modules.h"
+#include "tests/support/fake_cluster_control.h"
 #include "tests/support/harness.h"
 
 namespace cloakroom {
@@ -88,6 +89,23 @@ TEST_F(AdminPagesTest, AReplicaIsReadyAsLongAsItMayBeReadFrom) {
   h.shard.set_lag({.behind_ms = 900, .max_ms = 800, .cut_off = false});
   h.shard.set_following(false);  // promoted
   EXPECT_EQ(Get("/readyz").status, 200);
+}
+
+// A spare follows nobody, so alerts must not take it for a replica that has lost its primary.
+TEST_F(AdminPagesTest, InAClusterItTellsWhatTheNodeKnows) {
+  FakeClusterControl cluster;
+  h.server.in_cluster = &cluster;
+  h.server.replicated.is_replica = true;
+  h.shard.set_following(true);
+  cluster.known.emplace();
+  cluster.health.shards = {{.id = 0, .is_served = true, .copies_in_step = 2}, {.id = 3}};
+  EXPECT_EQ(Get("/readyz").status, 200);
+  const std::string text = Metrics();
+  EXPECT_EQ(ValueOf(text, "primary_link_up"), "none");
+  EXPECT_EQ(ValueOf(text, "cluster_shards_without_primary"), "1");
+  EXPECT_EQ(ValueOf(text, "cluster_copies_in_step{shard=\"0\"}"), "2");
+  cluster.health.why_not_ready = "cut off";
+  ExpectNotReady("cut off");
 }
 
 TEST_F(AdminPagesTest, TellsOfSessionsByNamespace) {

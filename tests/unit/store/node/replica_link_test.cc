@@ -65,6 +65,23 @@ TEST_F(ReplicaLinkTest, NoTwoConnectionsBeginWithinASecond) {
   EXPECT_NEAR(static_cast<double>(UntilItConnects()), 700, 20);
 }
 
+// What it cannot take now, as with a full disk, it will hardly take a moment later.
+TEST_F(ReplicaLinkTest, WaitsLongerEachTimeThatItGivesAConnectionUp) {
+  std::string bytes = "+OK\r\n";
+  AppendMessage(bytes, MessageKind::kImage, "which no welcome has announced");
+  const auto give_up = [&](TimeMs after_ms) {
+    const SimPeerPtr primary = network.LetConnect();
+    network.Pass(after_ms);
+    primary->Send(bytes);
+    network.Settle();
+    return static_cast<double>(UntilItConnects());
+  };
+  EXPECT_NEAR(give_up(10), 1000, 30);
+  for (int i = 0; i < 8; ++i) give_up(10);
+  EXPECT_NEAR(give_up(10), 5000, 30);
+  EXPECT_LT(give_up(6000), 50) << "a connection that has lasted ends that";
+}
+
 // While the link cannot process input, it must stop reading. Otherwise the loop would never sleep.
 TEST_F(ReplicaLinkTest, StopsReadingWhileInputCannotBeProcessed) {
   const SimPeerPtr primary = network.LetConnect();

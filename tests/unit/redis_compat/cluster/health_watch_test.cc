@@ -1,0 +1,156 @@
+#include "redis_compat/cluster/health_watch.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <set>
+#include <string>
+
+#include "tests/support/manual_clock.h"
+
+namespace cloakroom {
+namespace {
+
+using testing::HasSubstr;
+
+/// Nodes 1 and 2 have shard 0, and nodes 3 and 4 shard 1. Node 5 is a spare. The first three vote.
+class HealthWatchTest : public testing::Test {
+ protected:
+  static constexpr uint64_t kLife = 7;
+
+  HealthWatchTest() {
+    topology.voters = {1, 2, 3};
+    for (NodeId id = 1; id <= 5; ++id) topology.nodes.emplace_back().id = id;
+    topology.shards = {{.id = 0, .primary = 1, .copies = {{1, kLife, true}, {2, kLife, true}}},
+                       {.id = 1, .primary = 3, .copies = {{3, kLife, true}, {4, kLife, true}}}};
+    topology.slots = {{0, 99, 0}, {100, 16383, 1}};
+  }
+  ClusterHealth Look() {
+    return watch.Look(
+        {.topology = topology,
+         .is_chosen = is_chosen,
+         .self = self,
+         .is_new = is_new,
+         .serves = serves,
+         .life = life,
+         .has_fresh_copy = is_fresh,
+         .silent_ms = [this](NodeId id) { return silent.contains(id) ? 60'000 : TimeMs{10}; },
+         .has_link = [this](ShardId) { return has_links; }});
+  }
+  /// Why the node is not ready after that time.
+  std::string WhyAfter(TimeMs span_ms = 0) {
+    for (; span_ms > 0; span_ms -= HealthWatch::kLookMs) {
+      static_cast<void>(Look());
+      clock.Advance(HealthWatch::kLookMs);
+    }
+    return Look().why_not_ready;
+  }
+
+  Topology topology;
+  NodeId self = 2;
+  uint64_t life = kLife;
+  bool is_chosen = true, is_new = false, serves = false, is_fresh = true, has_links = true;
+  std::set<NodeId> silent;
+  ManualClock clock;
+  HealthWatch watch{clock};
+};
+
+// The primary that it still hears has no lease either.
+TEST_F(HealthWatchTest, ANodeInAMinorityIsCutOff) {
+  self = 4;
+  EXPECT_EQ(WhyAfter(), "");
+  silent = {1, 2};
+  EXPECT_THAT(WhyAfter(2000), HasSubstr("cut off: it hears 1 of 3 voters"));
+  EXPECT_FALSE(Look().has_quorum);
+  EXPECT_FALSE(Look().shards[1].is_served);
+  silent = {};
+  EXPECT_EQ(WhyAfter(), "");
+}
+
+TEST_F(HealthWatchTest, AFailoverMakesNoNodeUnready) {
+  EXPECT_EQ(WhyAfter(), "");
+  has_links = false;
+  EXPECT_EQ(WhyAfter(1000), "");
+  EXPECT_THAT(WhyAfter(1000), HasSubstr("reaches no primary"));
+}
+
+TEST_F(HealthWatchTest, ADeadShardLeavesTheOthersInService) {
+  silent = {3, 4};
+  EXPECT_EQ(WhyAfter(10'000), "");
+  const ClusterHealth health = Look();
+  EXPECT_EQ(health.silent_nodes, 2U);
+  EXPECT_EQ(health.shards[0].copies_in_step, 2U);
+  EXPECT_EQ(health.shards[1].copies_in_step, 0U);
+  EXPECT_FALSE(health.shards[1].is_served);
+  topology.slots = {{0, 16383, 0}};
+  EXPECT_EQ(Look().shards.size(), 1U) << "a drained shard may be stopped";
+}
+
+TEST_F(HealthWatchTest, ADetourCounts) {
+  silent = {1};
+  EXPECT_FALSE(Look().shards[0].is_served);
+  watch.NoteDetour(0);
+  EXPECT_TRUE(Look().shards[0].is_served);
+  clock.Advance(HealthWatch::kSilentMs);
+  EXPECT_FALSE(Look().shards[0].is_served);
+}
+
+// The topology says "in step" of the process before.
+TEST_F(HealthWatchTest, AfterARestartACopyMustProveThatItIsInStep) {
+  is_chosen = false;
+  EXPECT_THAT(WhyAfter(), HasSubstr("since its start"));
+  is_chosen = true;
+  is_fresh = false;
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  is_fresh = true;
+  life = kLife + 1;
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  topology.shards[0].copies[1].life = life;
+  EXPECT_EQ(WhyAfter(), "");
+  topology.shards[0].copies[1].in_step = false;
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  topology.nodes[1].delayed = true;
+  EXPECT_EQ(WhyAfter(), "") << "it never will be";
+}
+
+TEST_F(HealthWatchTest, ASpareIsReadyUntilItIsToGetACopy) {
+  self = 5;
+  is_new = true;
+  EXPECT_THAT(WhyAfter(), HasSubstr("not decided yet"));
+  EXPECT_EQ(WhyAfter(HealthWatch::kPlacedMs), "");
+  silent = {4};
+  EXPECT_EQ(WhyAfter(10'000), "");
+  topology.nodes[4].shard = 1;
+  EXPECT_THAT(WhyAfter(), HasSubstr("is to get a copy of shard 1"));
+}
+
+// Otherwise a rollout would go on, and stop the last copy or a majority of the voters.
+TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
+  self = 5;
+  is_new = true;
+  silent = {2};
+  EXPECT_THAT(WhyAfter(60'000), HasSubstr("silent copy of shard 0"));
+  topology.shards[0].copies[1] = {.node = self};
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  topology.shards[0].copies[1] = {self, kLife, true};
+  EXPECT_THAT(WhyAfter(), HasSubstr("silent voter"));
+  topology.voters = {1, 3, 5};
+  EXPECT_EQ(WhyAfter(), "");
+}
+
+TEST_F(HealthWatchTest, ANewNodeThatReplacesNobodyIsASpareInTheEnd) {
+  self = 5;
+  is_new = true;
+  silent = {2};
+  EXPECT_EQ(WhyAfter(HealthWatch::kReplacedMs + HealthWatch::kPlacedMs), "");
+}
+
+TEST_F(HealthWatchTest, AWitnessWaitsForNoCopy) {
+  self = 5;
+  is_new = topology.nodes[4].witness = true;
+  silent = {4};
+  EXPECT_EQ(WhyAfter(), "");
+}
+
+}  // namespace
+}  // namespace cloakroom
