@@ -247,9 +247,11 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
     loop.Stop();
   });
   server->OnReady([&] {
-    if (server->cluster() != nullptr && !invocation.data.recover_from.empty())
-      if (const Result<uint64_t> founded = server->cluster()->Create(); !founded)
-        Log(LogLevel::kWarning, "No cluster was founded: {}", founded.error().message);
+    if (server->cluster() != nullptr && !invocation.data.recover_from.empty()) {
+      const Result<uint64_t> founded = server->cluster()->Create();
+      LogLine(LogLevel::kWarning, founded ? "--recover-from founds a new cluster with this node"
+                                          : "No cluster was founded: " + founded.error().message);
+    }
     Log(LogLevel::kNotice, "Ready to accept connections on {}", Where(server->settings()));
     supervisor.Ready();
   });

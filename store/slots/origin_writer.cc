@@ -1,6 +1,8 @@
 #include "store/slots/origin_writer.h"
 
 #include <algorithm>
+#include <string>
+#include <tuple>
 #include <utility>
 
 #include "store/base/check.h"
@@ -19,34 +21,35 @@ bool NeedsOrigin(const Topology& topology) {
          (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, is_user));
 }
 
+/// What a recovery takes from the origin of shard `self`.
+auto FactsOfOrigin(const Topology& origin, ShardId self) {
+  SlotSet arrived;
+  for (const TopologyShard& shard : origin.shards) arrived |= SlotsOf(shard.transfer);
+  return std::tuple(origin.cluster, SlotsOwnedBy(origin, self), arrived, origin.settings);
+}
+
+void CommitOrigin(Shard& shard, std::string_view origin) {
+  WriteBatch batch;
+  batch.SetOrigin(origin);
+  shard.Commit(batch);
+}
+
 }  // namespace
 
-void OriginWriter::Write(const Topology& newest, ShardId self,
-                         FunctionRef<bool(ShardId from)> is_whole) {
+void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
+                 FunctionRef<bool(ShardId from)> is_whole) {
   if (!NeedsOrigin(newest)) {
-    written_.reset();
-    if (!shard_.keys().origin().empty()) Commit({});
+    if (!shard.keys().origin().empty()) CommitOrigin(shard, {});
     return;
   }
   Topology origin = newest;
-  Facts facts{shard_.newest().epoch, SlotsOwnedBy(newest, self), {}, newest.settings};
-  for (TopologyShard& shard : origin.shards) {
-    if (shard.transfer.to == self && is_whole(shard.id))
-      facts.arrived |= SlotsOf(shard.transfer);
-    else
-      shard.transfer = {};
-  }
-  if (written_ == facts) return;
-  written_ = std::move(facts);
+  for (TopologyShard& each : origin.shards)
+    if (each.transfer.to != self || !is_whole(each.id)) each.transfer = {};
+  const Result<TopologyDocumentPtr> written = DecodeTopology(std::string(shard.keys().origin()));
+  if (written && FactsOfOrigin((*written)->topology, self) == FactsOfOrigin(origin, self)) return;
   const Result<TopologyDocumentPtr> document = EncodeTopology(std::move(origin));
   CHECK(document.has_value());  // it is a valid one, less some transfers
-  Commit((*document)->bytes);
-}
-
-void OriginWriter::Commit(std::string_view origin) {
-  WriteBatch batch;
-  batch.SetOrigin(origin);
-  shard_.Commit(batch);
+  CommitOrigin(shard, (*document)->bytes);
 }
 
 }  // namespace cloakroom

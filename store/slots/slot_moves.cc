@@ -7,6 +7,7 @@
 #include "store/base/log.h"
 #include "store/cluster/shard_plan.h"
 #include "store/sessions/session_space.h"
+#include "store/slots/origin_writer.h"
 
 namespace cloakroom {
 namespace {
@@ -35,15 +36,15 @@ SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Op
       released_(std::move(released)),
       pace_(clock),
       reports_(clock),
-      origin_(shard),
       sweeper_(shard),
       imports_(
           clock, shard, sweeper_,
           [this](NodeId to, std::string_view payload) {
             member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
           },
-          [this] { WriteOrigin(); }) {
+          [this] { UpdateOrigin(); }) {
   SetOptions(options);
+  shard_.KeepOrigin();
 }
 
 void SlotMoves::Learned() {
@@ -54,7 +55,7 @@ void SlotMoves::Learned() {
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
   const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
   imports_.Learned(*newest, member_.shard(), member_.led_epoch());
-  WriteOrigin();
+  UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
   // Another primary may have left anything.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
@@ -63,10 +64,10 @@ void SlotMoves::Learned() {
   if (export_ && InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Add(export_->slots());
 }
 
-void SlotMoves::WriteOrigin() {
+void SlotMoves::UpdateOrigin() {
   if (member_.led_epoch() == 0 || shard_.following()) return;
-  origin_.Write(*member_.topology(), member_.shard(),
-                [this](ShardId from) { return imports_.IsWhole(from); });
+  WriteOrigin(shard_, member_.shard(), *member_.topology(),
+              [this](ShardId from) { return imports_.IsWhole(from); });
 }
 
 /// Whether the topology still knows the transfer, between the same two primaries.

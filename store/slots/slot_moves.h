@@ -13,7 +13,6 @@
 #include "store/node/shard.h"
 #include "store/slots/move_pace.h"
 #include "store/slots/move_reports.h"
-#include "store/slots/origin_writer.h"
 #include "store/slots/slot_export.h"
 #include "store/slots/slot_imports.h"
 #include "store/slots/slot_plan.h"
@@ -83,7 +82,7 @@ class SlotMoves {
   [[nodiscard]] uint64_t OwnRecord() const;
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;
-  void WriteOrigin();
+  void UpdateOrigin();
   void BeginExport();
   bool StepExport(int64_t slice_us);
   bool Sweep(int64_t until_us);
@@ -102,7 +101,6 @@ class SlotMoves {
   };
   MovePace pace_;
   MoveReports reports_;
-  OriginWriter origin_;
   SlotSweeper sweeper_;
   SlotImports imports_;
   SlotPlan plan_;

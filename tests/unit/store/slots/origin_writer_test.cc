@@ -13,10 +13,12 @@ namespace {
 
 class OriginWriterTest : public testing::Test {
  protected:
+  OriginWriterTest() { shard.KeepOrigin(); }
+
   /// Returns whether a record was made.
   bool Write(const Topology& topology, bool is_whole = false) {
     const uint64_t before = shard.newest().sequence;
-    writer.Write(topology, 1, [is_whole](ShardId /*from*/) { return is_whole; });
+    WriteOrigin(shard, 1, topology, [is_whole](ShardId /*from*/) { return is_whole; });
     return shard.newest().sequence != before;
   }
   [[nodiscard]] Topology Written() const {
@@ -26,7 +28,6 @@ class OriginWriterTest : public testing::Test {
   ManualClock clock;
   SeededRandom random{1};
   Shard shard{clock, random, {}};
-  OriginWriter writer{shard};
 };
 
 TEST_F(OriginWriterTest, OnlyWhatARecoveryNeedsMakesARecord) {
@@ -35,6 +36,8 @@ TEST_F(OriginWriterTest, OnlyWhatARecoveryNeedsMakesARecord) {
   Topology next = TwoShards(3, 100);
   EXPECT_TRUE(Write(next));
   next.settings["user:ana"] = "on";
+  EXPECT_TRUE(Write(next));
+  ++next.cluster;
   EXPECT_TRUE(Write(next));
   EXPECT_EQ(Written(), next);
 }
