@@ -67,7 +67,9 @@ TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
 }
 
 void ClusterNode::SetOptions(const Settings& settings) {
-  member_->SetSelf(EntryFor(settings));
+  const TopologyNode entry = EntryFor(settings);
+  member_->SetSelf(entry);
+  links_->SetAddress(entry.link_address());
   move_options_.bytes_per_second = settings.cluster.migration_bandwidth;
   if (moves_ != nullptr) moves_->SetOptions(move_options_);
 }
@@ -112,11 +114,8 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  if (links_) links_->Send(to, std::move(message));
                },
            .changed = [this] { TopologyChanged(); },
-           .detour =
-               [this](ShardId shard, const PeerAddress& via) {
-                 health_.NoteDetour(shard);
-                 shard_links_->SetDetour(shard, via);
-               },
+           .detour = [this](ShardId shard, const PeerAddress& via) { TakeDetour(shard, via); },
+           .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
            .heard = [this](const PeerAddress& /*from*/,
                            const NodeMessage& message) { TakeMessage(message); },
            .change =
@@ -125,6 +124,8 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  const bool tells = logins_ != nullptr && logins_->Change(next);
                  return jobs_.Change(next) || moves || tells;
                },
+           .wind_down = [this] { return logins_->far().WindDown(); },
+           .is_second = [this] { return links_->namesakes().is_second(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
                              .address = EntryFor(settings).link_address(),
@@ -142,6 +143,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                 if (!member_->Receive(from, message)) NoteStranger(from, message);
               },
           .accepted = [this](NodeConnection connection) { Accepted(std::move(connection)); }});
+  if (topology() != nullptr) links_->namesakes().Learn(*topology());
   replica_network_ = std::make_unique<LinkNetwork>(*links_);
   shard_links_ = std::make_unique<ShardLinks>(
       env_.scheduler, *links_,
@@ -224,9 +226,20 @@ void ClusterNode::Accepted(NodeConnection connection) {
        .broken = [this, place](const std::string& /*reason*/) { clients_.erase(place); }});
 }
 
+void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
+  health_.NoteDetour(shard);
+  // Nodes before build 4 hand a connection on to the primary of their own shard.
+  const auto leads_there = [&](const TopologyNode& node) {
+    const TopologyShard* const its = topology()->ShardWith(node.id);
+    return node.link_address() == via && (node.build >= 4 || (its != nullptr && its->id == shard));
+  };
+  if (std::ranges::any_of(topology()->nodes, leads_there)) shard_links_->To(shard).SetDetour(via);
+}
+
 void ClusterNode::TopologyChanged() {
   const Topology& newest = *member_->topology();
   links_->SetCluster(newest.cluster);
+  links_->namesakes().Learn(newest);
   admission_.Learn(newest, self());
   shard_links_->Learn(newest, self());
   LearnSlots();
@@ -275,12 +288,12 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
 // Turns
 
 bool ClusterNode::BeginTurn() {
-  if (copy_ == nullptr) return true;
-  copy_->HandOnConfirmations();  // replies may wait for them
-  has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs());
   if (std::exchange(topology_is_new_, false)) events_.topology_changed();
   for (const ShardId shard : std::exchange(with_new_primary_, {}))
     if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
+  if (copy_ == nullptr) return true;
+  copy_->HandOnConfirmations();  // replies may wait for them
+  has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs());
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
   if (serves == is_here_) return true;
@@ -377,6 +390,21 @@ std::vector<std::string> ClusterNode::Warnings() const {
   if (std::string text = admission_.WhoHasAnotherSecret(*topology()); !text.empty())
     warnings.push_back(std::move(text));
   if (HasStranger()) warnings.push_back(stranger_);
+  for (const auto& [node, at] : links_->namesakes().Seen())
+    warnings.push_back(fmt::format(
+        fmt::runtime(node == self() && links_->namesakes().is_second()
+                         ? "This process is kept out, because node {} is alive at {}:{}. Stop it, "
+                           "and start it with an empty directory"
+                         : "A second process with the id of node {} is kept out: it is at {}:{}, "
+                           "and runs with a copy of that node's directory. Stop it"),
+        NodeIdText(node), at.host, at.port));
+  if (member_->topology() == nullptr) return warnings;
+  for (const TopologyShard& shard : topology()->shards)
+    if (const std::optional<PeerAddress>& via = shard_links_->To(shard.id).detour())
+      warnings.push_back(
+          fmt::format("The primary of shard {} cannot be reached from here. Clients are forwarded "
+                      "through {}:{}",
+                      shard.id, via->host, via->port));
   return warnings;
 }
 

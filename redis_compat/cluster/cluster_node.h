@@ -132,6 +132,9 @@ class ClusterNode final : public ClusterControl {
     return member_->topology() != nullptr ? member_->topology() : member_->newest_heard();
   }
   [[nodiscard]] std::vector<std::string> Warnings() const override;
+  [[nodiscard]] bool expects_topology() const override {
+    return member_->has_cluster() || !seeds_.empty();
+  }
   [[nodiscard]] bool serves() const override { return member_->Serves(); }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
   [[nodiscard]] const SlotSet* held_slots() const override {
@@ -169,6 +172,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Result<void> Open(const Settings& settings, uint64_t directory_stamp);
   [[nodiscard]] TopologyNode EntryFor(const Settings& settings) const;
   void Accepted(NodeConnection connection);
+  void TakeDetour(ShardId shard, const PeerAddress& via);
   void TopologyChanged();
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -12,10 +13,10 @@ constexpr TimeMs kFarewellMs = 2000;
 
 }  // namespace
 
-PrimaryLink::PrimaryLink(Scheduler& scheduler, NodeLinks& links, std::function<void()> up)
+PrimaryLink::PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events)
     : scheduler_(scheduler),
       links_(links),
-      up_(std::move(up)),
+      events_(std::move(events)),
       retry_(scheduler.MakeTimer([this] { Connect(); })),
       farewell_(scheduler.MakeTimer([this] { former_.reset(); })) {}
 
@@ -23,34 +24,52 @@ void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
   if (node == node_ && address == address_) return;
   node_ = node;
   address_ = address;
-  detour_.reset();
-  retry_->Stop();
-  connecting_.reset();
-  if (channels_) {
-    ++made_;
-    former_ = std::move(channels_);
-    farewell_->Start(kFarewellMs);
-  }
+  Retire();
   if (node_ != kNoNode) Connect();
 }
 
-void PrimaryLink::SetDetour(const PeerAddress& via, bool is_told) {
+/// Opens no more channels on the present way.
+void PrimaryLink::Retire() {
+  detour_.reset();
+  retry_->Stop();
+  connecting_.reset();
+  returning_.reset();
+  if (channels_ == nullptr) return;
+  ++made_;
+  former_ = std::move(channels_);
+  farewell_->Start(kFarewellMs);
+}
+
+void PrimaryLink::SetDetour(const PeerAddress& via) {
   if (detour_ || node_ == kNoNode) return;
   Log(LogLevel::kWarning,
       "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
       address_.host, address_.port, via.host, via.port);
   detour_ = via;
-  is_told_ = is_told;
   retry_->Stop();
   channels_.reset();
   Connect();
 }
 
+void PrimaryLink::TryDirect() {
+  if (!detour_ || returning_ != nullptr || InjectBug(Bug::kStaysOnDetour)) return;
+  returning_ = links_.Open(address_, node_, LinkUse::kCommands, [this](Result<StreamPtr> stream) {
+    const ConnectingPtr ended = std::move(returning_);
+    if (!stream) return;
+    Log(LogLevel::kNotice, "The primary {}:{} is reached directly again", address_.host,
+        address_.port);
+    Retire();
+    events_.returned();
+    Connected(std::move(stream));
+  });
+}
+
 void PrimaryLink::Connect() {
   auto done = [this](Result<StreamPtr> stream) { Connected(std::move(stream)); };
-  connecting_ = detour_ ? links_.Open(*detour_, is_told_ ? node_ : kNoNode, LinkUse::kForPrimary,
-                                      std::move(done))
-                        : links_.Open(address_, node_, LinkUse::kCommands, std::move(done));
+  connecting_ = detour_
+                    ? links_.Open(*detour_, InjectBug(Bug::kDetourHasNoTarget) ? kNoNode : node_,
+                                  LinkUse::kForPrimary, std::move(done))
+                    : links_.Open(address_, node_, LinkUse::kCommands, std::move(done));
 }
 
 void PrimaryLink::Connected(Result<StreamPtr> stream) {
@@ -58,7 +77,7 @@ void PrimaryLink::Connected(Result<StreamPtr> stream) {
   if (!stream) return Lost(stream.error().message);
   last_error_.clear();
   channels_ = Over(*std::move(stream));
-  up_();
+  events_.up();
 }
 
 StreamMultiplexerPtr PrimaryLink::Over(StreamPtr stream) {
@@ -77,6 +96,7 @@ void PrimaryLink::Lost(const std::string& reason) {
         address_.port, reason);
   last_error_ = reason;
   detour_.reset();
+  returning_.reset();
   channels_.reset();
   if (node_ != kNoNode) retry_->Start(kRetryMs);
 }

@@ -19,21 +19,30 @@ namespace cloakroom {
 /// client. When it ends, a new one is made.
 class PrimaryLink {
  public:
-  /// `up` is called when channels can be opened after a time without a connection.
-  PrimaryLink(Scheduler& scheduler, NodeLinks& links, std::function<void()> up);
+  struct Events {
+    /// Channels can be opened after a time without a connection.
+    std::function<void()> up;
+    /// The detour has ended. Its channels stay open for a moment, for their last replies.
+    std::function<void()> returned;
+  };
+  PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events);
 
   /// Connects to another primary. Channels to the last one stay open for a moment, for its last
   /// replies. kNoNode: there is no other node that is the primary.
   void SetPrimary(NodeId node, const PeerAddress& address);
   /// Connects through another node, at `via`, because the direct way is cut. When that connection
   /// ends, the direct way is tried again.
-  ///   is_told  whether that node is told whom to reach. Otherwise it knows only one primary
-  void SetDetour(const PeerAddress& via, bool is_told);
+  void SetDetour(const PeerAddress& via);
+  /// Tries the direct way, because the primary is heard there. The detour stays until that works.
+  void TryDirect();
+  /// The node through which clients are forwarded. No value: they take the direct way.
+  [[nodiscard]] const std::optional<PeerAddress>& detour() const { return detour_; }
   [[nodiscard]] bool is_up() const { return channels_ != nullptr; }
   /// Opens a channel. nullptr: there is no connection now.
   [[nodiscard]] StreamPtr Open(std::string_view greeting);
 
  private:
+  void Retire();
   void Connect();
   void Connected(Result<StreamPtr> stream);
   void Lost(const std::string& reason);
@@ -41,14 +50,14 @@ class PrimaryLink {
 
   Scheduler& scheduler_;
   NodeLinks& links_;
-  const std::function<void()> up_;
+  const Events events_;
   std::unique_ptr<Timer> retry_;
   std::unique_ptr<Timer> farewell_;
   NodeId node_ = kNoNode;
   PeerAddress address_;
   std::optional<PeerAddress> detour_;  // the node through which the primary is reached
-  bool is_told_ = false;               // see SetDetour
   ConnectingPtr connecting_;
+  ConnectingPtr returning_;  // to the primary itself, during a detour
   StreamMultiplexerPtr channels_;
   uint64_t made_ = 0;            // counts the connections that were in channels_
   StreamMultiplexerPtr former_;  // to the last primary

@@ -5,25 +5,21 @@
 namespace cloakroom {
 
 void ShardLinks::Learn(const Topology& newest, NodeId self) {
-  has_many_ = newest.shards.size() > 1;
   for (const TopologyShard& shard : newest.shards) shards_.try_emplace(shard.id);
   for (auto& [id, entry] : shards_) {
     const TopologyShard* const shard = newest.FindShard(id);
     const NodeId now = shard == nullptr ? kNoNode : shard->primary;
     const TopologyNode* const primary = now == self ? nullptr : newest.Find(now);
     if (entry.link == nullptr)
-      entry.link = std::make_unique<PrimaryLink>(scheduler_, links_, events_.up);
+      entry.link = std::make_unique<PrimaryLink>(
+          scheduler_, links_,
+          PrimaryLink::Events{events_.up, [this, of = id] { events_.changed(of); }});
     if (primary == nullptr)
       entry.link->SetPrimary(kNoNode, {});
     else
       entry.link->SetPrimary(primary->id, primary->link_address());
     if (std::exchange(entry.primary, now) != now) events_.changed(id);
   }
-}
-
-void ShardLinks::SetDetour(ShardId shard, const PeerAddress& via) {
-  const auto found = shards_.find(shard);
-  if (found != shards_.end()) found->second.link->SetDetour(via, has_many_);
 }
 
 StreamPtr ShardLinks::Open(ShardId shard, std::string_view greeting) {

@@ -19,7 +19,7 @@ class ShardLinks {
   struct Events {
     /// Clients can be forwarded again.
     std::function<void()> up;
-    /// Another node is the primary of `shard`, or none is.
+    /// Another node is the primary of `shard`, or none is. Or there is another way to it.
     std::function<void(ShardId shard)> changed;
   };
   ShardLinks(Scheduler& scheduler, NodeLinks& links, Events events)
@@ -27,8 +27,8 @@ class ShardLinks {
 
   /// Connects to the primaries that the newest topology names, except `self`.
   void Learn(const Topology& newest, NodeId self);
-  /// See PrimaryLink::SetDetour.
-  void SetDetour(ShardId shard, const PeerAddress& via);
+  /// The link to the primary of a shard that Learn was told of.
+  [[nodiscard]] PrimaryLink& To(ShardId shard) const { return *shards_.at(shard).link; }
   /// Whether there is a connection to the primary of `shard`, directly or through another node.
   [[nodiscard]] bool IsUp(ShardId shard) const {
     const auto found = shards_.find(shard);
@@ -46,7 +46,6 @@ class ShardLinks {
   NodeLinks& links_;
   const Events events_;
   std::map<ShardId, Entry> shards_;
-  bool has_many_ = false;
 };
 
 }  // namespace cloakroom

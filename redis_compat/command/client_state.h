@@ -22,6 +22,10 @@ enum class Topic : uint8_t { kChannel, kPattern, kShard };
 class Connection;
 struct AclUser;
 
+/// Whether a failover has lost a write of a client. WAIT then counts no replica, until it has told
+/// the client so and the client has written again.
+enum class WriteLoss : uint8_t { kNone, kTold, kUntold };
+
 inline constexpr std::string_view kDefaultUser = "default";
 
 /// What commands know of a client. The connection owns it, and handlers may change it. It has no
@@ -57,6 +61,9 @@ struct ClientState {
   // Whether the primary will execute what the client queues. The role and the state of this node do
   // not matter then.
   bool queues_for_primary = false;
+  bool takes_write_marks = false;  // the node that forwards it is told of its writes
+  bool also_writes_here = false;   // it is forwarded by this node, which executes its writes itself
+  WriteLoss loss = WriteLoss::kNone;
 
   // MULTI
   bool in_multi = false;
@@ -123,6 +130,10 @@ struct ClientState {
   }
 
   uint64_t written = 0;  // the record of the client's last write, which WAIT checks
+  /// `loss`, unless the client has written again since it was told.
+  [[nodiscard]] WriteLoss LossNow() const {
+    return loss == WriteLoss::kTold && written != 0 ? WriteLoss::kNone : loss;
+  }
 
   // Requests to the server, for when the command has ended.
   bool becomes_replica = false;    // REPLICATE: the connection becomes a replica's

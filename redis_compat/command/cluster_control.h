@@ -36,6 +36,8 @@ class ClusterControl {
   [[nodiscard]] virtual NodeId self() const = 0;
   /// The newest topology that this node has heard of. nullptr: the node belongs to no cluster yet.
   [[nodiscard]] virtual const Topology* topology() const = 0;
+  /// Whether other nodes are to tell this one the topology: it belongs to a cluster, or joins one.
+  [[nodiscard]] virtual bool expects_topology() const { return false; }
   /// Whether this node may execute commands on the data now: it is the primary, by a valid lease.
   [[nodiscard]] virtual bool serves() const = 0;
   /// Whether this node's copy is that of a moment ago, so that clients may read it here.

@@ -189,11 +189,25 @@ Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
               name);
 }
 
+/// Finds what the client's WAIT is about. Returns false if a failover has lost that.
+bool HasWrites(const CommandContext& ctx) {
+  ClientState& client = ctx.client;
+  if (client.LossNow() != WriteLoss::kNone) {
+    client.loss = WriteLoss::kTold;
+    client.written = 0;
+    return false;
+  }
+  if (client.also_writes_here && !client.waits)
+    client.written = ctx.dispatcher.shard().last_change();
+  return true;
+}
+
 /// WAIT numreplicas timeout -> how many replicas have applied this client's last write
 Result<void> Wait(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(RefuseOnReplica(ctx, "WAIT"));
   TRY(const int64_t wanted, args.Integer(1));
   TRY(const int64_t timeout_ms, Timeout(args, 2));
+  if (!HasWrites(ctx)) return reply.Integer(0);
   const auto count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, false));
   if (WaitsOn(ctx, count >= wanted, timeout_ms)) return {};
   return reply.Integer(count);
@@ -212,11 +226,14 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   if (local_wanted > 0 && !shard.has_journal())
     return Fail(Code::kInvalid,
                 "WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
-  shard.NeedDisk(ctx.client.written);
-  const int64_t local =
-      shard.has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written ? 1 : 0;
-  const auto count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, true));
-  if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
+  int64_t local = 0;
+  int64_t count = 0;
+  if (HasWrites(ctx)) {
+    shard.NeedDisk(ctx.client.written);
+    local = shard.has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written ? 1 : 0;
+    count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, true));
+    if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
+  }
   reply.Array(2);
   reply.Integer(local);
   return reply.Integer(count);

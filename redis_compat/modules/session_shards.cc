@@ -129,6 +129,10 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     // PUT has made the session here, and it stays.
     const SessionSpace::Found found = sessions.Find(token.key, ctx_.now);
     if (IsLive(found) && !found.view.anonymous()) return std::nullopt;
+    if (logins->winds_down()) {
+      ctx_.waits = true;
+      return MintedSession();
+    }
     goes_far_ = true;
     // Nothing may be evicted for a login that cannot succeed.
     if (IsLive(found) && IsScattered(sessions.NamespaceOf(found.view).name))

@@ -30,6 +30,9 @@ class SlotRouter {
   }
   /// Whether the shard owns any slots.
   [[nodiscard]] bool HasSlots(ShardId shard) const { return with_slots_.contains(shard); }
+  [[nodiscard]] bool HasAllSlots(ShardId shard) const {
+    return with_slots_.size() == 1 && HasSlots(shard);
+  }
   /// The shard of which this node has a copy; kNoShard: none.
   [[nodiscard]] ShardId own() const { return own_; }
   /// The own shard. If there is none, the first.

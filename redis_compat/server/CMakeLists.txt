@@ -51,3 +51,5 @@ cloakroom_library(server
     upkeep_slices.cc
     waiting_clients.cc
   DEPS acl cluster_node config command migrate resp router node replication image tls env base)
+# A test replaces this file by one with planted bugs.
+set_source_files_properties(forwarding.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

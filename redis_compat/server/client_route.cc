@@ -31,6 +31,11 @@ size_t ClientRoute::unanswered() const {
   return count;
 }
 
+void ClientRoute::BeforeWait() {
+  if (!std::exchange(has_written_, false)) return;
+  for (const auto& channel : channels_) channel->ForgetToldLoss();
+}
+
 uint32_t ClientRoute::TakeTicket(const PrimaryChannel& channel) {
   if (gathering_ != nullptr) return 0;  // the client gets one reply, and no other is under way
   if (tickets_.empty()) {

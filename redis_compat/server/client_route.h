@@ -43,6 +43,11 @@ class ClientRoute {
   /// Notes SlotRouter::moves when a request is sent.
   void NoteMoves(uint64_t moves) { moves_ = moves; }
   [[nodiscard]] uint64_t moves() const { return moves_; }
+  /// Notes that the client writes, to whichever shard.
+  void NoteWrite() { has_written_ = true; }
+  /// Called before WAIT asks all shards. If the client has written since the last one, it is not
+  /// told again of what a shard has lost. Precondition: idle()
+  void BeforeWait();
   /// The connection will have another route, or none.
   void Detach() { connection_.route = nullptr; }
 
@@ -86,6 +91,7 @@ class ClientRoute {
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
   uint64_t moves_ = 0;
+  bool has_written_ = false;  // since the last WAIT
 };
 
 }  // namespace cloakroom

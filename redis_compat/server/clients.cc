@@ -94,7 +94,7 @@ Connection& Clients::Add(StreamPtr stream) {
   return connection;
 }
 
-void Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
+ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
   ClientState& client = Add(std::move(stream)).client;
   ++forwarded_;
   client.is_forwarded = true;
@@ -105,9 +105,14 @@ void Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) 
   client.protocol = greeting.protocol;
   client.no_touch = greeting.no_touch;
   client.no_evict = greeting.no_evict;
+  client.takes_write_marks = greeting.shard != kNoShard;
+  client.loss = greeting.last_write.loss;
+  client.written = greeting.last_write.sequence;
   // WAIT must cover what the client has written to an earlier primary, which was before this
   // record.
-  if (greeting.has_written) client.written = dispatcher_.shard().newest().sequence;
+  if (greeting.has_written && greeting.last_write == LastWrite())
+    client.written = dispatcher_.shard().newest().sequence;
+  return client;
 }
 
 void Clients::AcceptNode(StreamPtr stream) {

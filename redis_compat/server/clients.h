@@ -51,7 +51,7 @@ class Clients {
   ///   cluster_aware  see ClientState
   void Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware);
   /// Makes a client of a channel that another node has opened for it. It is never refused.
-  void AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
+  ClientState& AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
   /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
   void AcceptNode(StreamPtr stream);
   /// Called when this node is not the primary any more, or stops. The other nodes learn which

@@ -5,11 +5,13 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 
 namespace cloakroom {
 
 Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
-                       ServerControl& control, const Settings& settings, Open open, Accept accept)
+                       ServerControl& control, const Settings& settings, Open open, Accept accept,
+                       Keeps keeps)
     : clock_(env.clock),
       scheduler_(env.scheduler),
       random_(env.random),
@@ -19,6 +21,7 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
       settings_(settings),
       open_(std::move(open)),
       accept_(std::move(accept)),
+      keeps_(std::move(keeps)),
       loopback_(env.scheduler),
       retry_timer_(env.scheduler.MakeTimer([this] {
         retry_due_ = false;
@@ -29,6 +32,7 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
 
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   if (shard == router_.home()) is_here_ = is_here;
+  if (is_here) BeginLeading();
   if (control_.cluster() != nullptr) held_ = control_.cluster()->held_slots();
   ShardWay& way = shards_[shard];
   ++way.changes;
@@ -43,6 +47,45 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   }
   retry_due_ = false;  // the next attempt is due sooner than before
   Retry();
+}
+
+/// Finds the writes of this node's clients that the shard has lost since they were answered.
+void Forwarding::BeginLeading() {
+  const ShardId home = router_.home();
+  control_.ForEachClient([&](ClientState& client) {
+    if (client.written == 0 || client.is_forwarded) return;
+    if (led_shard_ == home && keeps_(led_epoch_, client.written)) return;
+    client.loss = WriteLoss::kUntold;
+    client.written = 0;
+  });
+  for (const auto& [id, route] : routes_)
+    for (const auto& channel : route->channels())
+      if (channel->shard() == home) Judge(channel->last_write());
+  led_shard_ = home;
+  led_epoch_ = dispatcher_.shard().newest().epoch;
+}
+
+/// Notes in `write` if it is lost. This node is the primary of its shard.
+void Forwarding::Judge(LastWrite& write) const {
+  if (write.sequence == 0 || keeps_(write.epoch, write.sequence)) return;
+  write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
+}
+
+bool Forwarding::Admit(ClientGreeting& greeting) const {
+  const bool is_for_another = greeting.shard != kNoShard && greeting.shard != router_.home();
+  if (!is_here_ || (is_for_another && !InjectBug(Bug::kDetourHasNoTarget))) return false;
+  Judge(greeting.last_write);
+  return true;
+}
+
+void Forwarding::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const {
+  if (shard != led_shard_) return;
+  write.loss = std::max(write.loss, client.LossNow());
+  client.loss = WriteLoss::kNone;
+  if (client.written != 0 &&
+      std::pair(led_epoch_, client.written) > std::pair(write.epoch, write.sequence))
+    write = {led_epoch_, client.written, write.loss};
+  if (!is_here_) client.written = 0;
 }
 
 void Forwarding::TopologyChanged() {
@@ -80,7 +123,7 @@ void Forwarding::Retry() {
       for (const auto& channel : route->channels())
         if (channel->shard() == shard) channel->EndLate();
   }
-  if (std::exchange(holds_aware_, false)) turn_.ResumePaused();
+  if (std::exchange(holds_paused_, false)) turn_.ResumePaused();
   if (!waiting_.empty() || any_late) RetrySoon();
   if (!flushing_.empty()) scheduler_.RequestTurn();
 }
@@ -99,7 +142,11 @@ void Forwarding::AwaitPrimary(PrimaryChannel& channel) {
   RetrySoon();
 }
 
-StreamPtr Forwarding::OpenChannel(ShardId shard, const ClientGreeting& greeting) {
+StreamPtr Forwarding::OpenChannel(ShardId shard, ClientGreeting greeting) {
+  const Topology* const topology = control_.cluster()->topology();
+  const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
+  const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
+  if (primary != nullptr && primary->build >= 4) greeting.shard = shard;
   if (!is_here_ || shard != router_.home()) return open_(shard, EncodeGreeting(greeting));
   auto [near, far] = loopback_.MakeStream();
   accept_(std::move(far), greeting);
@@ -134,8 +181,19 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     dispatcher_.SetMisroute({});
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, command->spec->name == "exec" ? command : nullptr, false);
+  if (!is_here_ && command != nullptr) {
+    const CommandSpec& spec = *command->spec;
+    if (HasBegun(client, *command))
+      return Refuse(connection, command,
+                    "UNCERTAIN The primary was lost: the login may or may not have been made");
+    const bool is_blind = router_.moves() == 0 && control_.cluster()->expects_topology() &&
+                          !InjectBug(Bug::kAnswersBeforeTopology);
+    if (is_blind && (NeedsPrimary(spec) || spec.name == "exec") &&
+        (client.authenticated || !control_.PasswordRequired()))
+      return AwaitTopology(connection, *command);
+  }
   const bool is_bound =
-      client.is_forwarded || (client.cluster_aware && !ConcernsAll(client, command, words));
+      client.is_forwarded || (client.cluster_aware && !HasNoPlace(client, command, words));
   if (is_bound) return TakeBound(connection, command, words, first_key);
   if (client.in_multi) [[unlikely]] {
     if (command != nullptr && command->spec->name == "exec")
@@ -143,8 +201,29 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     return RunHere(connection, command, router_.has_many() || !is_here_);
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
-  if (router_.has_many()) return TakeOfMany(connection, *command, words, first_key, bytes);
-  return ForwardTo(connection, router_.home(), *command, -1, bytes);
+  // The cluster may have got further shards, of which this node has not heard yet.
+  const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
+  const bool asks_all = to.kind == SlotRouter::Route::Kind::kAll && router_.moves() != 0 &&
+                        (command->spec->flags & (kWrite | kReadonly)) != 0;
+  if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
+  const bool has_slot = to.kind == SlotRouter::Route::Kind::kSlot;
+  return ForwardTo(connection, router_.home(), *command,
+                   has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
+}
+
+/// Has a request wait until this node knows which shards there are. Every few seconds, those that
+/// wait are refused.
+Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Command& command) {
+  const int64_t now_us = clock_.MonotonicUs();
+  if (blind_us_ == 0 || now_us - blind_us_ > (kWaitMs + 3 * kRetryMs) * 1000) blind_us_ = now_us;
+  if (now_us - blind_us_ >= kWaitMs * 1000)
+    return Refuse(connection, &command,
+                  std::string(has_cluster() ? "CLUSTERDOWN No other node has told this one the "
+                                              "topology: the command was not executed"
+                                            : kNoClusterError));
+  holds_paused_ = true;
+  RetrySoon();
+  return Verdict::kPaused;
 }
 
 /// Whether the dispatcher will refuse a command for lack of a right. It must not leave this node.
@@ -154,15 +233,18 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
          control_.RightsRefusal(client, *command, words, CheckedAt::kTrial);
 }
 
-/// Whether a cluster-aware client has sent something that concerns all shards, and that its library
-/// does not know to send to each: messages, and commands for all sessions.
-bool Forwarding::ConcernsAll(const ClientState& client, const Command* command, Args words) const {
-  constexpr uint32_t kMany = kAsksAllShards | kOfUserAnywhere;
-  if (command == nullptr || client.in_multi || (command->spec->flags & kMany) == 0) return false;
-  const bool is_known =
-      (command->spec->flags & kPubsub) == 0 && !command->spec->name.starts_with("session.");
-  return !is_known && router_.has_many() &&
-         router_.Find(*command->spec, words, {}).kind == SlotRouter::Route::Kind::kAll;
+/// Whether a cluster-aware client has sent something that its library cannot know where to send:
+/// messages and commands for all sessions, which concern all shards, and a new visitor's session,
+/// which any shard with slots can make.
+bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
+  using Kind = SlotRouter::Route::Kind;
+  if (command == nullptr || client.in_multi) return false;
+  const CommandSpec& spec = *command->spec;
+  const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
+  if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
+  if ((spec.flags & kPubsub) == 0 && !spec.name.starts_with("session.")) return false;
+  const Kind kind = router_.Find(spec, words, {}).kind;
+  return (kind == Kind::kAll && (router_.has_many() || is_keyless)) || kind == Kind::kHome;
 }
 
 /// Forwards a request to the primary of one shard.

@@ -45,6 +45,8 @@ class Forwarding {
   using Open = std::function<StreamPtr(ShardId shard, std::string_view greeting)>;
   /// Accepts a channel that this node has opened to itself.
   using Accept = std::function<void(StreamPtr stream, const ClientGreeting& greeting)>;
+  /// Whether this node has a record as the primary of `epoch` had it.
+  using Keeps = std::function<bool(uint64_t epoch, uint64_t sequence)>;
 
   static constexpr TimeMs kWaitMs = 5000;       // how long a request waits for a primary
   static constexpr TimeMs kRetryMs = 100;       // between two attempts to open channels
@@ -52,6 +54,10 @@ class Forwarding {
   static constexpr TimeMs kTakeOverMs = 500;    // how long that may last
   static constexpr TimeMs kAwareWaitMs = 2000;  // how long a cluster-aware client waits for one
   static constexpr TimeMs kFarewellMs = 200;    // for the last replies of the primary before
+
+  static constexpr std::string_view kNoClusterError =
+      "CLUSTERDOWN This node belongs to no cluster yet: found one with cloakroom-cli cluster "
+      "create, or add the node to one with cluster add";
 
   struct Counters {
     uint64_t forwarded = 0;  // requests
@@ -61,7 +67,7 @@ class Forwarding {
 
   /// At first, another node is taken for the primary.
   Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
-             const Settings& settings, Open open, Accept accept);
+             const Settings& settings, Open open, Accept accept, Keeps keeps);
   Forwarding(const Forwarding&) = delete;
   Forwarding& operator=(const Forwarding&) = delete;
 
@@ -74,6 +80,9 @@ class Forwarding {
   void TopologyChanged();
   /// Called when a channel can be opened again, as after a link was lost.
   void LinkIsUp();
+  /// Whether this node is the primary that a channel is meant for. If so, notes in the greeting
+  /// whether the client's last write is lost.
+  [[nodiscard]] bool Admit(ClientGreeting& greeting) const;
   [[nodiscard]] bool is_here() const { return is_here_; }
   [[nodiscard]] const Counters& counters() const { return counters_; }
 
@@ -113,7 +122,9 @@ class Forwarding {
 
   // For the channels.
 
-  [[nodiscard]] StreamPtr OpenChannel(ShardId shard, const ClientGreeting& greeting);
+  [[nodiscard]] StreamPtr OpenChannel(ShardId shard, ClientGreeting greeting);
+  /// Adds to `write` what the client has written here while this node was the primary of `shard`.
+  void TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const;
   /// Has Flush called for the channel at the end of the turn.
   void NeedsFlush(PrimaryChannel& channel) { flushing_.push_back(&channel); }
   /// Has the channel opened when there is a primary.
@@ -150,20 +161,27 @@ class Forwarding {
     std::string error;  // why no single shard can execute it; empty: one can
   };
 
+  void BeginLeading();
+  void Judge(LastWrite& write) const;
+  [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
   [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
                                 Args words) const;
-  [[nodiscard]] bool ConcernsAll(const ClientState& client, const Command* command,
-                                 Args words) const;
+  [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command,
+                                Args words) const;
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec) const;
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
   [[nodiscard]] Transaction Examine(const Connection& connection) const;
   void ExamineSlot(const Command& command, Args words, Transaction& transaction) const;
+  /// Whether this node has begun a login. It ends here, whoever owns the slot meanwhile.
+  [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
+    return client.awaited_job != 0 && command.spec->name == "session.rotate";
+  }
   /// Whether the command changes nothing and sends no message. To execute it twice does no harm.
   [[nodiscard]] static bool IsRepeatable(const CommandSpec& spec);
   [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
   [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args words,
-                                   const KeyRef& first_key, std::string_view bytes);
+                                   SlotRouter::Route to, std::string_view bytes);
   [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args words,
                                   const KeyRef& first_key);
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
@@ -194,17 +212,22 @@ class Forwarding {
   const Settings& settings_;
   const Open open_;
   const Accept accept_;
+  const Keeps keeps_;
   Loopback loopback_;  // for requests that were forwarded before this node became the primary
   std::unique_ptr<Timer> retry_timer_;
 
   SlotRouter router_;
   const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots
   std::map<ShardId, ShardWay> shards_;
-  bool is_here_ = false;      // whether this node is the primary of its shard
-  bool holds_aware_ = false;  // a cluster-aware client waits for a primary
-  bool misroutes_ = false;    // whether the dispatcher refuses the last request
-  bool retry_due_ = false;    // whether retry_timer_ runs
-  int64_t changed_us_ = 0;    // when a primary or the owner of a slot changed last
+  bool is_here_ = false;       // whether this node is the primary of its shard
+  bool holds_paused_ = false;  // a paused client waits for a primary or for the topology
+  bool misroutes_ = false;     // whether the dispatcher refuses the last request
+  bool retry_due_ = false;     // whether retry_timer_ runs
+  int64_t changed_us_ = 0;     // when a primary or the owner of a slot changed last
+  int64_t blind_us_ = 0;       // since when requests wait for the topology
+  // The role in which this node has executed the writes that ClientState::written tells of.
+  ShardId led_shard_ = kNoShard;
+  uint64_t led_epoch_ = 0;
   Counters counters_;
 
   std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id

@@ -19,11 +19,6 @@ using Kind = SlotRouter::Route::Kind;
 constexpr std::string_view kCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 
-/// Whether this node has begun a login. It ends here, whoever owns the slot meanwhile.
-bool HasBegun(const ClientState& client, const Command& command) {
-  return client.awaited_job != 0 && command.spec->name == "session.rotate";
-}
-
 bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
 
 }  // namespace
@@ -53,13 +48,13 @@ Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* co
 }
 
 Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command& command,
-                                           Args words, const KeyRef& first_key,
+                                           Args words, SlotRouter::Route to,
                                            std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (HasBegun(connection.client, command)) return Verdict::kHere;
   ClientRoute* const route = connection.route;
   const bool is_idle = route == nullptr || route->idle();
-  const SlotRouter::Route to = router_.Find(spec, words, first_key);
+  if (route != nullptr && !IsRepeatable(spec)) route->NoteWrite();
   if (to.kind == Kind::kSlot || to.kind == Kind::kHome) {
     const bool has_slot = to.kind == Kind::kSlot;
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
@@ -94,6 +89,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     return Verdict::kWait;
   }
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
+  if (route != nullptr && spec.name.starts_with("wait")) route->BeforeWait();
   if (to.kind == Kind::kAll)
     GatherAll(connection, command, words, !WantsReply(connection.client));
   else
@@ -187,7 +183,7 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
                                const KeyRef& first_key) {
   const Topology* const topology = control_.cluster()->topology();
   const bool reads_here = client.reads_here && (spec.flags & kReadonly) != 0;
-  if (topology == nullptr || client.in_multi || reads_here || !NeedsPrimary(spec)) return false;
+  if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   if (to.kind != Kind::kSlot) return false;
   const TopologyShard* const owner = topology->OwnerOf(to.slot);
@@ -195,7 +191,7 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
   const bool is_due = owner->primary == control_.cluster()->self() && !is_here_;
   if (owner->primary != kNoNode && !is_due) return false;
   if (clock_.MonotonicUs() - shards_[owner->id].changed_us >= kAwareWaitMs * 1000) return false;
-  holds_aware_ = true;
+  holds_paused_ = true;
   RetrySoon();
   return true;
 }
@@ -231,7 +227,11 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
   if (to.kind != Kind::kSlot) {
-    Misroute(std::string(kCrossSlot));
+    // A node sends such a command whole only if it has not heard of the second shard yet.
+    if (to.kind != Kind::kSplit || !client.is_forwarded)
+      Misroute(std::string(kCrossSlot));
+    else if (!router_.HasAllSlots(router_.own()) || AnyHeld())
+      Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
     return Verdict::kHere;
   }
   if (router_.OwnerOf(to.slot) == router_.own()) {
@@ -258,6 +258,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
     client.multi_broken = client.multi_mixed = true;  // EXEC answers EXECABORT
     return RunHere(connection, &command, true);
   }
+  if (connection.route != nullptr && !transaction.repeatable) connection.route->NoteWrite();
   if (!transaction.error.empty()) return Refuse(connection, &command, transaction.error);
   ShardId shard = router_.keyless();
   if (watching != nullptr) shard = watching->shard();

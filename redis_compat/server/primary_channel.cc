@@ -19,10 +19,6 @@ constexpr std::string_view kUncertainReply =
     "-UNCERTAIN The primary was lost: the command may or may not have been executed\r\n";
 constexpr std::string_view kNoPrimaryReply =
     "-CLUSTERDOWN No primary was found within 5 seconds: the command was not executed\r\n";
-constexpr std::string_view kNoClusterReply =
-    "-CLUSTERDOWN This node belongs to no cluster yet: found one with cloakroom-cli cluster "
-    "create, "
-    "or add the node to one with cluster add\r\n";
 
 // A stream that lasted for less has not ended the wait for a primary.
 constexpr int64_t kSteadyUs = 1'000'000;
@@ -107,16 +103,19 @@ void PrimaryChannel::TellChanges() {
 }
 
 bool PrimaryChannel::Open() {
-  const ClientState& client = connection_.client;
+  ClientState& client = connection_.client;
+  has_written_ = has_written_ || client.written != 0;
+  forwarding_.TakeOwnWrites(client, shard_, last_write_);
   const bool long_name = client.name.size() > ClientGreeting::kNameBytesMax;
   told_ = {.db = client.db,
            .protocol = client.protocol,
            .no_touch = client.no_touch,
            .no_evict = client.no_evict,
-           .has_written = has_written_ || client.written != 0,
+           .has_written = has_written_,
            .address = client.address,
            .name = long_name ? std::string() : client.name,
-           .user = client.user};
+           .user = client.user,
+           .last_write = last_write_};
   stream_ = forwarding_.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;
@@ -194,7 +193,8 @@ void PrimaryChannel::GiveUp() {
   waits_since_us_ = 0;
   for (AnswerLost(); !requests_.empty(); AnswerLost()) {
     ++forwarding_.counters().refused;
-    Answer(forwarding_.has_cluster() ? kNoPrimaryReply : kNoClusterReply);
+    Answer(forwarding_.has_cluster() ? std::string(kNoPrimaryReply)
+                                     : fmt::format("-{}\r\n", Forwarding::kNoClusterError));
   }
   if (std::exchange(watches_, false)) connection_.client.watch_dirty = true;
   Report();
@@ -213,7 +213,14 @@ bool PrimaryChannel::EndIfIdle() {
   if (watches_) connection_.client.watch_dirty = true;
   // WAIT must cover what the client has written to former primaries.
   if (has_written_) connection_.client.written = forwarding_.newest();
+  if (last_write_.loss != WriteLoss::kNone) connection_.client.loss = WriteLoss::kUntold;
   return true;
+}
+
+void PrimaryChannel::ForgetToldLoss() {
+  if (last_write_.loss != WriteLoss::kTold) return;
+  last_write_ = {};
+  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
 }
 
 std::span<char> PrimaryChannel::ReadSpace() { return forwarding_.space(); }
@@ -223,15 +230,16 @@ void PrimaryChannel::Received(size_t size_bytes) {
   std::string_view bytes(forwarding_.space().data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
+    if (sign == kWriteMark || !mark_.empty()) {
+      if (!TakeMark(bytes)) return EndStrange();
+      continue;
+    }
     if (sign == kFarewell || sign == kRepliesLost) return Lose(sign == kFarewell);
     const ReplyScanner::Step step = scanner_.Next(bytes);
     const bool is_end = step.status == ReplyScanner::Status::kEnd;
     const bool is_push = scanner_.is_push();
-    if (step.status == ReplyScanner::Status::kError || (requests_.empty() && !is_push)) {
-      Log(LogLevel::kWarning, "The primary has answered client {} with something strange. Closed.",
-          connection_.client.address);
-      return EndClient();
-    }
+    if (step.status == ReplyScanner::Status::kError || (requests_.empty() && !is_push))
+      return EndStrange();
     if (is_push || (hidden_ == requests_.front().hidden && !requests_.front().silent))
       Show(bytes.substr(0, step.consumed), is_end);
     bytes.remove_prefix(step.consumed);
@@ -239,6 +247,27 @@ void PrimaryChannel::Received(size_t size_bytes) {
   }
   if (late_ && !requests_.any_sent()) return Lose(true);  // all its replies have come
   Report();
+}
+
+/// Takes what `bytes` have of a kWriteMark. Returns false if that is malformed.
+bool PrimaryChannel::TakeMark(std::string_view& bytes) {
+  const std::string_view piece = bytes.substr(0, 1 + LastWrite::kBytes - mark_.size());
+  bytes.remove_prefix(piece.size());
+  if (mark_.size() + piece.size() <= LastWrite::kBytes) {
+    mark_ += piece;
+    return true;
+  }
+  const std::string_view whole = mark_.empty() ? piece : std::string_view(mark_ += piece);
+  const std::optional<LastWrite> read = LastWrite::Of(whole.substr(1));
+  mark_.clear();
+  if (read) last_write_ = *read;
+  return read.has_value();
+}
+
+void PrimaryChannel::EndStrange() {
+  Log(LogLevel::kWarning, "The primary has answered client {} with something strange. Closed.",
+      connection_.client.address);
+  EndClient();
 }
 
 /// Appends a piece of a reply or push to the client's output. If the client also gets messages from
@@ -336,6 +365,7 @@ void PrimaryChannel::Lose(bool none_executed) {
   scanner_ = {};
   hidden_ = 0;
   partial_.clear();
+  mark_.clear();
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
   if (std::exchange(is_torn_, false)) return forwarding_.turn().Close(connection_);

@@ -75,6 +75,9 @@ class PrimaryChannel final : public StreamEvents {
   void EndLate() {
     if (late_) Lose(false);
   }
+  [[nodiscard]] LastWrite& last_write() { return last_write_; }
+  /// See ClientRoute::BeforeWait.
+  void ForgetToldLoss();
   /// Ends an idle channel. Returns false if it is in use.
   [[nodiscard]] bool EndIfIdle();
 
@@ -101,6 +104,8 @@ class PrimaryChannel final : public StreamEvents {
   void Tell(std::initializer_list<std::string_view> words);
   void Add(ForwardedRequests::Request request);
 
+  [[nodiscard]] bool TakeMark(std::string_view& bytes);
+  void EndStrange();
   void Show(std::string_view piece, bool is_end);
   void EndReply();
   void EndRequest();
@@ -117,7 +122,9 @@ class PrimaryChannel final : public StreamEvents {
   StreamPtr stream_;  // nullptr: not open
   ForwardedRequests requests_;
   ReplyScanner scanner_;
-  std::string partial_;    // the beginning of a reply that the client gets as a whole
+  std::string partial_;  // the beginning of a reply that the client gets as a whole
+  std::string mark_;     // the beginning of a kWriteMark
+  LastWrite last_write_;
   uint32_t hidden_ = 0;    // replies to the first request that the client does not get
   ClientGreeting told_;    // what the primary knows of the client
   uint64_t changes_ = 0;   // Forwarding::changes() when the stream was opened

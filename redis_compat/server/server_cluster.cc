@@ -47,11 +47,14 @@ void Server::WireCluster() {
 
 void Server::JoinCluster(Forwarding::Open open, ClusterControl& control) {
   cluster_control_ = &control;
-  forwarding_ =
-      std::make_unique<Forwarding>(env_, turn_, dispatcher_, *this, settings(), std::move(open),
-                                   [this](StreamPtr stream, const ClientGreeting& greeting) {
-                                     clients_.AcceptForwarded(std::move(stream), greeting);
-                                   });
+  forwarding_ = std::make_unique<Forwarding>(
+      env_, turn_, dispatcher_, *this, settings(), std::move(open),
+      [this](StreamPtr stream, const ClientGreeting& greeting) {
+        clients_.AcceptForwarded(std::move(stream), greeting).also_writes_here = true;
+      },
+      [this](uint64_t epoch, uint64_t sequence) {
+        return replication_ == nullptr || replication_->lineage().Keeps(epoch, sequence);
+      });
 }
 
 void Server::PrimaryChanged(bool is_here) {
@@ -76,12 +79,12 @@ void Server::TopologyChanged() {
 
 void Server::AcceptForwarded(StreamPtr stream, std::string_view greeting) {
   meter_.Wake();
-  const std::optional<ClientGreeting> client = DecodeGreeting(greeting);
+  std::optional<ClientGreeting> client = DecodeGreeting(greeting);
   if (!client) {
     Log(LogLevel::kWarning, "Another node has forwarded a client in an unknown way. Closed.");
     return;
   }
-  if (!forwarding_->is_here() || stop_.began()) {
+  if (!forwarding_->Admit(*client) || stop_.began()) {
     static_cast<void>(stream->TryWrite({&kFarewell, 1}));
     return;
   }

@@ -219,7 +219,8 @@ Result<void> Server::AbortFailover() {
 }
 
 size_t Server::ReplicasAt(uint64_t sequence, bool on_disk) const {
-  return replication_ == nullptr ? 0 : replication_->feeds().CountAt(sequence, on_disk);
+  if (replication_ == nullptr || shard_.copies().Await(sequence)) return 0;
+  return replication_->feeds().CountAt(sequence, on_disk);
 }
 
 void Server::ResumeWaitingAt(TimeMs until_ms) { waiting_.Add(until_ms, shard_.steady()); }

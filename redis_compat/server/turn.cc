@@ -208,9 +208,14 @@ void Turn::Execute(const Item& item) {
 
   if (is_primary_) NoteLease(item);
   std::string& out = connection.output.Writer(pool_);
+  size_t mark = std::string::npos;
+  if (connection.client.takes_write_marks) [[unlikely]]
+    mark = BeginMark(item.prepared.command, out);
   const size_t start = out.size();
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
+  if (mark != std::string::npos) [[unlikely]]
+    EndMark(connection.client, mark, out);
   if (outcome.postponed) [[unlikely]] {
     connection.ParseAgain();
     connection.SetReading(false);

@@ -182,6 +182,8 @@ class Turn final : public ConnectionEvents {
   void Execute(const Item& item);
   [[nodiscard]] bool Forwards(const Item& item);
   static void NoteLease(const Item& item);
+  [[nodiscard]] static size_t BeginMark(const Command* command, std::string& out);
+  void EndMark(const ClientState& client, size_t at, std::string& out);
   void Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start);
   void AnswerBusy(Connection& connection);
   void ResumeWaiting();

@@ -19,8 +19,12 @@ void Turn::RunBusy() {
     AnswerBusy(*connection);
   }
   std::string& out = in_script_->output.Writer(pool_);
+  const bool marks = in_script_->client.takes_write_marks;
+  const size_t mark = marks ? BeginMark(nullptr, out) : 0;
   const size_t start = out.size();
-  if (const auto outcome = dispatcher_.ContinueScript(out)) {
+  const auto outcome = dispatcher_.ContinueScript(out);
+  if (marks) EndMark(in_script_->client, mark, out);
+  if (outcome) {
     Connection& connection = *std::exchange(in_script_, nullptr);
     MoveTo(connection, Queue::kRunning);
     NeedsFlush(connection);

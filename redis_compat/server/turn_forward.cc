@@ -48,6 +48,21 @@ void Turn::NoteLease(const Item& item) {
   if (NeedsPrimary(spec) || spec.name == "exec") item.connection->leased = true;
 }
 
+/// Leaves room for a kWriteMark before the reply to `command`, and returns where. npos: the command
+/// only reads.
+size_t Turn::BeginMark(const Command* command, std::string& out) {
+  if (command != nullptr && (command->spec->flags & kReadonly) != 0) return std::string::npos;
+  out.append(1 + LastWrite::kBytes, kWriteMark);
+  return out.size() - 1 - LastWrite::kBytes;
+}
+
+/// Fills the mark in, or removes it if no reply follows.
+void Turn::EndMark(const ClientState& client, size_t at, std::string& out) {
+  if (out.size() == at + 1 + LastWrite::kBytes) return out.resize(at);
+  const LastWrite write{dispatcher_.shard().newest().epoch, client.written, client.LossNow()};
+  write.StoreAt(&out[at + 1]);
+}
+
 void Turn::Answered(Connection& connection, bool continues) {
   if (connection.queue == Queue::kClosed) return;
   meter_.Wake();
@@ -66,7 +81,9 @@ void Turn::EndForwarded(Connection& connection) {
   if (&connection == in_script_) return Close(connection);
   // A blocked command has no reply yet, so the farewell needs no lease.
   if (connection.PendingBytes() == 0) connection.leased = false;
-  connection.output.Writer(pool_).push_back(kFarewell);
+  // A command that waits for a job, such as a login in another shard, has begun.
+  const bool has_begun = connection.client.awaited_job != 0;
+  connection.output.Writer(pool_).push_back(has_begun ? kRepliesLost : kFarewell);
   CloseAfterReply(connection);
 }
 

@@ -157,11 +157,14 @@ void Turn::JudgeReplicas() {
 /// Decides about one reply. Replicas that are disconnected may return, so it waits until its time
 /// is over, or until this node ceases to be the primary.
 std::optional<std::string> Turn::Judge(ReplicaHold& hold) {
-  const Shard& shard = dispatcher_.shard();
+  Shard& shard = dispatcher_.shard();
   if (hold.error.empty()) {
-    const size_t count = shard.replica_acks().CountAt(hold.epoch, hold.sequence);
+    const bool is_unsafe = shard.copies().Await(hold.sequence);
+    const size_t count = is_unsafe ? 0 : shard.replica_acks().CountAt(hold.epoch, hold.sequence);
     if (count >= hold.replicas) return "";
-    const bool ceded = shard.following() || shard.newest().epoch != hold.epoch;
+    // The primary of a cluster that hands over answers until its copies have everything.
+    const bool leads = !shard.following() || (may_answer_ && may_answer_());
+    const bool ceded = !leads || shard.newest().epoch != hold.epoch;
     const int64_t until_us = std::min(hold.until_us, failover_until_us_);
     if (!ceded && meter_.since_us() < until_us) {
       ArmReplicas(until_us);

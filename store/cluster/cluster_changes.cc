@@ -43,7 +43,7 @@ void ClusterMember::Tick() {
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
   if (newest != nullptr) attendance_.Learn(*newest);
-  if (newest != nullptr && !proposing_) {
+  if (newest != nullptr && !proposing_ && !events_.is_second()) {
     Topology next = *newest;
     bool changes = HasNode(next.voters, node()) && succession_->Step(next);
     if (led_epoch_ != 0 && ChangeCopies(next)) changes = true;
@@ -101,7 +101,7 @@ bool ClusterMember::ChangeCopies(Topology& next) {
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
   const bool wishes = (hands_over_ || HasNode(released, node())) && !HeirsOf(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
-  if ((is_asked || wishes) && now_us >= leaving_until_us_) {
+  if ((is_asked || wishes) && now_us >= leaving_until_us_ && events_.wind_down()) {
     Log(LogLevel::kNotice, "Commands wait until a copy has everything and can take over");
     leaving_ = Leaving::kWaits;
     leaving_until_us_ = now_us + kHandOverMs * 1000;

@@ -13,6 +13,9 @@ namespace {
 
 constexpr TimeMs kPatienceMs = 3000;  // after that a change is thought over again
 constexpr TimeMs kAskLongAgainMs = 20;
+// How long the other copies are awaited if this one has been with no primary since its start. Its
+// files may have lost records in a way that it cannot notice.
+constexpr TimeMs kRestartedMs = 2000;
 constexpr TimeMs kUnfitMs = 10'000;  // how long a copy that could not lead gives way to others
 // How far a recovery raises the epoch. Nobody else can have got there meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
@@ -77,7 +80,9 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
 void ClusterMember::TakeShard(ShardId shard, bool lives_on) {
   shard_ = shard;
   const std::optional<CopyMark> known = register_->CopyOf(shard);
-  const uint64_t boot = HashBytes(env_.clock.BootId(), 0);
+  // A directory that was copied may be an old one.
+  const uint64_t boot = HashBytes(
+      env_.clock.BootId(), InjectBug(Bug::kTrustsCopiedDirectory) ? 0 : options_.directory_stamp);
   mark_ = known.value_or(CopyMark{.shard = shard});
   // The copy may have followed an epoch for which nobody has sealed it.
   mark_.sealed_epoch = std::max(mark_.sealed_epoch, PositionHere().epoch);
@@ -174,6 +179,7 @@ void ClusterMember::FindDetours(const Topology& newest) {
               events_.detour(id, found->link_address());
           });
     finder->Step(newest, shard, SilentMs(shard.primary));
+    if (HearsPrimary(shard.id)) events_.direct(shard.id);
   }
 }
 
@@ -335,6 +341,7 @@ void ClusterMember::OnSeal(NodeId from, const PeerAddress& address, const ShardE
   ShardMessage answer{.kind = NodeMessageKind::kSealed, .run = run()};
   answer.shards.push_back({.id = shard_,
                            .epoch = asked.epoch,
+                           .span_ms = host_->WasCurrent() ? 0 : kRestartedMs,
                            .yes = ended_epoch_ + 1 == asked.epoch || !is_fit,
                            .life = mark_.life,
                            .last_epoch = position.epoch,

@@ -50,12 +50,19 @@ class ClusterMember {
     /// and again.
     std::function<void(ShardId shard, const PeerAddress& via)> detour =
         [](ShardId /*shard*/, const PeerAddress& /*via*/) {};
+    /// The primary of `shard` is heard here. Called again and again.
+    std::function<void(ShardId shard)> direct = [](ShardId /*shard*/) {};
     /// Another node has sent a message that is not for this object.
     std::function<void(const PeerAddress& from, const NodeMessage& message)> heard =
         [](const PeerAddress& /*from*/, const NodeMessage& /*message*/) {};
     /// Changes `next`, a copy of the newest topology, as people have asked for. Called again and
     /// again, until it returns that nothing is to change.
     std::function<bool(Topology& next)> change = [](Topology& /*next*/) { return false; };
+    /// This primary is about to hand over. Called again and again, until it returns that nothing
+    /// is under way which only this node could finish.
+    std::function<bool()> wind_down = [] { return true; };
+    /// Whether another process is this node. This one then changes nothing.
+    std::function<bool()> is_second = [] { return false; };
     /// The disk has failed to sync. The process must stop at once.
     std::function<void(const Error& error)> failed;
   };

@@ -29,6 +29,9 @@ class ShardHost {
   /// copy cannot change its role, and newest() may lack what the command has written.
   [[nodiscard]] virtual bool IsBusy() const { return false; }
 
+  /// Whether this process has had all that a primary had, at some moment.
+  [[nodiscard]] virtual bool WasCurrent() const { return true; }
+
   /// Whether the copy could make records. If it cannot, another one should lead.
   [[nodiscard]] virtual bool CanWrite() const { return true; }
 

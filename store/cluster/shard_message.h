@@ -36,7 +36,8 @@ struct ShardEntry {
 ///   kQuiet     answer to kAskQuiet. span_ms: for how long it has heard of none
 ///   kSeal      asks a copy to take no more records of earlier epochs. For each shard: the epoch
 ///   kSealed    answer to kSeal. run of the copy's process; for each shard: the epoch, the life of
-///              the copy, its newest record, and yes, if it was the primary of the epoch before
+///              the copy, its newest record, and yes, if it was the primary of the epoch before;
+///              span_ms: how long other copies in step are awaited before this one is trusted
 struct ShardMessage {
   NodeMessageKind kind{};
   uint64_t run = 0;

@@ -105,6 +105,7 @@ void Succession::HeardSealed(NodeId node, const ShardMessage& answer) {
                            .life = entry.life,
                            .last_epoch = entry.last_epoch,
                            .last_sequence = entry.last_sequence,
+                           .doubt_ms = InjectBug(Bug::kHurriesAfterRestart) ? 0 : entry.span_ms,
                            .led = entry.yes};
   }
 }
@@ -133,6 +134,7 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
   // A copy in step that has kept its life has every promised record.
   bool sure = false;
   bool lacks_in_step = false;
+  TimeMs others_ms = INT32_MAX;  // how long those are awaited
   ShardCopy* best_in_step = nullptr;
   ShardCopy* best = nullptr;
   for (ShardCopy& copy : shard.copies) {
@@ -143,14 +145,17 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
     }
     if (best == nullptr || rank_of(*best) < rank_of(copy)) best = &copy;
     if (!copy.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
-    sure = sure || report->life == copy.life || InjectBug(Bug::kCountsLostLog);
+    if (report->life == copy.life || InjectBug(Bug::kCountsLostLog)) {
+      sure = true;
+      others_ms = std::min(others_ms, std::max(report->doubt_ms, kOthersMs));
+    }
     if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(copy)) best_in_step = &copy;
   }
   if (best == nullptr) return false;
   // If only a copy that avoids failover has the newest records, it brings them to this one.
   NodeId heir = kNoNode;
   if (sure) {
-    const bool waited = clock_.BootUs() - state.since_us >= kOthersMs * 1000;
+    const bool waited = clock_.BootUs() - state.since_us >= others_ms * 1000;
     if (lacks_in_step && !waited) return false;
     // The copy that somebody has asked for is alive, so it gets more time.
     const auto wanted = state.reports.find(shard.wanted);

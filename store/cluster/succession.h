@@ -52,7 +52,8 @@ class Succession {
     uint64_t life = 0;
     uint64_t last_epoch = 0;
     uint64_t last_sequence = 0;
-    bool led = false;  // it was the primary of the epoch before
+    TimeMs doubt_ms = 0;  // how long the others in step are awaited if it alone is complete
+    bool led = false;     // it was the primary of the epoch before
   };
   struct Shard {
     // While there is a primary.

@@ -109,17 +109,15 @@ void LinkHandshake::Hear() {
   Succeed(answer->node);
 }
 
-Result<void> LinkHandshake::CheckPeer(NodeId node, uint64_t run) const {
+Result<void> LinkHandshake::CheckPeer(NodeId node, uint64_t run) {
   if (node == kNoNode) return Fail(Code::kDamaged, "the peer has no node id");
-  if (node != self_.node) return {};
-  if (run == self_.run) return Fail(Code::kInvalid, "the address is that of this node itself");
-  return Fail(Code::kUnavailable,
-              "two nodes have the id {:016x}: one of them runs with a copy of the other's data "
-              "directory",
-              node);
+  if (node == self_.node && run == self_.run)
+    return Fail(Code::kInvalid, "the address is that of this node itself");
+  TRY(process_, self_.namesakes->Admit(node, run, target_.address, side_ == TlsSide::kClient));
+  return {};
 }
 
-Result<void> LinkHandshake::CheckHello(const LinkHello& hello) const {
+Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
   TRY_VOID(CheckLinkVersions(hello.version, hello.oldest));
   TRY_VOID(CheckPeer(hello.node, hello.run));
   if (hello.use < LinkUse::kMessages || hello.use > LinkUse::kForPrimary)
@@ -137,7 +135,7 @@ Result<void> LinkHandshake::CheckHello(const LinkHello& hello) const {
   return {};
 }
 
-Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) const {
+Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) {
   TRY_VOID(CheckPeer(answer.node, answer.run));
   if (!answer.refusal.empty())
     return Fail(Code::kUnavailable, "node {:016x} refuses: {}", answer.node, answer.refusal);
@@ -151,11 +149,11 @@ Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) const {
 
 void LinkHandshake::Answer(const Result<LinkHello>& hello) {
   if (!hello) return Refuse(hello.error());
-  if (const Result<void> good = CheckHello(*hello); !good) return Refuse(good.error());
   target_.use = hello->use;
   target_.expected = hello->expected;
   if (!hello->address.host.empty()) target_.address.host = hello->address.host;
   if (hello->address.port != 0) target_.address.port = hello->address.port;
+  if (const Result<void> good = CheckHello(*hello); !good) return Refuse(good.error());
   Reply("");
   Succeed(hello->node);
 }
@@ -184,8 +182,12 @@ void LinkHandshake::Succeed(NodeId peer) {
 /// The new owner of the connection gets it without a Write under way.
 void LinkHandshake::Written() {
   if (peer_ == kNoNode || stream_->Unwritten() > 0) return;
-  NodeConnection made{
-      .use = target_.use, .peer = peer_, .address = target_.address, .stream = std::move(stream_)};
+  NodeConnection made{.use = target_.use,
+                      .peer = peer_,
+                      .address = target_.address,
+                      .target = target_.expected,
+                      .stream = std::move(stream_),
+                      .process = std::move(process_)};
   made.stream->SetEvents(nullptr);
   End(std::move(made));
 }

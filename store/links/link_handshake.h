@@ -13,6 +13,7 @@
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
 #include "store/links/link_greeting.h"
+#include "store/links/namesakes.h"
 #include "store/tls/tls_context.h"
 #include "store/tls/tls_layer.h"
 
@@ -25,6 +26,7 @@ struct LinkIdentity {
   uint64_t cluster = 0;  // 0: none yet
   PeerAddress address{};
   std::optional<TlsContext> tls{};  // nothing: plain TCP, on this machine alone
+  std::shared_ptr<Namesakes> namesakes{};
 };
 
 /// A connection whose two ends know each other.
@@ -34,6 +36,7 @@ struct NodeConnection {
   PeerAddress address;      // where the peer can be reached
   NodeId target = kNoNode;  // for kForPrimary: where it leads in the end; kNoNode: not told
   StreamPtr stream;         // has no events yet, and does not read
+  std::shared_ptr<NodeProcess> process{};
 };
 
 /// Makes one connection to another node, or accepts one: TCP, TLS, and the greetings of both ends.
@@ -75,9 +78,9 @@ class LinkHandshake final : private StreamEvents {
   void Begin(StreamPtr plain);
   void SayHello();
   void Hear();
-  [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run) const;
-  [[nodiscard]] Result<void> CheckHello(const LinkHello& hello) const;
-  [[nodiscard]] Result<void> CheckAnswer(const LinkAnswer& answer) const;
+  [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run);
+  [[nodiscard]] Result<void> CheckHello(const LinkHello& hello);
+  [[nodiscard]] Result<void> CheckAnswer(const LinkAnswer& answer);
   void Answer(const Result<LinkHello>& hello);
   void Reply(const std::string& refusal);
   void Refuse(Error reason);
@@ -94,9 +97,10 @@ class LinkHandshake final : private StreamEvents {
   ConnectingPtr connecting_;
   StreamPtr stream_;
   std::string out_;
-  std::string in_;           // as large as what is expected next
-  size_t filled_bytes_ = 0;  // of in_
-  NodeId peer_ = kNoNode;    // set when the greetings have succeeded
+  std::string in_;                        // as large as what is expected next
+  size_t filled_bytes_ = 0;               // of in_
+  NodeId peer_ = kNoNode;                 // set when the greetings have succeeded
+  std::shared_ptr<NodeProcess> process_;  // the peer's
   /// Why the handshake has failed. It ends when the peer has had time to read that.
   std::optional<Error> failure_;
 };

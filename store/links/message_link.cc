@@ -23,6 +23,7 @@ MessageLink::MessageLink(Clock& clock, NodeConnection connection, bool outgoing,
                          std::span<char> space, MessageLinkEvents& events)
     : clock_(clock),
       peer_(connection.peer),
+      process_(std::move(connection.process)),
       outgoing_(outgoing),
       made_ms_(clock.WallMs()),
       made_us_(clock.MonotonicUs()),
@@ -66,6 +67,8 @@ void MessageLink::Written() {
 // Receiving.
 
 void MessageLink::Received(size_t size_bytes) {
+  if (process_->is_displaced) return events_.Lost(*this, "another process has the id of its node");
+  process_->heard_us = clock_.MonotonicUs();
   unanswered_us_ = 0;
   asked_ = false;
   std::string_view bytes(space_.data(), size_bytes);

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -75,6 +76,7 @@ class MessageLink final : private StreamEvents {
 
   Clock& clock_;
   const NodeId peer_;
+  const std::shared_ptr<NodeProcess> process_;
   const bool outgoing_;
   const TimeMs made_ms_;
   const int64_t made_us_;

@@ -11,6 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kMaintainMs = 200;
+constexpr int64_t kCallHomeUs = 1'000'000;
 // With more peers that have not introduced themselves, the one that has waited longest must go.
 constexpr size_t kHandshakesMax = 256;
 
@@ -45,13 +46,15 @@ NodeLinks::NodeLinks(const Env& env, Options options, Events events)
               .self = {.node = options.node,
                        .run = env.random.Draw(),
                        .address = std::move(options.address),
-                       .tls = std::move(options.tls)},
+                       .tls = std::move(options.tls),
+                       .namesakes = std::make_shared<Namesakes>(env.clock, options.node)},
               .space = space_,
               .troubles = LinkTroubles(env.clock),
               .received =
                   [this](const PeerAddress& from, std::string_view message) {
                     in_event_ = true;
-                    if (events_.received) events_.received(from, message);
+                    if (events_.received && !namesakes().is_second())
+                      events_.received(from, message);
                     in_event_ = false;
                   }},
       refusals_(env.clock),
@@ -133,6 +136,7 @@ void NodeLinks::Maintain() {
   timer_->StartRound(kMaintainMs);
   const int64_t now_us = env_.clock.MonotonicUs();
   const int64_t since_us = now_us - std::exchange(maintained_us_, now_us);
+  CallHome(now_us);
   // This process was held up. What the peers have sent meanwhile must be read before they are
   // judged.
   if (since_us > 4 * kMaintainMs * 1000) return;
@@ -140,6 +144,18 @@ void NodeLinks::Maintain() {
     each->second->Maintain();
     each = each->second->unused() ? peers_.erase(each) : std::next(each);
   }
+}
+
+/// Looks whether another process with this node's id is where the topology has the node. Once is
+/// enough if that is this process's own address.
+void NodeLinks::CallHome(int64_t now_us) {
+  const std::optional<PeerAddress> home = namesakes().home();
+  const bool is_settled = home == shared_.self.address && !namesakes().is_second();
+  if (!home || (called_home_us_ != 0 && (is_settled || now_us - called_home_us_ < kCallHomeUs)))
+    return;
+  called_home_us_ = now_us;
+  calling_home_ =
+      Open(*home, shared_.self.node, LinkUse::kCommands, [](const Result<StreamPtr>& /*never*/) {});
 }
 
 std::string NodeLinks::TroubleWith(const PeerAddress& to) const {

@@ -95,6 +95,9 @@ class NodeLinks {
 
   /// Tells in which cluster this node is.
   void SetCluster(uint64_t cluster) { shared_.self.cluster = cluster; }
+  /// Changes where others reach this node.
+  void SetAddress(PeerAddress address) { shared_.self.address = std::move(address); }
+  [[nodiscard]] Namesakes& namesakes() const { return *shared_.self.namesakes; }
   /// Replaces the secret. Connections that exist keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
 
@@ -113,6 +116,7 @@ class NodeLinks {
   void Accepted(const std::string& host, Result<NodeConnection> made);
   [[nodiscard]] MessagePeer& PeerAt(const PeerAddress& address);
   void Maintain();
+  void CallHome(int64_t now_us);
 
   Env env_;
   std::vector<ListenAddress> listen_;
@@ -125,6 +129,8 @@ class NodeLinks {
   std::map<PeerAddress, std::unique_ptr<MessagePeer>, ByAddress> peers_;
   std::unique_ptr<Timer> timer_;
   int64_t maintained_us_ = 0;
+  ConnectingPtr calling_home_;
+  int64_t called_home_us_ = 0;  // 0: never
   bool in_event_ = false;
 };
 

@@ -12,6 +12,7 @@ constexpr int64_t kPatienceUs = 5'000'000;  // then the other shard is asked to 
 constexpr int64_t kAgainUs = 50'000;        // between two messages
 constexpr size_t kSessionBytesMax = 2'000'000;  // with the rest, it fits into one message
 constexpr int64_t kRememberedUs = 60'000'000;
+constexpr int64_t kWindDownUs = 300'000;  // how long a handover waits for jobs
 
 Result<MintedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -39,7 +40,28 @@ void FarLogins::Stop() {
   searches_ = false;
   unsearched_.reset();
   answers_.clear();
+  winding_.reset();
   if (any) events_.settled();
+}
+
+bool FarLogins::WindDown() {
+  if (epoch_ == 0 || InjectBug(Bug::kLosesLoginAtHandOver)) return true;
+  const int64_t now_us = clock_.MonotonicUs();
+  if (!winding_) winding_ = {.since_us = now_us};
+  winding_->asked_us = now_us;
+  return winding_->is_done || now_us - winding_->since_us > kWindDownUs;
+}
+
+/// Called after the commands of a turn, in which clients have fetched the outcomes of the last one.
+void FarLogins::StepWinding() {
+  if (clock_.MonotonicUs() - winding_->asked_us > kWindDownUs) {  // the role stays here
+    winding_.reset();
+    return events_.settled();
+  }
+  const bool is_done = std::none_of(jobs_.begin(), jobs_.end(), [](const auto& each) {
+    return !each.second.request.token.empty() && !each.second.outcome;
+  });
+  if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
 }
 
 Result<void> FarLogins::CheckSize(const SessionKey& key) const {
@@ -141,6 +163,7 @@ bool FarLogins::IsUnderWay(const SlotSet& slots) const {
 
 bool FarLogins::Step(uint64_t safe) {
   if (epoch_ == 0) return false;
+  if (winding_) StepWinding();
   if (searches_) Search();
   for (const SessionKey& key : std::as_const(shard_).keys().sessions().TakeReusedElsewhere()) {
     Job& job = jobs_[++last_];

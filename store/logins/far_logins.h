@@ -43,6 +43,8 @@ class FarLogins {
     std::function<bool(uint32_t slot)> owns;
     /// A job has an outcome.
     std::function<void()> settled;
+    /// WindDown would return true.
+    std::function<void()> wound_down;
   };
 
   FarLogins(Clock& clock, Random& random, Shard& shard, Events events)
@@ -53,6 +55,13 @@ class FarLogins {
   void Begin(ShardId shard, uint64_t epoch, const SlotSet& slots);
   /// This node is not the primary any more.
   void Stop();
+
+  /// Has new logins wait for a moment, because this node is about to hand over its role. No other
+  /// node can tell a client the token of a job. Called again and again.
+  ///   returns  whether all clients have their outcomes, or have had time enough
+  [[nodiscard]] bool WindDown();
+  /// Whether no job may be started now. The event `settled` tells when that has ended.
+  [[nodiscard]] bool winds_down() const { return winding_.has_value(); }
 
   /// Whether the user's sessions belong to another shard.
   [[nodiscard]] bool IsFar(std::string_view user) const { return !events_.owns(SlotOf(user)); }
@@ -116,6 +125,7 @@ class FarLogins {
   };
   [[nodiscard]] static std::string NameOf(std::string_view token, std::string_view user);
   void PutAway();
+  void StepWinding();
   void Advance(uint64_t number, Job& job, uint64_t safe);
   void Park(Job& job);
   void Send(uint64_t number, Job& job);
@@ -137,6 +147,12 @@ class FarLogins {
   std::map<uint64_t, Ended> ended_;
   std::unordered_map<std::string, uint64_t> succeeded_;  // their numbers, by name
   uint64_t last_ = 0;
+  struct Winding {
+    int64_t since_us = 0;
+    int64_t asked_us = 0;  // when WindDown was called last
+    bool is_done = false;
+  };
+  std::optional<Winding> winding_;
   bool searches_ = false;
   SlotSet unsearched_;
   uint64_t cursor_ = 0;

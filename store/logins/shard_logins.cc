@@ -19,7 +19,8 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
                 },
             .serves = [this](uint32_t slot) { return Serves(slot); },
             .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
-            .settled = settled}),
+            .settled = settled,
+            .wound_down = [this] { member_.Consider(); }}),
       arrivals_(
           shard,
           [this](NodeId to, std::string_view payload) {

@@ -74,7 +74,9 @@ bool ClusterCopy::IsFresh(int64_t now_us) {
     level_us_ = now_us;
   else if (link != nullptr && link->online())
     level_us_ = link->caught_up_us();
-  return level_us_ && now_us - *level_us_ < kFreshUs;
+  const bool is_fresh = level_us_ && now_us - *level_us_ < kFreshUs;
+  was_fresh_ = was_fresh_ || is_fresh;
+  return is_fresh;
 }
 
 void ClusterCopy::HandOnConfirmations() {

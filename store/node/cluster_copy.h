@@ -50,6 +50,7 @@ class ClusterCopy final : public ShardHost {
   [[nodiscard]] Position newest() const override;
   [[nodiscard]] std::string_view origin() const override { return shard_.keys().origin(); }
   [[nodiscard]] bool IsBusy() const override { return events_.is_busy(); }
+  [[nodiscard]] bool WasCurrent() const override { return was_fresh_; }
   [[nodiscard]] bool CanWrite() const override { return !shard_.Refuses(); }
   [[nodiscard]] bool HasAnswered() const override;
   [[nodiscard]] bool Lead(uint64_t epoch) override;
@@ -66,6 +67,7 @@ class ClusterCopy final : public ShardHost {
   ClusterMember* member_ = nullptr;
   uint64_t given_up_life_ = 0;       // in which the records may be replaced
   std::optional<int64_t> level_us_;  // when the copy was last level with a primary
+  bool was_fresh_ = false;           // IsFresh has said yes
 };
 
 }  // namespace cloakroom

@@ -208,6 +208,8 @@ Result<void> Replication::PromoteAs(const std::optional<FailoverRole>& role) {
 
 void Replication::Adopt(StreamPtr stream, std::string_view received, uint64_t client_id) {
   if (in_doubt()) return;
+  // Only the process that was appointed is sure to have all that the shard has promised.
+  if (cluster_ && role() != Role::kPrimary && !InjectBug(Bug::kFeedsUnappointed)) return;
   if (!keeps_backlog_) KeepBacklog();
   feeds_.Adopt(std::move(stream), received, client_id);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/node/replication.h"
 #include "store/topology/topology.h"
@@ -119,9 +120,19 @@ Result<void> Replication::EndRewind() {
 /// Refuses a peer that is not the primary of the epoch in which it is to be followed. Its records
 /// may be those of a former primary.
 Result<void> Replication::CheckEpoch(const Welcome& welcome) const {
-  if (!cluster_ || welcome.lineage.newest().epoch >= cluster_->epoch) return {};
-  return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun",
-              welcome.lineage.newest().epoch, cluster_->epoch);
+  if (!cluster_) return {};
+  const uint64_t epoch = welcome.lineage.newest().epoch;
+  if (epoch < cluster_->epoch)
+    return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun", epoch,
+                cluster_->epoch);
+  // Nodes of build 3 feed replicas without being appointed.
+  const RecordHeader own = newest();
+  if (!syncing_ && own.epoch == epoch && own.sequence > welcome.newest &&
+      !InjectBug(Bug::kFeedsUnappointed))
+    return Fail(Code::kUnavailable,
+                "it lacks record {} of its own epoch, so it has restarted since it was appointed",
+                own.sequence);
+  return {};
 }
 
 }  // namespace cloakroom

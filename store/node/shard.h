@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -32,6 +33,14 @@ struct AwaitedCopies {
   /// and no reply waits for one.
   std::optional<uint64_t> promised{};
   uint64_t awaited = 0;  // the last record for which a reply waits
+
+  /// Whether a failover could lose record `sequence`, though a replica may have it. If so, a copy
+  /// that is late with it is struck out sooner.
+  [[nodiscard]] bool Await(uint64_t sequence) {
+    if (!promised || *promised >= sequence) return false;
+    awaited = std::max(awaited, sequence);
+    return true;
+  }
 };
 
 /// The state of one shard and the path on which it changes: store time, the log, the keyspace. One

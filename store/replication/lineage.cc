@@ -31,6 +31,12 @@ std::optional<uint64_t> Lineage::CommonWith(const Lineage& other, uint64_t last,
   return std::nullopt;
 }
 
+bool Lineage::Keeps(uint64_t epoch, uint64_t sequence) const {
+  for (size_t i = 0; i < steps_.size(); ++i)
+    if (steps_[i].epoch == epoch) return i + 1 == steps_.size() || sequence < steps_[i + 1].first;
+  return false;
+}
+
 void Lineage::AppendTo(std::string& out) const {
   AppendVarint(out, steps_.size());
   for (const Step& step : steps_) {

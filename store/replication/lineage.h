@@ -47,6 +47,10 @@ class Lineage {
   [[nodiscard]] std::optional<uint64_t> CommonWith(const Lineage& other, uint64_t last,
                                                    uint64_t other_last) const;
 
+  /// Whether a log with this lineage has record `sequence` as the primary of `epoch` had it. For
+  /// clusters, where each epoch has one history. False if that history is forgotten.
+  [[nodiscard]] bool Keeps(uint64_t epoch, uint64_t sequence) const;
+
   /// Appends the number of steps, then the history id (16 bytes), epoch and first record of each.
   /// Numbers are varints.
   void AppendTo(std::string& out) const;

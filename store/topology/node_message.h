@@ -25,6 +25,7 @@ enum class NodeMessageKind : uint8_t {
   kAccepted = 5,
   kChosen = 6,
   kNews = 7,
+  kAddresses = 25,
   // Who serves a shard: see store/cluster/shard_message.h.
   kLease = 8,
   kGranted = 9,

@@ -1,6 +1,7 @@
 #include "store/topology/register_message.h"
 
 #include "store/base/coding.h"
+#include "store/base/host_name.h"
 
 namespace cloakroom {
 namespace {
@@ -51,6 +52,30 @@ Result<RegisterMessage> DecodeRegisterPayload(NodeMessageKind kind, std::string_
     TRY(message.document, DecodeTopology(std::string(document)));
   }
   return message;
+}
+
+std::string EncodeAddresses(const NodeAddresses& addresses) {
+  std::string out;
+  AppendVarint(out, addresses.size());
+  for (const auto& [node, address] : addresses) {
+    AppendInt(out, node);
+    AppendSized(out, address.host);
+    AppendInt(out, address.port);
+  }
+  return out;
+}
+
+Result<NodeAddresses> DecodeAddresses(std::string_view payload) {
+  ByteReader in(payload);
+  NodeAddresses addresses;
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
+    PeerAddress& address = addresses[in.Int<NodeId>()];
+    address.host = in.Sized();
+    address.port = in.Int<uint16_t>();
+    if (!HostNameFault(address.host).empty()) in.Fail();
+  }
+  if (!in.ok()) return Fail(Code::kDamaged, "a list of addresses that is not of its form");
+  return addresses;
 }
 
 }  // namespace cloakroom

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -37,5 +38,11 @@ struct RegisterMessage {
 ///           kUnavailable  a newer build wrote the document: see DecodeTopology
 [[nodiscard]] Result<RegisterMessage> DecodeRegisterPayload(NodeMessageKind kind,
                                                             std::string_view payload);
+
+/// The payload of kAddresses: where the sender hears nodes that the document has elsewhere.
+using NodeAddresses = std::map<NodeId, PeerAddress>;
+[[nodiscard]] std::string EncodeAddresses(const NodeAddresses& addresses);
+///   errors  kDamaged  the payload is malformed
+[[nodiscard]] Result<NodeAddresses> DecodeAddresses(std::string_view payload);
 
 }  // namespace cloakroom

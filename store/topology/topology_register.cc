@@ -125,6 +125,7 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
   if (events_.heard && !asks && !joins) events_.heard(from, frame);
+  if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
   if (frame.kind > NodeMessageKind::kNews) return {};  // not the register's own
   TRY(const RegisterMessage read, DecodeRegisterPayload(frame.kind, frame.payload));
   if (read.document && read.document->topology.cluster != frame.cluster)
@@ -197,9 +198,38 @@ bool TopologyRegister::HasNewerVote() const {
 
 void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
                               const RegisterMessage& message) {
-  if (newest_ == nullptr || newest_->topology.version <= message.version) return;
+  TellAddresses(from, address);
+  const RegisterMessage own = News();
+  if (own.version < message.version) return Send(from, address, own);
+  if (own.version == message.version) return;
   Send(from, address,
        {.kind = NodeMessageKind::kChosen, .ballot = newest_ballot_, .document = newest_});
+}
+
+RegisterMessage TopologyRegister::News() const {
+  return {.kind = NodeMessageKind::kNews, .version = newest_ ? newest_->topology.version : 0};
+}
+
+/// Tells a node that has moved where the others are that have moved, too. Without a majority of
+/// the voters it cannot enter its new address in the document.
+void TopologyRegister::TellAddresses(NodeId to, const PeerAddress& address) {
+  const Topology* const known = newest_heard();
+  const auto has_moved = [known](NodeId id, const PeerAddress& heard_at) {
+    const TopologyNode* const entry = known == nullptr ? nullptr : known->Find(id);
+    return entry != nullptr && entry->link_address() != heard_at;
+  };
+  if (!has_moved(to, address)) return;
+  NodeAddresses others;
+  for (const auto& [id, heard_at] : addresses_)
+    if (id != to && has_moved(id, heard_at)) others.emplace(id, heard_at);
+  if (!others.empty()) Post(to, address, NodeMessageKind::kAddresses, EncodeAddresses(others));
+}
+
+Result<void> TopologyRegister::OnAddresses(std::string_view payload) {
+  TRY(const NodeAddresses told, DecodeAddresses(payload));
+  for (const auto& [id, address] : told)
+    if (id != node() && !addresses_.contains(id)) Send(id, address, News());
+  return {};
 }
 
 void TopologyRegister::SetSeeds(std::vector<PeerAddress> seeds) {
@@ -223,12 +253,10 @@ void TopologyRegister::AskForNews() {
     for (const TopologyNode& each : document->topology.nodes)
       if (each.id != node()) others.push_back({each.id, each.link_address()});
   if (others.empty()) return;
-  const RegisterMessage news{.kind = NodeMessageKind::kNews,
-                             .version = newest_ ? newest_->topology.version : 0};
   const size_t count = std::exchange(asked_all_, true) ? (others.size() + 1) / 2 : others.size();
   for (size_t i = 0; i < count; ++i) {
     const Other& other = others[asked_++ % others.size()];
-    Send(other.id, other.address, news);
+    Send(other.id, other.address, News());
   }
 }
 

@@ -145,6 +145,9 @@ class TopologyRegister {
   void OnPrepare(NodeId from, const PeerAddress& address, const RegisterMessage& message);
   void OnAccept(NodeId from, const PeerAddress& address, const RegisterMessage& message);
   void OnNews(NodeId from, const PeerAddress& address, const RegisterMessage& message);
+  [[nodiscard]] RegisterMessage News() const;
+  void TellAddresses(NodeId to, const PeerAddress& address);
+  [[nodiscard]] Result<void> OnAddresses(std::string_view payload);
   [[nodiscard]] bool HasNewerVote() const;
   void Learn(Ballot ballot, const TopologyDocumentPtr& document);
   void Chosen(Ballot ballot, const TopologyDocumentPtr& document);
@@ -167,12 +170,12 @@ class TopologyRegister {
   TopologyDocumentPtr newest_;
   Ballot newest_ballot_;  // in which it was chosen
   std::vector<Change> changes_;
-  bool asked_all_ = false;                   // for news, at the start
-  size_t asked_ = 0;                         // counts whom it has asked
-  bool upkeep_due_ = false;                  // see Advance
-  bool refreshes_ = false;                   // Refresh was called after the present attempt began
-  std::map<NodeId, PeerAddress> addresses_;  // where each node was last heard
-  std::vector<RegisterMessage> to_itself_;   // messages of this node to itself
+  bool asked_all_ = false;                  // for news, at the start
+  size_t asked_ = 0;                        // counts whom it has asked
+  bool upkeep_due_ = false;                 // see Advance
+  bool refreshes_ = false;                  // Refresh was called after the present attempt began
+  NodeAddresses addresses_;                 // where each node was last heard
+  std::vector<RegisterMessage> to_itself_;  // messages of this node to itself
 
   std::unique_ptr<Timer> loop_;    // runs Loop soon
   std::unique_ptr<Timer> news_;    // asks for news

@@ -25,7 +25,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       break;
     case 1: {
       const auto kind = static_cast<NodeMessageKind>(data[0] / 4);
-      if (const auto message = DecodeRegisterPayload(kind, input)) {
+      if (kind == NodeMessageKind::kAddresses) {
+        if (const auto addresses = DecodeAddresses(input))
+          CHECK(*DecodeAddresses(EncodeAddresses(*addresses)) == *addresses);
+      } else if (const auto message = DecodeRegisterPayload(kind, input)) {
         const auto again = DecodeRegisterPayload(kind, EncodeRegisterPayload(*message));
         CHECK(again && again->ballot == message->ballot && again->other == message->other &&
               again->version == message->version && !again->document == !message->document);

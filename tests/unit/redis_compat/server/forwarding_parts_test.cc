@@ -60,7 +60,7 @@ TEST(ClientGreetingTest, IsReadAsItWasWritten) {
   for (size_t size = 0; size < bytes.size(); ++size)
     EXPECT_FALSE(DecodeGreeting(bytes.substr(0, size)).has_value()) << size;
   EXPECT_FALSE(DecodeGreeting(bytes + "x").has_value());
-  EXPECT_FALSE(DecodeGreeting("\x02" + bytes.substr(1)).has_value()) << "another version";
+  EXPECT_FALSE(DecodeGreeting("\x03" + bytes.substr(1)).has_value()) << "another version";
 }
 
 /// Reads at most `space_bytes` at a time, and notes what it is told.
@@ -138,6 +138,19 @@ TEST_F(LoopbackTest, TheEndComesAfterTheBytes) {
   second->Write("x", 0);
   Settle();
   EXPECT_EQ(far.told, "ended broken ");
+}
+
+TEST(ClientGreetingTest, NamesTheShardAndTheLastWriteInVersion2) {
+  ClientGreeting greeting;
+  EXPECT_EQ(EncodeGreeting(greeting).front(), 1) << "nodes of build 3 know no other version";
+  greeting.shard = 300;
+  greeting.last_write = {FirstEpochOf(300), 77, WriteLoss::kTold};
+  std::string bytes = EncodeGreeting(greeting);
+  EXPECT_EQ(DecodeGreeting(bytes), greeting);
+  for (size_t size = 0; size < bytes.size(); ++size)
+    EXPECT_FALSE(DecodeGreeting(bytes.substr(0, size)).has_value()) << size;
+  bytes.back() = 3;
+  EXPECT_FALSE(DecodeGreeting(bytes).has_value());
 }
 
 }  // namespace

@@ -95,5 +95,14 @@ TEST(LineageTest, RefusesALineageThatGoesBack) {
   EXPECT_FALSE(Lineage::Decode(in).has_value());
 }
 
+TEST(LineageTest, KeepsTheRecordsOfAnEpochUpToTheNextOne) {
+  Lineage lineage = Lineage::Of({1}, 2);
+  lineage.Add({{2}, 4, 10});
+  EXPECT_TRUE(lineage.Keeps(2, 9));
+  EXPECT_FALSE(lineage.Keeps(2, 10));
+  EXPECT_FALSE(lineage.Keeps(3, 5)) << "the primary of that epoch may have had another record 5";
+  EXPECT_TRUE(lineage.Keeps(4, 11));
+}
+
 }  // namespace
 }  // namespace cloakroom

@@ -45,5 +45,14 @@ TEST(RegisterMessageTest, ACounterNearItsEndIsDamage) {
   EXPECT_FALSE(DecodeRegisterPayload(NodeMessageKind::kPrepare, payload).has_value());
 }
 
+TEST(RegisterMessageTest, AddressesAreReadAsTheyWereWritten) {
+  const NodeAddresses addresses = {{1, {"10.0.0.1", 16379}}, {2, {"pod-2.set", 17000}}};
+  const std::string payload = EncodeAddresses(addresses);
+  EXPECT_EQ(DecodeAddresses(payload).value(), addresses);
+  for (size_t size = 0; size < payload.size(); ++size)
+    EXPECT_FALSE(DecodeAddresses(payload.substr(0, size)).has_value()) << size;
+  EXPECT_FALSE(DecodeAddresses(EncodeAddresses({{1, {"no host", 1}}})).has_value());
+}
+
 }  // namespace
 }  // namespace cloakroom
