@@ -13,6 +13,7 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/tls_settings.h"
 #include "store/base/log.h"
+#include "store/cluster/placement_warnings.h"
 #include "store/cluster/shard_plan.h"
 #include "store/node/diverged_states.h"
 #include "store/topology/node_message.h"
@@ -86,6 +87,11 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
       started_us_(env.clock.MonotonicUs()),
       is_witness_(settings.cluster.witness),
       jobs_(env.clock),
+      survey_(env.clock, {.send =
+                              [this](NodeId to, std::string_view payload) {
+                                member_->Post(to, NodeMessageKind::kMemory, payload);
+                              },
+                          .measure = [this] { return MeasureMemory(); }}),
       tls_(env.scheduler),
       event_relay_(
           env.clock,
@@ -265,6 +271,7 @@ void ClusterNode::LearnSlots() {
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
   event_relay_.Heard(message);
+  if (message.kind == NodeMessageKind::kMemory) survey_.Heard(message.from, message.payload);
   if (moves_ == nullptr) return;
   moves_->Heard(message);
   logins_->Heard(message);
@@ -405,6 +412,9 @@ std::vector<std::string> ClusterNode::Warnings() const {
           fmt::format("The primary of shard {} cannot be reached from here. Clients are forwarded "
                       "through {}:{}",
                       shard.id, via->host, via->port));
+  std::ranges::move(
+      PlacementWarnings(*topology(), [this](NodeId id) { return member_->AbsentMs(id); }),
+      std::back_inserter(warnings));
   return warnings;
 }
 

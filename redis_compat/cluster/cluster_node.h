@@ -20,6 +20,7 @@
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
 #include "store/cluster/cluster_member.h"
+#include "store/cluster/memory_survey.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
 #include "store/env/network.h"
@@ -177,7 +178,10 @@ class ClusterNode final : public ClusterControl {
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
   [[nodiscard]] uint64_t Begin(ClusterJobs::Job job);
-  [[nodiscard]] uint64_t Change(const std::function<bool(Topology& next)>& change);
+  [[nodiscard]] Result<uint64_t> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
+  [[nodiscard]] std::optional<NodeMemory> MeasureMemory();
+  [[nodiscard]] std::string TroubleOfRemoval(NodeId node) const;
+  [[nodiscard]] Result<void> CheckAlive(const TopologyShard& shard) const;
   [[nodiscard]] Result<void> CheckEmpty() const;
   [[nodiscard]] Result<void> CheckLost() const;
   [[nodiscard]] Result<void> CheckVoters() const;
@@ -190,6 +194,7 @@ class ClusterNode final : public ClusterControl {
   const bool is_witness_;
   Events events_;
   ClusterJobs jobs_;
+  MemorySurvey survey_;
   TlsLayer tls_;
   std::unique_ptr<ClusterMember> member_;
   std::unique_ptr<NodeLinks> links_;

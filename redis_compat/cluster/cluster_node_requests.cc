@@ -11,6 +11,9 @@
 
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/cluster_names.h"
+#include "store/cluster/membership.h"
+#include "store/cluster/placement.h"
+#include "store/cluster/shard_plan.h"
 #include "store/node/diverged_states.h"
 
 namespace cloakroom {
@@ -18,7 +21,16 @@ namespace {
 
 constexpr TimeMs kRemoveMs = 60'000;
 constexpr TimeMs kMoveMs = 24 * 3'600'000;  // slots may have to move first
-constexpr TimeMs kAwayMs = 2000;            // a node that is silent for longer is not there
+constexpr TimeMs kTroubleMs = 10'000;
+constexpr TimeMs kAwayMs = 2000;  // a node that is silent for longer is not there
+
+/// A job that ends as soon as the topology is as `change` makes it.
+ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
+  return {.change = change, .outcome = [change](const Topology* now) {
+            Topology next = *now;
+            return change(next) ? std::nullopt : std::optional(Result<void>());
+          }};
+}
 
 }  // namespace
 
@@ -60,6 +72,7 @@ Result<uint64_t> ClusterNode::Join(const PeerAddress& member) {
                 "empty directory to have it join");
   TRY_VOID(CheckEmpty());
   member_->Join({member});
+  admission_.Ask({member});
   return Begin({.change = nullptr,
                 .outcome =
                     [this](const Topology* newest) {
@@ -103,18 +116,93 @@ Result<uint64_t> ClusterNode::Remove(NodeId node) {
     return Fail(Code::kNotFound, "the cluster has no node {}", NodeIdText(node));
   if (newest->nodes.size() == 1)
     return Fail(Code::kUnavailable, "this is the only node of the cluster");
+  if (const TopologyShard* const shard = newest->ShardWith(node)) TRY_VOID(CheckAlive(*shard));
+  if (std::ranges::none_of(newest->nodes, [&](const TopologyNode& other) {
+        return other.id != node && Serves(other) && IsThere(other.id);
+      }))
+    return Fail(Code::kUnavailable,
+                "no other node that stays and can be heard can keep the data: add one first");
   const auto change = [node](Topology& next) {
     for (TopologyNode& each : next.nodes)
       if (each.id == node && !each.leaves) return each.leaves = true;
     return false;
   };
-  return Begin({.change = change,
-                .outcome =
-                    [node](const Topology* now) {
-                      return now->Find(node) == nullptr ? std::optional(Result<void>())
-                                                        : std::nullopt;
-                    },
-                .patience_ms = newest->shards.size() > 1 ? kMoveMs : kRemoveMs});
+  const auto outcome = [node](const Topology* now) {
+    return now->Find(node) == nullptr ? std::optional(Result<void>()) : std::nullopt;
+  };
+  return BeginIfFits({.change = change,
+                      .outcome = outcome,
+                      .patience_ms = newest->shards.size() > 1 ? kMoveMs : kRemoveMs,
+                      .trouble = [this, node] { return TroubleOfRemoval(node); },
+                      .trouble_ms = kTroubleMs},
+                     true);
+}
+
+/// Why a node that leaves cannot hand its tasks over. Empty: nothing is known.
+std::string ClusterNode::TroubleOfRemoval(NodeId node) const {
+  if (const Result<void> voters = CheckVoters(); !voters) return voters.error().message;
+  const Topology& newest = *topology();
+  const bool moves_slots = std::ranges::any_of(newest.shards, &TopologyShard::leaves);
+  for (const TopologyShard& shard : newest.shards)
+    if (shard.primary == kNoNode && (moves_slots || &shard == newest.ShardWith(node)))
+      return fmt::format("shard {} has no primary", shard.id);
+  if (!moves_slots) return {};
+  if (!MayMoveSlots(newest)) return "slots do not move until `cluster rebalance` is called";
+  const Moves all = moves();
+  if (all.full.empty()) return {};
+  return fmt::format("shard {} has no room for more slots, so the node keeps its copy",
+                     *all.full.begin());
+}
+
+/// Refuses a change that needs a primary of a shard which cannot get one.
+Result<void> ClusterNode::CheckAlive(const TopologyShard& shard) const {
+  const bool has_copy = std::ranges::any_of(
+      shard.copies, [this](const ShardCopy& copy) { return copy.in_step && IsThere(copy.node); });
+  if (has_copy || !HasSlots(*topology(), shard.id)) return {};
+  return Fail(Code::kUnavailable,
+              "no node with all data of shard {} can be heard, so nobody can hand it over. Start "
+              "one again. If they are gone for good, {}",
+              shard.id,
+              topology()->shards.size() == 1
+                  ? "use `cluster recover`"
+                  : fmt::format("give up the data with `cluster abandon {}` first", shard.id));
+}
+
+/// Begins a job that may have shards give all their slots away. Then it changes nothing unless the
+/// other shards have memory for them.
+///   awaits_slots  whether the job ends only when the slots have moved
+Result<uint64_t> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
+  const Topology& now = *topology();
+  Topology after = now;
+  static_cast<void>(job.change(after));
+  while (ChooseLeavingShards(after, [this](NodeId id) { return member_->AbsentMs(id); })) {
+  }
+  const auto gives_all = [](const TopologyShard& each) { return each.leaves || each.weight == 0; };
+  for (const TopologyShard& shard : now.shards) {
+    if (gives_all(shard) || !gives_all(*after.FindShard(shard.id)) || !HasSlots(now, shard.id))
+      continue;
+    // While moves are stopped, people may make several changes that fit only together.
+    if (!MayMoveSlots(now) && !awaits_slots) break;
+    if (!MayMoveSlots(now))
+      return Fail(Code::kUnavailable,
+                  "shard {} would have to hand over its slots, and none move until `cluster "
+                  "rebalance` is called",
+                  shard.id);
+    TRY_VOID(CheckAlive(shard));
+    if (job.check) continue;
+    job.check = [this, after, since_us = env_.clock.MonotonicUs()] {
+      const auto memory = survey_.Ask(*topology(), self(), since_us);
+      return memory ? std::optional(CheckRoom(after, *memory)) : std::nullopt;
+    };
+  }
+  return Begin(std::move(job));
+}
+
+/// What this node answers to a MemorySurvey.
+std::optional<NodeMemory> ClusterNode::MeasureMemory() {
+  if (shard_ == nullptr) return std::nullopt;
+  const MemoryBudget& budget = shard_->Measure();
+  return NodeMemory{budget.Counted() - budget.outside(), budget.Counted()};
 }
 
 /// Refuses to give up a cluster that can go on.
@@ -162,14 +250,6 @@ ClusterControl::Moves ClusterNode::moves() const {
   return moves;
 }
 
-/// Begins a job that ends as soon as the topology is as `change` makes it.
-uint64_t ClusterNode::Change(const std::function<bool(Topology& next)>& change) {
-  return Begin({.change = change, .outcome = [change](const Topology* now) {
-                  Topology next = *now;
-                  return change(next) ? std::nullopt : std::optional(Result<void>());
-                }});
-}
-
 Result<uint64_t> ClusterNode::Reweigh(ShardId shard, Weight weight) {
   TRY_VOID(CheckVoters());
   const Topology* const newest = topology();
@@ -181,11 +261,12 @@ Result<uint64_t> ClusterNode::Reweigh(ShardId shard, Weight weight) {
       });
   if (weight == 0 && !others)
     return Fail(Code::kUnavailable, "no other shard can take the slots of shard {}", shard);
-  return Change([shard, weight](Topology& next) {
+  const auto change = [shard, weight](Topology& next) {
     for (TopologyShard& each : next.shards)
       if (each.id == shard && std::exchange(each.weight, weight) != weight) return true;
     return false;
-  });
+  };
+  return BeginIfFits(JobOf(change), false);
 }
 
 Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
@@ -196,10 +277,11 @@ Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
   if (newest->shards.size() == 1) return Fail(Code::kUnavailable, "this is the only shard");
   for (const ShardCopy& copy : found->copies)
     if (IsThere(copy.node))
-      return Fail(Code::kUnavailable,
-                  "node {} has the data of shard {}, and can be heard: drain the shard instead",
-                  NodeIdText(copy.node), shard);
-  return Change([shard](Topology& next) {
+      return Fail(Code::kUnavailable, "node {} has the data of shard {}, and can be heard: {}",
+                  NodeIdText(copy.node), shard,
+                  CheckAlive(*found) ? "drain the shard instead"
+                                     : "stop it first, since it lacks confirmed writes");
+  return Begin(JobOf([shard](Topology& next) {
     if (next.FindShard(shard) == nullptr) return false;
     std::erase_if(next.shards, [shard](const TopologyShard& each) { return each.id == shard; });
     for (TopologyNode& each : next.nodes)
@@ -214,14 +296,15 @@ Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
       if (range.shard == shard) slots.push_back({range.first, range.last});
     AssignSlots(next, slots, next.shards.front().id);  // which then shares them
     return true;
-  });
+  }));
 }
 
 Result<uint64_t> ClusterNode::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
-  return Change([name = std::string(name), value = std::string(value)](Topology& next) {
+  const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
     return std::exchange(next.settings[name], value) != value;
-  });
+  };
+  return BeginIfFits(JobOf(change), false);
 }
 
 Result<uint64_t> ClusterNode::Exchange(std::vector<SettingChange> changes) {
@@ -274,8 +357,10 @@ Result<uint64_t> ClusterNode::Failover(NodeId node) {
   TRY_VOID(CheckVoters());
   const TopologyShard* const shard = topology()->ShardWith(node == kNoNode ? self() : node);
   if (shard == nullptr) return Fail(Code::kUnavailable, "the node has no copy of a shard");
+  const std::vector<NodeId> heirs =
+      node == kNoNode ? HeirsOf(*topology(), *shard) : std::vector{node};
   const auto takes_over = [&](const ShardCopy& copy) {
-    return copy.in_step && copy.node != shard->primary && (node == kNoNode || node == copy.node);
+    return copy.in_step && copy.node != shard->primary && HasNode(heirs, copy.node);
   };
   const auto next_primary = std::find_if(shard->copies.begin(), shard->copies.end(), takes_over);
   if (next_primary == shard->copies.end())

@@ -337,13 +337,6 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
   }
 }
 
-void Turn::Drained(Connection& connection) {
-  meter_.Wake();
-  ++counters_.writes;  // the kernel had not taken these bytes at once
-  NeedsFlush(connection);
-  scheduler_.RequestTurn();
-}
-
 void Turn::Close(Connection& connection) {
   if (connection.queue == Queue::kClosed) return;
   connection.SetReading(false);

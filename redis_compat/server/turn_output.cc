@@ -86,6 +86,13 @@ void Turn::CloseUnanswered() {
   }
 }
 
+void Turn::Drained(Connection& connection) {
+  meter_.Wake();
+  ++counters_.writes;  // the kernel had not taken these bytes at once
+  NeedsFlush(connection);
+  scheduler_.RequestTurn();
+}
+
 void Turn::FlushAll() {
   answers_ = !may_answer_ || may_answer_();
   const size_t count = flushing_.size();

@@ -6,14 +6,13 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/keyspace/idle_compressor.h"
+#include "store/slots/slot_plan.h"
 #include "store/slots/state_ops.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr size_t kQueueMax = 64;
-// This part of the memory stays free. Otherwise the shard would evict, or refuse its own clients.
-constexpr uint64_t kFreePart = 10;
 constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
 // Two wall clocks count as the same if a message that took so long could explain the difference.
 constexpr TimeMs kSameClockMs = 50;

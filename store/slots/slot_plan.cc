@@ -20,14 +20,14 @@ uint64_t Rounded(uint64_t mib) {
   return (mib + (uint64_t{1} << (shift - 1))) >> shift << shift;
 }
 
-/// The memory of the shard's smallest node. 0: not known.
+/// The MiB of the shard's smallest node. 0: not known.
 uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
   uint64_t least = UINT64_MAX;
   for (const ShardCopy& copy : shard.copies) {
     const TopologyNode* const node = topology.Find(copy.node);
     if (!node->delayed) least = std::min<uint64_t>(least, node->memory_mib);
   }
-  return least == UINT64_MAX ? 0 : Rounded(std::min(least, kMemoryMibMax));
+  return least == UINT64_MAX ? 0 : std::min(least, kMemoryMibMax);
 }
 
 bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_slots) {
@@ -83,7 +83,7 @@ ShardShares SharesOf(const Topology& topology) {
   uint64_t sum = 0;
   uint64_t count = 0;
   for (const TopologyShard& shard : topology.shards) {
-    const uint64_t memory = knows_memory ? MemoryOf(topology, shard) : 1;
+    const uint64_t memory = knows_memory ? Rounded(MemoryOf(topology, shard)) : 1;
     const bool gets_slots = GetsSlots(topology, shard, with_slots.contains(shard.id));
     worths.push_back(gets_slots ? memory * std::min(shard.weight, kWeightMax) : 0);
     sum += worths.back();
@@ -97,6 +97,33 @@ ShardShares SharesOf(const Topology& topology) {
     shares.push_back({topology.shards[i].id, static_cast<Weight>(weight)});
   }
   return {std::move(worths), std::move(shares)};
+}
+
+Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMemory>& memory) {
+  constexpr double kMib = 1 << 20;
+  const auto memory_of = [&memory](ShardId shard) {
+    const auto found = memory.find(shard);
+    return found == memory.end() ? NodeMemory() : found->second;
+  };
+  std::map<ShardId, uint32_t> slots;
+  for (const SlotRange& range : topology.slots) slots[range.shard] += range.last - range.first + 1U;
+  std::map<ShardId, double> gains_mib;
+  for (const SlotMove& move : MovesOf(OwnersOf(topology), SharesOf(topology))) {
+    if (move.from == kNoShard) continue;
+    gains_mib[move.to] +=
+        static_cast<double>(memory_of(move.from).data_bytes) / kMib / slots[move.from];
+  }
+  for (const auto& [shard, gain_mib] : gains_mib) {
+    const auto limit_mib = static_cast<double>(MemoryOf(topology, *topology.FindShard(shard)));
+    const double used_mib = static_cast<double>(memory_of(shard).used_bytes) / kMib;
+    const double room_mib = std::max(limit_mib - limit_mib / kFreePart - used_mib, 0.0);
+    if (limit_mib > 0 && gain_mib > room_mib)
+      return Fail(Code::kUnavailable,
+                  "the data does not fit: shard {} would get {:.1f} MiB, and has memory for {:.1f} "
+                  "MiB more. Add nodes or raise maxmemory first",
+                  shard, gain_mib, room_mib);
+  }
+  return {};
 }
 
 std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId from,

@@ -1,10 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
 #include "store/base/function_ref.h"
+#include "store/base/result.h"
+#include "store/cluster/memory_survey.h"
 #include "store/ring/rebalance_plan.h"
 #include "store/topology/topology.h"
 
@@ -24,6 +27,17 @@ struct ShardShares {
 /// A shard gets as much as the memory of its smallest node is worth, times its weight. One that
 /// leaves gets nothing, and neither does a new one that lacks replicas.
 [[nodiscard]] ShardShares SharesOf(const Topology& topology);
+
+/// This part of a shard's memory stays free of slots that move in. Otherwise the shard would evict,
+/// or refuse its own clients.
+inline constexpr uint64_t kFreePart = 10;
+
+/// Checks that each shard has memory for the slots that it is to get. All slots of a shard count as
+/// equally large.
+///   memory  what the primaries use. A shard that is left out counts as empty
+///   errors  kUnavailable  the message names a shard, what it would get, and what it can take
+[[nodiscard]] Result<void> CheckRoom(const Topology& topology,
+                                     const std::map<ShardId, NodeMemory>& memory);
 
 /// Knows which slots a shard should hand over, by the RebalancePlan of the cluster.
 class SlotPlan {

@@ -48,6 +48,8 @@ enum class NodeMessageKind : uint8_t {
   // Users with sessions in several shards: see store/logins/user_message.h.
   kUser = 21,
   kUserAnswer = 22,
+  // How much memory a node uses: see store/cluster/memory_survey.h.
+  kMemory = 28,
 };
 
 struct NodeMessage {

@@ -120,5 +120,20 @@ TEST_F(SlotPlanTest, AShardWithoutItsReplicasGetsNothing) {
   EXPECT_EQ(SlotPlan::Left(topology), kSlotCount / 2);
 }
 
+TEST_F(SlotPlanTest, ADrainFitsIfATenthOfEachShardStaysFree) {
+  for (int i = 0; i < 3; ++i) AddShard(100);
+  Level();
+  topology.shards[0].weight = 0;
+  constexpr uint64_t kMib = 1 << 20;
+  std::map<ShardId, NodeMemory> memory{{0, {60 * kMib, 70 * kMib}}, {2, {50 * kMib, 59 * kMib}}};
+  EXPECT_TRUE(CheckRoom(topology, memory));
+  memory[2].used_bytes = 61 * kMib;
+  const Result<void> refused = CheckRoom(topology, memory);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().message,
+            "the data does not fit: shard 2 would get 30.0 MiB, and has memory for 29.0 MiB more. "
+            "Add nodes or raise maxmemory first");
+}
+
 }  // namespace
 }  // namespace cloakroom
