@@ -145,6 +145,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
   const ClusterReport::Node* const self = report.Find(report.self);
   std::string silent;
   for (const ClusterReport::Node& node : report.nodes) {
+    if (report.shards.size() > 1) break;  // the node refuses, and says what to do instead
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
     Endpoint there = EndpointOf(node, endpoint);
     Result<Link> other = Link::Open(there);
@@ -230,7 +231,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
       app.add_subcommand("rebalance", "Move slots until each shard has its share");
   rebalance->add_flag("--stop", arguments.stops, "Stop all moves instead");
   CLI::App* const backup = app.add_subcommand(
-      "backup", "Save a backup of each shard; cloakroom-server --merge-backup makes one of them");
+      "backup", "Save a backup of each shard; cloakroom-server --recover-from restores them");
   backup
       ->add_option(
           "NAME", arguments.name,

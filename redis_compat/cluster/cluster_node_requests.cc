@@ -98,8 +98,9 @@ Result<void> ClusterNode::CheckVoters() const {
   if (2 * there > known->voters.size() && member_->topology() != nullptr) return {};
   return Fail(Code::kUnavailable,
               "only {} of {} voters can be heard, so nothing can change. Start the others. If they "
-              "are gone for good, use CLUSTER RECOVER",
-              there, known->voters.size());
+              "are gone for good, use {}",
+              there, known->voters.size(),
+              known->shards.size() > 1 ? "cloakroom-server --recover-from" : "CLUSTER RECOVER");
 }
 
 /// Whether a node was heard just now. One that was never heard counts until this process has
@@ -338,8 +339,8 @@ Result<uint64_t> ClusterNode::Recover() {
   if (member_->newest_heard() != nullptr && member_->newest_heard()->shards.size() > 1)
     return Fail(
         Code::kUnavailable,
-        "this cluster had {} shards, and this node has the data of only one. Serve one node "
-        "of each shard without the cluster, and copy its data into a new one",
+        "this cluster had {} shards, and this node has the data of only one. Stop all nodes, "
+        "and start `cloakroom-server --recover-from` with their directories or backups",
         member_->newest_heard()->shards.size());
   if (is_witness_)
     return Fail(Code::kUnavailable,

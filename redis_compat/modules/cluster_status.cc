@@ -102,9 +102,12 @@ void WarnOfVoters(const ClusterView& view, std::vector<std::string>& warnings) {
   if (2 * there <= voters.size())
     AppendFormat(text,
                  "Only {} of {} voters can be heard. Without a majority the cluster cannot change, "
-                 "and primaries stop. Start the others. If they are gone for good, use `cluster "
-                 "recover` on the node with the newest record",
-                 there, voters.size());
+                 "and primaries stop. Start the others. If they are gone for good, {}",
+                 there, voters.size(),
+                 view.topology().shards.size() > 1
+                     ? "stop all nodes, and start `cloakroom-server --recover-from` with their "
+                       "directories or backups"
+                     : "use `cluster recover` on the node with the newest record");
   else if (voters.size() < kFailoverVotersMin)
     AppendFormat(text,
                  "There are fewer than {} voters, so nothing fails over by itself. Add nodes with "
