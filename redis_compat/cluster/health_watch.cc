@@ -32,6 +32,19 @@ const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
   return nullptr;
 }
 
+/// A shard that has too few copies in step, and is getting another one, or nullptr.
+const ClusterHealth::Shard* ShardInRepair(const Facts& facts, const ClusterHealth& health) {
+  for (const ClusterHealth::Shard& shard : health.shards) {
+    const auto meant = std::count_if(
+        facts.topology.nodes.begin(), facts.topology.nodes.end(), [&](const TopologyNode& node) {
+          return node.shard == shard.id && !node.delayed && IsHeard(facts, node.id);
+        });
+    if (shard.copies_in_step < std::min(health.copies_wanted, static_cast<size_t>(meant)))
+      return &shard;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 bool HealthWatch::IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) const {
@@ -72,7 +85,7 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
   health.why_not_ready = WhyNoAnswers(facts, health);
   const TopologyNode* const self = topology.Find(facts.self);
   if (self == nullptr || !facts.is_chosen) return health;
-  std::string why = WhyNotInPlace(facts, *self);
+  std::string why = WhyNotInPlace(facts, health, *self);
   if (!health.why_not_ready.empty()) return health;
   was_in_place_ = was_in_place_ || why.empty();
   health.why_not_ready = std::move(why);
@@ -92,7 +105,8 @@ std::string HealthWatch::WhyNoAnswers(const Facts& facts, const ClusterHealth& h
 }
 
 /// Why the cluster cannot yet count on this node as it did on the one before it.
-std::string HealthWatch::WhyNotInPlace(const Facts& facts, const TopologyNode& self) {
+std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& health,
+                                       const TopologyNode& self) {
   const Topology& topology = facts.topology;
   if (!member_us_) member_us_ = clock_.MonotonicUs();
   if (self.leaves) return {};
@@ -116,6 +130,10 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const TopologyNode& s
     if (IsWithin(unplaced_us_, kPlacedMs))
       return "it is not decided yet whether this node gets a copy";
   }
+  // Another node may have taken the place of the predecessor, and left its own to this one.
+  if (const ClusterHealth::Shard* const shard =
+          may_replace ? ShardInRepair(facts, health) : nullptr)
+    return fmt::format("a new copy of shard {} is not in step", shard->id);
   const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),
                                     [&facts](NodeId voter) { return IsHeard(facts, voter); });
   if (may_replace && !all_vote && !HasNode(topology.voters, self.id))

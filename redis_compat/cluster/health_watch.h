@@ -8,7 +8,7 @@
 #include "redis_compat/command/cluster_health.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
-#include "store/cluster/membership.h"
+#include "store/cluster/attendance.h"
 #include "store/env/clock.h"
 #include "store/topology/topology.h"
 
@@ -51,7 +51,8 @@ class HealthWatch {
   [[nodiscard]] bool IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) const;
   [[nodiscard]] bool Reaches(const Facts& facts, const TopologyShard& shard) const;
   [[nodiscard]] std::string WhyNoAnswers(const Facts& facts, const ClusterHealth& health);
-  [[nodiscard]] std::string WhyNotInPlace(const Facts& facts, const TopologyNode& self);
+  [[nodiscard]] std::string WhyNotInPlace(const Facts& facts, const ClusterHealth& health,
+                                          const TopologyNode& self);
 
   Clock& clock_;
   std::map<ShardId, int64_t> detours_us_;  // when NoteDetour was called last

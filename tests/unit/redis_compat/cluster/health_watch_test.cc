@@ -138,6 +138,15 @@ TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
   EXPECT_EQ(WhyAfter(), "");
 }
 
+TEST_F(HealthWatchTest, ANewNodeWaitsForTheNodeThatReplacesItsPredecessor) {
+  is_new = true;
+  topology.nodes[2].shard = topology.nodes[4].shard = 1;
+  topology.shards[1].copies[1] = {.node = 5};
+  EXPECT_THAT(WhyAfter(), HasSubstr("a new copy of shard 1"));
+  topology.shards[1].copies[1].in_step = true;
+  EXPECT_EQ(WhyAfter(), "");
+}
+
 TEST_F(HealthWatchTest, ANewNodeThatReplacesNobodyIsASpareInTheEnd) {
   self = 5;
   is_new = true;
