@@ -32,14 +32,16 @@ const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
   return nullptr;
 }
 
-/// A shard that has too few copies in step, and is getting another one, or nullptr.
-const ClusterHealth::Shard* ShardInRepair(const Facts& facts, const ClusterHealth& health) {
+/// A shard that has too few copies in step, though it has more nodes, or nullptr.
+const ClusterHealth::Shard* ShardBehind(const Facts& facts, const ClusterHealth& health) {
   for (const ClusterHealth::Shard& shard : health.shards) {
-    const auto meant = std::count_if(
+    const auto nodes = std::count_if(
         facts.topology.nodes.begin(), facts.topology.nodes.end(), [&](const TopologyNode& node) {
-          return node.shard == shard.id && !node.delayed && IsHeard(facts, node.id);
+          const TopologyShard* const has = facts.topology.ShardWith(node.id);
+          return !node.delayed &&
+                 (node.shard == shard.id || (has != nullptr && has->id == shard.id));
         });
-    if (shard.copies_in_step < std::min(health.copies_wanted, static_cast<size_t>(meant)))
+    if (shard.copies_in_step < std::min(health.copies_wanted, static_cast<size_t>(nodes)))
       return &shard;
   }
   return nullptr;
@@ -130,10 +132,9 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
     if (IsWithin(unplaced_us_, kPlacedMs))
       return "it is not decided yet whether this node gets a copy";
   }
-  // Another node may have taken the place of the predecessor, and left its own to this one.
-  if (const ClusterHealth::Shard* const shard =
-          may_replace ? ShardInRepair(facts, health) : nullptr)
-    return fmt::format("a new copy of shard {} is not in step", shard->id);
+  // This node may have gone to another shard than that of its predecessor.
+  if (const auto* const shard = keeps_data && may_replace ? ShardBehind(facts, health) : nullptr)
+    return fmt::format("this node is new, and shard {} lacks a copy in step", shard->id);
   const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),
                                     [&facts](NodeId voter) { return IsHeard(facts, voter); });
   if (may_replace && !all_vote && !HasNode(topology.voters, self.id))

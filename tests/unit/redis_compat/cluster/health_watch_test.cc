@@ -138,11 +138,12 @@ TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
   EXPECT_EQ(WhyAfter(), "");
 }
 
-TEST_F(HealthWatchTest, ANewNodeWaitsForTheNodeThatReplacesItsPredecessor) {
+TEST_F(HealthWatchTest, ANewNodeInAnotherShardWaitsForThatOfItsPredecessor) {
   is_new = true;
-  topology.nodes[2].shard = topology.nodes[4].shard = 1;
+  silent = {4};
+  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
   topology.shards[1].copies[1] = {.node = 5};
-  EXPECT_THAT(WhyAfter(), HasSubstr("a new copy of shard 1"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
   topology.shards[1].copies[1].in_step = true;
   EXPECT_EQ(WhyAfter(), "");
 }
