@@ -39,7 +39,8 @@ class Attendance {
   explicit Attendance(Clock& clock) : clock_(clock) {}
 
   /// Notes who has joined. Costs nothing if the version is the same as before.
-  void Learn(const Topology& newest);
+  ///   returns  whether a node has joined
+  bool Learn(const Topology& newest);
   /// Whether a node has joined within kJoinsMs, so that more may follow.
   [[nodiscard]] bool expects_more() const;
 
@@ -48,6 +49,8 @@ class Attendance {
   /// address, or any node that has joined during its silence, kJoinsMs ago.
   ///   heard_ms  how long ago the node was heard. No value: never
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const;
+  /// Whether a node counts as alive, but may have died just before another one joined in its place.
+  [[nodiscard]] bool IsInDoubt(NodeId node, std::optional<TimeMs> heard_ms) const;
 
  private:
   struct Entry {

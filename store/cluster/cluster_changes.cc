@@ -42,7 +42,11 @@ void ClusterMember::Tick() {
   if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) host_->Wake();
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
-  if (newest != nullptr) attendance_.Learn(*newest);
+  if (newest != nullptr && attendance_.Learn(*newest) && HasNode(newest->voters, node())) {
+    // Plans wait until all have been heard since the join. Every node answers this at once.
+    for (const TopologyNode& other : newest->nodes)
+      if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
+  }
   if (newest != nullptr && !proposing_ && !events_.is_second()) {
     Topology next = *newest;
     bool changes = HasNode(next.voters, node()) && succession_->Step(next);
@@ -152,6 +156,11 @@ bool ClusterMember::ChangeMembers(Topology& next) {
     const bool places = led_epoch_ != 0 && !AllKnowPlacement(next);
     return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
   }
+  // With a node that has just died, there would seem to be enough for a further shard.
+  if (std::ranges::any_of(next.nodes, [this](const TopologyNode& other) {
+        return other.id != node() && attendance_.IsInDoubt(other.id, SilentMs(other.id));
+      }))
+    return entered;
   const bool planned = PlanShards(next, silent_ms, plan_);
   const bool removed = RemoveLeftNodes(next);
   return MendVoters(next, self.id, silent_ms) || entered || planned || removed;

@@ -60,5 +60,16 @@ TEST_F(AttendanceTest, ANodeThatJoinsReplacesOneThatStaysSilent) {
   EXPECT_EQ(attendance.SilentMs(3, 10'000), 10'000) << "it fell silent after the join";
 }
 
+TEST_F(AttendanceTest, AfterAJoinNodesAreInDoubtUntilTheyAreHeard) {
+  clock.Advance(5000);
+  Join("m2");
+  clock.Advance(10);
+  EXPECT_TRUE(attendance.IsInDoubt(3, 400));
+  EXPECT_FALSE(attendance.IsInDoubt(3, 5));
+  EXPECT_FALSE(attendance.IsInDoubt(2, 400)) << "it is lost";
+  clock.Advance(Attendance::kJoinsMs);
+  EXPECT_FALSE(attendance.IsInDoubt(3, 2400));
+}
+
 }  // namespace
 }  // namespace cloakroom
