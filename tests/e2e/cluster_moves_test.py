@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from clusters import Node, ShardsCase, is_level, is_whole, nodes_of
 from holdings import Holdings, call_all, named
 from on_disk import wait_for
-from resp import Connection
+from resp import Connection, ReplyError
 
 MB = 1 << 20
 BALLAST = {f"ballast:{i}": b"%08d" % i * 1000 for i in range(1000)}
@@ -370,6 +370,26 @@ class MovesTest(MovesCase):
         self.doCleanups()
         self.end_move()
         self.assert_ballast()
+
+    def test_what_cannot_fit_is_refused_and_changes_nothing(self) -> None:
+        self.give_target_slots()
+        primary, replica = nodes_of(self.nodes, self.source)
+        leaving = replica.call("CLUSTER", "MYID")
+        primary.call("CLUSTER", "SET", "MOVES", "NO")
+        with self.assertRaisesRegex(ReplyError, "none move until"):
+            primary.call("CLUSTER", "FORGET", leaving)
+        for node in self.nodes:
+            self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0)
+        limit = max(int(node.info("used_memory")) for node in self.nodes) + MB
+        version = primary.status()["version"]
+        for node in self.nodes:
+            node.call("CONFIG", "SET", "maxmemory", limit)
+        wait_for(lambda: primary.status()["version"] >= version + len(self.nodes))
+        primary.call("CLUSTER", "SET", "MOVES", "YES")
+        for words in (("FORGET", leaving), ("REWEIGH", self.source, 0), ("SET", "SHARDS", 1)):
+            with self.assertRaisesRegex(ReplyError, "does not fit"):
+                primary.call("CLUSTER", *words)
+        self.assertTrue(is_level(primary, 2))
 
     def test_a_session_may_be_larger_than_a_message(self) -> None:
         self.client.call("SESSION.POLICY", "large", "SET", "max-bytes", 8 * MB)

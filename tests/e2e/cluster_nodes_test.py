@@ -231,6 +231,20 @@ class ClusterTest(ClusterCase):
         wait_for(lambda: is_whole(survivor, 2))
         self.assertEqual(fresh.call("GET", "k"), b"w")
 
+    def test_a_new_node_takes_the_place_of_one_that_has_just_died(self) -> None:
+        """The two must not both count, as if there were nodes for a second shard."""
+        stays, _, dead = self.form()
+        fresh = Node()
+        self.addCleanup(self.end, fresh)
+        dead.kill()
+        fresh.start("--cluster-join", f"127.0.0.1:{stays.link_port}")
+
+        def tasks_of(node: Node) -> list[tuple[bool, bool]]:
+            return [(each["in_step"], each["voter"]) for each in stays.status()["nodes"]
+                    if each["port"] == node.port]
+        wait_for(lambda: (tasks_of(fresh), tasks_of(dead)) == ([(True, True)], [(False, False)]))
+        self.assertEqual(len(stays.status()["shards"]), 1)
+
     def test_a_node_leaves_while_another_one_is_dead(self) -> None:
         nodes = self.form()
         leaves, dead, stays = nodes

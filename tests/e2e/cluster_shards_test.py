@@ -329,6 +329,9 @@ class ShardsTest(ShardsCase):
             nodes[0].call("DBSIZE")
         self.assertEqual(self.answer(nodes[0], kept), kept.encode())
         self.assertRegex(self.answer(nodes[0], gone), "^CLUSTERDOWN")
+        name = next(each["id"] for each in status["nodes"] if each["port"] == lost[0].port)
+        with self.assertRaisesRegex(ReplyError, "cluster abandon"):
+            nodes[0].call("CLUSTER", "FORGET", name)
         for node in lost:
             node.start()
         wait_for(lambda: is_level(nodes[0], 2))

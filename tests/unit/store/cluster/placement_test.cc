@@ -117,6 +117,18 @@ TEST(PlacementTest, DelayedNodesGetCopiesBesidesTheOthers) {
   for (const TopologyShard& shard : cluster.topology.shards) EXPECT_EQ(shard.copies.size(), 3U);
 }
 
+TEST(PlacementTest, APrimaryHandsOverToANodeThatStaysAndDoesNotAvoidIt) {
+  ModelCluster cluster;
+  cluster.Grow("abc");
+  const auto heirs = [&cluster] { return HeirsOf(cluster.topology, cluster.topology.shards[0]); };
+  const std::vector<NodeId> replicas = heirs();
+  ASSERT_EQ(replicas.size(), 2U);
+  cluster.node(replicas[0]).no_failover = true;
+  EXPECT_THAT(heirs(), ElementsAre(replicas[1]));
+  cluster.node(replicas[1]).leaves = true;
+  EXPECT_THAT(heirs(), ElementsAre(replicas[0]));
+}
+
 TEST(PlacementTest, TheAddressForOtherNodesTellsTheMachine) {
   EXPECT_EQ(PlaceOf({.host = "one", .link_host = "10.0.0.1"}), PlaceOf({.host = "10.0.0.1"}));
   EXPECT_NE(PlaceOf({.host = "one", .link_host = "10.0.0.1"}).machine,
