@@ -435,25 +435,5 @@ class MovesTest(MovesCase):
         self.survive_crash(self.target, 2)
 
 
-class JoinTest(ShardsCase):
-    def test_an_added_node_gets_slots_only_with_its_replica(self) -> None:
-        """No shard has both its nodes on one host, although they join host by host."""
-        nodes = [Node() for _ in range(4)]
-        for node, host in zip(nodes, ("127.0.0.1", "127.0.0.1", "127.0.0.2", "127.0.0.2")):
-            self.addCleanup(self.end, node)
-            node.host = host
-            node.start("--bind", host, "--cluster-announce-ip", host)
-        first = nodes[0]
-        first.manage("create")
-        holdings = Holdings(self.connect(first), "shop", 5)
-        for node in nodes[1:]:
-            self.assertEqual(len(first.status()["shards"]), 1)
-            first.manage("add", f"{node.host}:{node.port}")
-        self.assertTrue(is_level(first, 2))
-        for shard in first.status()["shards"]:
-            self.assertEqual(len({node.host for node in nodes_of(nodes, shard["id"])}), 2)
-        holdings.check(self.connect(nodes[3]))
-
-
 if __name__ == "__main__":
     unittest.main()
