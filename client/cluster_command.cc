@@ -121,7 +121,9 @@ Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
   for (const ClusterReport::Node& node : report.nodes) {
     const bool is_near = self == nullptr || !self->shard || node.shard == self->shard;
     const bool can = node.role == "replica" && node.in_step && node.silent_ms && is_near;
-    if (can && (best == nullptr || node.newest > best->newest)) best = &node;
+    if (can && (best == nullptr || std::pair(!node.no_failover, node.newest) >
+                                       std::pair(!best->no_failover, best->newest)))
+      best = &node;
   }
   if (best == nullptr)
     return Fail(Code::kUnavailable, "no replica has all data, so none can take over");

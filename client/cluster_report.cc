@@ -50,6 +50,7 @@ ClusterReport::Node ReadNode(const json& object) {
   if (Member(object, "shard").is_number_unsigned()) node.shard = Number(object, "shard");
   node.votes = Flag(object, "voter");
   node.in_step = Flag(object, "in_step");
+  node.no_failover = Flag(object, "no_failover");
   if (Member(object, "silent_ms").is_number_unsigned())
     node.silent_ms = static_cast<int64_t>(Number(object, "silent_ms"));
   if (object.contains("newest") && object["newest"].is_number())

@@ -22,6 +22,7 @@ struct ClusterReport {
     std::optional<uint64_t> shard;  // of which it has a copy
     bool votes = false;
     bool in_step = false;
+    bool no_failover = false;
     std::optional<int64_t> silent_ms;  // nullopt: it was never heard
     std::optional<uint64_t> newest;    // nullopt: it is not known
     uint64_t newest_epoch = 0;         // of that record, if the node is the one that answers

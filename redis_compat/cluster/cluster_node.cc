@@ -27,6 +27,9 @@ constexpr TimeMs kLeaveStepMs = 5;
 constexpr int64_t kGiveUpAgainUs = 10'000'000;
 constexpr size_t kFailoverVotersMin = 3;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
+constexpr std::string_view kKeptOut =
+    "This process is kept out, because another one with its id is alive. One of them runs with a "
+    "copy of the other's directory. Stop this one, and start it with an empty directory";
 
 std::vector<ListenAddress> ListenersFor(const Settings& settings) {
   std::vector<ListenAddress> addresses;
@@ -262,6 +265,7 @@ void ClusterNode::LearnSlots() {
   if (moves_ == nullptr || member_->topology() == nullptr) return;
   moves_->Learned();
   has_many_ = member_->topology()->shards.size() > 1;
+  had_many_ = had_many_ || has_many_;
   if (has_many_)
     shard_->keys().SetOwnSlots(&moves_->own(), &moves_->held());
   else
@@ -285,8 +289,9 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
   leaves_until_us_ = env_.clock.MonotonicUs() + kLeaveMaxUs;
   leaving_ = env_.scheduler.MakeTimer([this, then = std::move(then)] {
     const bool waits = member_->leads() && env_.clock.MonotonicUs() < leaves_until_us_;
-    if (waits) return leaving_->Start(kLeaveStepMs);
-    then();
+    if (!waits) return then();
+    member_->HandOver();  // again, if a handover that was under way has failed
+    leaving_->Start(kLeaveStepMs);
   });
   leaving_->Start(kLeaveStepMs);
   return true;
@@ -341,7 +346,9 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
 ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
   Heard heard;
   if (node == self()) {
-    heard.silent_ms = 0;
+    // Nobody has heard a process that is kept out.
+    heard.silent_ms =
+        links_->namesakes().is_second() ? (env_.clock.MonotonicUs() - started_us_) / 1000 : 0;
     if (shard_ != nullptr) heard.newest = shard_->newest().sequence;
     if (shard_ != nullptr) heard.epoch = shard_->newest().epoch;
     return heard;
@@ -367,6 +374,7 @@ ClusterHealth ClusterNode::Health() {
                       .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
   if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
     health.why_not_ready = std::move(why);
+  if (links_->namesakes().is_second()) health.why_not_ready = kKeptOut;
   return health;
 }
 
@@ -390,6 +398,7 @@ bool ClusterNode::HasStranger() const {
 }
 
 std::vector<std::string> ClusterNode::Warnings() const {
+  if (links_->namesakes().is_second()) return {std::string(kKeptOut)};
   std::vector<std::string> warnings;
   if (std::string text = admission_.WhyOutside(topology(), self()); !text.empty())
     warnings.push_back(std::move(text));
@@ -399,12 +408,9 @@ std::vector<std::string> ClusterNode::Warnings() const {
   if (HasStranger()) warnings.push_back(stranger_);
   for (const auto& [node, at] : links_->namesakes().Seen())
     warnings.push_back(fmt::format(
-        fmt::runtime(node == self() && links_->namesakes().is_second()
-                         ? "This process is kept out, because node {} is alive at {}:{}. Stop it, "
-                           "and start it with an empty directory"
-                         : "A second process with the id of node {} is kept out: it is at {}:{}, "
-                           "and runs with a copy of that node's directory. Stop it"),
-        NodeIdText(node), at.host, at.port));
+        "A second process with the id of node {:016x} is kept out: it is at {}:{}, and runs with a "
+        "copy of that node's directory. Stop it",
+        node, at.host, at.port));
   if (member_->topology() == nullptr) return warnings;
   for (const TopologyShard& shard : topology()->shards)
     if (const std::optional<PeerAddress>& via = shard_links_->To(shard.id).detour())

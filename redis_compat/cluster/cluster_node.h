@@ -147,7 +147,7 @@ class ClusterNode final : public ClusterControl {
     if (has_many_) event_relay_.Publish(channel, payload, sharded);
   }
   [[nodiscard]] Moves moves() const override;
-  [[nodiscard]] FarLogins* logins() override { return has_many_ ? &logins_->far() : nullptr; }
+  [[nodiscard]] FarLogins* logins() override { return had_many_ ? &logins_->far() : nullptr; }
   [[nodiscard]] UserChecks* user_checks() override {
     return has_many_ ? logins_->checks() : nullptr;
   }
@@ -217,11 +217,12 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading
   mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // with the version that has so many
   bool has_many_ = false;                                // whether there are several shards
-  std::unique_ptr<Timer> moves_timer_;                   // asks for a turn while slots move
-  bool slots_are_free_ = false;                          // the server has not been told
-  bool topology_is_new_ = false;                         // the server has not been told
-  std::vector<ShardId> with_new_primary_;                // the server has not been told
-  bool is_here_ = false;                                 // what the server was told last
+  bool had_many_ = false;  // in this process; a login may outlast the shard that it went to
+  std::unique_ptr<Timer> moves_timer_;     // asks for a turn while slots move
+  bool slots_are_free_ = false;            // the server has not been told
+  bool topology_is_new_ = false;           // the server has not been told
+  std::vector<ShardId> with_new_primary_;  // the server has not been told
+  bool is_here_ = false;                   // what the server was told last
   bool has_fresh_copy_ = false;
   int64_t gives_up_from_us_ = 0;  // before, a refusing disk is no reason to hand over
   size_t voters_ = 0;             // how many the topology has

@@ -213,9 +213,12 @@ Result<void> ClusterNode::CheckLost() const {
     return Fail(Code::kUnavailable,
                 "this node has just started: whether the cluster is lost will be known in {} ms",
                 kAwayMs - up_ms);
+  if (links_->namesakes().is_second())
+    return Fail(Code::kUnavailable, "the cluster is not lost: it keeps this process out");
   const Topology* const newest = member_->newest_heard();
-  const TopologyShard* const shard = newest == nullptr ? nullptr : newest->ShardWith(self());
-  if (shard == nullptr) return {};
+  if (newest == nullptr || newest->Find(self()) == nullptr) return {};
+  const TopologyShard* shard = newest->ShardWith(self());
+  if (shard == nullptr) shard = &newest->shards.front();
   const auto is_there = [this](NodeId node) { return IsThere(node); };
   std::vector<NodeId> voters;
   std::copy_if(newest->voters.begin(), newest->voters.end(), std::back_inserter(voters), is_there);
@@ -253,21 +256,29 @@ ClusterControl::Moves ClusterNode::moves() const {
 
 Result<uint64_t> ClusterNode::Reweigh(ShardId shard, Weight weight) {
   TRY_VOID(CheckVoters());
-  const Topology* const newest = topology();
-  if (newest->FindShard(shard) == nullptr)
-    return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
-  const bool others =
-      std::any_of(newest->shards.begin(), newest->shards.end(), [shard](const TopologyShard& each) {
-        return each.id != shard && each.weight > 0 && !each.leaves;
-      });
-  if (weight == 0 && !others)
+  // Other changes may come before this one, so it is checked again each time.
+  const auto check = [shard, weight](const Topology& now) -> Result<void> {
+    if (now.FindShard(shard) == nullptr)
+      return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
+    const bool others = std::ranges::any_of(now.shards, [shard](const TopologyShard& each) {
+      return each.id != shard && each.weight > 0 && !each.leaves;
+    });
+    if (weight > 0 || others) return {};
     return Fail(Code::kUnavailable, "no other shard can take the slots of shard {}", shard);
-  const auto change = [shard, weight](Topology& next) {
-    for (TopologyShard& each : next.shards)
-      if (each.id == shard && std::exchange(each.weight, weight) != weight) return true;
-    return false;
   };
-  return BeginIfFits(JobOf(change), false);
+  TRY_VOID(check(*topology()));
+  const auto change = [shard, weight, check](Topology& next) {
+    if (!check(next)) return false;
+    return std::exchange(std::ranges::find(next.shards, shard, &TopologyShard::id)->weight,
+                         weight) != weight;
+  };
+  const auto outcome = [shard, weight, check](const Topology* now) -> std::optional<Result<void>> {
+    const TopologyShard* const found = now->FindShard(shard);
+    if (found != nullptr && found->weight == weight) return Result<void>();
+    const Result<void> checked = check(*now);
+    return checked ? std::nullopt : std::optional(checked);
+  };
+  return BeginIfFits({.change = change, .outcome = outcome}, false);
 }
 
 Result<uint64_t> ClusterNode::Abandon(ShardId shard) {

@@ -57,7 +57,7 @@ class ClusterControl {
     std::set<ShardId> full{};  // the shards that have no room for more
   };
   [[nodiscard]] virtual Moves moves() const { return {}; }
-  /// Logs visitors in whose users belong to other shards. nullptr: there is only one shard.
+  /// Logs visitors in whose users belong to other shards. nullptr: there has been only one.
   [[nodiscard]] virtual FarLogins* logins() { return nullptr; }
   /// Asks other shards about the user of a login. nullptr: there is only one shard.
   [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }

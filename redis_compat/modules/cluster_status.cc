@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/command/cluster_health.h"
 #include "redis_compat/command/cluster_names.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster.h"
@@ -72,13 +73,13 @@ std::string NodeJson(const ClusterView& view, const TopologyNode& node) {
   AppendFormat(json,
                R"({{"id":{},"host":{},"port":{},"cluster_client_port":{},"cluster_port":{},)"
                R"("role":"{}","shard":{},"voter":{},"in_step":{},"silent_ms":{},"newest":{},)"
-               R"("newest_epoch":{}}})",
+               R"("newest_epoch":{},"zone":{},"no_failover":{}}})",
                JsonId(node.id), JsonText(node.host), node.port, node.cluster_client_port,
                node.link_port, RoleOf(view, node), ShardText(view, node),
                HasNode(view.topology().voters, node.id), IsInStep(view.topology(), node.id),
                silent_ms < 0 ? "null" : std::to_string(silent_ms),
                newest == 0 && node.id != view.control().self() ? "null" : std::to_string(newest),
-               view.control().HeardOf(node.id).epoch);
+               view.control().HeardOf(node.id).epoch, JsonText(node.zone), node.no_failover);
   return json;
 }
 
@@ -134,12 +135,14 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
   }
 }
 
-void WarnOfShards(const ClusterView& view, std::vector<std::string>& warnings) {
+void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
+                  std::vector<std::string>& warnings) {
   for (const TopologyShard& shard : view.topology().shards) {
     const auto in_step = std::count_if(shard.copies.begin(), shard.copies.end(),
                                        [](const ShardCopy& copy) { return copy.in_step; });
     std::string text;
-    if (!view.IsServed(shard))
+    const auto reached = std::ranges::find(health.shards, shard.id, &ClusterHealth::Shard::id);
+    if (!view.IsServed(shard) && (reached == health.shards.end() || !reached->is_served))
       AppendFormat(text, "Shard {} has no primary at the moment", shard.id);
     else if (in_step < 2)
       AppendFormat(text, "Only the primary has all data of shard {}, so no node can replace it",
@@ -174,12 +177,13 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
 std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server) {
   std::vector<std::string> warnings = view.control().Warnings();
   // A node outside of the cluster is not talked to, so it would take all others for silent.
-  if (view.topology().cluster == kNoCluster ||
-      view.topology().Find(view.control().self()) == nullptr)
+  const NodeId self = view.control().self();
+  if (view.topology().cluster == kNoCluster || view.topology().Find(self) == nullptr ||
+      view.control().HeardOf(self).silent_ms > 0)
     return warnings;
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);
-  WarnOfShards(view, warnings);
+  WarnOfShards(view, server.cluster()->Health(), warnings);
   WarnOfUserFile(server, warnings);
   return warnings;
 }

@@ -72,7 +72,9 @@ size_t Gathering::ExpectOwners() {
 bool Gathering::agrees() const {
   const std::string* first = nullptr;
   for (const Part& part : parts_) {
-    if (!part.of_owners || part.dropped) continue;
+    if (!part.of_owners) continue;
+    // A shard that is gone has given its slots away, perhaps after the others had answered.
+    if (part.dropped) return false;
     if (first != nullptr && part.reply != *first) return false;
     first = &part.reply;
   }
@@ -81,7 +83,11 @@ bool Gathering::agrees() const {
 
 bool Gathering::needs_another() const {
   constexpr int kPolicyAttempts = 5;  // another client may be changing the policy just now
-  return !agrees() || (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
+  const auto is_refused = [](const Part& part) {  // its channel was lost after the owners
+    return part.reply.find(kAskAll) == 1 && part.reply.front() == '-';
+  };
+  return !agrees() || std::ranges::any_of(parts_, is_refused) ||
+         (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
 }
 
 /// The error that tells how the policies of the shards differ. Empty: they do not, or the command

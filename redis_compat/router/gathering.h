@@ -13,6 +13,11 @@ namespace cloakroom {
 /// Collects the replies that shards give to one command, and makes one reply of them.
 class Gathering {
  public:
+  /// The error of a shard that must not answer a command alone.
+  static constexpr std::string_view kAskAll =
+      "TRYAGAIN Other shards have just got sessions of this namespace: the command was not "
+      "executed";
+
   /// `command` is the full name of the command. `draw` is a random number, for commands that answer
   /// something random.
   ///   silent  the client gets no reply

@@ -32,10 +32,6 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   shards_.clear();
   for (const TopologyShard& shard : newest.shards) shards_.push_back(shard.id);
   if (shards_.empty()) shards_ = {0};
-  owners_ = SlotMap();
-  for (const SlotRange& range : newest.slots)
-    for (uint32_t slot = range.first; slot <= range.last; ++slot)
-      owners_.Assign(static_cast<uint16_t>(slot), range.shard);
   with_slots_.clear();
   for (const SlotRange& range : newest.slots) with_slots_.insert(range.shard);
   keyless_ = HasSlots(home()) || with_slots_.empty() ? home() : *with_slots_.begin();
@@ -44,8 +40,13 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
     if (name.starts_with(kScatteredSetting))
       scattered_.insert(name.substr(kScatteredSetting.size()));
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
-  if (owners_number_ != before) ++moves_;
-  return owners_number_ != before;
+  if (owners_number_ == before) return false;
+  ++moves_;
+  owners_ = SlotMap();
+  for (const SlotRange& range : newest.slots)
+    for (uint32_t slot = range.first; slot <= range.last; ++slot)
+      owners_.Assign(static_cast<uint16_t>(slot), range.shard);
+  return true;
 }
 
 Route SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const {

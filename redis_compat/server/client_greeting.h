@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "redis_compat/command/client_state.h"
-#include "store/ring/shard_list.h"
+#include "store/topology/topology.h"
 
 namespace cloakroom {
 

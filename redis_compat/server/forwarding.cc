@@ -188,7 +188,9 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
                     "UNCERTAIN The primary was lost: the login may or may not have been made");
     const bool is_blind = router_.moves() == 0 && control_.cluster()->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
-    if (is_blind && (NeedsPrimary(spec) || spec.name == "exec") &&
+    const bool is_map =
+        command->full_name == "cluster|slots" || command->full_name == "cluster|shards";
+    if (is_blind && (NeedsPrimary(spec) || spec.name == "exec" || is_map) &&
         (client.authenticated || !control_.PasswordRequired()))
       return AwaitTopology(connection, *command);
   }
@@ -244,7 +246,8 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !spec.name.starts_with("session.")) return false;
   const Kind kind = router_.Find(spec, words, {}).kind;
-  return (kind == Kind::kAll && (router_.has_many() || is_keyless)) || kind == Kind::kHome;
+  if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
+  return kind == Kind::kAll || kind == Kind::kHome;
 }
 
 /// Forwards a request to the primary of one shard.

@@ -121,11 +121,15 @@ bool Forwarding::IsThere(ShardId shard) const {
   constexpr TimeMs kSilentMsMax = 2000;
   const ClusterControl& cluster = *control_.cluster();
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
-  return found != nullptr &&
-         std::any_of(found->copies.begin(), found->copies.end(), [&cluster](const ShardCopy& copy) {
-           const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
-           return silent_ms >= 0 && silent_ms < kSilentMsMax;
-         });
+  if (found == nullptr) return false;
+  // This node may have just started.
+  const auto way = shards_.find(shard);
+  const TimeMs known_ms =
+      way == shards_.end() ? kSilentMsMax : (clock_.MonotonicUs() - way->second.changed_us) / 1000;
+  return std::ranges::any_of(found->copies, [&](const ShardCopy& copy) {
+    const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
+    return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
+  });
 }
 
 /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
@@ -222,6 +226,13 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   } else {
     if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
     to = router_.Find(spec, words, first_key);
+  }
+  // A node that asks all shards first asks each for the owners. This one has asked only here.
+  const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&
+                             client.takes_write_marks && client.last_command != "cluster|owners";
+  if (misses_shards) {
+    Misroute(std::string(Gathering::kAskAll));
+    return Verdict::kHere;
   }
   if (to.kind == Kind::kAll && Writes(spec) && AnyHeld()) return Verdict::kPaused;
   if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;

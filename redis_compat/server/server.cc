@@ -206,6 +206,8 @@ bool Server::RunTurn() {
   const bool pauses = cluster_ != nullptr && !cluster_->BeginTurn();
   turn_.SetPauses(pauses);
   if (forwarding_ != nullptr) forwarding_->BeginTurn();
+  // A primary that hands over has answered for a moment longer than it has executed.
+  if (cluster_ != nullptr && !forwarding_->is_here()) turn_.CloseUnanswered();
   if (shard_.following() && replication_ != nullptr) NoteLag();
   bool more = turn_.Run();
   if (pauses) [[unlikely]]

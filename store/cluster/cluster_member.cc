@@ -390,6 +390,7 @@ void ClusterMember::Confirmed(NodeId node, uint64_t life, uint64_t sequence) {
 void ClusterMember::HandOver() {
   if (hands_over_ || led_epoch_ == 0) return;
   hands_over_ = true;
+  if (leaving_ == Leaving::kNo) leaving_until_us_ = 0;  // a former attempt may have failed
   tick_->Start(0);
 }
 

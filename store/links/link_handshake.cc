@@ -137,6 +137,7 @@ Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
 
 Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) {
   TRY_VOID(CheckPeer(answer.node, answer.run));
+  self_.namesakes->NoteRefusal(answer.refusal);
   if (!answer.refusal.empty())
     return Fail(Code::kUnavailable, "node {:016x} refuses: {}", answer.node, answer.refusal);
   TRY_VOID(CheckLinkVersions(answer.version, answer.oldest));

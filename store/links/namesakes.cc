@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <string>
+
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -11,8 +13,14 @@ namespace {
 constexpr int64_t kStartUs = 1'000'000;
 // What a process has sent before its end has arrived after this time.
 constexpr int64_t kLastWordsUs = 200'000;
-constexpr int64_t kSecondUs = 3'000'000;  // the process at home is asked every second
-constexpr int64_t kRememberedUs = 10'000'000;
+constexpr int64_t kSecondUs = 3'000'000;      // the process at home is asked every second
+constexpr int64_t kRememberedUs = 4'000'000;  // a process that is refused tries again each second
+
+std::string TwoProcessesOf(NodeId node) {
+  return fmt::format(
+      "two nodes have the id {:016x}: one of them runs with a copy of the other's data directory",
+      node);
+}
 
 }  // namespace
 
@@ -64,9 +72,11 @@ Error Namesakes::Refuse(NodeId node, uint64_t run, const PeerAddress& address,
   refused.is_sure = other_heard_us > refused.first_us + kLastWordsUs;
   if (!refused.is_sure)
     return {Code::kUnavailable, fmt::format("another process of node {:016x} is connected", node)};
-  return {Code::kUnavailable, fmt::format("two nodes have the id {:016x}: one of them runs with a "
-                                          "copy of the other's data directory",
-                                          node)};
+  return {Code::kUnavailable, TwoProcessesOf(node)};
+}
+
+void Namesakes::NoteRefusal(std::string_view reason) {
+  if (reason == TwoProcessesOf(self_)) second_until_us_ = clock_.MonotonicUs() + kSecondUs;
 }
 
 bool Namesakes::is_second() const {
@@ -76,7 +86,8 @@ bool Namesakes::is_second() const {
 std::vector<Namesakes::Namesake> Namesakes::Seen() const {
   std::vector<Namesake> seen;
   for (const auto& [node, refused] : refused_)
-    if (refused.is_sure && clock_.MonotonicUs() - refused.last_us < kRememberedUs)
+    if (refused.is_sure && refused.last_us >= second_until_us_ &&
+        clock_.MonotonicUs() - refused.last_us < kRememberedUs)
       seen.push_back({node, refused.address});
   return seen;
 }

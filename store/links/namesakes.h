@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "store/base/result.h"
@@ -41,7 +42,10 @@ class Namesakes {
                                                            const PeerAddress& address,
                                                            bool is_called);
 
-  /// Whether this process is the second one: another with its id has just answered at home().
+  /// Takes the reason for which another node has refused this process.
+  void NoteRefusal(std::string_view reason);
+  /// Whether this process is the second one: another with its id has just answered at home(), or is
+  /// heard by a node.
   [[nodiscard]] bool is_second() const;
 
   struct Namesake {

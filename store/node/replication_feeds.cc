@@ -323,9 +323,9 @@ void ReplicationFeeds::Housekeep() {
 }
 
 /// While this node is a replica itself, acknowledgements of its own replicas do not count for what
-/// it promised as a primary.
+/// it promised as a primary. In a cluster only a primary has replicas, also while it hands over.
 void ReplicationFeeds::NoteAcks() {
-  if (shard_.following()) return;
+  if (shard_.following() && !shard_.copies().promised) return;
   applied_.clear();
   for (const auto& feed : feeds_)
     if (feed->Present()) applied_.push_back(feed->feed.ack().applied);

@@ -345,7 +345,9 @@ TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
                                 {"in_step", true},
                                 {"silent_ms", 0},
                                 {"newest", 71},
-                                {"newest_epoch", 2}};
+                                {"newest_epoch", 2},
+                                {"zone", ""},
+                                {"no_failover", false}};
   EXPECT_EQ(status["nodes"][0], first);
   EXPECT_EQ(status["nodes"][1]["host"], "a\"b\\c");
   EXPECT_EQ(status["nodes"][1]["silent_ms"], 10);

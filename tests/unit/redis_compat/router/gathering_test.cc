@@ -74,6 +74,16 @@ TEST(GatheringTest, AShardThatIsRemovedDoesNotCount) {
   EXPECT_EQ(gathering.Reply(), ":7\r\n");
 }
 
+// The other shard may have answered before it got the slots.
+TEST(GatheringTest, AllAreAskedAgainIfAShardWithSlotsIsRemoved) {
+  Gathering gathering("dbsize", 0, false);
+  gathering.Settle(gathering.ExpectOwners(), "$1\r\na\r\n");
+  gathering.Settle(gathering.Expect(0), ":7\r\n");
+  gathering.Drop(gathering.ExpectOwners());
+  gathering.Drop(gathering.Expect(1));
+  EXPECT_TRUE(gathering.needs_another());
+}
+
 TEST(GatheringTest, ShardsMustAgreeOnTheOwners) {
   for (const std::string_view other : {"$1\r\na\r\n", "$1\r\nb\r\n"}) {
     Gathering gathering("dbsize", 0, false);

@@ -47,7 +47,7 @@ TEST_F(NamesakesTest, ItIsNamedOnlyIfTheFirstIsHeardBesideIt) {
   EXPECT_FALSE(namesakes.Admit(kOther, 8, elsewhere, false).has_value());
   ASSERT_EQ(namesakes.Seen().size(), 1U);
   EXPECT_EQ(namesakes.Seen()[0].address, elsewhere);
-  clock.Advance(10'000);
+  clock.Advance(4000);
   EXPECT_THAT(namesakes.Seen(), testing::IsEmpty());
 }
 
@@ -68,6 +68,18 @@ TEST_F(NamesakesTest, WhoFindsItsOwnIdAtHomeIsTheSecond) {
   EXPECT_TRUE(namesakes.is_second());
   clock.Advance(3000);
   EXPECT_FALSE(namesakes.is_second());
+}
+
+// The copy has taken the place of the original, which returns.
+TEST_F(NamesakesTest, WhoIsRefusedForAnotherProcessIsTheSecond) {
+  const auto first = namesakes.Admit(kOther, 7, home, false).value();
+  Namesakes second(clock, kOther);
+  second.NoteRefusal(namesakes.Admit(kOther, 8, elsewhere, false).error().message);
+  EXPECT_FALSE(second.is_second()) << "the first may have ended";
+  clock.Advance(1000);
+  first->heard_us = clock.MonotonicUs();
+  second.NoteRefusal(namesakes.Admit(kOther, 8, elsewhere, false).error().message);
+  EXPECT_TRUE(second.is_second());
 }
 
 }  // namespace
