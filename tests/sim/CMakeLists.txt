@@ -32,22 +32,10 @@ cloakroom_library(cluster_planted SOURCES ${cluster_sources} DEPS topology_plant
 cloakroom_test(shard_planted_test
   SOURCES shard_counts.cc shard_planted_test.cc shard_simulation.cc
   DEPS cluster_planted topology_planted sim_disk)
-get_target_property(cluster_tests cluster_test SOURCES)
-list(TRANSFORM cluster_tests PREPEND ${PROJECT_SOURCE_DIR}/tests/unit/store/cluster/)
-cloakroom_test(rules_planted_test
-  SOURCES rules_planted_test.cc ${cluster_tests}
-  DEPS cluster_planted topology_planted sim_disk)
 
 cloakroom_test(linearizability_test
   SOURCES linearizability_test.cc linearizability.cc
   DEPS base)
-set(slots_sim_sources
-    large_value_clients.cc linearizability.cc login_clients.cc shared_key_clients.cc
-    slots_clients.cc slots_cluster.cc slots_counts.cc slots_node.cc slots_operator.cc
-    slots_simulation.cc user_clients.cc)
-cloakroom_test(slots_sim_test SEEDED
-  SOURCES slots_sim_test.cc ${slots_sim_sources}
-  DEPS logins slots sim_disk)
 
 cloakroom_test(image_sim_test SEEDED
   SOURCES image_sim_test.cc image_simulation.cc
@@ -65,6 +53,13 @@ target_compile_definitions(cloakroom_image_planted PUBLIC CLOAKROOM_INJECT_BUGS)
 cloakroom_test(image_planted_test
   SOURCES image_planted_test.cc image_simulation.cc
   DEPS image_planted sim_disk)
+
+get_target_property(cluster_tests cluster_test SOURCES)
+list(TRANSFORM cluster_tests PREPEND ${PROJECT_SOURCE_DIR}/tests/unit/store/cluster/)
+cloakroom_test(rules_planted_test
+  SOURCES rules_planted_test.cc ${cluster_tests}
+          ${PROJECT_SOURCE_DIR}/tests/unit/store/types/far_login_test.cc
+  DEPS cluster_planted topology_planted image_planted sim_disk)
 
 set(store_sim_sources node_oracle.cc random_commands.cc store_counts.cc store_simulation.cc
     store_simulation_ends.cc)
@@ -88,10 +83,6 @@ foreach(folder slots logins)
   list(APPEND slots_sources ${sources})
 endforeach()
 cloakroom_library(slots_planted SOURCES ${slots_sources} DEPS cluster_planted node_planted)
-cloakroom_test(slots_planted_test
-  SOURCES slots_planted_test.cc ${slots_sim_sources}
-  DEPS slots_planted cluster_planted topology_planted node_planted image_planted wal_planted
-       sim_disk)
 
 cloakroom_test(store_planted_test
   SOURCES store_planted_test.cc ${store_sim_sources}
@@ -120,3 +111,23 @@ set_tests_properties(sim_binary PROPERTIES LABELS sim)
 # They take minutes under the sanitizers, which run what is labelled `unit`.
 set_tests_properties(replication_sim_test PROPERTIES LABELS "sim;seeded" COST 200)  # begins first
 set_tests_properties(replication_planted_test PROPERTIES LABELS sim)
+
+cloakroom_library(cluster_simulation
+  SOURCES cluster/host.cc cluster/key_clients.cc cluster/nemesis.cc cluster/operator.cc
+          cluster/resp_client.cc cluster/session_clients.cc cluster/simulation.cc cluster/world.cc
+          linearizability.cc
+  DEPS server modules sim_cluster sim_disk)
+cloakroom_test(cluster_sim_test SEEDED
+  SOURCES cluster/sim_test.cc
+  DEPS cluster_simulation)
+cloakroom_test(cluster_planted_test
+  SOURCES cluster/planted_test.cc ${PROJECT_SOURCE_DIR}/redis_compat/cluster/primary_link.cc
+          ${PROJECT_SOURCE_DIR}/redis_compat/server/forwarding.cc
+          ${PROJECT_SOURCE_DIR}/store/links/namesakes.cc
+  DEPS slots_planted cluster_planted topology_planted node_planted image_planted wal_planted
+       cluster_simulation)
+set_tests_properties(cluster_sim_test PROPERTIES LABELS "sim;seeded" COST 100)
+set_tests_properties(cluster_planted_test PROPERTIES LABELS sim COST 100)
+if(NOT CLOAKROOM_SANITIZE)
+  target_link_libraries(cluster_sim_test PRIVATE PkgConfig::JEMALLOC)  # as the server has it
+endif()

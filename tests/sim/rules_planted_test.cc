@@ -1,5 +1,5 @@
-// Would the unit tests notice a wrong protocol of leases and failovers? Each bug that is planted
-// here leaves out a rule whose lack hardly ever does harm by chance.
+// Would the unit tests notice a wrong protocol of leases, failovers and logins? Each bug that is
+// planted here leaves out a rule whose lack hardly ever does harm by chance.
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -41,23 +41,24 @@ TEST_P(PlantedRuleTest, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(
     Each, PlantedRuleTest,
-    testing::Values(std::pair(Bug::kForgetsGrants, "LeaseTest.AVoterGrantsNothingAfterItsStart"),
-                    std::pair(Bug::kGrantsOldEpochs, "LeaseTest.AVoterRefusesOtherEpochsAndLists"),
-                    std::pair(Bug::kIgnoresList, "LeaseTest.AVoterRefusesOtherEpochsAndLists"),
-                    std::pair(Bug::kAsksNewVotersAtOnce,
-                              "LeaseTest.APrimaryWaitsBeforeItAsksNewVoters"),
-                    std::pair(Bug::kTrustsClocks, "LeaseTest.HoldsWhileAMajorityGrantsIt"),
-                    std::pair(Bug::kOneCopySuffices, "CopiesInStepTest.EveryCopyMustConfirm"),
-                    std::pair(Bug::kForgetsStruckOutAtOnce,
-                              "CopiesInStepTest.ALateCopyIsStruckOutAndStillAwaited"),
-                    std::pair(Bug::kPromisesWithoutLastingCopy,
-                              "CopiesInStepTest.NothingIsPromisedWhileNoCopyStays"),
-                    std::pair(Bug::kKeepsSilentInStep,
-                              "SuccessionTest.ASilentCopyIsAwaitedForAMomentAndStruckOut"),
-                    std::pair(Bug::kForgetsSeal, "ClusterMemberTest.ASealOutlastsTheProcess"),
-                    std::pair(Bug::kIgnoresSeal, "ClusterMemberTest.ASealOutlastsTheProcess"),
-                    std::pair(Bug::kKeepsLifeOverSync,
-                              "ClusterMemberTest.ACopyThatGivesUpItsRecordsBeginsANewLife")));
+    testing::Values(
+        std::pair(Bug::kForgetsGrants, "LeaseTest.AVoterGrantsNothingAfterItsStart"),
+        std::pair(Bug::kGrantsOldEpochs, "LeaseTest.AVoterRefusesOtherEpochsAndLists"),
+        std::pair(Bug::kIgnoresList, "LeaseTest.AVoterRefusesOtherEpochsAndLists"),
+        std::pair(Bug::kAsksNewVotersAtOnce, "LeaseTest.APrimaryWaitsBeforeItAsksNewVoters"),
+        std::pair(Bug::kTrustsClocks, "LeaseTest.HoldsWhileAMajorityGrantsIt"),
+        std::pair(Bug::kOneCopySuffices, "CopiesInStepTest.EveryCopyMustConfirm"),
+        std::pair(Bug::kForgetsStruckOutAtOnce,
+                  "CopiesInStepTest.ALateCopyIsStruckOutAndStillAwaited"),
+        std::pair(Bug::kPromisesWithoutLastingCopy,
+                  "CopiesInStepTest.NothingIsPromisedWhileNoCopyStays"),
+        std::pair(Bug::kKeepsSilentInStep,
+                  "SuccessionTest.ASilentCopyIsAwaitedForAMomentAndStruckOut"),
+        std::pair(Bug::kForgetsSeal, "ClusterMemberTest.ASealOutlastsTheProcess"),
+        std::pair(Bug::kIgnoresSeal, "ClusterMemberTest.ASealOutlastsTheProcess"),
+        std::pair(Bug::kKeepsLifeOverSync,
+                  "ClusterMemberTest.ACopyThatGivesUpItsRecordsBeginsANewLife"),
+        std::pair(Bug::kInsertsSuccessorTwice, "FarLoginTest.ARepeatedArrivalChangesNothing")));
 
 }  // namespace
 }  // namespace cloakroom

@@ -18,7 +18,7 @@ class SimRun {
   SimRun(uint64_t seed, bool trace) : random_(seed), trace_(trace) {
     if (!trace) return;
     SetLogSink([](LogLevel /*level*/, std::string_view line) {
-      fmt::print("{:>6}   {}\n", traced_ms_, line);
+      fmt::print("{:>6}   [{}] {}\n", traced_ms_, traced_host_, line);
     });
   }
 
@@ -45,6 +45,8 @@ class SimRun {
 
  protected:
   void NextMillisecond() { traced_ms_ = ++now_ms_; }
+  /// Tells whose log lines follow.
+  static void TraceAs(size_t host) { traced_host_ = host; }
 
   SeededRandom random_;
   const bool trace_;
@@ -53,6 +55,7 @@ class SimRun {
 
  private:
   static inline int64_t traced_ms_ = 0;  // the virtual time, for the lines that the nodes log
+  static inline size_t traced_host_ = 0;
 };
 
 }  // namespace cloakroom

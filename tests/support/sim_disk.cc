@@ -283,6 +283,7 @@ Result<void> SimDisk::WriteTo(SimInode& inode, const std::string& path, uint64_t
 }
 
 Result<void> SimDisk::AllocateTo(SimInode& inode, const std::string& path, uint64_t end) {
+  if (!reserves) return Fail(Code::kUnavailable, "{}: space cannot be reserved", path);
   const uint64_t held = std::max<uint64_t>(inode.reserved(), inode.live().size());
   const uint64_t used = UsedBytes();
   if (end > held && capacity_bytes != UINT64_MAX && used + (end - held) > capacity_bytes) {

@@ -61,6 +61,8 @@ class SimDisk final : public Disk {
   uint64_t power_left = UINT64_MAX;
   /// The most that all files together can hold. Space that was reserved before can still be used.
   uint64_t capacity_bytes = UINT64_MAX;
+  /// Whether the file system can reserve space.
+  bool reserves = true;
 
   [[nodiscard]] uint64_t UsedBytes() const;
   [[nodiscard]] const SimDiskCounts& counts() const { return counts_; }

@@ -2,6 +2,7 @@ cloakroom_test(types_test
   SOURCES
     bitmap_test.cc
     distinct_test.cc
+    far_login_test.cc
     hash_test.cc
     key_test.cc
     policy_test.cc

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstddef>
+
+#include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/world.h"
+
+namespace cloakroom {
+
+// The scripts of clients. Each goes on while the world is open, and then checks once more what it
+// was told. A write is *promised* if WAIT or `ack replicas` has confirmed it, and any write is
+// unless the weather has faults.
+
+/// Writes the policies and the data that all clients rely on.
+void WriteFixtures(World& world, RespClient& client);
+/// Returns whether `host` has answered for the data of all shards, and taken a write for each.
+[[nodiscard]] bool ServesAll(World& world, const Host& host);
+
+/// Writes and reads keys of its own. It never reads less than was promised, and its keys end when
+/// they should.
+void UseOwnKeys(World& world, size_t number, bool is_aware);
+/// Several clients use the same keys, whose histories must be linearizable. For weather without
+/// faults.
+void UseSharedKeys(World& world);
+/// Changes a hash that moves in parts. It stays whole, as do a large string and a large set.
+void UseLargeValues(World& world);
+/// Counts and lists what never changes, and flushes a database. Each reply must be of all shards.
+void AskAllShards(World& world);
+
+/// Logs users in and out, by all commands that do so. What has ended stays so, and what was
+/// promised lives until then. A visitor's session is never doubled by its login.
+void UseSessions(World& world, size_t number, bool is_aware);
+/// Logs visitors in with hardly a pause while the world storms, so that some login is always under
+/// way.
+void RushLogins(World& world);
+
+}  // namespace cloakroom

@@ -1,0 +1,62 @@
+#include "tests/sim/cluster/host.h"
+
+#include <utility>
+
+#include "redis_compat/modules/all_modules.h"
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+const Registry& AllCommands() {
+  static const Registry* const registry = [] {
+    auto* const made = new Registry;
+    RegisterAllModules(*made);
+    return made;
+  }();
+  return *registry;
+}
+
+}  // namespace
+
+Host::Host(SimCluster::Machine& its_machine, size_t its_number, uint64_t seed)
+    : number(its_number), machine(its_machine), disk(machine.clock, seed), random_(~seed) {
+  // The store times of two shards have nothing in common.
+  machine.clock.JumpWall(static_cast<TimeMs>(random_.Below(100'000'000)));
+  ReplaceDirectory({});
+}
+
+Result<void> Host::Start(const std::vector<Words>& options) {
+  CHECK(!runs());
+  Config config;
+  for (const Words& line : options) TRY_VOID(config.Direct(line));
+  has_stopped_ = false;
+  failure.clear();
+  TRY(assembly_, Assembly::Make({machine.clock, random_, machine, machine, process_, &disk},
+                                {std::move(config), "", "/bin/server", "/"}, AllCommands(),
+                                {.stamp = directory_stamp_}));
+  id = server().cluster()->self();
+  server().OnFailed([this](const Error& error) { failure = error.message; });
+  server().OnStopped([this] { has_stopped_ = true; });
+  return server().Start();
+}
+
+void Host::Kill() {
+  assembly_.reset();
+  disk.KillProcess();
+}
+
+void Host::ReplaceDirectory(const SimDisk::Files& files) {
+  disk.Replace(files);
+  directory_stamp_ = random_.Draw();
+}
+
+bool Host::Poll() {
+  const bool has_news = disk.UnderWay() > 0 && disk.Poll();
+  if (!has_news && !machine.IsDue()) return false;
+  machine.Poll();
+  if (has_stopped_ || !failure.empty()) Kill();
+  return true;
+}
+
+}  // namespace cloakroom

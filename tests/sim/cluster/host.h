@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "redis_compat/server/assembly.h"
+#include "tests/support/fake_process.h"
+#include "tests/support/seeded_random.h"
+#include "tests/support/sim_cluster.h"
+#include "tests/support/sim_disk.h"
+
+namespace cloakroom {
+
+using Words = std::vector<std::string>;
+
+/// A simulated machine with its disk, and perhaps a server.
+class Host {
+ public:
+  static constexpr uint16_t kPort = 6379;
+  static constexpr uint16_t kAwarePort = 7379;
+  static constexpr int64_t kNever = INT64_MAX;
+
+  enum class Use : uint8_t { kNone, kNode, kLeaves, kClone };
+
+  Host(SimCluster::Machine& its_machine, size_t its_number, uint64_t seed);
+
+  /// Starts a server with these lines of a configuration.
+  [[nodiscard]] Result<void> Start(const std::vector<Words>& options);
+  /// Ends the process at once, as kill -9 does.
+  void Kill();
+  /// Puts `files` in place of the data directory.
+  void ReplaceDirectory(const SimDisk::Files& files);
+  /// Runs what is due. Returns false if nothing was.
+  bool Poll();
+
+  [[nodiscard]] bool runs() const { return assembly_ != nullptr; }
+  [[nodiscard]] bool is_member() const { return use == Use::kNode || use == Use::kLeaves; }
+  /// Precondition: runs()
+  [[nodiscard]] Server& server() { return assembly_->server(); }
+  /// nullptr: no server runs, or it knows none.
+  [[nodiscard]] const Topology* topology() {
+    return runs() ? server().cluster()->topology() : nullptr;
+  }
+
+  const size_t number;
+  SimCluster::Machine& machine;
+  SimDisk disk;
+  Use use = Use::kNone;
+  std::string address;         // what it announces: a number or a name
+  NodeId id = kNoNode;         // of the last server
+  std::string failure;         // why that one has given up; empty: it has not
+  int64_t starts_ms = kNever;  // when a server is started, if none runs
+  int64_t hangs_until_ms = 0;
+  int drift = 0;  // its clock gains a millisecond in so many, or loses one if this is negative
+
+ private:
+  SeededRandom random_;
+  FakeProcess process_;
+  uint64_t directory_stamp_ = 0;
+  bool has_stopped_ = false;
+  std::unique_ptr<Assembly> assembly_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <string_view>
+
+#include "tests/sim/cluster/world.h"
+
+namespace cloakroom {
+
+/// The script that does harm while the world storms, as far as the weather has it.
+///   - Servers are stopped, killed or paused, one or all, and come back within the lease or later,
+///     perhaps at new addresses.
+///   - Cables are cut, in one direction or both, between two nodes or around some. They are slow,
+///     and connections break. Names resolve slowly.
+///   - Disks are full. Wall clocks jump.
+///   - A node forgets: it restarts without a log, fails to sync, loses its power, the tail of its
+///   log or its whole disk, or gets an old directory back. A copy of its directory is started
+///   beside it. This
+///     happens to one node at a time, and only while the cluster is whole. So a majority of the
+///     voters and one copy in step stay intact.
+/// `only` names the one kind of fault. Empty: the seed chooses some.
+void DoHarm(World& world, std::string_view only);
+
+}  // namespace cloakroom

@@ -1,0 +1,89 @@
+// Would the simulation notice a cluster that breaks its word? Each bug that is planted here leaves
+// out one rule. Those of whole nodes were in a released version.
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "tests/sim/cluster/simulation.h"
+#include "tests/sim/plant_search.h"
+
+namespace cloakroom {
+namespace {
+
+using ClusterPlantedTest = PlantSearch;
+
+/// The fault that shows a bug most often. Among all faults, some bugs take hundreds of seeds.
+std::string_view FaultFor(Bug bug) {
+  switch (bug) {
+    case Bug::kTrustsCopiedDirectory:
+      return "put back";
+    case Bug::kHurriesAfterRestart:
+      return "tail";
+    case Bug::kWaitsForLostWrite:
+      return "isolate";
+    case Bug::kMovesBeforeCopiesHaveIt:
+    case Bug::kMovesLoginTooEarly:
+      return "doom";
+    case Bug::kLosesLoginAtHandOver:
+      return ClusterOptions::kNoFault;
+    default:
+      return {};
+  }
+}
+
+TEST_P(ClusterPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) {
+    return SimulateCluster(seed, {.fault = FaultFor(injected_bug)}).problem;
+  });
+}
+
+const auto kName = [](const auto& param_info) { return std::string(param_info.param.second); };
+
+INSTANTIATE_TEST_SUITE_P(
+    Nodes, ClusterPlantedTest,
+    testing::Values(std::pair(Bug::kFeedsUnappointed, "FeedsUnappointed"),
+                    std::pair(Bug::kTrustsCopiedDirectory, "TrustsCopiedDirectory"),
+                    std::pair(Bug::kHurriesAfterRestart, "HurriesAfterRestart"),
+                    std::pair(Bug::kAdmitsClone, "AdmitsClone"),
+                    std::pair(Bug::kDetourHasNoTarget, "DetourHasNoTarget"),
+                    std::pair(Bug::kStaysOnDetour, "StaysOnDetour"),
+                    std::pair(Bug::kAnswersBeforeTopology, "AnswersBeforeTopology"),
+                    std::pair(Bug::kWaitsForLostWrite, "WaitsForLostWrite"),
+                    std::pair(Bug::kLosesLoginAtHandOver, "LosesLoginAtHandOver")),
+    kName);
+
+INSTANTIATE_TEST_SUITE_P(
+    Slots, ClusterPlantedTest,
+    testing::Values(std::pair(Bug::kTakesSecondTarget, "TakesSecondTarget"),
+                    std::pair(Bug::kMovesDespiteFailover, "MovesDespiteFailover"),
+                    std::pair(Bug::kMovesBeforeCopiesHaveIt, "MovesBeforeCopiesHaveIt"),
+                    std::pair(Bug::kDropsLastChanges, "DropsLastChanges"),
+                    std::pair(Bug::kSweepsBeforeItMoved, "SweepsBeforeItMoved"),
+                    std::pair(Bug::kLeavesTombstones, "LeavesTombstones"),
+                    std::pair(Bug::kSendsAbsoluteTimes, "SendsAbsoluteTimes"),
+                    std::pair(Bug::kForgetsRefusedLogin, "ForgetsRefusedLogin"),
+                    std::pair(Bug::kMovesLoginTooEarly, "MovesLoginTooEarly")),
+    kName);
+
+using HistoryPlantedTest = PlantSearch;
+
+// The histories of the shared keys suffice to show that a move has lost a write.
+TEST_P(HistoryPlantedTest, IsNotLinearizable) {
+  ExpectFound([](uint64_t seed) {
+    const std::string problem =
+        SimulateCluster(seed, {.fault = ClusterOptions::kNoFault, .only_shared_keys = true})
+            .problem;
+    return problem.find("is not linearizable") == std::string::npos ? "" : problem;
+  });
+  EXPECT_NE(problem(), "") << "an invariant has stopped the search";
+}
+
+INSTANTIATE_TEST_SUITE_P(Slots, HistoryPlantedTest,
+                         testing::Values(std::pair(Bug::kDropsLastChanges, "DropsLastChanges")),
+                         kName);
+
+}  // namespace
+}  // namespace cloakroom

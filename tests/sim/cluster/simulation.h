@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace cloakroom {
+
+/// The result of one seed.
+struct ClusterSimulation {
+  std::string problem;                     // a broken promise; empty: none
+  std::map<std::string, uint64_t> counts;  // how often each thing has happened
+  uint64_t hash = 0;                       // of all that the network has carried
+};
+
+struct ClusterOptions {
+  static constexpr std::string_view kNoFault = "none";
+
+  bool trace = false;
+  /// The only kind of fault, by its name in nemesis.cc, or kNoFault. Empty: the seed decides.
+  std::string_view fault{};
+  bool only_shared_keys = false;  // there are no other clients
+};
+
+/// Runs a cluster of whole servers, which are made by the same code as those of the program.
+/// Clients speak RESP with any node, at `port` and at `cluster-client-port`. An operator changes
+/// the cluster (operator.h) while machines and cables fail (nemesis.h). What clients are told is
+/// checked: see clients.h. After the last fault,
+///   - every node must serve every key within 10 s;
+///   - the cluster must become whole, without detours, and all copies of a shard must be equal.
+[[nodiscard]] ClusterSimulation SimulateCluster(uint64_t seed, const ClusterOptions& options = {});
+
+}  // namespace cloakroom

@@ -1,0 +1,236 @@
+#include "tests/sim/cluster/world.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kBufferBytes = size_t{256} << 10;
+constexpr int kPassesMax = 4;  // of a loop, in one millisecond
+constexpr uint64_t kVersionsMax = 3000;
+
+/// The path of a file with a secret, which nodes with names need. It lasts as long as the process.
+const std::string& SecretFile() {
+  static const std::string path = [] {
+    std::FILE* const file = std::tmpfile();
+    CHECK(file != nullptr && std::fputs(std::string(64, 's').c_str(), file) >= 0);
+    CHECK(std::fflush(file) == 0);
+    return fmt::format("/proc/self/fd/{}", fileno(file));
+  }();
+  return path;
+}
+
+}  // namespace
+
+World::World(uint64_t seed, Weather its_weather, bool trace)
+    : SimRun(seed * 7919 + 1, trace),
+      weather(its_weather),
+      has_log(Chance(75)),
+      network_(random_.Draw(), kHosts + 1, kBufferBytes),
+      cut_until_ms_(kHosts * kHosts),
+      has_names_(Chance(3)),
+      zones_(Chance(25) ? 2 + random_.Below(2) : 0),
+      replicas_(Chance(80) ? 1 : 2) {
+  network_.all_loopback = true;
+  for (size_t i = 0; i < kHosts; ++i) {
+    Host& host =
+        *hosts_.emplace_back(std::make_unique<Host>(network_.machine(i), i, random_.Draw()));
+    GiveAddress(host);
+    host.disk.reserves = Chance(10);  // megabytes of zeros take most of the time of a run
+    if (Chance(50)) host.drift = (Chance(50) ? 1 : -1) * static_cast<int>(13 + random_.Below(50));
+    if (weather == Weather::kFaults && Chance(30)) host.disk.faults.slow = 30;
+  }
+  Trace("weather {}, log {}, names {}, zones {}, replicas {}", static_cast<int>(weather), has_log,
+        has_names_, zones_, replicas_);
+}
+
+World::~World() {
+  for (const auto& host : hosts_) host->Kill();
+}
+
+std::vector<Words> World::OptionsOf(const Host& host) {
+  std::vector<Words> options = {
+      {"bind", fmt::format("127.0.0.{}", host.number + 1)},
+      {"databases", "3"},
+      {"appendonly", has_log ? "yes" : "no"},
+      {"save", "3600 1"},
+      {"enable-debug-command", "yes"},
+      {"cluster-enabled", "yes"},
+      {"cluster-replicas", std::to_string(replicas_)},
+      {has_names_ ? "cluster-announce-hostname" : "cluster-announce-ip", host.address},
+  };
+  if (has_names_) options.push_back({"cluster-secret-file", SecretFile()});
+  if (zones_ > 0) options.push_back({"cluster-zone", std::to_string(host.number % zones_)});
+  std::vector<Host*> members = Members();
+  std::ranges::stable_partition(members, [this](const Host* each) {
+    return each->use == Host::Use::kNode && topology_.Find(each->id) != nullptr;
+  });
+  Words& join = options.emplace_back(Words{"cluster-join"});
+  for (size_t i = 0; i < 2; ++i) join.push_back(members.at(i)->address + ":16379");
+  return options;
+}
+
+// Actors
+
+ClusterSimulation World::Run(std::function<void()> script) {
+  Spawn(std::move(script));
+  for (RunActors(); !actors_.empty(); RunActors())
+    if (good()) Step();
+  counts_["virtual s"] = static_cast<uint64_t>(now_ms_ / 1000);
+  return {problem_, counts_, network_.hash()};
+}
+
+void World::RunActors() {
+  for (auto each = actors_.begin(); each != actors_.end();) {
+    actor_ = &*each;
+    const auto run = [](void* actor) { static_cast<Actor*>(actor)->script(); };
+    const bool is_due = each->wakes_ms <= now_ms_ || !good();
+    const bool has_ended =
+        is_due && (each->fiber.paused() ? each->fiber.Resume() : each->fiber.Run(run, actor_));
+    each = has_ended ? actors_.erase(each) : std::next(each);
+  }
+}
+
+void World::Sleep(int64_t span_ms) {
+  if (!good()) return;
+  actor_->wakes_ms = now_ms_ + span_ms;
+  actor_->fiber.Pause();
+}
+
+bool World::Await(int64_t span_ms, const std::function<bool()>& holds) {
+  for (const int64_t until_ms = now_ms_ + span_ms; good() && now_ms_ < until_ms; Sleep(20))
+    if (holds()) return true;
+  return false;
+}
+
+// The machines
+
+void World::Step() {
+  NextMillisecond();
+  network_.Advance(1);
+  for (size_t i = 0; cuts_ > 0 && i < cut_until_ms_.size(); ++i) {
+    if (cut_until_ms_[i] == 0 || cut_until_ms_[i] > now_ms_) continue;
+    cut_until_ms_[i] = 0;
+    --cuts_;
+    network_.direction(i / kHosts, i % kHosts).blocked = false;
+  }
+  for (const auto& host : hosts_) StepHost(*host);
+  if (outside().IsDue()) outside().Poll();
+}
+
+void World::StepHost(Host& host) {
+  if (host.drift != 0 && now_ms_ % host.drift == 0)
+    host.machine.clock.Advance(host.drift > 0 ? 1 : -1);
+  if (host.use == Host::Use::kNone) return;
+  TraceAs(host.number);
+  if (!host.runs() && host.starts_ms <= now_ms_) {
+    host.starts_ms = Host::kNever;
+    if (const Result<void> started = host.Start(OptionsOf(host)); !started)
+      return Problem("host {} does not start: {}", host.number, started.error().message);
+    Trace("host {} starts as node {:016x} at {}", host.number, host.id, host.address);
+  }
+  if (host.hangs_until_ms > now_ms_) return;
+  for (int pass = 0; pass < kPassesMax && host.runs() && host.Poll(); ++pass) {
+    const Topology* const known = host.topology();
+    if (known != nullptr && known->version > topology_.version) Watch(*known);
+    if (!host.failure.empty() && host.disk.faults.sync_fails == 0)
+      Problem("host {} gives up: {}", host.number, host.failure);
+  }
+}
+
+/// Counts what has changed.
+void World::Watch(const Topology& newest) {
+  if (newest.version > kVersionsMax) Problem("the topology changes again and again");
+  std::string text;
+  for (const TopologyShard& shard : newest.shards) {
+    const TopologyShard* const before = topology_.FindShard(shard.id);
+    if (before == nullptr && shard.id != 0) Count("shard made");
+    if (before != nullptr && before->epoch != shard.epoch) Count("failover");
+    text += fmt::format(", shard {} epoch {}", shard.id, EpochNumber(shard.epoch));
+    for (const ShardCopy& copy : shard.copies) {
+      const Host* const host = HostOf(copy.node);
+      text += fmt::format(" {}{}", host == nullptr ? "lost" : std::to_string(host->number),
+                          copy.node == shard.primary ? "*" : (copy.in_step ? "" : "-"));
+    }
+    if (shard.transfer.to != kNoShard) text += fmt::format(" sends to {}", shard.transfer.to);
+    if (shard.leaves) text += " leaves";
+  }
+  if (topology_.version != 0 && newest.slots != topology_.slots) Count("slots moved");
+  if (newest.shards.size() < topology_.shards.size()) Count("shard gone");
+  Trace("version {}: {} nodes, {} voters{}", newest.version, newest.nodes.size(),
+        newest.voters.size(), text);
+  topology_ = newest;
+}
+
+std::vector<Host*> World::Hosts(const std::function<bool(Host&)>& matches) {
+  std::vector<Host*> found;
+  for (const auto& host : hosts_)
+    if (matches(*host)) found.push_back(host.get());
+  return found;
+}
+
+std::vector<Host*> World::Members() { return Hosts(&Host::is_member); }
+
+Host* World::Unused() {
+  const std::vector<Host*> found = Hosts([](Host& host) { return host.use == Host::Use::kNone; });
+  return found.empty() ? nullptr : found.front();
+}
+
+Host* World::HostOf(NodeId node) {
+  for (const auto& host : hosts_)
+    if (host->is_member() && host->id == node) return host.get();
+  return nullptr;
+}
+
+void World::GiveAddress(Host& host) {
+  if (!host.address.empty()) network_.names[host.address] = {.machine = kHosts};
+  host.address = fmt::format(fmt::runtime(has_names_ ? "pod-{}.set-{}" : "127.0.{}.{}"),
+                             ++addresses_, host.number + 1);
+  network_.names[host.address] = {.machine = host.number};
+}
+
+void World::Cut(const Host& from, const Host& to, int64_t span_ms) {
+  if (&from == &to) return;
+  int64_t& until_ms = cut_until_ms_[from.number * kHosts + to.number];
+  if (until_ms == 0) ++cuts_;
+  until_ms = std::max(until_ms, now_ms_ + span_ms);
+  network_.direction(from.number, to.number).blocked = true;
+}
+
+void World::Heal() {
+  is_healed_ = true;
+  network_.Heal();
+  std::ranges::fill(cut_until_ms_, 0);
+  cuts_ = 0;
+  for (auto& [name, answer] : network_.names) answer.lookup_us = 0;
+  for (Host* const host : Members()) {
+    host->hangs_until_ms = host->starts_ms = 0;
+    host->disk.capacity_bytes = UINT64_MAX;
+  }
+  Trace("healed");
+}
+
+bool World::IsWhole() {
+  const std::vector<Host*> members = Members();
+  const auto is_there = [this](Host* host) {
+    const Topology* const known = host->topology();
+    return known != nullptr && known->version == topology_.version &&
+           known->Find(host->id) != nullptr && host->hangs_until_ms <= now_ms_ &&
+           host->disk.capacity_bytes == UINT64_MAX;
+  };
+  const auto is_safe = [this](const TopologyShard& shard) {
+    Host* const primary = HostOf(shard.primary);
+    return primary != nullptr && primary->server().cluster()->serves() &&
+           std::ranges::all_of(shard.copies, &ShardCopy::in_step);
+  };
+  return cuts_ == 0 && members.size() == topology_.nodes.size() && topology_.IsSettled() &&
+         std::ranges::all_of(members, is_there) && std::ranges::all_of(topology_.shards, is_safe);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,58 @@
+#include "store/types/far_login.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "tests/unit/store/types/session_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+/// The fixture's shard is the user's. The visitor's session waits in another one.
+class FarLoginTest : public SessionTest {
+ protected:
+  void SetUp() override {
+    const MintedSession visitor =
+        CreateSession(far.space, Request(""), far.now, far.random, far.batch).value();
+    far.Commit();
+    RotateRequest request;
+    request.user = "ana";
+    leaving = BeginLeaving(far.space, visitor.token, request, far.now, far.random, token, far.batch)
+                  .value();
+    far.Commit();
+  }
+  Result<MintedSession> Arrive() {
+    SessionSpace::Placed described;
+    EXPECT_TRUE(DescribeLeaving(far.space, leaving, far.now, described));
+    described.op.tokens = {};
+    auto made = AddArrived(space(), described.op, {"ana", {}, {}}, shard.now, shard.batch);
+    shard.Commit();
+    return made;
+  }
+
+  SessionShard far;
+  LeavingSession leaving;
+  std::string token;
+};
+
+// The message may come again through an older connection, when the user has long had the token.
+TEST_F(FarLoginTest, ARepeatedArrivalChangesNothing) {
+  ASSERT_TRUE(Arrive().has_value());
+  ASSERT_GT(SetFields(token, {"cart", "3"}), 0);
+  EXPECT_TRUE(Arrive().has_value());
+  EXPECT_EQ(Field(token, "cart"), "3");
+  ASSERT_EQ(Destroy({token}), 1U);
+  EXPECT_FALSE(Arrive().has_value());
+  EXPECT_FALSE(Lives(token));
+}
+
+TEST_F(FarLoginTest, ARefusedSessionDoesNotArriveLate) {
+  RefuseArrival(space(), leaving.next, shard.now, shard.batch);
+  shard.Commit();
+  EXPECT_FALSE(Arrive().has_value());
+  EXPECT_FALSE(Lives(token));
+}
+
+}  // namespace
+}  // namespace cloakroom
