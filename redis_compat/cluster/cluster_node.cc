@@ -346,9 +346,11 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
 ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
   Heard heard;
   if (node == self()) {
-    // Nobody has heard a process that is kept out.
-    heard.silent_ms =
-        links_->namesakes().is_second() ? (env_.clock.MonotonicUs() - started_us_) / 1000 : 0;
+    // Nobody has heard a process that is kept out, or that has another secret.
+    const bool is_refused = links_->namesakes().is_second() ||
+                            (member_->topology() == nullptr && topology() != nullptr &&
+                             !admission_.WhoHasAnotherSecret(*topology()).empty());
+    heard.silent_ms = is_refused ? (env_.clock.MonotonicUs() - started_us_) / 1000 : 0;
     if (shard_ != nullptr) heard.newest = shard_->newest().sequence;
     if (shard_ != nullptr) heard.epoch = shard_->newest().epoch;
     return heard;

@@ -130,8 +130,18 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
     // The nodes of a shard that is dead have the only copies of its data.
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
-    warnings.push_back(text + (may_go ? ". Start it again, or remove it with `cluster forget`"
-                                      : ". Start it again"));
+    text += may_go ? ". Start it again, or remove it with `cluster forget`" : ". Start it again";
+    const auto is_there = [&view](const ShardCopy& copy) {
+      return copy.in_step && view.IsOnline(copy.node);
+    };
+    if (can_change && shard != nullptr && shard->primary == kNoNode &&
+        std::ranges::any_of(shard->copies, is_there))
+      AppendFormat(
+          text,
+          ": shard {} waits for it, because the other copies may have lost writes in a "
+          "restart. If it is gone for good, `cluster forget` has the shard go on without it",
+          shard->id);
+    warnings.push_back(std::move(text));
   }
 }
 

@@ -11,6 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kAskAgainUs = 30'000;
+constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may still answer
 // If several voters acted at the same moment, they would refuse each other. So each waits longer
 // than the one before it in the list.
 constexpr TimeMs kRankMs = 30;
@@ -172,13 +173,17 @@ bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
     best = best_in_step;
   } else {
     // Any copy may have records that were promised and that others have lost. One that was struck
-    // out cannot have any if the best one has what there was at that moment.
+    // out cannot have any if the best one has what there was at that moment. People end the wait
+    // for a node that is gone by having it forgotten.
     const Report& most = *report_of(*best);
+    const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
     for (const ShardCopy& copy : shard.copies) {
       const bool needed =
           copy.out_epoch == 0 || std::tuple(copy.out_epoch, copy.out_sequence) >
                                      std::tuple(most.last_epoch, most.last_sequence);
-      if (report_of(copy) == nullptr && needed) return false;
+      const TopologyNode* const node = topology.Find(copy.node);
+      const bool is_forgotten = is_late && node != nullptr && node->leaves;
+      if (report_of(copy) == nullptr && needed && !is_forgotten) return false;
     }
   }
   const Report& chosen = *report_of(*best);

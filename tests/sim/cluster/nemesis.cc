@@ -89,7 +89,7 @@ class Nemesis {
     Note("stop", host);
     host.server().SaveAndStop();
     if (!world_.Await(15'000, [&host] { return !host.runs(); })) host.Kill();
-    if (is_careful) lost_ms_ = world_.now_ms();
+    if (is_careful) world_.forgot_ms = world_.now_ms();
     if (world_.Chance(20)) world_.GiveAddress(host);
     Restart(host, Span());
   }
@@ -193,9 +193,9 @@ class Nemesis {
     const auto is_steady = [&] {
       const bool is_new = std::exchange(version, world_.topology().version) != version;
       if (is_new || !world_.IsWhole()) since_ms = world_.now_ms();
-      if (!host.runs()) lost_ms_ = world_.now_ms();
-      return !world_.storms() ||
-             (world_.now_ms() >= since_ms + 100 && world_.now_ms() >= lost_ms_ + kCatchUpMs);
+      if (!host.runs()) world_.forgot_ms = world_.now_ms();
+      return !world_.storms() || (world_.now_ms() >= since_ms + 100 &&
+                                  world_.now_ms() >= world_.forgot_ms + kCatchUpMs);
     };
     if (!world_.Await(3000, is_steady) || !world_.storms() || host.use != Host::Use::kNode)
       return false;
@@ -222,12 +222,12 @@ class Nemesis {
       const int64_t others_ms = world_.Chance(70) ? cut_ms : cut_ms / 4;
       for (const ShardCopy& copy : shard->copies)
         if (copy.node != host.id) CutAround(*world_.HostOf(copy.node), others_ms);
-      lost_ms_ = world_.now_ms() + cut_ms;
+      world_.forgot_ms = world_.now_ms() + cut_ms;
     }
     host.Kill();
     damage();
     Restart(host, span_ms);
-    lost_ms_ = std::max(lost_ms_, world_.now_ms() + span_ms);
+    world_.forgot_ms = std::max(world_.forgot_ms, world_.now_ms() + span_ms);
   }
 
   void CutPower(Host& host) {
@@ -251,7 +251,7 @@ class Nemesis {
     host.disk.Crash();
     host.machine.clock.Reboot();
     Restart(host, Span());
-    lost_ms_ = host.starts_ms;
+    world_.forgot_ms = host.starts_ms;
   }
 
   void Wipe(Host& host) {
@@ -288,7 +288,7 @@ class Nemesis {
         },
         1500);
     if (is_lost)
-      world_.Await(6000, [this] { return world_.now_ms() > lost_ms_ && world_.IsWhole(); });
+      world_.Await(6000, [this] { return world_.now_ms() > world_.forgot_ms && world_.IsWhole(); });
   }
 
   /// A second process with the id of a live node must be kept out, and named.
@@ -320,7 +320,6 @@ class Nemesis {
   }
 
   World& world_;
-  int64_t lost_ms_ = -10'000;  // when the last node that has forgotten was back at the latest
 };
 
 }  // namespace

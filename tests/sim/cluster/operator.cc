@@ -75,7 +75,8 @@ class Operator {
     const std::vector<Host*> stay = world_.Hosts([this](Host& host) {
       return host.use == Host::Use::kNode && world_.topology().Find(host.id) != nullptr;
     });
-    if (stay.size() <= kNodesMin) return;
+    // Who removes the only copy that is intact accepts the loss.
+    if (stay.size() <= kNodesMin || world_.now_ms() < world_.forgot_ms + 1000) return;
     Host& host = *world_.Any(stay);
     host.use = Host::Use::kLeaves;
     static_cast<void>(client_.Ask({"CLUSTER", "FORGET", NodeIdText(host.id)}));

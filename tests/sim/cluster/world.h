@@ -84,6 +84,8 @@ class World : public SimRun {
   /// Whether clients go on. Afterwards they check all that they were told once more.
   [[nodiscard]] bool is_open() const { return good() && !closes; }
   bool closes = false;
+  /// When the last node that has forgotten something was back with the other copies, at the latest.
+  int64_t forgot_ms = -10'000;
 
  private:
   static constexpr size_t kHosts = 9;

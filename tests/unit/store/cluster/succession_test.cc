@@ -125,6 +125,15 @@ TEST_F(SuccessionTest, IfNoCopyHasKeptItsLifeAllMustAnswer) {
   EXPECT_FALSE(shard().copies[2].in_step);
 }
 
+TEST_F(SuccessionTest, ANodeThatPeopleHaveForgottenNeedNotAnswer) {
+  Report(2, 100, 77);
+  Report(3, 90, 78);
+  next.nodes[0].leaves = true;
+  EXPECT_FALSE(Appoints(1900));
+  ASSERT_TRUE(Appoints(200));
+  EXPECT_EQ(shard().primary, 2U);
+}
+
 TEST_F(SuccessionTest, ACopyThatWasStruckOutLongAgoNeedNotAnswer) {
   shard().copies[0] = {.node = 1, .life = 11, .out_epoch = 4, .out_sequence = 50};
   Report(2, 100, 77);
