@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What a released server has stored is there, whole, in today's: see tests/released."""
 
+import contextlib
 import hashlib
 import json
 import pathlib
@@ -9,14 +10,17 @@ import sys
 import tarfile
 import tempfile
 import unittest
+from collections.abc import Iterator
 from typing import Any
 
 import servers
+from clusters import Node, is_level
 from on_disk import info, wait_for
 from resp import Connection
 
 RELEASED = servers.ROOT / "tests" / "released"
 USERS = [f"user{number}" for number in range(7)]
+ANSWERS = {"data.tgz": "answers.json", "cluster.tgz": "cluster.json"}
 
 
 def plain(value: Any) -> Any:
@@ -34,6 +38,7 @@ def plain(value: Any) -> Any:
 def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
     """All that can be asked: of keys by their type, of sessions by their owners and tokens."""
     asked = [["SESSION.POLICY", "web"], ["SESSION.POLICY", "default"]]
+    asked += [["SESSION.POLICY", "forum"], ["ACL", "USERS"]]
     asked += [["SESSION.GET", token, "NOTOUCH"] for token in tokens]
     asked += [["SESSION.LIST", "web", user, "COUNT", "100"] for user in USERS]
     reads = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
@@ -44,6 +49,8 @@ def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
         for key in keys:
             name = key.decode("latin-1")
             asked += [[reads[client.call("TYPE", key)], name], ["PEXPIRETIME", name]]
+            if name == "timed":
+                asked += [["HPEXPIRETIME", name, "FIELDS", "2", "code", "stays"]]
     return asked
 
 
@@ -52,35 +59,48 @@ def answer(client: Connection, words: list[str]) -> Any:
     return sorted(reply) if words[0] == "SMEMBERS" else reply
 
 
-def serve(data: pathlib.Path, folder: str) -> servers.Server:
-    with tarfile.open(data) as archive:
-        archive.extractall(folder)
-    server = servers.cloakroom("--save", "", folder=folder)
-    client = server.connect()
-    wait_for(lambda: info(client, "loading") == "0")
-    client.close()
-    return server
+def start_cluster(folder: str, running: contextlib.ExitStack) -> Node:
+    """Starts the nodes of two shards, all at new addresses, as the manual says."""
+    nodes: list[Node] = []
+    for directory in sorted(pathlib.Path(folder).iterdir()):
+        node = Node()
+        shutil.rmtree(node.folder)
+        node.folder = str(directory)
+        join = ["--cluster-join", f"{nodes[0].host}:{nodes[0].link_port}"] if nodes else []
+        node.start("--save", "", *join)
+        running.enter_context(node.server)
+        nodes.append(node)
+    wait_for(lambda: is_level(nodes[0], 2))
+    return nodes[0]
+
+
+@contextlib.contextmanager
+def serve(data: pathlib.Path) -> Iterator[Connection]:
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as running:
+        with tarfile.open(data) as archive:
+            archive.extractall(folder)
+        if data.name == "cluster.tgz":
+            client = start_cluster(folder, running).connect()
+        else:
+            client = running.enter_context(servers.cloakroom("--save", "", folder=folder)).connect()
+        running.callback(client.close)
+        wait_for(lambda: info(client, "loading") == "0")
+        client.call("HELLO", 3)
+        yield client
 
 
 class ReleasedTest(unittest.TestCase):
     maxDiff = 2000
 
     def test_all_that_was_stored_is_there(self) -> None:
-        releases = sorted(RELEASED.glob("*/answers.json"))
-        self.assertTrue(releases)
-        for release in releases:
-            with self.subTest(release.parent.name):
-                self.compare(release.parent)
+        stored = sorted(RELEASED.glob("*/*.tgz"))
+        self.assertTrue(stored)
+        for data in stored:
+            with self.subTest(str(data.relative_to(RELEASED))), serve(data) as client:
+                self.compare(client, json.loads(data.with_name(ANSWERS[data.name]).read_text()))
 
-    def compare(self, release: pathlib.Path) -> None:
-        folder = tempfile.mkdtemp(prefix="cloakroom-released-")
-        self.addCleanup(shutil.rmtree, folder)
-        server = serve(release / "data.tgz", folder)
-        self.addCleanup(server.stop)
-        client = server.connect()
-        self.addCleanup(client.close)
-        client.call("HELLO", 3)
-        for words, stored in json.loads((release / "answers.json").read_text()):
+    def compare(self, client: Connection, answers: list) -> None:
+        for words, stored in answers:
             found = answer(client, words)
             if isinstance(stored, dict) and isinstance(found, dict):  # a later one may know more
                 found = {name: value for name, value in found.items() if name in stored}
@@ -90,19 +110,14 @@ class ReleasedTest(unittest.TestCase):
 def record(program: str, data: str, release: str, tokens: list[str]) -> None:
     """Writes down what `program`, a released server, answers from `data`."""
     servers.BUILD = pathlib.Path(program).resolve().parent
-    to = pathlib.Path(release)
-    to.mkdir(parents=True, exist_ok=True)
-    if pathlib.Path(data).resolve() != (to / "data.tgz").resolve():
-        shutil.copy(data, to / "data.tgz")
-    with tempfile.TemporaryDirectory() as folder:
-        server = serve(to / "data.tgz", folder)
-        client = server.connect()
-        client.call("HELLO", 3)
+    to = pathlib.Path(release) / pathlib.Path(data).name
+    to.parent.mkdir(parents=True, exist_ok=True)
+    if pathlib.Path(data).resolve() != to.resolve():
+        shutil.copy(data, to)
+    with serve(to) as client:
         answers = [[words, answer(client, words)] for words in questions(client, tokens)]
-        client.close()
-        server.stop()
     lines = ",\n".join(json.dumps(each) for each in answers)
-    (to / "answers.json").write_text(f"[\n{lines}\n]\n")
+    to.with_name(ANSWERS[to.name]).write_text(f"[\n{lines}\n]\n")
 
 
 if __name__ == "__main__":
