@@ -413,6 +413,9 @@ std::vector<std::string> ClusterNode::Warnings() const {
         "A second process with the id of node {:016x} is kept out: it is at {}:{}, and runs with a "
         "copy of that node's directory. Stop it",
         node, at.host, at.port));
+  if (shard_ != nullptr && shard_->Refuses())
+    warnings.emplace_back(
+        "This node cannot write to its disk, so its copy takes no writes. Its log tells why");
   if (member_->topology() == nullptr) return warnings;
   for (const TopologyShard& shard : topology()->shards)
     if (const std::optional<PeerAddress>& via = shard_links_->To(shard.id).detour())
