@@ -15,11 +15,13 @@ bool Goes(const TopologyNode& node, const TopologyShard& shard) {
 }
 
 /// How many nodes that stay have a copy of `shard` that counts, or can get one at once.
-size_t CopiesInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms) {
+///   hurries  whether people wait, so that a silent node is not waited for
+size_t CopiesInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms,
+                     bool hurries) {
   return static_cast<size_t>(std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     if (!Serves(node) || Goes(node, shard)) return false;
     if (std::ranges::binary_search(shard.copies, node.id, {}, &ShardCopy::node))
-      return !IsLost(silent_ms(node.id));
+      return !(hurries ? IsSilent : IsLost)(silent_ms(node.id));
     const bool may_come = node.shard == shard.id || topology.shards.size() == 1;
     return may_come && topology.ShardWith(node.id) == nullptr && !IsSilent(silent_ms(node.id));
   }));
@@ -76,7 +78,8 @@ std::vector<NodeId> ReleasedCopies(const Topology& topology, const TopologyShard
     size_t needed = ShardRules::Of(topology).copies();
     // Among several shards, a node that leaves is replaced, or else its shard leaves.
     if (!node.leaves || topology.shards.size() == 1)
-      needed = std::clamp<size_t>(CopiesInSight(topology, shard, silent_ms), 1, needed);
+      needed =
+          std::clamp<size_t>(CopiesInSight(topology, shard, silent_ms, node.leaves), 1, needed);
     if (node.delayed || IsSilent(silent_ms(node.id)) || (!shard.leaves && ready >= needed))
       released.push_back(node.id);
   }

@@ -60,6 +60,14 @@ TEST_F(ShardPlanTest, ANodeThatLeavesKeepsItsCopyUntilTheSlotsHaveMoved) {
   EXPECT_EQ(cluster.risks, 0U);
 }
 
+TEST_F(ShardPlanTest, ANodeThatLeavesTheOnlyShardDoesNotWaitForASilentOne) {
+  const NodeId leaving = HeirsOf(topology, topology.shards[0]).at(0);
+  cluster.silent_ms[HeirsOf(topology, topology.shards[0]).at(1)] = kAliveMs;
+  cluster.node(leaving).leaves = true;
+  const auto silence = [this](NodeId id) { return cluster.SilentMs(id); };
+  EXPECT_EQ(ReleasedCopies(topology, topology.shards[0], silence), std::vector{leaving});
+}
+
 TEST_F(ShardPlanTest, ALeavingShardStaysIfANodeComesForIt) {
   cluster.Grow("d");
   const NodeId leaving = cluster.ReplicaOf(0);
