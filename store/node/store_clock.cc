@@ -80,7 +80,7 @@ void StoreClock::Resume(const State& kept, TimeMs newest) {
   } else {
     // A replica learns its time from messages, which are late. A small skew comes from that, and
     // must not shift the times that clients see.
-    const bool is_skewed = std::abs(kept.ahead_ms - offsets_.newest()) * 1000 > kInexactUs;
+    const bool is_skewed = std::abs(kept.ahead_ms - offsets_.newest()) > 2 * kOffMaxMs;
     const TimeMs ahead_ms = is_skewed ? kept.ahead_ms : offsets_.newest();
     boot_offset_us_ = std::max(clock_.WallUs() - ahead_ms * 1000, newest * 1000) - clock_.BootUs();
   }
