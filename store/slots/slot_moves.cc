@@ -17,6 +17,8 @@ constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
 constexpr int64_t kFlowsUs = 100'000;
 // Clients change what has been sent, and a slow transfer is longer at risk of a failover.
 constexpr uint64_t kSmallerForClients = 4;
+// Revocations at the receiver void attempts. If they are frequent, only short ones get through.
+constexpr size_t kSmallerAfterFailure = 4;
 constexpr size_t kSweepStepsMax = 16;  // in one turn
 
 TopologyShard* ShardIn(Topology& topology, ShardId id) {
@@ -105,6 +107,7 @@ bool SlotMoves::Change(Topology& next) {
   bool changes = false;
   SlotTransfer& transfer = own->transfer;
   if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
+    if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
     export_->Commit();
     if (InjectBug(Bug::kTakesSecondTarget))
       transfer.to = plan_
@@ -119,8 +122,9 @@ bool SlotMoves::Change(Topology& next) {
   }
   const TopologyShard* const to = next.FindShard(transfer.to);
   const bool may_end = !export_ || !export_->committed();
-  const bool is_unwanted =
-      to != nullptr && (to->leaves || to->weight == 0 || !MayMoveSlots(next)) && may_end;
+  const bool is_unwanted = to != nullptr && may_end &&
+                           (to->leaves || to->weight == 0 || !MayMoveSlots(next) ||
+                            SlotsOf(transfer).count() > slots_max_);
   if (transfer.to != kNoShard && is_unwanted) {
     transfer.to = kNoShard;
     transfer.slots.clear();
@@ -137,7 +141,7 @@ bool SlotMoves::Change(Topology& next) {
   const uint64_t least = pace_.has_clients() ? options_.transfer_bytes / (own_.count() + 1) : 0;
   std::optional<SlotTransfer> following = plan_.Next(
       next, own->id, [&](uint32_t slot) { return std::max(each * EntriesIn(slot), least); },
-      bytes_max);
+      bytes_max, slots_max_);
   if (!following && is_newest) level_version_ = next.version;
   if (!following) return changes;
   following->number = transfer.number + 1;
@@ -265,6 +269,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
   const int64_t now_us = clock_.MonotonicUs();
   if (export_->has_failed() && !export_->committed()) {
     begins_from_us_ = now_us + kAgainUs;
+    slots_max_ = std::max<size_t>(export_->slots().count() / kSmallerAfterFailure, 1);
     Release();
     return false;
   }

@@ -108,7 +108,8 @@ class SlotMoves {
   ShardId to_ = kNoShard;  // where it goes
   NodeId receiver_ = kNoNode;
   uint64_t attempts_ = 0;
-  int64_t begins_from_us_ = 0;  // when the next attempt may begin
+  int64_t begins_from_us_ = 0;     // when the next attempt may begin
+  size_t slots_max_ = kSlotCount;  // of one transfer
   uint64_t sent_bytes_ = 0;
   int64_t sent_us_ = 0;         // when a slice was too short for what could be sent
   uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over

@@ -128,7 +128,7 @@ Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMem
 
 std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId from,
                                            FunctionRef<uint64_t(uint32_t slot)> size_of,
-                                           uint64_t size_max) {
+                                           uint64_t size_max, size_t slots_max) {
   if (topology.shards.size() < 2) return std::nullopt;
   ShardShares shares = SharesOf(topology);
   if (moves_.empty() && shares == shares_ && topology.slots == owners_) return std::nullopt;
@@ -149,7 +149,7 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
   for (const SlotMove& move : moves_) {
     if (move.to != next.to) continue;
     size += size_of(move.slot);
-    if (size > size_max && !next.slots.empty()) break;
+    if ((size > size_max && !next.slots.empty()) || slots_max-- == 0) break;
     if (!next.slots.empty() && next.slots.back().last + 1U == move.slot)
       next.slots.back().last = move.slot;
     else

@@ -46,7 +46,7 @@ class SlotPlan {
   ///   size_of  about how much a slot holds. The sum is at most `size_max`, or that of one slot
   [[nodiscard]] std::optional<SlotTransfer> Next(const Topology& topology, ShardId from,
                                                  FunctionRef<uint64_t(uint32_t slot)> size_of,
-                                                 uint64_t size_max);
+                                                 uint64_t size_max, size_t slots_max = kSlotCount);
   /// What Next has planned for its shard. Some of it may be done.
   [[nodiscard]] const std::vector<SlotMove>& moves() const { return moves_; }
   /// How many slots are still to move, in the whole cluster.

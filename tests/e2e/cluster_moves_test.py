@@ -1,6 +1,7 @@
 """What happens while slots move. All tests share a cluster of two shards with a replica each."""
 
 import contextlib
+import itertools
 import os
 import pty
 import random
@@ -300,6 +301,22 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assertEqual([self.count_live(each) for each in (revoked, others, later)],
                          [0, len(others), len(later)])
+
+    def test_a_move_ends_although_users_are_revoked_all_the_time(self) -> None:
+        """With tokens from elsewhere, each revocation reaches the target too."""
+        self.give_target_slots()
+        for user in range(20):
+            self.client.call("SESSION.PUT", "put", f"token-of-a-framework-{user:08}", user)
+        self.limit(BALLAST_BYTES // 2)
+        self.weigh(self.target, self.source)
+
+        def has_ended() -> bool:
+            self.client.call("SESSION.REVOKE", "put", next(users), "ALL")
+            return self.slots()[self.source] == 0
+        users = itertools.count()
+        wait_for(has_ended)
+        self.end_move()
+        self.assert_ballast()
 
     def test_sessions_are_counted_once(self) -> None:
         self.give_target_slots()
