@@ -260,8 +260,11 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   const std::string_view whole = mark_.empty() ? piece : std::string_view(mark_ += piece);
   const std::optional<LastWrite> read = LastWrite::Of(whole.substr(1));
   mark_.clear();
-  if (read) last_write_ = *read;
-  return read.has_value();
+  if (!read) return false;
+  last_write_ = *read;
+  // The reply of a former primary may come after this node has taken over.
+  if (late_) forwarding_.JudgeIfHere(shard_, last_write_);
+  return true;
 }
 
 void PrimaryChannel::EndStrange() {
