@@ -80,8 +80,8 @@ class Election {
     // A voter that is silent may only be restarting.
     const bool must = best_flaws_[kLeaving] > 0 || best_flaws_[kLost] > 0;
     if (best_flaws_[kUnheard] > 0 && !must) return std::nullopt;
-    std::ranges::stable_partition(voters_,
-                                  [this](const Seat* at) { return at->node->id != self_; });
+    std::stable_partition(voters_.begin(), voters_.end(),
+                          [this](const Seat* at) { return at->node->id != self_; });
     TrySwaps();
     if (best_.empty()) TryOtherCounts();
     if (best_.empty()) return std::nullopt;
@@ -188,8 +188,9 @@ bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
 bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
   const auto silence = [&](NodeId node) { return node == self ? 0 : silent_ms(node); };
   std::optional<std::vector<NodeId>> better = Election(next, self, silence).Step();
-  if (better) next.voters = *std::move(better);
-  return better.has_value();
+  if (!better) return false;
+  next.voters = *std::move(better);
+  return true;
 }
 
 }  // namespace cloakroom

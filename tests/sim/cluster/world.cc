@@ -68,7 +68,7 @@ std::vector<Words> World::OptionsOf(const Host& host) {
   if (has_names_) options.push_back({"cluster-secret-file", SecretFile()});
   if (zones_ > 0) options.push_back({"cluster-zone", std::to_string(host.number % zones_)});
   std::vector<Host*> members = Members();
-  std::ranges::stable_partition(members, [this](const Host* each) {
+  std::stable_partition(members.begin(), members.end(), [this](const Host* each) {
     return each->use == Host::Use::kNode && topology_.Find(each->id) != nullptr;
   });
   Words& join = options.emplace_back(Words{"cluster-join"});
