@@ -16,11 +16,13 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
   searches_ = false;
   if (primary_ == kNoNode || primary_ == self_) return;
   const TimeMs known_ms = (now_us - known_us_) / 1000;
-  searches_ = std::min(silent_ms.value_or(known_ms), known_ms) > kSilentMs;
+  const TimeMs missed_ms = std::min(silent_ms.value_or(known_ms), known_ms);
+  searches_ = missed_ms > kSilentMs;
   if (now_us - asked_us_ < kAskAgainUs) return;
   asked_us_ = now_us;
-  // A primary talks to the voters by itself. Others must ask it for a sign of life.
-  if (!HasNode(newest.voters, self_)) Ask(primary_, shard);
+  // A primary talks to the voters by itself, but not while it waits for the leases of former voters
+  // to end. Then they must ask it for a sign of life, as other nodes always do.
+  if (!HasNode(newest.voters, self_) || missed_ms > kHeardMs) Ask(primary_, shard);
   if (!searches_) return;
   for (const NodeId voter : newest.voters)
     if (voter != self_ && voter != primary_) Ask(voter, shard);

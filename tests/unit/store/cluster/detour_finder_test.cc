@@ -34,15 +34,17 @@ class DetourFinderTest : public testing::Test {
 };
 
 TEST_F(DetourFinderTest, NeedsNoneWhileThePrimaryIsHeard) {
-  Step(DetourFinder::kSilentMs);
+  Step(DetourFinder::kHeardMs);
   EXPECT_EQ(asked, std::vector<NodeId>());
+  Step(DetourFinder::kSilentMs);
+  EXPECT_EQ(asked, std::vector<NodeId>{1}) << "a primary without a lease may only be quiet";
   Hear(3, true);
   EXPECT_EQ(found, std::vector<NodeId>());
 }
 
 TEST_F(DetourFinderTest, LeadsThroughANodeThatHearsThePrimary) {
   Step(DetourFinder::kSilentMs + 1);
-  EXPECT_EQ(asked, std::vector<NodeId>{3});
+  EXPECT_EQ(asked, (std::vector<NodeId>{1, 3}));
   Hear(3, false);  // the primary is dead
   EXPECT_EQ(found, std::vector<NodeId>());
   Hear(3, true);
@@ -54,7 +56,7 @@ TEST_F(DetourFinderTest, ANewPrimaryGetsTimeToSpeak) {
   Step(5000);
   EXPECT_EQ(asked, std::vector<NodeId>());
   Step(6000);
-  EXPECT_EQ(asked, std::vector<NodeId>{1});
+  EXPECT_EQ(asked, (std::vector<NodeId>{3, 1}));
 }
 
 // A primary sends nothing to a node that does not vote, unless that one asks.
