@@ -26,6 +26,8 @@ ClusterMember::ClusterMember(const Env& env, Options options, Events events)
     : env_(env),
       started_us_(env.clock.BootUs()),
       options_(std::move(options)),
+      boot_(HashBytes(env.clock.BootId(),
+                      InjectBug(Bug::kTrustsCopiedDirectory) ? 0 : options_.directory_stamp)),
       events_(std::move(events)),
       leases_(env.clock),
       tick_(env.scheduler.MakeTimer([this] { Tick(); })),
@@ -43,14 +45,15 @@ Result<std::unique_ptr<ClusterMember>> ClusterMember::Start(const Env& env, Opti
 }
 
 Result<void> ClusterMember::StartRegister() {
-  TRY(register_, TopologyRegister::Start(
-                     env_.clock, env_.scheduler, env_.disk, env_.random,
-                     {.directory = options_.directory, .seeds = {}, .patience_ms = kPatienceMs},
-                     {.send = events_.send,
-                      .changed = [this] { Changed(); },
-                      .heard = [this](const PeerAddress& from,
-                                      const NodeMessage& message) { Heard(from, message); },
-                      .failed = events_.failed}));
+  TRY(register_,
+      TopologyRegister::Start(
+          env_.clock, env_.scheduler, env_.disk, env_.random,
+          {.directory = options_.directory, .seeds = {}, .patience_ms = kPatienceMs, .boot = boot_},
+          {.send = events_.send,
+           .changed = [this] { Changed(); },
+           .heard = [this](const PeerAddress& from,
+                           const NodeMessage& message) { Heard(from, message); },
+           .failed = events_.failed}));
   lease_ = std::make_unique<Lease>(
       env_.clock, env_.scheduler, run(),
       Lease::Events{.send = [this](NodeId to, const ShardMessage& message) { Send(to, message); },
@@ -80,15 +83,12 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
 void ClusterMember::TakeShard(ShardId shard, bool lives_on) {
   shard_ = shard;
   const std::optional<CopyMark> known = register_->CopyOf(shard);
-  // A directory that was copied may be an old one.
-  const uint64_t boot = HashBytes(
-      env_.clock.BootId(), InjectBug(Bug::kTrustsCopiedDirectory) ? 0 : options_.directory_stamp);
   mark_ = known.value_or(CopyMark{.shard = shard});
   // The copy may have followed an epoch for which nobody has sealed it.
   mark_.sealed_epoch = std::max(mark_.sealed_epoch, PositionHere().epoch);
-  lives_on = lives_on && known && known->boot == boot;
+  lives_on = lives_on && known && known->boot == boot_;
   if (!lives_on || mark_.life == 0) mark_.life = DrawId(env_.random);
-  mark_.boot = boot;
+  mark_.boot = boot_;
   new_life_ = 0;
   KeepMark();
 }

@@ -201,6 +201,7 @@ class ClusterMember {
   const int64_t started_us_;
   ShardHost* host_ = nullptr;  // nullptr: the copy is loading
   Options options_;
+  const uint64_t boot_;  // names this start of the machine, and this very directory
   const Events events_;
   std::unique_ptr<TopologyRegister> register_;
   LeaseVoter leases_;

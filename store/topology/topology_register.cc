@@ -16,6 +16,9 @@ constexpr TimeMs kNewsMs = 500;
 // asks the voters itself. Up to kHearMs are added at random.
 constexpr TimeMs kHearMs = 300;
 constexpr TimeMs kHearOthersMs = 3000;  // if it is no voter
+// If it is the only voter by files that may have gone back in time. The cluster may have grown
+// since, and only the others can tell it.
+constexpr TimeMs kHearGrownMs = 4000;
 // How long voters leave it to the author of a change of voters to confirm it.
 constexpr TimeMs kSettleMs = 50;
 constexpr TimeMs kSettleSpreadMs = 200;
@@ -75,8 +78,14 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
   if (vote.document == nullptr) return;
   const Topology& topology = vote.document->topology;
   const bool alone = topology.voters == std::vector{vote.node} && topology.IsSettled();
+  if (alone) {
+    const auto is_current = [this](const CopyMark& copy) { return copy.boot == options_.boot; };
+    const bool is_sure = vote.copies.empty() || std::ranges::any_of(vote.copies, is_current);
+    upkeep_->Start(is_sure ? 0 : kHearGrownMs);
+    return;
+  }
   const TimeMs wait_ms = HasNode(topology.voters, vote.node) ? kHearMs : kHearOthersMs;
-  upkeep_->Start(alone ? 0 : wait_ms + static_cast<TimeMs>(random_.Below(kHearMs)));
+  upkeep_->Start(wait_ms + static_cast<TimeMs>(random_.Below(kHearMs)));
 }
 
 TopologyRegister::~TopologyRegister() = default;

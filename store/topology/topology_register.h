@@ -36,6 +36,8 @@ class TopologyRegister {
     std::string directory;
     std::vector<PeerAddress> seeds;  // nodes to ask while this one knows no document
     TimeMs patience_ms = 10'000;     // after this time a Replace ends with kUnknown
+    /// CopyMark::boot of this start. If no mark has it, the files may have gone back in time.
+    uint64_t boot = 0;
   };
   /// None of these is called from within a call to the register, except for `send` and, from
   /// within Receive, the others. None may destroy the register.

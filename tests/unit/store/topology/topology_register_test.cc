@@ -46,6 +46,22 @@ TEST_F(TopologyRegisterTest, AChangeReachesAllNodes) {
   for (size_t i = 0; i < 5; ++i) EXPECT_EQ(Newest(i).settings["x"], "1") << i;
 }
 
+// The files may be from a time when the cluster had not grown yet.
+TEST_F(TopologyRegisterTest, AnOnlyVoterWhoseFilesMayBeOldFirstListensToOthers) {
+  machines.Form(1);
+  machines.passes = [](const RegisterMachines::Message& /*message*/) { return false; };
+  for (const bool is_same_boot : {true, false}) {
+    machines[0].node->KeepCopy({.shard = 0, .life = 1, .boot = is_same_boot ? 0U : 7U}, [] {});
+    machines.Pass(100);
+    machines.Kill(0);
+    machines.Start(0);
+    machines.Pass(3500);
+    EXPECT_EQ(machines[0].version() != 0, is_same_boot);
+    machines.Pass(1000);
+    EXPECT_NE(machines[0].version(), 0U) << "it may be alone indeed";
+  }
+}
+
 // Of several changes to one version, one succeeds.
 TEST_F(TopologyRegisterTest, ChangesAreMadeInTurn) {
   machines.Form(3);
