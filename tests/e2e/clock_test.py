@@ -146,8 +146,11 @@ class ClockTest(ReplicaCase):
     def test_a_person_goes_back_to_a_time_of_day(self) -> None:
         server, client = self.start_with_clock("--log-keep", "7d")
         client.call("SET", "before", "v")
+        clock_file = pathlib.Path(server.folder, "clock")
+        unstepped = clock_file.read_bytes()
         self.clock.step(-6 * HOUR)
         self.wait_for_clock(client, -6 * HOUR)
+        wait_for(lambda: clock_file.read_bytes() != unstepped)  # it is saved in the background
         client.call("SET", "good", "v")
         seconds, micros = client.call("TIME")
         wrong = int(seconds) * 1000 + int(micros) // 1000
@@ -159,7 +162,6 @@ class ClockTest(ReplicaCase):
                                           folder=server.folder)
         wait_for(lambda: info(client, "persistence")["loading"] == "0")
         self.assertEqual(sorted(client.call("KEYS", "*")), [b"before", b"good"])
-        self.assertTrue(pathlib.Path(server.folder, "clock").exists())
 
 
 if __name__ == "__main__":
