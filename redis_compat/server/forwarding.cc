@@ -71,6 +71,10 @@ void Forwarding::Judge(LastWrite& write) const {
   write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
 }
 
+void Forwarding::JudgeIfHere(ShardId shard, LastWrite& write) const {
+  if (is_here_ && shard == router_.home() && !InjectBug(Bug::kTrustsLateReply)) Judge(write);
+}
+
 bool Forwarding::Admit(ClientGreeting& greeting) const {
   const bool is_for_another = greeting.shard != kNoShard && greeting.shard != router_.home();
   if (!is_here_ || (is_for_another && !InjectBug(Bug::kDetourHasNoTarget))) return false;

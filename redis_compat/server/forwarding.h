@@ -126,9 +126,7 @@ class Forwarding {
   /// Adds to `write` what the client has written here while this node was the primary of `shard`.
   void TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const;
   /// Notes in `write` if it is lost, provided that this node is the primary of `shard`.
-  void JudgeIfHere(ShardId shard, LastWrite& write) const {
-    if (is_here_ && shard == router_.home()) Judge(write);
-  }
+  void JudgeIfHere(ShardId shard, LastWrite& write) const;
   /// Has Flush called for the channel at the end of the turn.
   void NeedsFlush(PrimaryChannel& channel) { flushing_.push_back(&channel); }
   /// Has the channel opened when there is a primary.

@@ -91,6 +91,7 @@ enum class Bug : uint8_t {
   kStaysOnDetour,          // a node keeps a detour although the direct way is open again
   kAnswersBeforeTopology,  // a node that knows no topology takes the cluster for one shard
   kWaitsForLostWrite,      // WAIT counts replicas for a write that a failover has lost
+  kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login that is under way is lost with the primary's role
 };
 

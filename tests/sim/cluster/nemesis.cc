@@ -26,7 +26,8 @@ class Nemesis {
         {"disturb", &Nemesis::Disturb},  {"fill", &Nemesis::FillDisk},
         {"power", &Nemesis::CutPower},   {"sync", &Nemesis::FailSync},
         {"tail", &Nemesis::LoseTail},    {"wipe", &Nemesis::Wipe},
-        {"put back", &Nemesis::PutBack}, {"clone", &Nemesis::Clone}};
+        {"put back", &Nemesis::PutBack}, {"clone", &Nemesis::Clone},
+        {"mute", &Nemesis::Mute}};
     std::vector<Act> acts;
     if (only.empty()) acts.push_back(&Nemesis::Stop);
     // A run has some kinds, so that each of them is met often and by itself.
@@ -147,6 +148,21 @@ class Nemesis {
     const bool is_deaf = world_.Chance(50);
     for (const Host* const other : world_.Members())
       if (world_.Chance(80)) world_.Cut(is_deaf ? *other : host, is_deaf ? host : *other, span_ms);
+  }
+
+  /// What a primary sends arrives only when another one has just begun to serve.
+  void Mute(Host& host) {
+    const TopologyShard* const shard = world_.topology().ShardWith(host.id);
+    if (shard == nullptr || shard->primary != host.id) return;
+    Note("late replies", host);
+    const std::vector<Host*> others = world_.Members();
+    for (const Host* const other : others) world_.Cut(host, *other, 2000);
+    world_.Await(2000, [this, &host, id = shard->id] {
+      const TopologyShard* const now = world_.topology().FindShard(id);
+      Host* const next = now == nullptr ? nullptr : world_.HostOf(now->primary);
+      return next != nullptr && next != &host && next->runs() && next->server().cluster()->serves();
+    });
+    for (const Host* const other : others) world_.EndCut(host, *other);
   }
 
   void Split(Host& host) {
@@ -295,7 +311,9 @@ class Nemesis {
   void Clone(Host& host) {
     const NodeId id = host.id;
     const SimDisk::Files files = host.disk.Copy();
-    if (world_.topology().Find(id) == nullptr || !MayLose(host) || host.id != id) return;
+    const TopologyNode* const entry = world_.topology().Find(id);
+    const bool knows_home = entry != nullptr && entry->host == host.address;
+    if (entry == nullptr || !MayLose(host) || host.id != id) return;
     Host* const clone = world_.Unused();
     if (clone == nullptr) return;
     Note("clone", host);
@@ -303,15 +321,18 @@ class Nemesis {
     clone->use = Host::Use::kClone;
     clone->starts_ms = 0;
     world_.Sleep(2000);
-    Host& asked = AnyNode();
     if (const TopologyNode* const node = world_.topology().Find(id);
         node != nullptr && node->host != host.address)
       world_.Problem("a clone has taken the place of host {}", host.number);
     RespClient client(world_);
-    client.GoTo(asked);
-    const RespValue status = client.Ask({"CLUSTER", "STATUS"});
-    if (&asked == &host && host.id == id && host.use == Host::Use::kNode && status.ok() &&
-        status.text.find(clone->address) == std::string::npos)
+    const auto names_it = [&](const Host* asked) {
+      client.GoTo(*asked);
+      return client.Ask({"CLUSTER", "STATUS"}).text.find(clone->address) != std::string::npos;
+    };
+    // A clone whose files have old addresses reaches only the nodes of its cluster-join.
+    const bool is_named =
+        knows_home ? names_it(&host) : std::ranges::any_of(world_.Members(), names_it);
+    if (!is_named && host.id == id && host.use == Host::Use::kNode)
       world_.Problem("CLUSTER STATUS does not name the clone at {}", clone->address);
     clone->Kill();
     clone->ReplaceDirectory({});

@@ -24,6 +24,8 @@ std::string_view FaultFor(Bug bug) {
       return "tail";
     case Bug::kWaitsForLostWrite:
       return "isolate";
+    case Bug::kTrustsLateReply:
+      return "mute";
     case Bug::kMovesBeforeCopiesHaveIt:
     case Bug::kMovesLoginTooEarly:
       return "doom";
@@ -52,6 +54,7 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kStaysOnDetour, "StaysOnDetour"),
                     std::pair(Bug::kAnswersBeforeTopology, "AnswersBeforeTopology"),
                     std::pair(Bug::kWaitsForLostWrite, "WaitsForLostWrite"),
+                    std::pair(Bug::kTrustsLateReply, "TrustsLateReply"),
                     std::pair(Bug::kLosesLoginAtHandOver, "LosesLoginAtHandOver")),
     kName);
 

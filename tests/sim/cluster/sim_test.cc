@@ -18,7 +18,7 @@ constexpr const char* kExpected[] = {
     "stop", "kill", "kill all", "kill after a cut", "restart without a log", "hang", "isolation",
     "one-way cut", "partial cut", "split", "broken connections", "slow name", "full disk",
     "stop after a failed sync", "power cut", "lost tail", "wiped disk", "old directory", "clone",
-    "new addresses for all",
+    "new addresses for all", "late replies",
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",

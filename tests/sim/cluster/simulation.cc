@@ -60,6 +60,13 @@ void AwaitWhole(World& world) {
   if (!world.Await(30'000, is_level)) world.Problem("the cluster does not become whole");
   if (!world.Await(5000, [&] { return std::ranges::all_of(world.Members(), is_direct); }))
     world.Problem("{} stays on a detour", client.node());
+  std::string why;
+  const auto is_ready = [&why](Host* host) {
+    why = host->runs() ? host->server().cluster()->Health().why_not_ready : "it does not run";
+    return why.empty();
+  };
+  if (!world.Await(5000, [&] { return std::ranges::all_of(world.Members(), is_ready); }))
+    world.Problem("a node of a whole cluster is not ready: {}", why);
 }
 
 void CheckCopies(World& world) {

@@ -203,6 +203,11 @@ void World::Cut(const Host& from, const Host& to, int64_t span_ms) {
   network_.direction(from.number, to.number).blocked = true;
 }
 
+void World::EndCut(const Host& from, const Host& to) {
+  int64_t& until_ms = cut_until_ms_[from.number * kHosts + to.number];
+  until_ms = std::min(until_ms, now_ms_);
+}
+
 void World::Heal() {
   is_healed_ = true;
   network_.Heal();

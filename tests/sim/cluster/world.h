@@ -66,6 +66,7 @@ class World : public SimRun {
   void GiveAddress(Host& host);
   /// Lets nothing pass from one host to another for a while.
   void Cut(const Host& from, const Host& to, int64_t span_ms);
+  void EndCut(const Host& from, const Host& to);
   /// Ends all cuts and hangs, and starts all servers that are to come back.
   void Heal();
 
