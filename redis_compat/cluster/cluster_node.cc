@@ -134,7 +134,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  return jobs_.Change(next) || moves || tells;
                },
            .wind_down = [this] { return logins_->far().WindDown(); },
-           .is_second = [this] { return links_->namesakes().is_second(); },
+           .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
                              .address = EntryFor(settings).link_address(),

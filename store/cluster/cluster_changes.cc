@@ -47,7 +47,7 @@ void ClusterMember::Tick() {
     for (const TopologyNode& other : newest->nodes)
       if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
   }
-  if (newest != nullptr && !proposing_ && !events_.is_second()) {
+  if (newest != nullptr && !proposing_ && !events_.may_be_second()) {
     Topology next = *newest;
     bool changes = HasNode(next.voters, node()) && succession_->Step(next);
     if (led_epoch_ != 0 && ChangeCopies(next)) changes = true;

@@ -61,8 +61,8 @@ class ClusterMember {
     /// This primary is about to hand over. Called again and again, until it returns that nothing
     /// is under way which only this node could finish.
     std::function<bool()> wind_down = [] { return true; };
-    /// Whether another process is this node. This one then changes nothing.
-    std::function<bool()> is_second = [] { return false; };
+    /// Whether another process may be this node. This one then changes nothing.
+    std::function<bool()> may_be_second = [] { return false; };
     /// The disk has failed to sync. The process must stop at once.
     std::function<void(const Error& error)> failed;
   };

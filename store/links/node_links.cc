@@ -151,11 +151,20 @@ void NodeLinks::Maintain() {
 void NodeLinks::CallHome(int64_t now_us) {
   const std::optional<PeerAddress> home = namesakes().home();
   const bool is_settled = home == shared_.self.address && !namesakes().is_second();
-  if (!home || (called_home_us_ != 0 && (is_settled || now_us - called_home_us_ < kCallHomeUs)))
-    return;
+  if (!home) return;
+  if (*home == called_home_) {
+    if (is_settled || now_us - called_home_us_ < kCallHomeUs) return;
+    vacant_home_ = called_home_;
+  }
+  called_home_ = *home;
   called_home_us_ = now_us;
-  calling_home_ =
-      Open(*home, shared_.self.node, LinkUse::kCommands, [](const Result<StreamPtr>& /*never*/) {});
+  calling_home_ = Open(*home, shared_.self.node, LinkUse::kCommands,
+                       [this](const Result<StreamPtr>& /*never*/) { vacant_home_ = called_home_; });
+}
+
+bool NodeLinks::MayBeSecond() const {
+  const std::optional<PeerAddress> home = namesakes().home();
+  return namesakes().is_second() || (home && home != shared_.self.address && home != vacant_home_);
 }
 
 std::string NodeLinks::TroubleWith(const PeerAddress& to) const {

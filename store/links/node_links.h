@@ -96,7 +96,13 @@ class NodeLinks {
   /// Tells in which cluster this node is.
   void SetCluster(uint64_t cluster) { shared_.self.cluster = cluster; }
   /// Changes where others reach this node.
-  void SetAddress(PeerAddress address) { shared_.self.address = std::move(address); }
+  void SetAddress(PeerAddress address) {
+    if (address != shared_.self.address)
+      vacant_home_ = std::exchange(shared_.self.address, address);
+  }
+  /// Whether another process is this node, or may be: the topology has the node at another address,
+  /// and it is not known yet that nobody answers there.
+  [[nodiscard]] bool MayBeSecond() const;
   [[nodiscard]] Namesakes& namesakes() const { return *shared_.self.namesakes; }
   /// Replaces the secret. Connections that exist keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
@@ -130,7 +136,9 @@ class NodeLinks {
   std::unique_ptr<Timer> timer_;
   int64_t maintained_us_ = 0;
   ConnectingPtr calling_home_;
-  int64_t called_home_us_ = 0;  // 0: never
+  PeerAddress called_home_;
+  int64_t called_home_us_ = 0;
+  PeerAddress vacant_home_;  // the call there has ended
   bool in_event_ = false;
 };
 

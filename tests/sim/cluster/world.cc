@@ -193,6 +193,13 @@ void World::GiveAddress(Host& host) {
   host.address = fmt::format(fmt::runtime(has_names_ ? "pod-{}.set-{}" : "127.0.{}.{}"),
                              ++addresses_, host.number + 1);
   network_.names[host.address] = {.machine = host.number};
+  // A node that has not joined yet may know only the old address. The operator tells it the new
+  // one.
+  for (Host* const other : Members()) {
+    if (other->use != Host::Use::kNode || !other->runs() || topology_.Find(other->id)) continue;
+    other->Kill();
+    other->starts_ms = 0;
+  }
 }
 
 void World::Cut(const Host& from, const Host& to, int64_t span_ms) {
