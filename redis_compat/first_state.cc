@@ -175,7 +175,8 @@ Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
                                      const DataRequest& request) {
   const Persistence::Options& kept = settings.persistence;
   TRY(const bool empty, HasNoState(disk, kept.directory, kept.directory + "/" + kept.log_name));
-  if (!empty || VoteFile::FindCluster(disk, kept.directory) != kNoCluster)
+  TRY(const std::optional<Vote> vote, VoteFile::Peek(disk, kept.directory));
+  if (!empty || (vote && vote->cluster != kNoCluster))
     return Fail(Code::kInvalid,
                 "--recover-from: the data directory holds an image, a log or a topology already. "
                 "Nothing was changed; name an empty directory with --dir, or start without "

@@ -27,13 +27,13 @@ Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, Server::O
         ClusterNode::Start({env.clock, env.scheduler, env.network, disk, env.random, env.process},
                            settings, directory.stamp));
     to_primary = &self->cluster_->network();
-  } else if (const ClusterId id = VoteFile::FindCluster(disk, settings.persistence.directory);
-             id != kNoCluster) {
+  } else if (const auto vote = VoteFile::Peek(disk, settings.persistence.directory);
+             vote && *vote && (*vote)->cluster != kNoCluster) {
     return Fail(
         Code::kInvalid,
         "{} has the data of a node of cluster {:016x}, and cluster-enabled is no. Set it to "
         "yes, or remove topology.0 and topology.1 to serve this data without the cluster",
-        settings.persistence.directory, id);
+        settings.persistence.directory, (*vote)->cluster);
   }
   self->replication_ = std::make_unique<Replication>(
       Replication::Env{env.clock, env.random, env.scheduler, *to_primary, &disk}, *self->shard_,

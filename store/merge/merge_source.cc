@@ -14,23 +14,6 @@
 namespace cloakroom {
 namespace {
 
-/// The newer of a node's two votes. No value: it has none.
-Result<std::optional<StoredVote>> ReadNewestVote(Disk& disk, const std::string& directory) {
-  std::optional<StoredVote> newest;
-  for (const char* const name : {"/topology.0", "/topology.1"}) {
-    const Result<DiskFilePtr> file = disk.OpenNow(directory + name, Disk::Mode::kRead);
-    if (!file && file.error().code == Code::kNotFound) continue;
-    if (!file) return tl::unexpected(file.error());
-    TRY(const uint64_t size, (*file)->SizeNow());
-    std::string bytes(std::min<uint64_t>(size, 2 * kTopologyBytesMax), '\0');
-    TRY_VOID((*file)->ReadNow(0, bytes));
-    Result<StoredVote> stored = DecodeVote(bytes);
-    if (!stored && stored.error().code != Code::kDamaged) return tl::unexpected(stored.error());
-    if (stored && (!newest || stored->serial > newest->serial)) newest = *std::move(stored);
-  }
-  return newest;
-}
-
 /// The directory of the log. The node may have had another name for it than this process. Empty:
 /// there is none.
 Result<std::string> FindLog(Disk& disk, const std::string& directory, const std::string& usual) {
@@ -56,10 +39,10 @@ Result<StateEnd> ReadDirectory(Disk& disk, const MergeSource& source, Keyspace& 
 
 Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSource& source,
                               Keyspace& keys) {
-  TRY(const std::optional<StoredVote> stored, ReadNewestVote(disk, source.path));
+  TRY(const std::optional<Vote> stored, VoteFile::Peek(disk, source.path));
   if (stored) {
-    source.vote = stored->vote.document;
-    source.node = stored->vote.node;
+    source.vote = stored->document;
+    source.node = stored->node;
   }
   TRY(const bool is_half, IsHalfReplaced(disk, source.path));
   source.has_state = false;

@@ -134,16 +134,19 @@ Result<StoredVote> DecodeVote(std::string_view bytes) {
   return stored;
 }
 
-ClusterId VoteFile::FindCluster(Disk& disk, const std::string& directory) {
+Result<std::optional<Vote>> VoteFile::Peek(Disk& disk, const std::string& directory) {
+  std::optional<StoredVote> newest;
   for (const char* const name : {"/topology.0", "/topology.1"}) {
     const Result<DiskFilePtr> file = disk.OpenNow(directory + name, Disk::Mode::kRead);
-    if (!file) continue;
-    const Result<std::string> bytes = ReadAll(**file);
-    const Result<StoredVote> stored =
-        bytes ? DecodeVote(*bytes) : Result<StoredVote>(Fail(Code::kDamaged, ""));
-    if (stored && stored->vote.cluster != kNoCluster) return stored->vote.cluster;
+    if (!file && file.error().code == Code::kNotFound) continue;
+    if (!file) return tl::unexpected(file.error());
+    TRY(const std::string bytes, ReadAll(**file));
+    Result<StoredVote> stored = DecodeVote(bytes);
+    if (!stored && stored.error().code != Code::kDamaged)
+      return Fail(stored.error().code, "{}{}: {}", directory, name, stored.error().message);
+    if (stored && (!newest || stored->serial > newest->serial)) newest = *std::move(stored);
   }
-  return kNoCluster;
+  return newest ? std::optional(std::move(newest->vote)) : std::nullopt;
 }
 
 Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& directory,

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,9 +51,9 @@ class VoteFile {
                                                               const std::string& directory,
                                                               Random& random);
 
-  /// The cluster to which the node in `directory` belongs. kNoCluster: to none, or there is no
-  /// node.
-  [[nodiscard]] static ClusterId FindCluster(Disk& disk, const std::string& directory);
+  /// The newest vote in `directory`, whose files stay as they are. No value: none is intact.
+  ///   errors  kUnavailable  as Open has it, and those of the disk
+  [[nodiscard]] static Result<std::optional<Vote>> Peek(Disk& disk, const std::string& directory);
 
   /// The vote that was found at the start.
   [[nodiscard]] const Vote& found() const { return found_; }
