@@ -54,6 +54,8 @@ cloakroom_library(tools
 find_package(CLI11 REQUIRED)
 add_executable(cloakroom-cli main.cc cluster_command.cc cluster_link.cc cluster_local.cc cluster_moves.cc cluster_progress.cc
                              copy_command.cc ready_command.cc ring_command.cc)
-target_compile_options(cloakroom-cli PRIVATE -fexceptions)
+target_compile_options(cloakroom-cli PRIVATE -fexceptions -O1)  # it waits for servers, mostly
+set_target_properties(cloakroom-cli PROPERTIES
+                      UNITY_BUILD ${CLOAKROOM_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_tools cloakroom_uv
                                             CLI11::CLI11)

@@ -13,6 +13,7 @@ add_subdirectory(server)
 find_package(spdlog REQUIRED)
 add_executable(cloakroom-server main.cc command_line.cc data_files.cc first_state.cc log_file.cc
                                 merge_backups.cc supervisor.cc)
+set_target_properties(cloakroom-server PROPERTIES UNITY_BUILD ${CLOAKROOM_UNITY})
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 if(NOT CLOAKROOM_SANITIZE)
   # First, so that malloc is jemalloc's in everything that follows.

@@ -1,12 +1,19 @@
 # One test binary a folder of tests/unit: cloakroom_test(NAME SOURCES a_test.cc ... DEPS table ...)
 # DEPS are names of cloakroom libraries, without the prefix, or imported targets.
+# The code of a test is not optimized, because most tests take far longer to compile than to run.
+# OPTIMIZED is for the others. LONG is for those that are too long for the sanitizers.
 include(GoogleTest)
 add_custom_target(unit_tests)
 function(cloakroom_test name)
-  cmake_parse_arguments(ARG "SEEDED" "" "SOURCES;DEPS" ${ARGN})
+  cmake_parse_arguments(ARG "SEEDED;OPTIMIZED;LONG" "" "SOURCES;DEPS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
-  target_precompile_headers(${name} REUSE_FROM cloakroom_tests_precompiled)
+  if(ARG_OPTIMIZED OR ARG_LONG)
+    target_precompile_headers(${name} REUSE_FROM cloakroom_optimized_tests_precompiled)
+  else()
+    target_precompile_headers(${name} REUSE_FROM cloakroom_tests_precompiled)
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
   set_target_properties(${name} PROPERTIES
                         UNITY_BUILD ${CLOAKROOM_UNITY} UNITY_BUILD_BATCH_SIZE 6)
   # Of strings that are added up g++ 12 warns, falsely, where they come from such a header.
@@ -22,12 +29,16 @@ function(cloakroom_test name)
     endif()
   endforeach()
   target_link_libraries(${name} PRIVATE GTest::gmock GTest::gtest_main)
-  add_dependencies(unit_tests ${name})
   add_test(NAME ${name} COMMAND ${name})
-  if(ARG_SEEDED)  # has random tests: tries more seeds in `./dev test all`
-    set_tests_properties(${name} PROPERTIES LABELS "unit;seeded" TIMEOUT 7200)
+  if(ARG_LONG)
+    set_tests_properties(${name} PROPERTIES LABELS sim COST 200)  # begins first
   else()
     set_tests_properties(${name} PROPERTIES LABELS unit)
+    add_dependencies(unit_tests ${name})
+  endif()
+  if(ARG_SEEDED)  # has random tests: tries more seeds in `./dev test all`
+    set_property(TEST ${name} APPEND PROPERTY LABELS seeded)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
   endif()
 endfunction()
 

@@ -1,4 +1,4 @@
-cloakroom_test(table_test SEEDED
+cloakroom_test(table_test SEEDED OPTIMIZED
   SOURCES
     access_clock_test.cc
     memory_budget_test.cc
