@@ -19,6 +19,8 @@ constexpr int64_t kInexactUs = 100'000;
 constexpr int64_t kDoubtUs = 10'000'000;
 // Two clocks that NTP steers differ in speed by at most one part in so many.
 constexpr int64_t kDriftPart = 1000;
+// The saved offset of a replica lags if the disk was full, by at most this much.
+constexpr TimeMs kOffsetLagsMs = 10'000;
 // The offset of a replica is saved when it has changed by this much.
 constexpr int64_t kOffsetMovedUs = 10'000;
 
@@ -58,11 +60,11 @@ void StoreClock::Read(TimeMs newest) {
   ++version_;
 }
 
-/// Whether `kept` is from the same start of the machine. A clock that is behind the log is not the
-/// same one.
+/// Whether `kept` is from the same start of the machine. A clock that is far behind the log is not
+/// the same one.
 bool StoreClock::IsSameBoot(const State& kept, TimeMs newest) {
   return !boot_.empty() && kept.boot == boot_ &&
-         (clock_.BootUs() + kept.boot_offset_us) / 1000 >= newest;
+         (clock_.BootUs() + kept.boot_offset_us) / 1000 >= newest - kOffsetLagsMs;
 }
 
 bool StoreClock::IsUnsure() const {
@@ -76,7 +78,7 @@ bool StoreClock::MustWait(const State& kept, TimeMs newest) {
 void StoreClock::Resume(const State& kept, TimeMs newest) {
   offsets_ = kept.offsets.empty() ? WallOffsets(0) : kept.offsets;
   if (IsSameBoot(kept, newest)) {
-    boot_offset_us_ = kept.boot_offset_us;
+    boot_offset_us_ = std::max(kept.boot_offset_us, newest * 1000 - clock_.BootUs());
   } else {
     // A replica learns its time from messages, which are late. A small skew comes from that, and
     // must not shift the times that clients see.

@@ -36,6 +36,17 @@ TEST_F(StoreClockTest, OnlyWhatPassesMovesIt) {
   EXPECT_EQ(time.offsets().At(start + 15), 2 * kHour);
 }
 
+// The disk was full, so neither a better offset nor the step of the wall clock was saved.
+TEST_F(StoreClockTest, ASavedOffsetThatLagsALittleIsBetterThanTheWallClock) {
+  const StoreClock::State kept = time.state();
+  machine.JumpWall(kHour);
+  StoreClock next(machine);
+  next.Resume(kept, start + 200);
+  machine.Advance(10);
+  next.Read(0);
+  EXPECT_EQ(next.now(), start + 210);
+}
+
 // Small corrections by NTP do not change the offset.
 TEST_F(StoreClockTest, AnOffsetChangesOnlyWhenItIsWrong) {
   machine.JumpWall(StoreClock::kOffMaxMs);
