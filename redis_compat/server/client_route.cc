@@ -31,9 +31,27 @@ size_t ClientRoute::unanswered() const {
   return count;
 }
 
-void ClientRoute::BeforeWait() {
-  if (!std::exchange(has_written_, false)) return;
-  for (const auto& channel : channels_) channel->ForgetToldLoss();
+bool ClientRoute::BeforeWait(bool is_here) {
+  const SlotRouter& router = forwarding_.router();
+  const auto is_home = [&router](const auto& channel) { return channel->shard() == router.home(); };
+  if (!is_here && !router.has_many() && std::ranges::all_of(channels_, is_home)) {
+    has_written_ = false;
+    return true;  // the only primary sees all of the client's requests
+  }
+  if (!idle()) {
+    ContinueAt(0);
+    return false;
+  }
+  if (std::exchange(has_written_, false))
+    for (const auto& channel : channels_) channel->ForgetToldLoss();
+  WriteLoss of_gone = WriteLoss::kNone;
+  for (const auto& channel : channels_)
+    if (!router.Has(channel->shard()))
+      of_gone = std::max(of_gone, std::exchange(channel->last_write().loss, WriteLoss::kNone));
+  if (of_gone != WriteLoss::kNone) To(router.keyless()).AddLoss(of_gone);
+  if (is_here && !router.has_many())
+    for (const auto& channel : channels_) channel->HandBackWrites();
+  return true;
 }
 
 uint32_t ClientRoute::TakeTicket(const PrimaryChannel& channel) {

@@ -45,9 +45,11 @@ class ClientRoute {
   [[nodiscard]] uint64_t moves() const { return moves_; }
   /// Notes that the client writes, to whichever shard.
   void NoteWrite() { has_written_ = true; }
-  /// Called before WAIT asks all shards. If the client has written since the last one, it is not
-  /// told again of what a shard has lost. Precondition: idle()
-  void BeforeWait();
+  /// Called before WAIT. Has those who will answer it know what the client has lost. If it has
+  /// written since the last WAIT, it is not told again.
+  ///   is_here  this node is the primary of its shard
+  ///   returns  false: the replies to earlier requests must come first
+  [[nodiscard]] bool BeforeWait(bool is_here);
   /// The connection will have another route, or none.
   void Detach() { connection_.route = nullptr; }
 

@@ -71,8 +71,39 @@ void Forwarding::Judge(LastWrite& write) const {
   write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
 }
 
-void Forwarding::JudgeIfHere(ShardId shard, LastWrite& write) const {
+/// Notes in `write` if it may be lost. It is sure to have moved with its slot only if the primary
+/// that took it has also given away the shard's last slots.
+void Forwarding::JudgeOfGone(ShardId shard, LastWrite& write) const {
+  const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
+  write = {.loss = is_kept ? write.loss : WriteLoss::kUntold};
+}
+
+void Forwarding::JudgeLate(ShardId shard, LastWrite& write) const {
+  if (shards_.at(shard).is_gone) return JudgeOfGone(shard, write);
   if (is_here_ && shard == router_.home() && !InjectBug(Bug::kTrustsLateReply)) Judge(write);
+}
+
+/// Judges the last writes to shards that have just gone.
+void Forwarding::NoteShards(const Topology& topology) {
+  for (const TopologyShard& shard : topology.shards) {
+    ShardWay& way = shards_[shard.id];
+    const bool has_slots = std::ranges::count(topology.slots, shard.id, &SlotRange::shard) != 0;
+    way.is_gone = false;
+    way.emptied_epoch = has_slots ? 0 : shard.epoch;
+  }
+  for (auto& each : shards_) {
+    const ShardId shard = each.first;
+    if (topology.FindShard(shard) != nullptr || std::exchange(each.second.is_gone, true)) continue;
+    control_.ForEachClient([&](ClientState& client) {
+      const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
+      if (shard != led_shard_ || !has_written || client.is_forwarded) return;
+      TakeOwnWrites(client, shard, RouteOf(*client.connection).To(shard).last_write());
+      client.written = 0;
+    });
+    for (const auto& [id, route] : routes_)
+      for (const auto& channel : route->channels())
+        if (channel->shard() == shard) JudgeOfGone(shard, channel->last_write());
+  }
 }
 
 bool Forwarding::Admit(ClientGreeting& greeting) const {
@@ -86,7 +117,7 @@ void Forwarding::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& wr
   if (shard != led_shard_) return;
   write.loss = std::max(write.loss, client.LossNow());
   client.loss = WriteLoss::kNone;
-  if (client.written != 0 &&
+  if (client.written != 0 && write.loss != WriteLoss::kTold &&
       std::pair(led_epoch_, client.written) > std::pair(write.epoch, write.sequence))
     write = {led_epoch_, client.written, write.loss};
   if (!is_here_) client.written = 0;
@@ -99,7 +130,8 @@ void Forwarding::TopologyChanged() {
   const ShardId home = router_.home();
   if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
   if (router_.home() != home) is_here_ = false;  // the node will say when it serves again
-  if (!is_here_ || router_.has_many()) turn_.SetForwarding(this);
+  NoteShards(*cluster->topology());
+  if (!is_here_ || router_.has_many() || !routes_.empty()) turn_.SetForwarding(this);
   retry_due_ = false;
   Retry();
 }
@@ -205,6 +237,11 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     if (command != nullptr && command->spec->name == "exec")
       return TakeExec(connection, *command, words);
     return RunHere(connection, command, router_.has_many() || !is_here_);
+  }
+  if (connection.route != nullptr && command != nullptr) {
+    if (!IsRepeatable(*command->spec)) connection.route->NoteWrite();
+    if (command->spec->name.starts_with("wait") && !connection.route->BeforeWait(is_here_))
+      return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
   // The cluster may have got further shards, of which this node has not heard yet.

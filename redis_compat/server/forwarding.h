@@ -125,8 +125,9 @@ class Forwarding {
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, ClientGreeting greeting);
   /// Adds to `write` what the client has written here while this node was the primary of `shard`.
   void TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const;
-  /// Notes in `write` if it is lost, provided that this node is the primary of `shard`.
-  void JudgeIfHere(ShardId shard, LastWrite& write) const;
+  /// Notes in `write` if it is lost, provided that no other node will: this one is the primary of
+  /// `shard`, or the shard is gone.
+  void JudgeLate(ShardId shard, LastWrite& write) const;
   /// Has Flush called for the channel at the end of the turn.
   void NeedsFlush(PrimaryChannel& channel) { flushing_.push_back(&channel); }
   /// Has the channel opened when there is a primary.
@@ -152,6 +153,8 @@ class Forwarding {
     uint64_t changes = 0;    // see changes()
     int64_t changed_us = 0;  // when the primary changed last
     bool any_late = false;   // whether the primary before may still send replies
+    bool is_gone = false;
+    uint64_t emptied_epoch = 0;  // in which it was last seen, if it had no slots then; else 0
   };
   /// What EXEC would execute.
   struct Transaction {
@@ -164,7 +167,9 @@ class Forwarding {
   };
 
   void BeginLeading();
+  void NoteShards(const Topology& topology);
   void Judge(LastWrite& write) const;
+  void JudgeOfGone(ShardId shard, LastWrite& write) const;
   [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
   [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
                                 Args words) const;

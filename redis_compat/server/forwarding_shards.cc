@@ -54,7 +54,6 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   if (HasBegun(connection.client, command)) return Verdict::kHere;
   ClientRoute* const route = connection.route;
   const bool is_idle = route == nullptr || route->idle();
-  if (route != nullptr && !IsRepeatable(spec)) route->NoteWrite();
   if (to.kind == Kind::kSlot || to.kind == Kind::kHome) {
     const bool has_slot = to.kind == Kind::kSlot;
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
@@ -89,7 +88,6 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     return Verdict::kWait;
   }
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
-  if (route != nullptr && spec.name.starts_with("wait")) route->BeforeWait();
   if (to.kind == Kind::kAll)
     GatherAll(connection, command, words, !WantsReply(connection.client));
   else

@@ -211,10 +211,21 @@ void PrimaryChannel::PrimaryChanged() {
 bool PrimaryChannel::EndIfIdle() {
   if (!idle() || held_up_) return false;
   if (watches_) connection_.client.watch_dirty = true;
-  // WAIT must cover what the client has written to former primaries.
-  if (has_written_) connection_.client.written = forwarding_.newest();
-  if (last_write_.loss != WriteLoss::kNone) connection_.client.loss = WriteLoss::kUntold;
+  HandBackWrites();
   return true;
+}
+
+void PrimaryChannel::HandBackWrites() {
+  ClientState& client = connection_.client;
+  if (std::exchange(has_written_, false)) client.written = forwarding_.newest();
+  if (std::exchange(last_write_.loss, WriteLoss::kNone) != WriteLoss::kNone)
+    client.loss = WriteLoss::kUntold;
+}
+
+void PrimaryChannel::AddLoss(WriteLoss loss) {
+  if (loss <= last_write_.loss) return;
+  last_write_ = {.loss = loss};
+  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
 }
 
 void PrimaryChannel::ForgetToldLoss() {
@@ -263,7 +274,7 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   if (!read) return false;
   last_write_ = *read;
   // The reply of a former primary may come after this node has taken over.
-  if (late_) forwarding_.JudgeIfHere(shard_, last_write_);
+  if (late_) forwarding_.JudgeLate(shard_, last_write_);
   return true;
 }
 

@@ -78,6 +78,10 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] LastWrite& last_write() { return last_write_; }
   /// See ClientRoute::BeforeWait.
   void ForgetToldLoss();
+  /// Has this shard's primary tell the client of a loss in another shard. Precondition: idle()
+  void AddLoss(WriteLoss loss);
+  /// Notes in the client what it has written and lost, because this node answers its WAIT.
+  void HandBackWrites();
   /// Ends an idle channel. Returns false if it is in use.
   [[nodiscard]] bool EndIfIdle();
 
