@@ -58,7 +58,8 @@ Result<SettingsPtr> SettingsOf(const TlsOptions& options) {
   SettingsPtr owned(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   SSL_CTX* const settings = owned.get();
   if (settings == nullptr) return Fail(Code::kUnavailable, "{}", TakeError());
-  SSL_CTX_set_min_proto_version(settings, TLS1_2_VERSION);
+  if (SSL_CTX_get_min_proto_version(settings) < TLS1_2_VERSION)  // the system may demand more
+    SSL_CTX_set_min_proto_version(settings, TLS1_2_VERSION);
   // A reply shows by itself whether it is whole.
   SSL_CTX_set_options(settings, SSL_OP_IGNORE_UNEXPECTED_EOF);
   if (!options.ca_file.empty() && SSL_CTX_load_verify_file(settings, options.ca_file.c_str()) != 1)

@@ -10,8 +10,6 @@
 
 #include "store/base/check.h"
 #include "store/tls/openssl_ptr.h"
-#include "store/tls/session_cache.h"
-#include "store/tls/verified_chains.h"
 
 namespace cloakroom {
 namespace {
@@ -109,6 +107,7 @@ Result<void> InstallIdentity(SSL_CTX* settings, const CertificateOptions& option
 }
 
 /// The names of TLS 1.0 and 1.1 are allowed beside others, but these versions are never spoken.
+/// Nor are those that the system's configuration has ruled out for new `settings`.
 Result<void> InstallProtocols(SSL_CTX* settings, const TlsInput& protocols) {
   bool has_12 = !protocols.given();
   bool has_13 = !protocols.given();
@@ -127,8 +126,18 @@ Result<void> InstallProtocols(SSL_CTX* settings, const TlsInput& protocols) {
   if (!has_12 && !has_13)
     return Fail(Code::kInvalid, "{} must name TLSv1.2 or TLSv1.3: older versions are not safe",
                 protocols.name);
-  CHECK(SSL_CTX_set_min_proto_version(settings, has_12 ? TLS1_2_VERSION : TLS1_3_VERSION) == 1);
-  CHECK(SSL_CTX_set_max_proto_version(settings, has_13 ? TLS1_3_VERSION : TLS1_2_VERSION) == 1);
+  const long least = std::max<long>(has_12 ? TLS1_2_VERSION : TLS1_3_VERSION,
+                                    SSL_CTX_get_min_proto_version(settings));
+  long most = has_13 ? TLS1_3_VERSION : TLS1_2_VERSION;
+  if (const long allowed = SSL_CTX_get_max_proto_version(settings); allowed != 0)
+    most = std::min(most, allowed);
+  if (least > most)
+    return Fail(Code::kInvalid,
+                "{} has no version that MinProtocol and MaxProtocol of the system's openssl.cnf "
+                "allow",
+                protocols.given() ? protocols.name : "TLS");
+  CHECK(SSL_CTX_set_min_proto_version(settings, least) == 1);
+  CHECK(SSL_CTX_set_max_proto_version(settings, most) == 1);
   return {};
 }
 
@@ -174,7 +183,8 @@ void InstallSessions(SSL_CTX* settings, const CertificateOptions& options) {
     SSL_CTX_set_options(settings, SSL_OP_NO_TICKET);
     return;
   }
-  SessionCache::Install(settings, options.sessions_max);
+  SSL_CTX_set_session_cache_mode(settings, SSL_SESS_CACHE_SERVER);
+  SSL_CTX_sess_set_cache_size(settings, options.sessions_max);
   SSL_CTX_set_timeout(settings, options.session_s);
 }
 
@@ -191,7 +201,7 @@ TimeMs UnixMs(const ASN1_TIME* time) {
 Result<void> InstallForClient(SSL_CTX* settings, const CertificateOptions& options) {
   TRY_VOID(InstallCommon(settings, options));
   if (!options.authorities.given() && !options.authority_folder.given())
-    CHECK(SSL_CTX_set_default_verify_dir(settings) == 1);
+    CHECK(SSL_CTX_set_default_verify_paths(settings) == 1);
   SSL_CTX_set_verify(settings, SSL_VERIFY_PEER, nullptr);
   return {};
 }
@@ -201,7 +211,6 @@ Result<void> InstallForServer(SSL_CTX* settings, const CertificateOptions& optio
   TRY_VOID(InstallCommon(settings, options));
   TRY_VOID(InstallDhParameters(settings, options.dh_parameters));
   InstallSessions(settings, options);
-  VerifiedChains::Install(settings);
   if (options.prefers_own_ciphers) SSL_CTX_set_options(settings, SSL_OP_CIPHER_SERVER_PREFERENCE);
   if (options.clients == ClientCertificates::kRequired)
     SSL_CTX_set_verify(settings, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);

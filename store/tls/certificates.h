@@ -46,7 +46,7 @@ struct CertificateOptions {
   TlsInput dh_parameters{};
   bool prefers_own_ciphers = false;
   bool resumes = true;        // clients may resume sessions
-  uint32_t sessions_max = 0;  // how many are kept; 0: no limit
+  uint32_t sessions_max = 0;  // how many are kept for clients without tickets; 0: no limit
   uint32_t session_s = 300;   // how long a session can be resumed
 };
 

@@ -18,9 +18,9 @@ namespace {
 std::shared_ptr<SSL_CTX> CommonSettings() {
   std::shared_ptr<SSL_CTX> settings(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   CHECK(settings != nullptr);
-  CHECK(SSL_CTX_set_min_proto_version(settings.get(), TLS1_3_VERSION) == 1);
-  // A handshake that waits for its peer keeps no buffers. That saves about 34 KB for each.
+  // An idle connection keeps no buffers. That saves about 34 KB for each.
   SSL_CTX_set_mode(settings.get(), SSL_MODE_RELEASE_BUFFERS);
+  SSL_CTX_set_options(settings.get(), SSL_OP_CLEANSE_PLAINTEXT);  // requests contain tokens
   SSL_CTX_set_session_cache_mode(settings.get(), SSL_SESS_CACHE_OFF);
   return settings;
 }
@@ -66,6 +66,7 @@ Result<TlsContext> TlsContext::WithKeys(std::span<const std::string> keys) {
       return Fail(Code::kInvalid, "a key of {} bytes, must be at least {}", key.size(),
                   kKeyBytesMin);
   std::shared_ptr<SSL_CTX> settings = CommonSettings();
+  CHECK(SSL_CTX_set_min_proto_version(settings.get(), TLS1_3_VERSION) == 1);
   SharedKeys::Install(settings.get(), keys);
   // A handshake by key costs no more than one by ticket.
   CHECK(SSL_CTX_set_num_tickets(settings.get(), 0) == 1);

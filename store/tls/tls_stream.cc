@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kRecordBytes = TlsRecords::kPlainBytesMax;
+constexpr size_t kRecordBytes = TlsConnection::kPlainBytesMax;
 // A long Write is encrypted in parts of this size, each when the one before has been sent.
 constexpr size_t kPartBytes = 16 * kRecordBytes;
 // TLS answers some messages by itself. While the peer does not take so much of that, nothing is
@@ -48,7 +48,7 @@ TlsStream::TlsStream(TlsLayer& layer, StreamPtr plain, bool between_nodes, TlsLa
       between_nodes_(between_nodes) {}
 
 void TlsStream::Begin(TlsSide side, const TlsContext& context, const std::string& host) {
-  handshake_ = std::make_unique<TlsHandshake>(context, wire_, side == TlsSide::kClient, host);
+  tls_.emplace(context, wire_, side == TlsSide::kClient, host, layer_.records_max_);
   wire_.plain().SetEvents(this);
   if (side == TlsSide::kServerOrClear)
     state_ = State::kUndecided;
@@ -110,12 +110,13 @@ void TlsStream::Written() {
 
 void TlsStream::Decide(char first) {
   if (first == SSL3_RT_HANDSHAKE) return BeginHandshake();
-  Open(std::make_unique<ClearRecords>(wire_), {});
+  tls_.reset();
+  Open({});
 }
 
 void TlsStream::Handshake() {
   wire_.set_holds(true);
-  const Result<std::optional<TlsPeer>> peer = handshake_->Continue();
+  const Result<std::optional<TlsPeer>> peer = tls_->Handshake();
   wire_.set_holds(false);
   // If a request has come with the end of the handshake, the last message waits a turn for the
   // reply. That of a server is its ticket.
@@ -124,13 +125,11 @@ void TlsStream::Handshake() {
   else
     wire_.SendHeld();
   if (!peer) return Break(peer.error().message);
-  if (peer->has_value()) Open(handshake_->HandOver(layer_.records_max_), **peer);
+  if (peer->has_value()) Open(**peer);
 }
 
-void TlsStream::Open(std::unique_ptr<TlsRecords> records, const TlsPeer& peer) {
+void TlsStream::Open(const TlsPeer& peer) {
   state_ = State::kOpen;
-  records_ = std::move(records);
-  handshake_.reset();
   limit_.reset();
   if (const TlsLayer::Done done = std::exchange(done_, nullptr)) done(peer);
   WriteOn();
@@ -138,7 +137,7 @@ void TlsStream::Open(std::unique_ptr<TlsRecords> records, const TlsPeer& peer) {
 
 /// Hands the user what can be decrypted, as far as it is wanted.
 void TlsStream::Deliver() {
-  while (state_ == State::kOpen && reading_ && !ended_ && records_->has_input()) {
+  while (state_ == State::kOpen && reading_ && !ended_ && has_input()) {
     const std::span<char> space = events_->ReadSpace();
     if (space.empty() || state_ != State::kOpen) return;
     const size_t size_bytes = Decrypt(space);
@@ -150,7 +149,8 @@ void TlsStream::Deliver() {
 /// Returns how many bytes of the next record are in `space`. 0: the record is not whole or has no
 /// data, or the stream has ended or is broken. Records behind it are read in the next iteration.
 size_t TlsStream::Decrypt(std::span<char> space) {
-  const Result<TlsRecords::Taken> taken = records_->Read(space);
+  if (!tls_) return wire_.Take(space);
+  const Result<TlsConnection::Taken> taken = tls_->Read(space);
   if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert
   if (!taken) {
     if (between_nodes_)
@@ -178,7 +178,7 @@ void TlsStream::StopReading() {
 /// Nothing more is received while there are bytes that the user has not taken.
 void TlsStream::SetPlainReading() {
   const bool wanted = state_ == State::kOpen && reading_ && !ended_;
-  const bool waiting = wanted && records_->has_input();
+  const bool waiting = wanted && has_input();
   if (waiting) layer_.Later(*this);
   const bool taken = wire_.output_bytes() <= kUnsentMax;
   const bool reading = opening() || (wanted && !waiting && taken);
@@ -192,7 +192,8 @@ void TlsStream::SetPlainReading() {
 // Writing.
 
 bool TlsStream::Encrypt(std::string_view bytes) {
-  const Result<void> written = records_->Write(bytes);
+  if (!tls_) wire_.Put(bytes);
+  const Result<void> written = tls_ ? tls_->Write(bytes) : Result<void>();
   if (!written) {
     state_ = State::kFailed;
     failure_ = written.error().message;
@@ -287,7 +288,7 @@ void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
   // A peer that has ended without a word is nearly always gone, and would answer with a reset.
-  if (whole && !ended_bare_) records_->End();
+  if (tls_ && whole && !ended_bare_) tls_->End();
   state_ = State::kClosed;
   layer_.Forget(*this);
   wire_.Close();

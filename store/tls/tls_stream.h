@@ -2,15 +2,15 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
-#include "store/tls/tls_handshake.h"
+#include "store/tls/tls_connection.h"
 #include "store/tls/tls_layer.h"
-#include "store/tls/tls_records.h"
 #include "store/tls/tls_wire.h"
 
 namespace cloakroom {
@@ -66,7 +66,10 @@ class TlsStream final : public Stream, private StreamEvents {
   void Decide(char first);
   void BeginHandshake();
   void Handshake();
-  void Open(std::unique_ptr<TlsRecords> records, const TlsPeer& peer);
+  void Open(const TlsPeer& peer);
+  [[nodiscard]] bool has_input() const {
+    return wire_.has_input() || (tls_ && tls_->has_decrypted());
+  }
   void Deliver();
   [[nodiscard]] size_t Decrypt(std::span<char> space);
   [[nodiscard]] bool Encrypt(std::string_view bytes);
@@ -77,8 +80,7 @@ class TlsStream final : public Stream, private StreamEvents {
 
   TlsLayer& layer_;
   TlsWire wire_;
-  std::unique_ptr<TlsHandshake> handshake_;  // nullptr after it
-  std::unique_ptr<TlsRecords> records_;      // nullptr during the handshake
+  std::optional<TlsConnection> tls_;  // no value: the peer speaks in the clear
   StreamEvents* events_ = nullptr;
   TlsLayer::Done done_;
   std::unique_ptr<Timer> limit_;  // of the handshake; nullptr after it

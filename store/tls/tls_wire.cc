@@ -47,13 +47,11 @@ void TlsWire::Keep() {
   }
 }
 
-std::string_view TlsWire::Take(size_t size_bytes) {
-  const std::string_view taken = input_.substr(0, size_bytes);
-  input_.remove_prefix(taken.size());
-  return taken;
+size_t TlsWire::Take(std::span<char> out) {
+  const size_t size_bytes = input_.copy(out.data(), out.size());
+  input_.remove_prefix(size_bytes);
+  return size_bytes;
 }
-
-size_t TlsWire::Take(std::span<char> out) { return Take(out.size()).copy(out.data(), out.size()); }
 
 void TlsWire::Put(std::string_view bytes) {
   std::string all;

@@ -30,10 +30,6 @@ class TlsWire {
   /// Copies what was not read of the bytes on offer. They are offered on.
   void Keep();
   [[nodiscard]] bool has_input() const { return !input_.empty(); }
-  /// The bytes on offer.
-  [[nodiscard]] std::string_view input() const { return input_; }
-  /// Takes the first `size_bytes` of the bytes on offer. They are valid until Offer or Keep.
-  [[nodiscard]] std::string_view Take(size_t size_bytes);
   /// Moves bytes that are on offer into `out`, and returns how many.
   [[nodiscard]] size_t Take(std::span<char> out);
   /// Sends what was held and `bytes`, or keeps them until Flush. See also set_holds.

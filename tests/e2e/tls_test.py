@@ -132,11 +132,11 @@ class Clients(ClientsCase):
         for context in contexts:
             self.assertTrue(resumes(context, "maxmemory", "1gb"))
             self.assertFalse(resumes(context, "tls-ca-cert-file", self.ca.cert), "trust may change")
-        admin.call("CONFIG", "SET", "tls-session-cache-size", "1")
-        older, newer = (self.connect(server) for _ in range(2))
+        admin.call("CONFIG", "SET", "tls-session-cache-size", "2")
+        older, _, newer = (self.connect(server, tls=contexts[-1]) for _ in range(3))
         for each, kept in ((newer, True), (older, False)):
             each.call("PING")
-            again = self.connect(server, session=each.socket.session)
+            again = self.connect(server, tls=contexts[-1], session=each.socket.session)
             self.assertEqual(again.socket.session_reused, kept)
         admin.call("CONFIG", "SET", "tls-session-caching", "no")
         self.assertEqual([resumes(context) for context in contexts], [False] * 3)

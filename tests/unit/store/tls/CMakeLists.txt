@@ -1,4 +1,3 @@
 cloakroom_test(tls_test SEEDED
-  SOURCES openssl_peer_test.cc tls13_records_test.cc tls_context_test.cc tls_handshake_test.cc
-          tls_stream_test.cc verified_chains_test.cc
+  SOURCES openssl_peer_test.cc tls_context_test.cc tls_stream_test.cc
   DEPS tls)
