@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kCalmLooks = 8;  // the nodes decide about further moves within that time
+constexpr int kLevelLooks = 8;  // the nodes decide about further moves within that time
 
 /// The name of a backup, with the time of the node in place of %F and the like. So the files of all
 /// shards have the same name.
@@ -35,7 +35,7 @@ Result<std::string> NameWithDate(Link& link, const std::string& name) {
 Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
   TRY(Link link, Link::Open(endpoint));
   Progress progress("slots to move", quiet_ms);
-  for (int calm = 0; calm < kCalmLooks;) {
+  for (int calm = 0; calm < kLevelLooks;) {
     TRY(const ClusterReport report, AskReport(link));
     calm = report.slots_to_move > 0 ? 0 : calm + 1;
     if (report.moves_stopped)

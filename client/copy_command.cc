@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kCopyFailed = 1, kWrongUsage = 2;
+constexpr int kCopyFailed = 1, kCopyMisused = 2;
 
 constexpr const char* kHelp =
     "cloakroom-cli [OPTIONS] copy-out redis://[[user:]password@]host[:port][/db] [--replace] "
@@ -84,11 +84,11 @@ int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& wor
     std::reverse(rest.begin(), rest.end());  // CLI11 takes the words in reverse order
     app.parse(rest);
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kWrongUsage;
+    return app.exit(error) == 0 ? 0 : kCopyMisused;
   }
   if (arguments.url.empty() && !arguments.status && !arguments.stop) {
     fmt::print(stderr, "cloakroom-cli: copy out to where? See cloakroom-cli copy-out --help\n");
-    return kWrongUsage;
+    return kCopyMisused;
   }
   auto link = Link::Open(endpoint);
   if (!link) {

@@ -66,8 +66,9 @@ std::string_view DeniedObject(const Denial& denial, const Command& command, Args
   return denial.word == 0 ? "*" : args[denial.word];
 }
 
-Accounts::Accounts(ServerControl& server, std::function<TimeMs()> steady)
+Accounts::Accounts(ServerControl& server, const Registry& registry, std::function<TimeMs()> steady)
     : server_(server),
+      registry_(registry),
       steady_(std::move(steady)),
       default_(std::make_shared<const AclUser>(AclUser::Default({}))) {
   users_.emplace(kDefaultUser, default_);
@@ -116,6 +117,13 @@ void Accounts::Adopt(ClientState& client, std::string_view name) const {
     client.rights = std::make_shared<const AclUser>();
   else
     client.rights = at->second->AllowsEverything() ? nullptr : at->second;
+  if (client.ceiling.empty() || at == users_.end() || client.ceiling == at->second->AsCeiling())
+    return;
+  std::string refused;
+  auto both = std::make_shared<AclUser>(*at->second);
+  both->ceiling = std::make_shared<const AclUser>(
+      UserOfRules(client.ceiling, {registry_}, refused).value_or(AclUser()));
+  client.rights = std::move(both);
 }
 
 void Accounts::LogOut(ClientState& client) const {

@@ -21,7 +21,7 @@ class PubSub;
 class Accounts {
  public:
   /// `steady` reads the clock of clients' ages.
-  Accounts(ServerControl& server, std::function<TimeMs()> steady);
+  Accounts(ServerControl& server, const Registry& registry, std::function<TimeMs()> steady);
 
   [[nodiscard]] const AclUsers& users() const { return users_; }
   /// nullptr: there is no such user.
@@ -46,7 +46,7 @@ class Accounts {
   ///   returns  false, and changes nothing, if there is no such user or it is off
   [[nodiscard]] bool LogIn(ClientState& client, std::string_view name) const;
   /// Gives a client the user as which another node has logged it in. If this node has not heard of
-  /// that user yet, the client may do nothing until it has.
+  /// that user yet, the client may do nothing until it has. It never exceeds its `ceiling`.
   void Adopt(ClientState& client, std::string_view name) const;
 
   // What a client may do.
@@ -68,6 +68,7 @@ class Accounts {
 
  private:
   ServerControl& server_;
+  const Registry& registry_;
   const std::function<TimeMs()> steady_;
   AclUsers users_;
   AclUserPtr default_;

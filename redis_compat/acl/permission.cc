@@ -15,6 +15,13 @@ uint8_t UseOfFlags(std::string_view flags) {
   return (HasWord(flags, "access") ? kReadsKey : 0) | (writes ? kWritesKey : 0);
 }
 
+/// Whether a selector of `user` `allows` something, and one of its ceiling does.
+template <typename Allows>
+bool AnySelector(const AclUser& user, const Allows& allows) {
+  return std::ranges::any_of(user.selectors, allows) &&
+         (user.ceiling == nullptr || AnySelector(*user.ceiling, allows));
+}
+
 }  // namespace
 
 const Permissions::Facts& Permissions::FactsOf(const Command& command) {
@@ -83,7 +90,8 @@ std::optional<Denial> Permissions::Check(const AclUser& user, const Command& com
   Denial nearest;
   for (const Selector& selector : user.selectors) {
     const std::optional<Denial> denial = Check(selector, command, args);
-    if (!denial) return std::nullopt;
+    if (!denial)
+      return user.ceiling == nullptr ? std::nullopt : Check(*user.ceiling, command, args);
     if (std::tie(denial->reason, denial->word) > std::tie(nearest.reason, nearest.word))
       nearest = *denial;
   }
@@ -91,9 +99,23 @@ std::optional<Denial> Permissions::Check(const AclUser& user, const Command& com
 }
 
 bool MayUseNamespace(const AclUser& user, const Command& command, std::string_view ns) {
-  return std::any_of(user.selectors.begin(), user.selectors.end(), [&](const Selector& selector) {
+  return AnySelector(user, [&](const Selector& selector) {
     return selector.AllowsCommand(command, {}) && selector.AllowsNamespace(ns);
   });
+}
+
+bool MayListKey(const AclUser& user, const Command& command, Args args, std::string_view key) {
+  return AnySelector(user, [&](const Selector& selector) {
+    return selector.AllowsCommand(command, args.size() > 1 ? args[1] : std::string_view()) &&
+           selector.AllowsKey(key, 0);
+  });
+}
+
+bool MayWatchNamespace(const AclUser& user, std::string_view ns) {
+  const auto allows = [ns](const Selector& selector) { return selector.AllowsNamespace(ns); };
+  return (std::ranges::none_of(user.selectors, &Selector::AllowsAnyNamespace) ||
+          std::ranges::any_of(user.selectors, allows)) &&
+         (user.ceiling == nullptr || MayWatchNamespace(*user.ceiling, ns));
 }
 
 }  // namespace cloakroom

@@ -57,5 +57,11 @@ class Permissions {
 /// Whether `user` may run `command` on the sessions of `ns`.
 [[nodiscard]] bool MayUseNamespace(const AclUser& user, const Command& command,
                                    std::string_view ns);
+/// Whether `command`, which lists keys, may show `key` to `user`.
+[[nodiscard]] bool MayListKey(const AclUser& user, const Command& command, Args args,
+                              std::string_view key);
+/// Whether INFO shows `user` the figures of `ns`. A user without any namespace is one for
+/// monitoring, and sees all.
+[[nodiscard]] bool MayWatchNamespace(const AclUser& user, std::string_view ns);
 
 }  // namespace cloakroom

@@ -102,7 +102,16 @@ std::vector<std::string_view> AclUser::Flags() const {
 std::string AclUser::Rules() const {
   std::string rules = fmt::format("{}", fmt::join(Flags(), " "));
   for (const std::string& hash : passwords.hashes) rules += " #" + hash;
-  rules += " " + selectors.front().Rules();
+  return rules + " " + RightsRules();
+}
+
+std::string AclUser::AsCeiling() const {
+  const std::string rules = RightsRules();
+  return rules.size() <= kCeilingBytesMax ? rules : "#" + PasswordHash(rules);
+}
+
+std::string AclUser::RightsRules() const {
+  std::string rules = selectors.front().Rules();
   for (const Selector& selector : std::span(selectors).subspan(1))
     rules += " (" + selector.Rules() + ")";
   return rules;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,6 +22,8 @@ struct AclUser {
   /// checked.
   std::string_view payload_flag;
   std::vector<Selector> selectors = std::vector<Selector>(1);  // the first is the user's own
+  /// Further rights, which must allow a command too. nullptr: none. See ClientState::ceiling.
+  std::shared_ptr<const AclUser> ceiling;
 
   /// The default user of a server without rules. It may do everything.
   ///   password  option requirepass; empty: none is needed
@@ -34,6 +37,12 @@ struct AclUser {
   [[nodiscard]] std::vector<std::string_view> Flags() const;
   /// Rules that make this user of a new one, with blanks between them.
   [[nodiscard]] std::string Rules() const;
+  /// Those of the rules that are about rights.
+  [[nodiscard]] std::string RightsRules() const;
+  /// RightsRules in at most kCeilingBytesMax. If they are longer, a rule that gives no right and
+  /// is the same for the same rights.
+  [[nodiscard]] std::string AsCeiling() const;
+  static constexpr size_t kCeilingBytesMax = 2500;
 };
 
 /// What rules are read with.

@@ -53,11 +53,17 @@ struct ClientState {
   bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
   bool takes_dump = false;        // it has sent SYNC
   ReplyMode reply_mode = ReplyMode::kOn;
+  size_t output_bytes_max = SIZE_MAX;  // see Reply: the next reply stops beyond this size
+  bool reply_is_cut = false;           // one has, so the client must be disconnected
 
   // In a cluster
   bool is_forwarded = false;   // connected to another node, which forwards its requests
   bool cluster_aware = false;  // has connected to cluster-client-port, and is redirected by MOVED
-  bool reads_here = false;     // READONLY: this node answers reads, even if it is not the primary
+  bool has_tls = false;        // decides which ports it is told
+  // Of a forwarded client: its rights at the node that forwards it, where the user may be another
+  // than here. See AclUser::AsCeiling. Empty: it may do everything there.
+  std::string ceiling;
+  bool reads_here = false;  // READONLY: this node answers reads, even if it is not the primary
   // Whether the primary will execute what the client queues. The role and the state of this node do
   // not matter then.
   bool queues_for_primary = false;

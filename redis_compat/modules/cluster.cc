@@ -2,7 +2,12 @@
 
 #include "redis_compat/modules/cluster.h"
 
+#include <algorithm>
+#include <vector>
+
+#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
+#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
@@ -24,19 +29,47 @@ Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(ctx.keys.SlotSize(ctx.db(), static_cast<uint32_t>(slot)));
 }
 
+constexpr std::string_view kListAll[][2] = {{"keys", "*"}, {"scan", "0"}};
+
+/// The commands that list keys and that the client may run. Empty: it may do everything.
+///   errors  kVerbatim  NOPERM, if there is none
+Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx) {
+  std::vector<const Command*> allowed;
+  const ClientState& client = ctx.client;
+  if (client.rights == nullptr) return allowed;
+  Accounts& accounts = ctx.server.accounts();
+  for (const auto& words : kListAll) {
+    const Command* const command = ctx.dispatcher.registry().ResolveOriginal(Args(words));
+    if (command != nullptr && !accounts.Check(*client.rights, *command, Args(words)))
+      allowed.push_back(command);
+  }
+  if (!allowed.empty()) return allowed;
+  accounts.LogDenial(client, DenialReason::kCommand, "scan", client.user,
+                     client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return Fail(Code::kVerbatim,
+              "NOPERM this user has no permissions to list keys, which needs the right to run the "
+              "'scan' or 'keys' command");
+}
+
 /// CLUSTER GETKEYSINSLOT slot count -> up to `count` of these keys.
 Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t slot, args.Integer(2));
   TRY(const int64_t count, args.Integer(3));
   if (slot < 0 || slot >= int64_t{kSlotCount} || count < 0)
     return Fail(Code::kOutOfRange, "Invalid slot or number of keys");
+  TRY(const std::vector<const Command*> listing, ListingCommandsOf(ctx));
+  const auto is_listed = [&](std::string_view key) {
+    return listing.empty() || std::ranges::any_of(listing, [&](const Command* command) {
+             return MayListKey(*ctx.client.rights, *command, Args(kListAll[0]), key);
+           });
+  };
   const size_t place = reply.DeferArray();
   int64_t found = 0;
   uint64_t cursor = 0;
   do {
     cursor = ctx.keys.ScanSlot(ctx.db(), static_cast<uint32_t>(slot), cursor, ctx.now,
                                [&](const Entry& entry) {
-                                 if (found == count) return;
+                                 if (found == count || !is_listed(entry.key())) return;
                                  static_cast<void>(reply.Bulk(entry.key()));
                                  ++found;
                                });

@@ -43,11 +43,14 @@ Result<void> Select(CommandContext& ctx, Args args, Reply& reply) {
 
 Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::string_view password) {
   Accounts& accounts = ctx.server.accounts();
-  // Only the node that forwards a client sends this on its channel. It has checked the password.
-  if (ctx.client.is_forwarded)
+  // Only the node that forwards a client sends this on its channel. It has checked the password,
+  // and sends the client's rights in its place.
+  if (ctx.client.is_forwarded) {
+    ctx.client.ceiling = password;
     accounts.Adopt(ctx.client, user);
-  else if (!accounts.LogIn(ctx.client, user, password))
+  } else if (!accounts.LogIn(ctx.client, user, password)) {
     return Fail(Code::kWrongPass, "");
+  }
   return {};
 }
 

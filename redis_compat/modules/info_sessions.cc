@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/modules/info.h"
 #include "store/sessions/session_space.h"
@@ -69,6 +70,7 @@ void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   if (space.NamespaceCount() > listed.size())
     info.Field("namespaces_left_out", space.NamespaceCount() - listed.size());
   for (const auto& [ns, counts] : listed) {
+    if (ctx.client.rights != nullptr && !MayWatchNamespace(*ctx.client.rights, ns->name)) continue;
     const SessionCounters& counters = ns->counters;
     std::string figures =
         fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,

@@ -6,6 +6,8 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/database_index.h"
 #include "redis_compat/modules/key_words.h"
+#include "redis_compat/modules/listed_keys.h"
+#include "redis_compat/modules/long_command.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"
 
@@ -136,9 +138,24 @@ Result<void> Move(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 /// RANDOMKEY -> a key, or nil if there is none.
-Result<void> RandomKey(CommandContext& ctx, Args, Reply& reply) {
-  const Entry* entry = ctx.keys.Pick(ctx.db(), ctx.now, ctx.random);
-  return entry == nullptr ? reply.Null() : reply.Bulk(entry->key());
+Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
+  constexpr int kDrawsMax = 100;
+  for (int draws = 0; draws < kDrawsMax; ++draws) {
+    const Entry* const entry = ctx.keys.Pick(ctx.db(), ctx.now, ctx.random);
+    if (entry == nullptr) return reply.Null();
+    if (IsListed(ctx, args, entry->key())) return reply.Bulk(entry->key());
+  }
+  // The user may see few keys, or none.
+  if (AwaitsLongLease(ctx, ctx.keys.Size(ctx.db()))) return {};
+  const Entry* chosen = nullptr;
+  uint64_t listed = 0;
+  uint64_t cursor = 0;
+  do {
+    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, [&](const Entry& entry) {
+      if (IsListed(ctx, args, entry.key()) && ctx.random.Below(++listed) == 0) chosen = &entry;
+    });
+  } while (cursor != 0);
+  return chosen == nullptr ? reply.Null() : reply.Bulk(chosen->key());
 }
 
 constexpr KeyRange kAllKeys{1, -1, 1};

@@ -4,6 +4,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/listed_keys.h"
 #include "redis_compat/modules/long_command.h"
 #include "redis_compat/modules/scan_options.h"
 #include "store/types/key.h"
@@ -22,6 +23,7 @@ Result<void> Keys(CommandContext& ctx, Args args, Reply& reply) {
   do {
     cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, [&](const Entry& entry) {
       if (!all && !GlobMatch(pattern, entry.key(), false)) return;
+      if (!IsListed(ctx, args, entry.key())) return;
       static_cast<void>(reply.Bulk(entry.key()));
       ++count;
     });
@@ -54,7 +56,7 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   if (cursor >= kScanCursorEnd) buckets_left = cursor = 0;
   const auto show = [&](const Entry& entry) {
     ++seen;
-    if (!Shows(options, entry)) return;
+    if (!Shows(options, entry) || !IsListed(ctx, args, entry.key())) return;
     static_cast<void>(keys.Bulk(entry.key()));
     ++shown;
   };

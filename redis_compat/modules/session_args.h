@@ -85,6 +85,8 @@ struct SessionOptions {
 /// after it, the error tells how many words came.
 [[nodiscard]] Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t taken);
 
+/// Whether the client may use the command on sessions of `ns`. If not, that is logged.
+[[nodiscard]] bool CheckMayUse(const CommandContext& ctx, std::string_view ns);
 /// Makes `token` unknown if its session is in a namespace that the client may not use.
 ///   precondition  the client has `rights`
 void ConfineToken(const CommandContext& ctx, ShownToken& token);

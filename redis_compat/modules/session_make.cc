@@ -140,8 +140,9 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.grace_ms = options.get(kOptGrace, options.grace_ms);
   request.cap = options.get(kOptMax, options.cap);
   request.login_key = ctx.dispatcher.login_key();
-  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
   OtherShards others(ctx, options);
+  others.FindEarlierLogin(args[1]);
+  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
   if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
     if (ctx.waits) return {};
     if (!*far) return tl::unexpected(far->error());

@@ -1,21 +1,34 @@
 // What a client with limited rights may do with tokens and quotas.
 
+#include <utility>
+
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/dispatcher.h"
 #include "redis_compat/modules/session_args.h"
 
 namespace cloakroom {
 
+bool CheckMayUse(const CommandContext& ctx, std::string_view ns) {
+  const ClientState& client = ctx.client;
+  if (client.rights == nullptr || MayUseNamespace(*client.rights, ctx.command, ns)) return true;
+  ctx.server.accounts().LogDenial(client, DenialReason::kNamespace, ns, client.user,
+                                  client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return false;
+}
+
 void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
-  if (found.entry == nullptr) return;
-  const std::string_view ns = space.NamespaceOf(found.view).name;
-  if (MayUseNamespace(*ctx.client.rights, ctx.command, ns)) return;
-  ctx.server.accounts().LogDenial(ctx.client, DenialReason::kNamespace, ns, ctx.client.user,
-                                  ctx.client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
-  // Any other name than the session's own hides it.
-  token.ns = ns == kDefaultNamespace ? "another" : kDefaultNamespace;
+  if (found.entry != nullptr && !CheckMayUse(ctx, space.NamespaceOf(found.view).name))
+    token.ns = kNoNamespace;
+  // Only the shard of the session knows its namespace. It is told for which ones the use counts.
+  const AclUser& rights = *ctx.client.rights;
+  if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
+  const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
+  if (ctx.client.awaited_job != 0 || ctx.dispatcher.shard().following()) return;
+  for (const auto& [ns, counts] : space.CountByName(ctx.now, SIZE_MAX))
+    if ((only_ns.empty() || only_ns == ns->name) && MayUseNamespace(rights, ctx.command, ns->name))
+      space.NoteReuseElsewhere(*found.elsewhere, ns->name);
 }
 
 Result<void> CheckMayChangeQuota(const CommandContext& ctx) {

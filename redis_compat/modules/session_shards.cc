@@ -110,6 +110,15 @@ void OtherShards::AddEvicted(MintedSession& minted) {
   minted.evicted.insert(minted.evicted.begin(), evicted.begin(), evicted.end());
 }
 
+void OtherShards::FindEarlierLogin(std::string_view token) {
+  FarLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
+  uint64_t& job = ctx_.client.awaited_job;
+  if (logins == nullptr || !options_.has(kOptUser) || ctx_.client.in_exec || job != 0) return;
+  job = logins->Find(token, options_.user, [this](std::string_view ns) {
+    return (options_.ns.empty() || options_.ns == ns) && CheckMayUse(ctx_, ns);
+  });
+}
+
 std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
                                                            const RotateRequest& request) {
   FarLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
@@ -123,11 +132,9 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
       ctx_.waits = true;
       return MintedSession();
     }
-    job = logins->Find(token.text, *request.user);
-  }
-  if (job == 0) {
+    const FoundSession found = FindSession(sessions, token.key, ctx_.now, token.ns);
+    if (found.entry == nullptr) return std::nullopt;
     // PUT has made the session here, and it stays.
-    const SessionSpace::Found found = sessions.Find(token.key, ctx_.now);
     if (IsLive(found) && !found.view.anonymous()) return std::nullopt;
     if (logins->winds_down()) {
       ctx_.waits = true;
@@ -142,7 +149,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     if (!agree) return tl::unexpected(agree.error());
     if (!*agree) return MintedSession();
     job = logins->Start({.token = std::string(token.text),
-                         .ns = std::string(token.ns),
+                         .ns = sessions.NamespaceOf(found.view).name,
                          .user = std::string(*request.user),
                          .auth_at = request.auth_at,
                          .cap = request.cap,

@@ -37,6 +37,8 @@ class OtherShards {
   /// Adds the sessions that were evicted with the help of other shards.
   void AddEvicted(MintedSession& minted);
 
+  /// Has the client get the outcome of the login that it repeats with `token`, if there was one.
+  void FindEarlierLogin(std::string_view token);
   /// Logs a visitor in whose user belongs to another shard, if that is so. The client waits for it.
   ///   returns  no value: RotateSession can do it here, or must refuse it
   [[nodiscard]] std::optional<Result<MintedSession>> LogInFar(const ShownToken& token,

@@ -40,6 +40,7 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
   AppendVarint(out, greeting.shard);
   out.append(LastWrite::kBytes, '\0');
   greeting.last_write.StoreAt(out.data() + out.size() - LastWrite::kBytes);
+  AppendSized(out, greeting.ceiling);
   return out;
 }
 
@@ -64,6 +65,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
     if (shard >= kNoShard || !last_write) return std::nullopt;
     greeting.shard = static_cast<ShardId>(shard);
     greeting.last_write = *last_write;
+    greeting.ceiling = reader.Sized();
   }
   const bool valid = reader.ok() && reader.left() == 0 && db <= INT32_MAX &&
                      !greeting.user.empty() && (greeting.protocol == 2 || greeting.protocol == 3);

@@ -41,6 +41,7 @@ struct LastWrite {
 ///     sized   name
 ///     varint  in version 2: the shard, whose primary alone takes the channel
 ///             in version 2: a LastWrite
+///     sized   in version 2: see ClientState::ceiling
 ///
 /// A sized text is preceded by its length as a varint.
 struct ClientGreeting {
@@ -57,6 +58,7 @@ struct ClientGreeting {
   std::string user = "default";
   ShardId shard = kNoShard;  // kNoShard: the greeting is of version 1
   LastWrite last_write{};
+  std::string ceiling{};
 
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };

@@ -98,6 +98,7 @@ ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& gr
   ClientState& client = Add(std::move(stream)).client;
   ++forwarded_;
   client.is_forwarded = true;
+  client.ceiling = greeting.ceiling;
   accounts_.Adopt(client, greeting.user);
   client.address = greeting.address;
   client.name = greeting.name;

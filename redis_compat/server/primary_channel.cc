@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/user.h"
 #include "redis_compat/migrate/command_text.h"
 #include "redis_compat/server/client_route.h"
 #include "redis_compat/server/forwarding.h"
@@ -23,17 +24,25 @@ constexpr std::string_view kNoPrimaryReply =
 // A stream that lasted for less has not ended the wait for a primary.
 constexpr int64_t kSteadyUs = 1'000'000;
 
+std::string CeilingOf(const ClientState& client) {
+  return client.rights == nullptr ? "" : client.rights->AsCeiling();
+}
+
 }  // namespace
 
+bool PrimaryChannel::differs() const {
+  return differs_ || told_rights_ != connection_.client.rights;
+}
+
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
-  if (differs_) [[unlikely]]
+  if (differs()) [[unlikely]]
     TellChanges();
   requests_.Writer(forwarding_.turn().pool()).append(bytes);
   Add(request);
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
-  if (differs_) TellChanges();
+  if (differs()) TellChanges();
   const std::vector<std::vector<std::string>>& queued = connection_.client.queued;
   std::string& out = requests_.Writer(forwarding_.turn().pool());
   out.append("MULTI\r\n");
@@ -84,9 +93,9 @@ void PrimaryChannel::TellChanges() {
   const ClientState& client = connection_.client;
   if (std::exchange(told_.protocol, client.protocol) != client.protocol)
     Tell({"HELLO", client.protocol == 3 ? "3" : "2"});
-  if (told_.user != client.user) {
+  if (std::exchange(told_rights_, client.rights) != client.rights || told_.user != client.user) {
     told_.user = client.user;
-    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.user, ""});
+    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.user, CeilingOf(client)});
   }
   if (std::exchange(told_.db, client.db) != client.db) {
     const fmt::format_int digits(client.db);
@@ -115,7 +124,9 @@ bool PrimaryChannel::Open() {
            .address = client.address,
            .name = long_name ? std::string() : client.name,
            .user = client.user,
-           .last_write = last_write_};
+           .last_write = last_write_,
+           .ceiling = CeilingOf(client)};
+  told_rights_ = client.rights;
   stream_ = forwarding_.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -104,6 +105,7 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] bool Open();
   void Write();
   void Wait();
+  [[nodiscard]] bool differs() const;
   void TellChanges();
   void Tell(std::initializer_list<std::string_view> words);
   void Add(ForwardedRequests::Request request);
@@ -129,8 +131,9 @@ class PrimaryChannel final : public StreamEvents {
   std::string partial_;  // the beginning of a reply that the client gets as a whole
   std::string mark_;     // the beginning of a kWriteMark
   LastWrite last_write_;
-  uint32_t hidden_ = 0;    // replies to the first request that the client does not get
-  ClientGreeting told_;    // what the primary knows of the client
+  uint32_t hidden_ = 0;  // replies to the first request that the client does not get
+  ClientGreeting told_;  // what the primary knows of the client
+  std::shared_ptr<const AclUser> told_rights_;
   uint64_t changes_ = 0;   // Forwarding::changes() when the stream was opened
   int64_t opened_us_ = 0;  // when that was
   uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last

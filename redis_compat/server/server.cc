@@ -42,7 +42,7 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
               if (connection.route != nullptr) forwarding_->Leave(connection);
               clients_.Destroy(connection);
             }),
-      accounts_(*this, [this] { return shard_.steady(); }),
+      accounts_(*this, registry, [this] { return shard_.steady(); }),
       account_keeper_(accounts_, dispatcher_, config_, directory_, env.disk,
                       [this] {
                         if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());

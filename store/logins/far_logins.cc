@@ -90,11 +90,13 @@ std::string FarLogins::NameOf(std::string_view token, std::string_view user) {
   return name += user;
 }
 
-uint64_t FarLogins::Find(std::string_view token, std::string_view user) const {
+uint64_t FarLogins::Find(std::string_view token, std::string_view user,
+                         FunctionRef<bool(std::string_view ns)> may_use) const {
   for (const auto& [number, job] : jobs_)
-    if (!job.outcome && job.request.token == token && job.request.user == user) return number;
+    if (!job.outcome && job.request.token == token && job.request.user == user)
+      return may_use(job.request.ns) ? number : 0;
   const auto found = succeeded_.find(NameOf(token, user));
-  return found == succeeded_.end() ? 0 : found->second;
+  return found != succeeded_.end() && may_use(ended_.at(found->second).ns) ? found->second : 0;
 }
 
 std::optional<Result<MintedSession>> FarLogins::OutcomeOf(uint64_t number) const {
@@ -112,6 +114,7 @@ void FarLogins::PutAway() {
     if (!job.outcome) return true;  // nobody has asked for it
     Ended& ended = ended_[number];
     ended.name = NameOf(job.request.token, job.request.user);
+    ended.ns = job.request.ns;
     ended.outcome = std::move(job.outcome);
     ended.ended_us = now_us;
     if (*ended.outcome) succeeded_[ended.name] = number;
@@ -165,10 +168,11 @@ bool FarLogins::Step(uint64_t safe) {
   if (epoch_ == 0) return false;
   if (winding_) StepWinding();
   if (searches_) Search();
-  for (const SessionKey& key : std::as_const(shard_).keys().sessions().TakeReusedElsewhere()) {
+  for (const auto& reuse : std::as_const(shard_).keys().sessions().TakeReusedElsewhere()) {
     Job& job = jobs_[++last_];
     job.stage = Stage::kReports;
-    job.leaving.next = key;
+    job.leaving.next = reuse.session;
+    if (events_.all_know_namespaces()) job.request.ns = reuse.only_ns;
     job.began_us = clock_.MonotonicUs();
   }
   for (const std::string& answer : std::exchange(answers_, {})) Take(answer);
@@ -257,6 +261,7 @@ void FarLogins::Send(uint64_t number, Job& job) {
   message.next = job.leaving.next;
   message.verb =
       job.stage == Stage::kReports ? LoginMessage::Verb::kReuse : LoginMessage::Verb::kRefuse;
+  if (job.stage == Stage::kReports) message.only_ns = job.request.ns;
   if (job.stage == Stage::kArrives) {
     SessionSpace::Placed described;
     // It may have ended here since the other shard was asked to make it.

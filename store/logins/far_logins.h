@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/function_ref.h"
 #include "store/base/slot_set.h"
 #include "store/env/clock.h"
 #include "store/env/random.h"
@@ -27,7 +28,7 @@ class FarLogins {
  public:
   struct Request {
     std::string token;
-    std::string ns{};  // see ShownToken
+    std::string ns{};  // that of the session
     std::string user;
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
@@ -45,6 +46,8 @@ class FarLogins {
     std::function<void()> settled;
     /// WindDown would return true.
     std::function<void()> wound_down;
+    /// Whether all nodes know LoginMessage::only_ns.
+    std::function<bool()> all_know_namespaces;
   };
 
   FarLogins(Clock& clock, Random& random, Shard& shard, Events events)
@@ -71,8 +74,10 @@ class FarLogins {
   /// Begins a job, and returns its number, which is never 0.
   [[nodiscard]] uint64_t Start(Request request);
   /// The job that has logged in, or does so, the visitor with this token as this user. 0: there was
-  /// none in the last minute. A client that repeats its command gets the same answer.
-  [[nodiscard]] uint64_t Find(std::string_view token, std::string_view user) const;
+  /// none in the last minute. A client that repeats its command gets the same answer, if it
+  /// `may_use` the session's namespace.
+  [[nodiscard]] uint64_t Find(std::string_view token, std::string_view user,
+                              FunctionRef<bool(std::string_view ns)> may_use) const;
   /// The new session, with the times of this shard. No value: the job is under way.
   ///   errors  those of RotateSession
   [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number) const;
@@ -120,6 +125,7 @@ class FarLogins {
   /// A job that is over, for a client that asks late, or repeats its command.
   struct Ended {
     std::string name;  // see NameOf
+    std::string ns;
     std::optional<Result<MintedSession>> outcome;
     int64_t ended_us = 0;
   };

@@ -58,7 +58,7 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
   if (message.verb == LoginMessage::Verb::kRefuse) {
     RefuseArrival(sessions, message.next, shard_.now(), batch_);
   } else if (message.verb == LoginMessage::Verb::kReuse) {
-    const SessionSpace::Found found = sessions.Find(message.next, shard_.now());
+    const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
     if (found.entry == nullptr) return answer;
     const Namespace& ns = sessions.NamespaceOf(found.view);
     sessions.CountReuse(ns);

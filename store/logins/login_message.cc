@@ -33,6 +33,7 @@ std::string Encode(const LoginMessage& message) {
   AppendVarint(out, message.epoch);
   AppendVarint(out, message.number);
   out += message.next.view();
+  if (!message.only_ns.empty()) AppendSized(out, message.only_ns);
   if (message.verb != LoginMessage::Verb::kArrive) return out;
   AppendSized(out, message.user);
   AppendVarint(out, static_cast<uint64_t>(message.now));
@@ -82,6 +83,7 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   message.from = static_cast<ShardId>(from);
   message.next = SessionKey::FromBytes(next);
   if (message.next.slot() >= kSlotCount) in.Fail();
+  if (message.verb == LoginMessage::Verb::kReuse && in.left() > 0) message.only_ns = in.Sized();
   if (message.verb == LoginMessage::Verb::kArrive) {
     message.user = in.Sized();
     message.now = ReadTime(in);

@@ -29,6 +29,8 @@ struct LoginMessage {
   uint64_t number = 0;  // that of the sender's job
   SessionKey next;      // the session's token
 
+  std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
+
   // kArrive.
   std::string_view user{};
   TimeMs now = 0;                // the sender's store time, to which the times in `op` belong

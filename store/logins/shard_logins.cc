@@ -20,7 +20,13 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
             .serves = [this](uint32_t slot) { return Serves(slot); },
             .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
             .settled = settled,
-            .wound_down = [this] { member_.Consider(); }}),
+            .wound_down = [this] { member_.Consider(); },
+            .all_know_namespaces =
+                [this] {
+                  return std::ranges::all_of(
+                      member_.topology()->nodes,
+                      [](const TopologyNode& node) { return node.build >= 4; });
+                }}),
       arrivals_(
           shard,
           [this](NodeId to, std::string_view payload) {

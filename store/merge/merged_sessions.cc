@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "store/types/far_login.h"
+#include "store/types/logout_quota.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
@@ -49,8 +50,11 @@ PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
 /// Whether a later source than that of a live session knows that it has ended.
 bool HasEndedSince(const SessionSpace& sessions, const SessionView& session, TimeMs as_of,
                    const PastLogins& logins, TimeMs now) {
-  if (!session.anonymous())
-    return sessions.RevokedAt(sessions.NamespaceOf(session), session.user, now) > as_of;
+  if (!session.anonymous()) {
+    const Namespace& ns = sessions.NamespaceOf(session);
+    return sessions.RevokedAt(ns, session.user, now) > as_of ||
+           sessions.RevokedAt(ns, SharedRevocationName(session.user), now) > as_of;
+  }
   const auto login = logins.at.find(session.handle());
   return login != logins.at.end() && login->second >= as_of;
 }

@@ -33,7 +33,8 @@ using WordSpan = std::span<const std::string_view>;
 /// Why a session ended. The numbers are logged: never reuse one.
 enum class SessionEnd : uint8_t { kDestroyed = 0, kEvicted = 1, kRevoked = 2, kExpired = 3 };
 
-/// Creates the session `key`. If it is live, replaces the parts that the op has.
+/// Creates the session `key`. If it is live, replaces the parts that the op has. A new user or a
+/// later `auth_at` is a login, which ends the grace of the session's earlier tokens.
 ///   ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle | abs |
 ///   version | flags u8 | meta: count, then name and value, both sized | fields: as meta
 struct SessionPutOp {

@@ -18,6 +18,7 @@ cloakroom_library(sessions
     session_users.cc
     session_value.cc
     spent_token.cc
+    tombstone_count.cc
     user_index.cc
     user_refs.cc
     visitor_order.cc

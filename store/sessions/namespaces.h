@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -19,8 +20,13 @@
 #include "store/sessions/session_counts.h"
 #include "store/sessions/session_shape.h"
 #include "store/sessions/session_value.h"
+#include "store/sessions/tombstone_count.h"
 
 namespace cloakroom {
+
+/// A name that no namespace has, because it is too long. A token that is confined to it is unknown.
+inline constexpr std::array<char, 256> kNoNamespaceBytes{};
+inline constexpr std::string_view kNoNamespace(kNoNamespaceBytes.data(), kNoNamespaceBytes.size());
 
 /// What happened to sessions since the process started. Counters are not state: they are never
 /// logged, and are not in digests.
@@ -61,6 +67,12 @@ struct QuotaNotes {
   // How many more evicted visitors leave a tombstone until `tombstones_until`.
   uint64_t tombstones_left = 0;
   TimeMs tombstones_until = 0;
+  // The tombstones that this process has made while the namespace had a quota.
+  TombstoneCount of_visitors;
+  TombstoneCount of_users;
+  [[nodiscard]] TombstoneCount& TombstonesOf(bool anonymous) {
+    return anonymous ? of_visitors : of_users;
+  }
 };
 
 /// One application: its policy, its field names and the counts of its sessions. The shapes of its

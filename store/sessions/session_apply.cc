@@ -196,6 +196,17 @@ bool SessionSpace::Impl::Withdraw(const SessionKey& key, const Entry& entry,
   return bytes != 0;
 }
 
+void SessionSpace::Impl::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
+  sessions->WillChange(key.ref());  // its spent tokens change with it
+  for (size_t i = 0; i < session.spent_count(); ++i) {
+    Entry* const entry = sessions->Find(session.spent_key(i).ref());
+    CHECK(entry != nullptr);
+    SpentToken spent = SpentToken::Read(*entry);
+    spent.grace_until = std::min(spent.grace_until, now);
+    spent.Write(*entry);
+  }
+}
+
 void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op) {
   Namespace& ns = namespaces.Make(op.ns);
   Entry* entry = ClearPlace(op.key, header.time_ms);
@@ -204,6 +215,7 @@ void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op)
   if (entry != nullptr) {
     old = View(*entry);
     CHECK(old.ns == ns.id);
+    if (old.user != op.user || op.auth_at > old.auth_at) EndGraces(op.key, old, header.time_ms);
     draft.Load(old, *ns.names);
   } else {
     draft.head.ns = ns.id;
@@ -299,6 +311,9 @@ void SessionSpace::Impl::Rotate(const RecordHeader& header, const SessionRotateO
     const Entry* const entry = sessions->Find(oldest.ref());
     CHECK(entry != nullptr);
     ended_spent.emplace_back(oldest, SpentToken::Read(*entry).rotated_at + op.tombstone_ms);
+    if (namespaces.PolicyOf(&ns).quota.any())
+      ns.quota_notes.TombstonesOf(op.user.empty())
+          .Add(1, ended_spent.back().second, header.time_ms);
     draft.spent.erase(0, SessionKey::kBytes);
   }
   for (size_t at = 0; at < draft.spent.size(); at += SessionKey::kBytes) {

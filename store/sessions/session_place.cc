@@ -137,15 +137,14 @@ bool SessionSpace::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
   return true;
 }
 
-void SessionSpace::NoteReuseElsewhere(const SessionKey& session) const {
+void SessionSpace::NoteReuseElsewhere(const SessionKey& session, std::string_view only_ns) const {
   constexpr size_t kNotedMax = 1000;  // whoever shows more tokens is noticed by the first ones
-  if (impl_->reused_elsewhere.size() < kNotedMax) impl_->reused_elsewhere.insert(session);
+  if (impl_->reused_elsewhere.size() < kNotedMax && only_ns != kNoNamespace)
+    impl_->reused_elsewhere.insert({session, std::string(only_ns)});
 }
 
-std::vector<SessionKey> SessionSpace::TakeReusedElsewhere() const {
-  if (impl_->reused_elsewhere.empty()) return {};
-  const std::set<SessionKey> taken = std::exchange(impl_->reused_elsewhere, {});
-  return {taken.begin(), taken.end()};
+std::set<SessionSpace::Reuse> SessionSpace::TakeReusedElsewhere() const {
+  return std::exchange(impl_->reused_elsewhere, {});
 }
 
 // Ops

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -126,6 +127,9 @@ class SessionSpace {
   /// When all sessions of the user were last revoked. 0: never, or longer ago than is kept.
   [[nodiscard]] TimeMs RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const;
 
+  /// About how much memory these times take for all users of a namespace.
+  [[nodiscard]] uint64_t RevocationBytes(const Namespace& ns) const;
+
   /// See Keyspace::SetOwnSlots.
   void SetOwnSlots(const SlotSet* own, const SlotSet* held);
   /// Whether a slot belongs to this shard.
@@ -191,10 +195,17 @@ class SessionSpace {
   /// Counts the use of a spent token. Counters are no state, so that readers may change them.
   void CountReuse(const Namespace& ns) const { ++ns.counters.reuse; }
 
-  /// Notes the use of a spent token whose session is in another shard: see Found::elsewhere.
-  void NoteReuseElsewhere(const SessionKey& session) const;
-  /// The sessions that were noted, each once. Their shards are to be told.
-  [[nodiscard]] std::vector<SessionKey> TakeReusedElsewhere() const;
+  /// The use of a spent token whose session is in another shard: see Found::elsewhere.
+  struct Reuse {
+    SessionKey session;
+    std::string only_ns;  // it counts only if the session is of this namespace; empty: of any
+    friend bool operator<(const Reuse& a, const Reuse& b) {
+      return a.session == b.session ? a.only_ns < b.only_ns : a.session < b.session;
+    }
+  };
+  void NoteReuseElsewhere(const SessionKey& session, std::string_view only_ns) const;
+  /// The uses that were noted, each once. The shards of their sessions are to be told.
+  [[nodiscard]] std::set<Reuse> TakeReusedElsewhere() const;
 
   // For quotas; in session_quota.cc. The first call after the shard's slots have changed costs
   // O(namespaces + sessions that are on their way between shards).

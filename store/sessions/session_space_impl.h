@@ -97,6 +97,8 @@ struct SessionSpace::Impl {
   // Ops.
   void SetPolicy(const SessionPolicyOp& op, TimeMs time);
   void Put(const RecordHeader& header, const SessionPutOp& op);
+  /// Ends the grace of all earlier tokens of the session at `key`, as each login does.
+  void EndGraces(const SessionKey& key, const SessionView& session, TimeMs now);
   void Slide(const SessionSlideOp& op);
   void Merge(const SessionMergeOp& op);
   void Rotate(const RecordHeader& header, const SessionRotateOp& op);
@@ -197,10 +199,10 @@ struct SessionSpace::Impl {
     [[nodiscard]] bool captured() const { return sessions->captured() || users->captured(); }
   };
   std::deque<Flushed> flushed;
-  SessionCapture* capture = nullptr;      // of `sessions`, if there is one
-  const SlotSet* own_slots = nullptr;     // see Keyspace::SetOwnSlots
-  const SlotSet* held_slots = nullptr;    // see Keyspace::SetOwnSlots
-  std::set<SessionKey> reused_elsewhere;  // no state: see NoteReuseElsewhere
+  SessionCapture* capture = nullptr;    // of `sessions`, if there is one
+  const SlotSet* own_slots = nullptr;   // see Keyspace::SetOwnSlots
+  const SlotSet* held_slots = nullptr;  // see Keyspace::SetOwnSlots
+  std::set<Reuse> reused_elsewhere;     // no state: see NoteReuseElsewhere
   EventObserver* observer = nullptr;
   ChangeObserver* changes = nullptr;
 

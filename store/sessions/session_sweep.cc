@@ -44,6 +44,9 @@ void SessionSpace::Impl::FreeSession(const KeyRef& key, Entry* entry, const Sess
   }
   for (size_t i = 0; i < session.spent_count(); ++i)
     ended_spent.emplace_back(session.spent_key(i), ending.tombstone_until);
+  if (namespaces.PolicyOf(&ns).quota.any()) [[unlikely]]
+    ns.quota_notes.TombstonesOf(session.anonymous())
+        .Add(1 + session.spent_count(), ending.tombstone_until, now);
   ReleaseShape(session, namespaces.shapes(), *ns.names);
 
   if (ending.tombstone_until <= now) return sessions->Erase(session_key.ref(), entry);

@@ -138,6 +138,10 @@ std::optional<SessionKey> SessionSpace::FindHandle(const Namespace& ns, std::str
   return key;
 }
 
+uint64_t SessionSpace::RevocationBytes(const Namespace& ns) const {
+  return impl_->users->MarkBytes(ns.id);
+}
+
 TimeMs SessionSpace::RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const {
   const UserIndex::User found = impl_->users->Find(ns.id, user);
   return found.marked_at != 0 && now < found.mark_until ? found.marked_at : 0;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint8_t kOrderedFlag = 1;
 constexpr uint8_t kMarkedFlag = 2;
+constexpr size_t kMarkBytes = 48;  // of an entry with its place and its timer, besides its key
 constexpr size_t kPointerBytes = sizeof(void*);
 
 /// The value of an entry, taken apart.
@@ -68,6 +69,14 @@ KeyRef UserIndex::Ref(uint32_t ns, std::string_view user) const {
 }
 
 void UserIndex::Write(const KeyRef& key, Entry* entry, TimeMs marked_at, ManySessions* many) {
+  const bool was_marked = entry != nullptr && ReadValue(*entry).marked_at != 0;
+  if (was_marked != (marked_at != 0)) {
+    uint64_t ns = 0;
+    CHECK(GetVarint(key.bytes.data(), key.bytes.data() + key.bytes.size(), &ns) != nullptr);
+    if (ns >= mark_bytes_.size()) mark_bytes_.resize(ns + 1);
+    const uint64_t bytes = kMarkBytes + key.bytes.size();
+    mark_bytes_[ns] = was_marked ? mark_bytes_[ns] - bytes : mark_bytes_[ns] + bytes;
+  }
   if (marked_at == 0 && many == nullptr) {
     if (entry != nullptr) table_.Erase(key, entry);
     return;
@@ -210,7 +219,7 @@ std::unique_ptr<ManySessions> UserIndex::Detach(uint32_t ns, std::string_view us
 bool UserIndex::Sweep(TimeMs now, size_t budget) {
   return table_.FireDue(now, budget, [this](const KeyRef& key, Entry* entry) {
     const Value value = ReadValue(*entry);
-    if (value.many == nullptr) return table_.Erase(key, entry);
+    if (value.many == nullptr) return Write(key, entry, 0, nullptr);
     key_.assign(key.bytes);  // Write may move the entry, and the key with it
     const KeyRef same = {key_, key.position};
     Write(same, entry, 0, value.many);

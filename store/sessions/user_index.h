@@ -93,6 +93,11 @@ class UserIndex {
   /// Stores a mark that another shard had, or forgets the one that is here if `time` is 0.
   void Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
+  /// About how much memory the marks of a namespace take.
+  [[nodiscard]] uint64_t MarkBytes(uint32_t ns) const {
+    return ns < mark_bytes_.size() ? mark_bytes_[ns] : 0;
+  }
+
   /// Forgets the marks that have ended by `now`. False: more are due.
   bool Sweep(TimeMs now, size_t budget);
   [[nodiscard]] TimeMs NextDue() const { return table_.NextDue(); }
@@ -139,6 +144,7 @@ class UserIndex {
   UserRefs refs_;
   SlabHeap ordered_;  // the nodes of all ManySessions, including detached ones
   size_t ordered_users_ = 0;
+  std::vector<uint64_t> mark_bytes_;  // by namespace
 };
 
 }  // namespace cloakroom

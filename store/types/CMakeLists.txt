@@ -7,7 +7,7 @@ cloakroom_library(types
     hash.cc
     hash_deadline.cc
     key.cc
-    policy.cc
+    logout_quota.cc policy.cc
     quota.cc
     session_create.cc
     session_rotate.cc

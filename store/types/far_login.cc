@@ -5,6 +5,7 @@
 
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
+#include "store/types/logout_quota.h"
 #include "store/types/policy.h"
 #include "store/types/quota.h"
 #include "store/types/session_rules.h"
@@ -51,6 +52,12 @@ Result<LeavingSession> BeginLeaving(const SessionSpace& space, const ShownToken&
   TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
   const SessionView& view = opened.found.view;
   if (!view.anonymous()) return Fail(Code::kUserMismatch, "the session belongs to another user");
+  if (const Namespace& ns = space.NamespaceOf(view); space.PolicyOf(&ns).quota.any()) {
+    // The old tokens stay here. If the login is refused, the new one stays in the other shard.
+    TRY_VOID(FitTombstones(space, ns, false, now, batch));
+    ns.quota_notes.of_users.Add(1 + view.spent_count(), now + std::max(view.idle_ms, kRefusedMs),
+                                now);
+  }
   const std::string_view user = request.user.value_or("");
   SessionRotateOp op;
   op.key = opened.found.key;

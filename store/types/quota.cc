@@ -6,6 +6,7 @@
 #include "store/sessions/session_draft.h"
 #include "store/sessions/spent_token.h"
 #include "store/types/far_login.h"
+#include "store/types/logout_quota.h"
 
 namespace cloakroom {
 namespace {
@@ -86,6 +87,8 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
                  FunctionRef<uint64_t()> bytes, TimeMs now, WriteBatch& batch) {
   const Namespace* const ns = change.ns;
   const SessionQuota& whole = space.PolicyOf(ns).quota;
+  if (ns != nullptr && (change.old == nullptr || change.old->view.user != user))
+    TRY_VOID(FitTombstones(space, *ns, user.empty(), now, batch));
   const uint64_t old_bytes = change.old == nullptr ? 0 : space.BytesOf(*change.old->entry);
   Amount need;
   if (whole.sessions != 0 && change.old == nullptr) need.sessions = 1;
@@ -148,6 +151,8 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       const SessionRotateOp& op, TimeMs now, WriteBatch& batch) {
+  if (change.old->view.spent_count() >= SpentToken::kMax)
+    TRY_VOID(FitTombstones(space, *change.ns, op.user.empty(), now, batch));
   const auto bytes = [&] {
     const SessionView& old = change.old->view;
     const size_t spent = std::min<size_t>(old.spent_count() + 1, SpentToken::kMax);

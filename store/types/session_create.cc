@@ -6,6 +6,7 @@
 #include "store/types/session.h"
 #include "store/types/session_rules.h"
 #include "store/types/token.h"
+#include "store/types/undelivered.h"
 
 namespace cloakroom {
 namespace {
@@ -65,6 +66,10 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   op.seen = now;
   TRY(op.auth_at,
       CheckAuthAt(space, &ns, request.user, request.auth_at, login ? now : old.auth_at, now));
+  // Whoever has planted the old token may know the new one, too.
+  if (found.old_token && (login || op.auth_at > old.auth_at))
+    return Fail(Code::kUserMismatch,
+                "this token was replaced: log in with the new one, or with SESSION.ROTATE");
   op.idle_ms = request.idle_ms.value_or(login ? policy.idle_ms : old.idle_ms);
   if (login) {
     op.abs_start = now;
@@ -148,6 +153,8 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
     // key, and a derived handle would confirm the guess.
     op.handle = MintHandle(random);
     op.by_put = true;
+  } else if (found.view.user != op.user || op.auth_at > found.view.auth_at) {
+    ForgetUndeliveredRotation(space, found, now, batch);
   }
   Add(batch, op);
   return PutSessionResult{true, op.version, DeadlineOfPut(op)};

@@ -5,6 +5,7 @@
 
 #include "store/sessions/session_draft.h"
 #include "store/types/far_login.h"
+#include "store/types/logout_quota.h"
 #include "store/types/policy.h"
 #include "store/types/session.h"
 #include "store/types/undelivered.h"
@@ -68,7 +69,7 @@ FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may
     return found;
   if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
     AddCut(space, found, now, batch);
-  if (found.elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere);
+  if (found.elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, only_ns);
   if (found.state != SessionSpace::TokenState::kSpent || HasUndeliveredToken(space, found, now) ||
       IsLeaving(space, found, now))
     return found;
@@ -88,7 +89,10 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
-    const TimeMs revoked = space.RevokedAt(*ns, user, now);
+    TimeMs revoked = space.RevokedAt(*ns, user, now);
+    // A shared revocation may be that of another user. So it refuses only new logins.
+    if (space.RevocationBytes(*ns) != 0 && (otherwise == now || given->at > otherwise))
+      revoked = std::max(revoked, space.RevokedAt(*ns, SharedRevocationName(user), now));
     if (revoked != 0 && given->earliest <= revoked)
       return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
                   revoked - given->earliest);

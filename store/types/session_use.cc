@@ -6,6 +6,7 @@
 #include "store/sessions/session_draft.h"
 #include "store/table/access_clock.h"
 #include "store/types/far_login.h"
+#include "store/types/logout_quota.h"
 #include "store/types/policy.h"
 #include "store/types/quota.h"
 #include "store/types/session.h"
@@ -184,7 +185,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
   size_t lived = 0;
   for (const ShownToken& token : tokens) {
     const FoundSession found = FindSession(space, token.key, now, token.ns);
-    if (found.elsewhere) space.NoteReuseElsewhere(*found.elsewhere);
+    if (found.elsewhere) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
     if (found.entry == nullptr) continue;
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
                       IsLeaving(space, found, now);
@@ -197,7 +198,11 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
       AddCut(space, found, now, batch);
       continue;
     }
-    AddEnd(space, ns, found.key, live ? SessionEnd::kDestroyed : SessionEnd::kRevoked, now, batch);
+    const SessionEnd reason = live ? SessionEnd::kDestroyed : SessionEnd::kRevoked;
+    if (found.view.anonymous() && SparesTombstone(space, ns, now))
+      Add(batch, SessionEndOp{found.key, reason, now});
+    else
+      AddEnd(space, ns, found.key, reason, now, batch);
     if (live) ++lived;
   }
   return lived;

@@ -29,4 +29,8 @@ void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token,
 [[nodiscard]] bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found,
                                        TimeMs now);
 
+/// Makes sure that no earlier token can obtain the present one of a session that gets a login.
+void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Found& found,
+                               TimeMs now, WriteBatch& batch);
+
 }  // namespace cloakroom

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "store/base/number.h"
+#include "store/types/logout_quota.h"
 #include "store/types/session_rules.h"
 #include "store/types/token.h"
 
@@ -77,6 +78,14 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   op.except = except.live.value_or(SessionKey{});
   op.until = now + policy.abs_ms;
   op.tombstone_until = now + policy.tombstone_ms;
+  if (found != nullptr && SharesRevocation(space, *found, user, now)) [[unlikely]] {
+    const std::string shared = SharedRevocationName(user);
+    SessionMarkUserOp of_slot = op;
+    of_slot.user = shared;
+    of_slot.has_except = false;
+    Add(batch, of_slot);
+    op.until = now;
+  }
   Add(batch, op);
   return ended;
 }

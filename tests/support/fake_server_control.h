@@ -195,7 +195,8 @@ class FakeServerControl final : public ServerControl {
 
   std::map<std::string, std::string, std::less<>> options;
   std::vector<std::pair<std::string, std::string>> facts;
-  Accounts users{*this, [] { return TimeMs{0}; }};
+  Registry no_commands;
+  Accounts users{*this, no_commands, [] { return TimeMs{0}; }};
   PubSub* pubsub = nullptr;  // needed to change users
   int failed_logins = 0;
   std::vector<ClientState*> clients;

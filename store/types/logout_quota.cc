@@ -1,0 +1,56 @@
+#include "store/types/logout_quota.h"
+
+#include <algorithm>
+
+#include "store/base/coding.h"
+#include "store/base/hash.h"
+#include "store/types/token.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kTombstoneBytes = 64;
+constexpr uint64_t kTombstonesForEachSession = 4;
+constexpr uint64_t kTombstonesLeast = 10'000;
+
+}  // namespace
+
+uint64_t TombstonesMax(const SessionSpace& space, const Namespace& ns) {
+  const SessionQuota part = space.PartOf(space.PolicyOf(&ns).quota);
+  uint64_t most = part.bytes == 0 ? UINT64_MAX : part.bytes / kTombstoneBytes;
+  if (part.sessions != 0) most = std::min(most, part.sessions * kTombstonesForEachSession);
+  return std::max(most, kTombstonesLeast);
+}
+
+Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns, bool anonymous,
+                           TimeMs now, WriteBatch& batch) {
+  const uint64_t count = ns.quota_notes.TombstonesOf(anonymous).At(now);
+  if (count < kTombstonesLeast || count < TombstonesMax(space, ns)) [[likely]]
+    return {};
+  ++ns.counters.refused;
+  batch.Clear();
+  return Fail(Code::kVerbatim,
+              "QUOTA tombstones {} of the namespace's {} are there, so it gets no new token until "
+              "some expire. Lower its tombstone time, or raise its quota",
+              TombstonesMax(space, ns), anonymous ? "visitors" : "users");
+}
+
+bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now) {
+  return space.PolicyOf(&ns).quota.any() &&
+         ns.quota_notes.of_visitors.At(now) >= TombstonesMax(space, ns) / 2;
+}
+
+bool SharesRevocation(const SessionSpace& space, const Namespace& ns, std::string_view user,
+                      TimeMs now) {
+  return space.PolicyOf(&ns).quota.any() &&
+         space.RevocationBytes(ns) / kTombstoneBytes >= TombstonesMax(space, ns) &&
+         space.RevokedAt(ns, user, now) == 0;
+}
+
+std::string SharedRevocationName(std::string_view user) {
+  SessionKey of_slot{};
+  StoreInt(of_slot.bytes.data(), SlotOf(user));
+  return NameInSlot(of_slot);
+}
+
+}  // namespace cloakroom
