@@ -167,7 +167,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   const size_t start = out.size();
   const uint32_t db = client.db;  // MONITOR shows SELECT in the old database
 
-  Reply reply(out, client.protocol);
+  Reply reply(out, client.protocol, client.output_bytes_max);
   CommandContext ctx(shard.keys(), batch, shard.now(), shard.ahead(), client, random, server, self,
                      command, lookups, prepared.first_key);
   if (prepared.has_token) ctx.first_token = &prepared.first_token;
@@ -182,6 +182,14 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   if (done && !FitsLog()) [[unlikely]]
     done = FitLog(ctx);
   reply.Flush();
+  const bool of_script = scripts != nullptr && scripts->Is(client);
+  if (done && !ctx.waits && reply.is_cut()) [[unlikely]] {
+    if (of_script)
+      done = Fail(Code::kOutOfRange, "the reply of '{}' is larger than script-memory-max",
+                  command.full_name);
+    else
+      client.reply_is_cut = true;
+  }
   if (ctx.waits) [[unlikely]] {
     CHECK(done && batch.empty() && !client.in_exec);
     key_events.pending().Clear();
@@ -201,9 +209,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     key_events.pending().KeepMisses(start);
     AppendError(out, done.error());
   } else if (!batch.empty()) {
-    if (scripts != nullptr && scripts->Is(client)) [[unlikely]]
-      scripts->BeforeCommit();
-    client.written = shard.Commit(batch);
+    client.written = of_script ? scripts->Commit(batch) : shard.Commit(batch);
     if (ctx.ack) [[unlikely]]
       asked = std::max(asked.value_or(*ctx.ack), *ctx.ack);
     else
@@ -366,6 +372,7 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
     awaited.clear();
+    client.reply_is_cut = false;
     out += pubsub.placed();
     if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
   }

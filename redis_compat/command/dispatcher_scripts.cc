@@ -28,7 +28,7 @@ bool Dispatcher::Impl::ScriptOnlyReads(Args args) const {
 /// Moves the reply of the command on the fiber to its client's output.
 void Dispatcher::Impl::TakeScriptReply(std::string& out) {
   const size_t start = out.size();
-  out += scripts->output();
+  scripts->MoveOutputTo(out);
   for (Awaited& each : awaited) {
     each.from += start;
     each.to += start;
@@ -58,6 +58,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   std::optional<Error> refusal = impl.Refusal(client, args, command);
   if (!refusal && (command->spec->flags & kAllowBusy) == 0) refusal = Error{Code::kBusy, ""};
   ++client.commands;
+  client.output_bytes_max = SIZE_MAX;  // the replies of these commands are short
   if (client.reply_mode == ReplyMode::kSkipNext) client.reply_mode = ReplyMode::kSkip;
   if (command != nullptr) client.last_command = command->full_name;
   if (refusal) {

@@ -78,6 +78,8 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
     const Args args(words);
     const Command* command = impl_->registry.Resolve(args);
     CHECK(command != nullptr);  // it was found when it was queued
+    if (client.reply_is_cut && (command->spec->flags & kReadonly) != 0) [[unlikely]]
+      continue;
     // An earlier command of the queue may have made this server a replica.
     std::optional<Error> refusal;
     if (!was_following && impl_->shard.following()) [[unlikely]]

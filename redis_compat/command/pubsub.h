@@ -73,6 +73,7 @@ class PubSub {
   void BeginCommand(const ClientState& client) { running_ = &client; }
   /// Whether there are kept messages for Place.
   [[nodiscard]] bool HasKept() const { return !kept_.empty() && !holds_; }
+  [[nodiscard]] size_t kept_bytes() const { return kept_.size(); }
   /// While `holds` is set, HasKept is false. A script sets this, because the commands that it calls
   /// have no place in the client's output.
   void set_holds(bool holds) { holds_ = holds; }

@@ -51,7 +51,8 @@ void Reply::Put(std::string_view bytes) {
   // Up to a few hundred bytes, another copy is cheaper than another append.
   if (bytes.size() > kTextBytes / 2) {
     Flush();
-    out_.append(bytes);
+    if (!is_cut())
+      out_.append(bytes.substr(0, std::min(bytes_max_ - out_.size(), bytes.size()) + 1));
     return;
   }
   Wrote(std::copy(bytes.begin(), bytes.end(), Room(bytes.size())));

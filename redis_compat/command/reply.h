@@ -16,9 +16,13 @@ namespace cloakroom {
 ///
 /// Small parts are collected in a buffer, which Flush appends to the output. Most replies are
 /// appended at once. Before Flush, nothing else may append to the output.
+///
+/// Nothing is appended to an output of more than `bytes_max`. The reply is then cut, and must not
+/// be sent.
 class Reply {
  public:
-  Reply(std::string& out, int protocol) : out_(out), protocol_(protocol) {}
+  Reply(std::string& out, int protocol, size_t bytes_max = SIZE_MAX)
+      : out_(out), bytes_max_(bytes_max), protocol_(protocol) {}
   ~Reply() { Flush(); }
   Reply(const Reply&) = delete;
   Reply& operator=(const Reply&) = delete;
@@ -71,9 +75,12 @@ class Reply {
   /// Appends the buffer to the output.
   void Flush() {
     if (used_ == 0) return;
-    out_.append(text_, used_);
+    if (!is_cut()) [[likely]]
+      out_.append(text_, used_);
     used_ = 0;
   }
+  [[nodiscard]] size_t bytes_max() const { return bytes_max_; }
+  [[nodiscard]] bool is_cut() const { return out_.size() > bytes_max_; }
   /// The output with the whole reply so far. The reference is valid until the next call of a
   /// writer.
   [[nodiscard]] std::string& out() {
@@ -100,6 +107,7 @@ class Reply {
   void Header(char type, int64_t n);
 
   std::string& out_;
+  const size_t bytes_max_;
   int protocol_;
   size_t used_ = 0;
   char text_[kTextBytes];

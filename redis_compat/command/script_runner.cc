@@ -61,7 +61,6 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
     words_.emplace_back(bytes_.data() + bytes_.size(), word.size());
     bytes_ += word;
   }
-  output_.clear();
   told_ = false;
   began_us_ = impl_.Begin();
   const int64_t patience_ms = impl_.server.BusyThresholdMs();
@@ -77,6 +76,11 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
                           Dispatcher::Prepared{}, runner.output_);
       },
       this);
+}
+
+void ScriptRunner::MoveOutputTo(std::string& out) {
+  out += output_;
+  ClearBuffer(output_, kKeptBytesMax);
 }
 
 int64_t ScriptRunner::NextPause(int64_t now_us) const {
@@ -144,6 +148,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   if (says.Has(Shebang::kAllowOom)) lacks_memory_ = false;
   reads_only_ = call.reads_only || says.Has(Shebang::kNoWrites);
   writes_ = record_open_ = killed_ = calls_ = calls_secret_command_ = failed_ = false;
+  built_bytes_ = 0;
   script_ = &call.script;
   keys_ = call.keys;
   slot_.reset();
@@ -210,9 +215,19 @@ bool ScriptRunner::MayHaveSecrets() {
   return *names_sessions_ || calls_secret_command_;
 }
 
-void ScriptRunner::BeforeCommit() {
-  if (in_exec_ || std::exchange(record_open_, true)) return;
-  impl_.shard.OpenRecord();
+uint64_t ScriptRunner::Commit(WriteBatch& batch) {
+  constexpr size_t kUnmeasuredBytes = 1024;
+  if (!in_exec_ && !std::exchange(record_open_, true)) impl_.shard.OpenRecord();
+  const size_t op_bytes = batch.bytes().size();
+  built_bytes_ += op_bytes;
+  if (batch.reach() <= op_bytes + kUnmeasuredBytes) [[likely]]
+    return impl_.shard.Commit(batch);
+  // A short op makes much data, as those of SETRANGE and COPY do.
+  const Keyspace& keys = std::as_const(impl_.shard).keys();
+  const size_t counted = keys.Use().used + op_bytes;
+  const uint64_t record = impl_.shard.Commit(batch);
+  built_bytes_ += std::max(keys.Use().used, counted) - counted;
+  return record;
 }
 
 // The commands of the script
@@ -261,8 +276,8 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   return std::nullopt;
 }
 
-void ScriptRunner::CallFromScript(std::span<const std::string_view> words, int protocol,
-                                  std::string& out) {
+size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, int protocol,
+                                    size_t room_bytes, std::string& out) {
   const Args args(words);
   const Command* const command = impl_.registry.Resolve(args);
   client_.protocol = protocol;
@@ -273,11 +288,14 @@ void ScriptRunner::CallFromScript(std::span<const std::string_view> words, int p
   if (const std::optional<Error> refusal = CallRefusal(args, command)) {
     if (command != nullptr) ++command->stats.rejected;
     AppendError(out, *refusal);
-    return impl_.CountError(out);
+    impl_.CountError(out);
+  } else {
+    Dispatcher::Prepared prepared;
+    prepared.first_key = FirstKey(*command->spec, args);
+    client_.output_bytes_max = room_bytes;
+    impl_.Call(client_, args, *command, prepared, out);
   }
-  Dispatcher::Prepared prepared;
-  prepared.first_key = FirstKey(*command->spec, args);
-  impl_.Call(client_, args, *command, prepared, out);
+  return built_bytes_ + monitored_.size() + impl_.pubsub.kept_bytes();
 }
 
 /// Most scripts call several commands with the same key. It is hashed once.

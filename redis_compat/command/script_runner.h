@@ -42,8 +42,8 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] bool busy() const { return fiber_.paused(); }
   /// Whether the command on the fiber has taken longer than busy-reply-threshold.
   [[nodiscard]] bool slow() const { return told_; }
-  /// The reply of the command on the fiber.
-  [[nodiscard]] std::string& output() { return output_; }
+  /// Appends the reply of the command on the fiber to `out`, and forgets it.
+  void MoveOutputTo(std::string& out);
   /// The client that has sent the command on the fiber. It must exist until the command has ended.
   [[nodiscard]] ClientState& caller() { return *caller_; }
   [[nodiscard]] const Command& command() const { return *command_; }
@@ -58,8 +58,8 @@ class ScriptRunner final : private ScriptHost {
   ///   errors  no slow script is under way, or it has changed something
   [[nodiscard]] Result<void> Kill();
 
-  /// Opens the script's record. Called before a command of the script commits.
-  void BeforeCommit();
+  /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
+  [[nodiscard]] uint64_t Commit(WriteBatch& batch);
   /// Whether `client` is the one that calls the commands of scripts.
   [[nodiscard]] bool Is(const ClientState& client) const { return &client == &client_; }
   /// Keeps a MONITOR line of a script's command. The script's own line must come first.
@@ -75,8 +75,8 @@ class ScriptRunner final : private ScriptHost {
 
  private:
   // ScriptHost
-  void CallFromScript(std::span<const std::string_view> words, int protocol,
-                      std::string& out) override;
+  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, int protocol,
+                                      size_t room_bytes, std::string& out) override;
   [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> words) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
@@ -100,6 +100,7 @@ class ScriptRunner final : private ScriptHost {
   bool lacks_memory_ = false;
   bool writes_ = false;  // it has called a command that may write
   bool record_open_ = false;
+  size_t built_bytes_ = 0;  // its record, and the data that it has added beyond that
   bool killed_ = false;
   bool calls_ = false;                 // it has called a command
   bool calls_secret_command_ = false;  // it has called one that has secrets or is unknown

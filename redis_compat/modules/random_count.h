@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <string_view>
@@ -25,16 +26,22 @@ namespace cloakroom {
 /// collection, so a single word could use up all memory.
 inline constexpr size_t kRepeatedReplyBytesMax = size_t{512} << 20;
 
-/// Calls `write_one` `count` times.
-///   errors  kOutOfRange  the reply exceeds kRepeatedReplyBytesMax
+/// Calls `write_one` `count` times. The first draws tell whether the reply will be too large.
+///   errors  kOutOfRange  it exceeds kRepeatedReplyBytesMax, or the limit of `reply`
 template <typename WriteOne>
 [[nodiscard]] Result<void> WriteRepeated(uint64_t count, Reply& reply, WriteOne&& write_one) {
+  constexpr uint64_t kSample = 4096;
   const size_t start = reply.out().size();
-  for (uint64_t i = 0; i < count; ++i) {
+  const size_t most =
+      std::min(kRepeatedReplyBytesMax, reply.bytes_max() - std::min(start, reply.bytes_max()));
+  for (uint64_t drawn = 1; drawn <= count; ++drawn) {
     write_one();
-    if (reply.out().size() - start > kRepeatedReplyBytesMax) [[unlikely]]
+    const size_t bytes = reply.out().size() - start;
+    const double scale =
+        drawn % kSample == 0 ? static_cast<double>(count) / static_cast<double>(drawn) : 1;
+    if (static_cast<double>(bytes) * scale > static_cast<double>(most)) [[unlikely]]
       return Fail(Code::kOutOfRange, "value is out of range, the reply is larger than {} bytes",
-                  kRepeatedReplyBytesMax);
+                  most);
   }
   return {};
 }

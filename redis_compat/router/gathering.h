@@ -46,7 +46,11 @@ class Gathering {
   /// whole command.
   ///   returns  the number of the part, for Append and End
   size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
-  void Append(size_t part, std::string_view piece) { parts_[part].reply += piece; }
+  void Append(size_t part, std::string_view piece) {
+    parts_[part].reply += piece;
+    received_bytes_ += piece.size();
+  }
+  [[nodiscard]] size_t received_bytes() const { return received_bytes_; }
   void End(size_t part);
   /// Gives a part its whole reply.
   void Settle(size_t part, std::string_view reply) {
@@ -86,6 +90,7 @@ class Gathering {
   const bool silent_;
   std::vector<Part> parts_;
   size_t ended_ = 0;
+  size_t received_bytes_ = 0;
   int attempts_ = 1;
   int64_t before_ = 0;  // what earlier attempts have counted
 };

@@ -4,105 +4,208 @@
 #include <cstddef>
 #include <cstdint>
 #include <lua.hpp>
+#include <string_view>
+#include <utility>
 
+#include "redis_compat/script/lua_wrap.h"
 #include "redis_compat/script/script_state.h"
+
+// The library has buffers outside of Lua's memory. It ends the process if it cannot get one, and
+// loses it if Lua runs out of memory meanwhile. So it is called only when there is room for both.
 
 namespace cloakroom {
 namespace {
 
 constexpr uint64_t kNumberBytes = 32;
-constexpr uint64_t kNullBytes = 5;  // "null" and a comma
-// The library's buffer may be twice as large.
-constexpr uint64_t kTextBytesMax = uint64_t{512} << 20;
-constexpr uint64_t kJsonKeptBytesMax = uint64_t{1}
-                                       << 20;  // a larger buffer is freed after the call
-constexpr int kJsonDepthMax = 1000;            // the library refuses deeper values
-constexpr double kSparseMin = 1'000'000;       // a smaller array has a short text in any case
+constexpr uint64_t kNullBytes = 5;    // "null" and a comma
+constexpr uint64_t kEscapeBytes = 6;  // the library reserves so many for each byte of a string
+// The library's buffer grows by doubling, and its size is an int.
+constexpr uint64_t kBufferBytesMax = 500'000'000;
+// A larger buffer is freed after the call. A script can make any number of further instances.
+constexpr lua_Integer kFirstKeepsBytes = 1 << 20;
+constexpr lua_Integer kOthersKeepBytes = 1 << 10;
+constexpr int kUsualDepthMax = 1000;
 
-uint64_t BytesOfString(lua_State* lua, int index) {
-  size_t size = 0;
-  const char* const text = lua_tolstring(lua, index, &size);
-  uint64_t bytes = size + 3;
-  for (size_t i = 0; i < size; ++i) {
-    const auto c = static_cast<unsigned char>(text[i]);
-    if (c < ' ' || c == 127)
-      bytes += 5;
-    else if (c == '"' || c == '\\' || c == '/')
-      ++bytes;
-  }
-  return bytes;
+/// The upvalues of Encode.
+enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeepsBytes };
+
+/// Pushes the `count` values of one of the library's settings.
+void PushSetting(lua_State* lua, Upvalue setting, int count) {
+  luaL_checkstack(lua, count, nullptr);
+  lua_pushvalue(lua, lua_upvalueindex(setting));
+  lua_call(lua, 0, count);
 }
 
-/// An upper bound of the text's length, for the value on top of the stack. Stops counting beyond
-/// `most`.
-uint64_t BytesOf(lua_State* lua, uint64_t most, int depth) {
-  if (lua_type(lua, -1) == LUA_TSTRING) return BytesOfString(lua, -1);
-  if (!lua_istable(lua, -1) || depth > kJsonDepthMax) return kNumberBytes;
-  luaL_checkstack(lua, 3, nullptr);
-  uint64_t bytes = 2;
-  double last = 0;
-  for (lua_pushnil(lua); bytes <= most && lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
-    bytes += BytesOf(lua, most, depth + 1);
-    if (lua_type(lua, -2) == LUA_TSTRING) {
-      bytes += BytesOfString(lua, -2);
-    } else {
-      bytes += kNumberBytes;
-      last = std::max(last, lua_tonumber(lua, -2));
+/// Finds an upper bound of the length of a value's text.
+struct TextSize {
+  lua_State* lua;
+  uint64_t most;  // counting stops beyond it
+  uint64_t bytes = 0;
+  uint64_t longest_string = 0;
+
+  void AddString(int index) {
+    size_t size = 0;
+    const char* const text = lua_tolstring(lua, index, &size);
+    longest_string = std::max<uint64_t>(longest_string, size);
+    bytes += size + 3;
+    for (const unsigned char c : std::string_view(text, size)) {
+      if (c < ' ' || c == 127)
+        bytes += kEscapeBytes - 1;
+      else if (c == '"' || c == '\\' || c == '/')
+        ++bytes;
     }
   }
-  if (bytes > most || last <= kSparseMin) return bytes;
-  // The library refuses a sparse array, unless the script has set encode_sparse_array.
-  lua_pushvalue(lua, lua_upvalueindex(3));
-  lua_call(lua, 0, 3);
-  const bool takes_all = lua_tointeger(lua, -2) == 0;
-  lua_pop(lua, 3);
-  return takes_all ? bytes + static_cast<uint64_t>(std::min(last, 1e15)) * kNullBytes : bytes;
-}
+
+  /// Adds the value on top of the stack, which lies in `depth` tables.
+  void Add(int depth) {
+    if (lua_type(lua, -1) == LUA_TSTRING) return AddString(-1);
+    if (!lua_istable(lua, -1) || IsTooDeep(depth)) {
+      bytes += kNumberBytes;
+      return;
+    }
+    luaL_checkstack(lua, 3, nullptr);
+    const int table = lua_gettop(lua);
+    double items = 0;
+    double last = 0;
+    bytes += 2;
+    for (lua_pushnil(lua); bytes <= most && lua_next(lua, table) != 0; lua_pop(lua, 1)) {
+      Add(depth + 1);
+      if (lua_type(lua, -2) == LUA_TSTRING) {
+        AddString(-2);
+      } else {
+        bytes += kNumberBytes;  // also covers a few holes
+        last = std::max(last, lua_tonumber(lua, -2));
+        ++items;
+      }
+    }
+    lua_settop(lua, table);
+    if (last > 2 * items && FillsHoles(items, last))
+      bytes += static_cast<uint64_t>(std::min(last, 1e15)) * kNullBytes;
+  }
+
+  [[nodiscard]] bool IsTooDeep(int depth) const {
+    if (depth <= kUsualDepthMax) return false;
+    PushSetting(lua, kMaxDepth, 1);
+    const bool is_refused = depth > lua_tointeger(lua, -1);
+    lua_pop(lua, 1);
+    return is_refused;
+  }
+
+  /// Whether the library writes a null for each missing index of an array.
+  [[nodiscard]] bool FillsHoles(double items, double last) const {
+    PushSetting(lua, kSparseArray, 3);
+    const double ratio = lua_tonumber(lua, -2);
+    const double safe = lua_tonumber(lua, -1);
+    lua_pop(lua, 3);
+    return ratio == 0 || last <= items * ratio || last <= safe;
+  }
+};
 
 void KeepBuffer(lua_State* lua, bool keeps) {
-  lua_pushvalue(lua, lua_upvalueindex(2));
+  lua_pushvalue(lua, lua_upvalueindex(kKeepBuffer));
   lua_pushboolean(lua, keeps ? 1 : 0);
   lua_call(lua, 1, 0);
 }
 
-/// Upvalues: cjson.encode, cjson.encode_keep_buffer, cjson.encode_sparse_array.
-int Encode(lua_State* lua) {
-  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  const ScriptState& state = ScriptState::Of(lua);
-  const size_t free_bytes =
-      state.memory_bytes_max - std::min(state.memory_bytes, state.memory_bytes_max);
-  const uint64_t most = std::min<uint64_t>(kTextBytesMax, free_bytes);
-  const uint64_t bytes = BytesOf(lua, most, 0);
-  lua_settop(lua, 1);
-  if (bytes > most) return luaL_error(lua, "not enough memory for the text of cjson.encode");
-  bool is_long = bytes > kJsonKeptBytesMax;
-  if (is_long) {
-    lua_pushvalue(lua, lua_upvalueindex(2));
-    lua_call(lua, 0, 1);
-    is_long = lua_toboolean(lua, -1) != 0;
-    lua_pop(lua, 1);
-  }
-  if (is_long) KeepBuffer(lua, false);
-  lua_pushvalue(lua, lua_upvalueindex(1));
+/// Calls the library's function with the only argument, without a limit for Lua's memory. Leaves
+/// the result or the error, and returns whether it has succeeded.
+bool CallLibrary(lua_State* lua) {
+  ScriptState& state = ScriptState::Of(lua);
+  lua_pushvalue(lua, lua_upvalueindex(kOriginal));
   lua_insert(lua, 1);
+  const size_t most = std::exchange(state.memory_bytes_max, SIZE_MAX);
   const int status = lua_pcall(lua, 1, 1, 0);
-  if (is_long) KeepBuffer(lua, true);
-  if (status == 0) return 1;
-  luaL_where(lua, 1);  // adds the line, which the library did not know
+  state.memory_bytes_max = most;
+  return status == 0;
+}
+
+/// Raises the error of CallLibrary with the line, which the library did not know.
+int RaiseAgain(lua_State* lua) {
+  luaL_where(lua, 1);
   lua_insert(lua, -2);
   lua_concat(lua, 2);
   return lua_error(lua);
+}
+
+int Encode(lua_State* lua) {
+  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+  ScriptState& state = ScriptState::Of(lua);
+  TextSize text{lua, std::min<uint64_t>(kBufferBytesMax, state.memory_bytes_max / 2)};
+  text.Add(0);
+  const uint64_t buffer_bytes = text.bytes + kEscapeBytes * text.longest_string;
+  if (buffer_bytes > kBufferBytesMax || !state.MakeRoom(2 * text.bytes))
+    return luaL_error(lua, "not enough memory for the text of cjson.encode");
+  const bool is_long =
+      buffer_bytes > static_cast<uint64_t>(lua_tointeger(lua, lua_upvalueindex(kKeepsBytes)));
+  bool keeps = false;
+  if (is_long) {
+    PushSetting(lua, kKeepBuffer, 1);
+    keeps = lua_toboolean(lua, -1) != 0;
+    lua_pop(lua, 1);
+  }
+  if (keeps) KeepBuffer(lua, false);
+  const bool has_succeeded = CallLibrary(lua);
+  if (keeps) KeepBuffer(lua, true);
+  return has_succeeded ? 1 : RaiseAgain(lua);
+}
+
+/// About the most memory that the values of a text take, with the library's copy of it.
+uint64_t BytesOfValues(std::string_view text) {
+  constexpr uint64_t kTableBytes = 96, kItemBytes = 48, kPairBytes = 96, kStringBytes = 40;
+  uint64_t bytes = 2 * text.size();
+  bool in_string = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"') in_string = !in_string;
+    if (in_string && c == '\\') ++i;
+    if (in_string) continue;
+    if (c == '[' || c == '{') bytes += kTableBytes;
+    if (c == ',') bytes += kItemBytes;
+    if (c == ':') bytes += kPairBytes;
+    if (c == '"') bytes += kStringBytes;
+  }
+  return bytes;
+}
+
+int Decode(lua_State* lua) {
+  constexpr uint64_t kGrowthMax = 100;  // of BytesOfValues, for each byte
+  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+  size_t size = 0;
+  const char* const text = luaL_checklstring(lua, 1, &size);
+  ScriptState& state = ScriptState::Of(lua);
+  if (size * kGrowthMax > state.room() &&
+      (size > kBufferBytesMax || !state.MakeRoom(BytesOfValues({text, size}))))
+    return luaL_error(lua, "not enough memory for the values of cjson.decode");
+  return CallLibrary(lua) ? 1 : RaiseAgain(lua);
+}
+
+void Limit(lua_State* lua, lua_Integer keeps_bytes);
+
+int New(lua_State* lua) {
+  lua_pushvalue(lua, lua_upvalueindex(kOriginal));
+  lua_call(lua, 0, 1);
+  Limit(lua, kOthersKeepBytes);
+  return 1;
+}
+
+/// Replaces the functions of the instance on top of the stack.
+void Limit(lua_State* lua, lua_Integer keeps_bytes) {
+  const int instance = lua_gettop(lua);
+  for (const char* const name :
+       {"encode", "encode_keep_buffer", "encode_sparse_array", "encode_max_depth"})
+    lua_getfield(lua, instance, name);
+  lua_pushinteger(lua, keeps_bytes);
+  lua_pushcclosure(lua, Encode, kKeepsBytes);
+  lua_setfield(lua, instance, "encode");
+  Wrap(lua, "decode", Decode);
+  Wrap(lua, "new", New);
 }
 
 }  // namespace
 
 void LimitJsonSize(lua_State* lua) {
   lua_getglobal(lua, "cjson");
-  lua_getfield(lua, -1, "encode");
-  lua_getfield(lua, -2, "encode_keep_buffer");
-  lua_getfield(lua, -3, "encode_sparse_array");
-  lua_pushcclosure(lua, Encode, 3);
-  lua_setfield(lua, -2, "encode");
+  Limit(lua, kFirstKeepsBytes);
   lua_pop(lua, 1);
 }
 

@@ -9,12 +9,12 @@
 #include "redis_compat/script/sha1_text.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/put.h"
+#include "store/base/utf8.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kNumberTextMax = 32;               // length of "%.17g"
-constexpr size_t kKeptBytesMax = size_t{64} << 10;  // larger buffers are freed before the next call
+constexpr size_t kNumberTextMax = 32;                  // length of "%.17g"
 constexpr double kExactIntegerMax = 9007199254740992;  // 2^53
 
 int RaiseError(lua_State* lua, std::string_view text) {
@@ -54,16 +54,27 @@ const char* TakeWords(lua_State* lua, ScriptState& state) {
 
 int CallCommand(lua_State* lua, bool raises) {
   ScriptState& state = ScriptState::Of(lua);
-  ClearBuffer(state.reply, kKeptBytesMax);
-  if (const char* const wrong = TakeWords(lua, state)) {
+  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
+  const char* wrong = TakeWords(lua, state);
+  size_t bytes = 0;
+  for (const std::string_view word : state.words) bytes += word.size();
+  if (wrong == nullptr && !state.MakeRoom(bytes))
+    wrong = "the command and the changes before it are larger than script-memory-max";
+  if (wrong != nullptr) {
     PushErrorValue(lua, wrong);
     return raises ? lua_error(lua) : 1;
   }
-  state.host->CallFromScript(state.words, state.protocol, state.reply);
+  const size_t built_bytes =
+      state.host->CallFromScript(state.words, state.protocol, state.room(), state.reply);
   lua_settop(lua, 0);
+  state.built_bytes = built_bytes + state.reply.size();
   std::string_view reply = state.reply;
+  if (reply.size() > ScriptState::kKeptBytesMax) static_cast<void>(state.MakeRoom(reply.size()));
   PushReplyValue(lua, reply);
-  return raises && state.reply[0] == '-' ? lua_error(lua) : 1;
+  const bool has_failed = state.reply[0] == '-';
+  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
+  state.built_bytes = built_bytes;
+  return raises && has_failed ? lua_error(lua) : 1;
 }
 
 int Call(lua_State* lua) { return CallCommand(lua, true); }
@@ -117,10 +128,14 @@ int WriteLog(lua_State* lua) {
     size_t size = 0;
     const char* const text = lua_tolstring(lua, i, &size);
     if (text == nullptr) continue;
+    // An escape has four bytes, and the log makes a copy.
+    if (!state.MakeRoom(2 * (state.reply.size() + 4 * size)))
+      return RaiseError(lua, "the line of redis.log() is larger than script-memory-max");
     if (i > 2) state.reply += ' ';
-    state.reply.append(text, size);
+    AppendPrintable(state.reply, {text, size});
   }
   state.host->LogFromScript(static_cast<int>(level), state.reply);
+  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
   return 0;
 }
 

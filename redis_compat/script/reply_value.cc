@@ -153,12 +153,17 @@ void NoteCounted(lua_State* lua) {
 class Appender {
  public:
   Appender(lua_State* lua, int protocol, int script_protocol, std::string& out)
-      : lua_(lua), protocol_(protocol), script_protocol_(script_protocol), out_(out) {}
+      : lua_(lua),
+        state_(ScriptState::Of(lua)),
+        protocol_(protocol),
+        script_protocol_(script_protocol),
+        out_(out) {}
 
   /// Appends the value on top of the stack, and pops it. A table may contain itself many times. So
-  /// the size is checked regularly, and others may run meanwhile.
+  /// the size is checked, and others may run meanwhile.
   void Append() {
-    if (++count_ % kValuesBetween == 0) CheckLimits();
+    if (++count_ % kValuesBetween == 0 && state_.host->LetOthersRun())
+      luaL_error(lua_, "Script killed by user with SCRIPT KILL...");
     if (lua_checkstack(lua_, 4) == 0) {
       AppendErrorLine("ERR reached lua stack limit", out_);
       lua_pop(lua_, 1);
@@ -168,6 +173,7 @@ class Appender {
       case LUA_TSTRING: {
         size_t size = 0;
         const char* const text = lua_tolstring(lua_, -1, &size);
+        CheckRoom(size);
         AppendBulk(out_, {text, size});
         break;
       }
@@ -184,14 +190,15 @@ class Appender {
         AppendNull(out_, protocol_);
     }
     lua_pop(lua_, 1);
+    CheckRoom(0);
   }
 
  private:
-  void CheckLimits() {
-    ScriptState& state = ScriptState::Of(lua_);
-    if (out_.size() > state.memory_bytes_max)
+  /// A short reply always has room: the script may have made its changes.
+  void CheckRoom(size_t more_bytes) {
+    const size_t bytes = out_.size() + more_bytes;
+    if (bytes > ScriptState::kKeptBytesMax && !state_.MakeRoom(bytes))
       luaL_error(lua_, "the reply is larger than script-memory-max");
-    if (state.host->LetOthersRun()) luaL_error(lua_, "Script killed by user with SCRIPT KILL...");
   }
 
   void AppendBoolean(bool value) {
@@ -314,6 +321,7 @@ class Appender {
   }
 
   lua_State* lua_;
+  const ScriptState& state_;
   int protocol_;
   int script_protocol_;
   std::string& out_;

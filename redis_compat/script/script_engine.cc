@@ -15,6 +15,7 @@
 #include "redis_compat/script/script_state.h"
 #include "redis_compat/script/sha1_text.h"
 #include "store/base/check.h"
+#include "store/base/clear_buffer.h"
 
 namespace cloakroom {
 namespace {
@@ -61,9 +62,7 @@ void* Allocate(void* data, void* block, size_t old_bytes, size_t new_bytes) {
     state.memory_bytes -= old_bytes;
     return nullptr;
   }
-  if (new_bytes > old_bytes &&
-      state.memory_bytes + (new_bytes - old_bytes) > state.memory_bytes_max)
-    return nullptr;
+  if (new_bytes > old_bytes && new_bytes - old_bytes > state.room()) return nullptr;
   void* const allocated = Obtain(state, block, old_bytes, new_bytes);
   if (allocated == nullptr) return new_bytes <= old_bytes ? block : nullptr;
   state.memory_bytes += new_bytes - old_bytes;
@@ -157,6 +156,7 @@ int RunProtected(lua_State* lua) {
   lua_setfield(lua, 2, "ARGV");
   lua_rawgeti(lua, LUA_REGISTRYINDEX, run.script.function);
   const int status = lua_pcall(lua, 0, 1, 3);
+  if (status != 0) ScriptState::Of(lua).built_bytes = 0;  // there must be room to tell the error
   // The stack is emptied, because a reply can be as deep as the free stack allows. That is as deep
   // as in Redis.
   lua_replace(lua, 2);
@@ -232,6 +232,12 @@ ScriptState& ScriptState::Of(lua_State* lua) {
   void* state = nullptr;
   lua_getallocf(lua, &state);
   return *static_cast<ScriptState*>(state);
+}
+
+bool ScriptState::CollectFor(size_t bytes) const {
+  if (bytes > memory_bytes_max) return false;
+  lua_gc(lua, LUA_GCCOLLECT, 0);
+  return bytes <= room();
 }
 
 void ScriptEngine::Impl::Open() {
@@ -378,6 +384,8 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
   }
   lua_settop(lua, kErrorHandler);
   script.used = ++impl.runs;
+  impl.state.built_bytes = 0;
+  ClearBuffer(impl.state.reply, ScriptState::kKeptBytesMax);
   impl.Collect();
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <span>
 #include <string>
@@ -11,12 +12,16 @@ namespace cloakroom {
 class ScriptHost {
  public:
   /// Executes a command for the running script. Appends the reply to `out`, in RESP 2 or 3.
-  virtual void CallFromScript(std::span<const std::string_view> words, int protocol,
-                              std::string& out) = 0;
+  ///   room_bytes  a longer reply becomes an error
+  ///   returns     how much memory all commands of the script have taken so far: their record, the
+  ///               data that they have added beyond it, and messages that wait for the script's end
+  [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> words, int protocol,
+                                              size_t room_bytes, std::string& out) = 0;
   /// Whether the script's client has the rights for a command. No value: there is no such command.
   [[nodiscard]] virtual std::optional<bool> MayCall(
       std::span<const std::string_view> words) const = 0;
-  /// Writes a line to the server's log. Levels are those of Redis, from 0 (debug) to 3 (warning).
+  /// Writes a printable line to the server's log. Levels are those of Redis, from 0 (debug) to 3
+  /// (warning).
   virtual void LogFromScript(int level, std::string_view line) = 0;
   /// Lets others use the processor. Called about every 100 us while a script runs. Returns whether
   /// the script must end at once.

@@ -229,6 +229,8 @@ void OpenScriptLibraries(lua_State* lua) {
     Protect(lua);
     lua_setfield(lua, 1, name);
   }
+  lua_getfield(lua, 1, "redis");
+  lua_setfield(lua, 1, "server");  // Valkey's name
   // Scripts get read-only globals. Reading an unknown one is an error.
   lua_createtable(lua, 0, 1);
   lua_pushcfunction(lua, RefuseGlobal);

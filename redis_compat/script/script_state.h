@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -16,6 +17,8 @@ namespace cloakroom {
 /// The state of `redis` and `math` in a Lua state. A Lua error is a longjmp, which runs no
 /// destructor. So all memory that these functions allocate belongs to this.
 struct ScriptState {
+  static constexpr size_t kKeptBytesMax = size_t{64} << 10;  // of `reply`, between two commands
+
   ScriptHost* host = nullptr;
   std::string_view redis_version;  // what scripts see
   int protocol = 2;                // protocol of replies to the running script, which may change it
@@ -33,10 +36,20 @@ struct ScriptState {
 
   SmallBlocks small;
   size_t memory_bytes = 0;  // memory that Lua has allocated
-  size_t memory_bytes_max = 0;
+  // What else the running script has made the server build: see ScriptHost::CallFromScript.
+  size_t built_bytes = 0;
+  size_t memory_bytes_max = 0;  // of both together
   lua_State* lua = nullptr;
   // Above this, Lua collects garbage; set while a script runs.
   size_t collect_from_bytes = SIZE_MAX;
+
+  /// How much more the running script may have built or allocated.
+  [[nodiscard]] size_t room() const {
+    return memory_bytes_max - std::min(memory_bytes + built_bytes, memory_bytes_max);
+  }
+  /// Whether there is room for `bytes`, after collecting garbage if that is needed.
+  [[nodiscard]] bool MakeRoom(size_t bytes) const { return bytes <= room() || CollectFor(bytes); }
+  [[nodiscard]] bool CollectFor(size_t bytes) const;
 
   /// The state that belongs to `lua`, which hands it to its allocator.
   [[nodiscard]] static ScriptState& Of(lua_State* lua);

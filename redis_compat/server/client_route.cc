@@ -103,11 +103,15 @@ void ClientRoute::EndTicket(uint32_t ticket) {
 }
 
 void ClientRoute::Report() {
+  Turn& turn = forwarding_.turn();
+  if (gathering_ != nullptr && connection_.queue != Connection::Queue::kClosed &&
+      gathering_->received_bytes() > turn.ReplyBytesMax(connection_))
+    return turn.CloseForReply(connection_, gathering_->received_bytes());
   if (gathering_ != nullptr && gathering_->done()) EndGathering();
   size_t bytes = 0;
   for (const auto& channel : channels_) bytes += channel->bytes();
   connection_.forwarded_bytes = bytes + early_bytes_;
-  forwarding_.turn().Answered(connection_, unanswered() <= continue_at_);
+  turn.Answered(connection_, unanswered() <= continue_at_);
 }
 
 void ClientRoute::EndGathering() {

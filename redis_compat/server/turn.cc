@@ -212,6 +212,7 @@ void Turn::Execute(const Item& item) {
   if (connection.client.takes_write_marks) [[unlikely]]
     mark = BeginMark(item.prepared.command, out);
   const size_t start = out.size();
+  connection.client.output_bytes_max = start + ReplyBytesMax(connection);
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
   if (mark != std::string::npos) [[unlikely]]
@@ -259,6 +260,8 @@ void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, si
     AwaitReplicas(connection, outcome.depends_on);
 
   if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
+  if (connection.client.reply_is_cut) [[unlikely]]
+    return CloseForReply(connection, out.size() - start);
   if (connection.client.becomes_replica) [[unlikely]] {
     std::string received;
     StreamPtr stream = connection.Release(received);
@@ -401,21 +404,6 @@ void Turn::EmptyArena() {
     client_memory_.Count(*connection);
   }
   touched_.clear();
-}
-
-void Turn::EvictClients() {
-  const size_t limit = ClientMemory::LimitOf(settings_);
-  while (limit != 0 && client_memory_.bytes() >= limit) {
-    Connection* const largest = client_memory_.Largest();
-    if (largest == nullptr) return;
-    Log(LogLevel::kNotice,
-        "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients",
-        largest->client.id, largest->client.address, largest->client.name,
-        largest->client.last_command, largest->memory.bytes);
-    ++counters_.evicted_clients;
-    client_memory_.Forget(*largest);
-    Close(*largest);
-  }
 }
 
 void Turn::ReportMemory() {

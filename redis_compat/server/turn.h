@@ -132,6 +132,13 @@ class Turn final : public ConnectionEvents {
   void ResumePaused();
   /// Closes a connection whose unsent output is over the limit. Returns whether it was.
   bool CheckOutputLimit(Connection& connection);
+  /// How long one reply can be, so that its client is not sure to be disconnected for it.
+  [[nodiscard]] size_t ReplyBytesMax(const Connection& connection) const {
+    const bool is_free = LimitOf(connection).hard_bytes == 0 && settings_.clients_memory_max == 0;
+    return is_free ? kAnyReplyBytes : LimitedReplyBytes(connection);
+  }
+  /// Disconnects a client whose reply has stopped at `reply_bytes`, beyond ReplyBytesMax.
+  void CloseForReply(Connection& connection, size_t reply_bytes);
 
   [[nodiscard]] Counters& counters() { return counters_; }
   /// Memory of the buffers that all connections share.
@@ -158,6 +165,7 @@ class Turn final : public ConnectionEvents {
   using Queue = Connection::Queue;
 
   // Output below this size is not checked against limits. The kernel takes as much at once.
+  static constexpr size_t kAnyReplyBytes = SIZE_MAX / 2;
   static constexpr size_t kOutputUnchecked = size_t{16} << 10;
 
   /// A request of the group. If malformed, its connection is to be closed with an error.
@@ -207,7 +215,11 @@ class Turn final : public ConnectionEvents {
   void ArmReplicas(int64_t until_us);
   [[nodiscard]] Args Words(const Item& item) const;
   [[nodiscard]] bool TooMuchUnsent(const Connection& connection) const;
-  [[nodiscard]] const OutputLimit& LimitOf(const Connection& connection) const;
+  [[nodiscard]] const OutputLimit& LimitOf(const Connection& connection) const {
+    return connection.client.subscribed() ? settings_.output_limit_pubsub
+                                          : settings_.output_limit_normal;
+  }
+  [[nodiscard]] size_t LimitedReplyBytes(const Connection& connection) const;
 
   Dispatcher& dispatcher_;
   LoopMeter& meter_;

@@ -38,9 +38,26 @@ void Turn::Push(Connection& connection, std::string_view message) {
   if (connection.PendingBytes() > kOutputUnchecked) CheckOutputLimit(connection);
 }
 
-const OutputLimit& Turn::LimitOf(const Connection& connection) const {
-  return connection.client.subscribed() ? settings_.output_limit_pubsub
-                                        : settings_.output_limit_normal;
+size_t Turn::LimitedReplyBytes(const Connection& connection) const {
+  constexpr size_t kKernelBytes = size_t{8} << 20;  // leave at once, before clients are evicted
+  size_t most = kAnyReplyBytes;
+  if (const uint64_t hard_bytes = LimitOf(connection).hard_bytes; hard_bytes != 0)
+    most = std::clamp<size_t>(hard_bytes, kOutputUnchecked, most);
+  if (settings_.clients_memory_max != 0 && !connection.client.no_evict)
+    most = std::min(most, ClientMemory::LimitOf(settings_) + kKernelBytes);
+  return most;
+}
+
+void Turn::CloseForReply(Connection& connection, size_t reply_bytes) {
+  const uint64_t hard_bytes = LimitOf(connection).hard_bytes;
+  const bool by_own_limit = hard_bytes != 0 && reply_bytes >= hard_bytes;
+  Log(LogLevel::kWarning,
+      "Client id={} addr={} name={} cmd={} omem={} closed for overcoming of {}.",
+      connection.client.id, connection.client.address, connection.client.name,
+      connection.client.last_command, reply_bytes,
+      by_own_limit ? "output buffer limits" : "maxmemory-clients");
+  ++(by_own_limit ? counters_.output_buffer_limit_disconnections : counters_.evicted_clients);
+  Close(connection);
 }
 
 bool Turn::CheckOutputLimit(Connection& connection) {
@@ -61,6 +78,21 @@ bool Turn::CheckOutputLimit(Connection& connection) {
 }
 
 // Stops serving the connection. The flush at the end of the turn decides whether it must wait.
+void Turn::EvictClients() {
+  const size_t limit = ClientMemory::LimitOf(settings_);
+  while (limit != 0 && client_memory_.bytes() >= limit) {
+    Connection* const largest = client_memory_.Largest();
+    if (largest == nullptr) return;
+    Log(LogLevel::kNotice,
+        "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients",
+        largest->client.id, largest->client.address, largest->client.name,
+        largest->client.last_command, largest->memory.bytes);
+    ++counters_.evicted_clients;
+    client_memory_.Forget(*largest);
+    Close(*largest);
+  }
+}
+
 void Turn::Stall(Connection& connection) {
   connection.ParseAgain();
   MoveTo(connection, Queue::kStalled);

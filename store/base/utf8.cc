@@ -1,5 +1,6 @@
 #include "store/base/utf8.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -30,6 +31,22 @@ bool IsUtf8(std::string_view text) {
     text.remove_prefix(size);
   }
   return true;
+}
+
+void AppendPrintable(std::string& out, std::string_view text) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  while (!text.empty()) {
+    const size_t size = CharacterBytes(text);
+    const std::string_view each = text.substr(0, std::max<size_t>(size, 1));
+    text.remove_prefix(each.size());
+    const bool is_control = each < " " || (each >= "\x7F" && each < "\xC2\xA0") ||
+                            each == "\xE2\x80\xA8" || each == "\xE2\x80\xA9";
+    if (size != 0 && !is_control) {
+      out += each;
+      continue;
+    }
+    for (const unsigned char c : each) out += {'\\', 'x', kDigits[c >> 4], kDigits[c & 15]};
+  }
 }
 
 }  // namespace cloakroom

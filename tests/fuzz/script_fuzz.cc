@@ -21,16 +21,17 @@ constexpr size_t kRepeatsMax = 3;
 /// Calls commands on a whole shard.
 class Host final : public ScriptHost {
  public:
-  void CallFromScript(std::span<const std::string_view> words, int protocol,
-                      std::string& out) override {
+  size_t CallFromScript(std::span<const std::string_view> words, int protocol,
+                        size_t /*room_bytes*/, std::string& out) override {
     const Command* const command = harness.registry.Resolve(Args(words));
     if (command == nullptr || (command->spec->flags & (kNoScript | kAdmin)) != 0) {
       out += "-ERR not from a script\r\n";
-      return;
+      return 0;
     }
     harness.UseProtocol(protocol);
     const std::string reply = harness.RunAs(harness.client(), {words.begin(), words.end()});
     out += reply.empty() ? "-ERR it waits\r\n" : reply;
+    return 0;
   }
   [[nodiscard]] std::optional<bool> MayCall(
       std::span<const std::string_view> words) const override {

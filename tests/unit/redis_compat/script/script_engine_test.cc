@@ -14,15 +14,16 @@ constexpr size_t kMemoryMax = size_t{8} << 20;
 /// Replies with the words of each command, and notes what else scripts ask for.
 class EchoingHost final : public ScriptHost {
  public:
-  void CallFromScript(std::span<const std::string_view> words, int /*protocol*/,
-                      std::string& out) override {
+  size_t CallFromScript(std::span<const std::string_view> words, int /*protocol*/,
+                        size_t /*room_bytes*/, std::string& out) override {
     if (words[0] == "FAIL") {
       out += "-CODE no\r\n";
-      return;
+      return 0;
     }
     out += "*" + std::to_string(words.size()) + "\r\n";
     for (const std::string_view word : words)
       out += "$" + std::to_string(word.size()) + "\r\n" + std::string(word) + "\r\n";
+    return 0;
   }
   [[nodiscard]] std::optional<bool> MayCall(
       std::span<const std::string_view> words) const override {
