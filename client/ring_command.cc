@@ -16,6 +16,7 @@
 
 #include "client/ring_draw.h"
 #include "client/ring_simulate.h"
+#include "store/base/text_lines.h"
 
 namespace cloakroom {
 namespace {
@@ -124,7 +125,7 @@ Result<Change> ReadChange(const RingArguments& arguments) {
   return change;
 }
 
-// Reads keys, one a line, without the end of the line. Skips empty lines.
+// Reads keys, one a line, without blanks at their ends. Skips blank lines.
 Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
   std::ifstream file;
   if (name != "-") {
@@ -132,10 +133,15 @@ Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
     if (!file) return Fail(Code::kUnavailable, "--keys: {}: {}", name, std::strerror(errno));
   }
   std::istream& in = name == "-" ? std::cin : file;
-  std::string line;
-  while (std::getline(in, line)) {
-    if (!line.empty() && line.back() == '\r') line.pop_back();
-    if (!line.empty()) simulation.Add(line);
+  for (std::string lines; std::getline(in, lines);) {
+    for (std::string_view rest = lines; !rest.empty();) {
+      const std::string_view line = NextLine(rest);
+      // Later keys may be binary.
+      if (const std::string_view fault = EncodingFault(line);
+          simulation.keys() == 0 && fault.starts_with("The encoding"))
+        return Fail(Code::kInvalid, "--keys: {}: {}", name, fault);
+      if (const std::string_view key = Trimmed(line); !key.empty()) simulation.Add(key);
+    }
   }
   if (in.bad()) return Fail(Code::kUnavailable, "--keys: {}: cannot be read", name);
   if (simulation.keys() == 0) return Fail(Code::kInvalid, "--keys: {}: there is no key", name);

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "redis_compat/command/client_state.h"
+#include "store/base/text_lines.h"
 
 namespace cloakroom {
 namespace {
@@ -30,9 +32,29 @@ Result<void> ReadUserLine(std::string line, const RuleContext& context, AclUsers
   if (users.contains(name)) return Fail(Code::kInvalid, "Duplicate user '{}' found", name);
   std::string refused;
   Result<AclUser> user = UserOfRules(rest, context, refused);
-  if (!user) return Fail(Code::kInvalid, "{}", DescribeRefusal(user.error(), refused));
+  if (!user) return Fail(Code::kInvalid, "{}", DescribeRefusal(user.error(), refused, rest));
   users.emplace(name, std::make_shared<const AclUser>(*std::move(user)));
   return {};
+}
+
+/// Reads a line, unless it has a false blank where a real one would do. Without that check two
+/// rules could silently become one password or pattern.
+Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, AclUsers& users) {
+  const std::optional<FalseBlank> first = FindFalseBlank(line);
+  if (!first) return ReadUserLine(std::string(line), context, users);
+  std::string mended(line);
+  while (const std::optional<FalseBlank> blank = FindFalseBlank(mended))
+    mended.replace(blank->at, blank->size_bytes, " ");
+  AclUsers trial;
+  if (!ReadUserLine(std::string(Trimmed(mended)), context, trial))
+    return ReadUserLine(std::string(line), context, users);
+  std::string_view word = line.substr(0, first->at);
+  word.remove_prefix(word.find_last_of(" \t") + 1);
+  const std::string before = word.empty()                      ? "a blank"
+                             : word.find_first_of("><#!") == 0 ? "a password"
+                                                               : fmt::format("'{}'", word);
+  return Fail(Code::kInvalid, "There is {} in column {}, behind {}. Replace it with a blank",
+              first->name, first->at + 1, first->at == 0 ? "nothing" : before);
 }
 
 }  // namespace
@@ -47,7 +69,7 @@ Result<AclUsers> ReadUserLines(std::span<const std::string_view> lines, std::str
   std::vector<std::string> errors;
   for (size_t i = 0; i < lines.size() && errors.size() < kNamedLinesMax; ++i) {
     if (lines[i].empty() || lines[i][0] == '#') continue;
-    if (const Result<void> read = ReadUserLine(std::string(lines[i]), context, users); !read)
+    if (const Result<void> read = ReadCheckedLine(lines[i], context, users); !read)
       errors.push_back(fmt::format("{}:{}: {}.", path, i + 1, read.error().message));
   }
   if (errors.empty()) return users;

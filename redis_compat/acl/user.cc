@@ -3,9 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/edit_distance.h"
+#include "store/base/utf8.h"
 
 namespace cloakroom {
 namespace {
@@ -153,13 +156,42 @@ Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
   return user;
 }
 
-std::string DescribeRefusal(const Error& error, std::string_view refused) {
+std::string DescribeRefusal(const Error& error, std::string_view refused, std::string_view rules) {
+  if (refused.empty()) return error.message;
+  std::vector<std::string_view> words;
+  ForEachWord(rules, [&words](std::string_view word) { words.push_back(word); });
+  const auto at = std::ranges::find(words, refused.substr(0, refused.find(' ')));
+  const auto is_secret = [](std::string_view word) { return word.find_first_of("><#!") == 0; };
   // A word that is no rule may be the rest of a password with a blank.
-  const bool is_shown = error.message.starts_with("Unknown") ||
-                        error.message.starts_with("Adding") || error.code == Code::kUnavailable;
-  if (is_shown && !refused.starts_with('('))
-    return fmt::format("Error in applying operation '{}': {}", refused, error.message);
-  return error.message;
+  static const std::vector<std::string_view> kWords = {
+      "nopass",        "resetpass",       "allkeys",       "resetkeys",
+      "allchannels",   "resetchannels",   "allcommands",   "nocommands",
+      "allnamespaces", "resetnamespaces", "clearselectors"};
+  const bool may_be_rest = at != words.begin() && is_secret(at[-1]) &&
+                           error.message == "Syntax error" && NearestName(refused, kWords).empty();
+  const std::string place = fmt::format("rule {}", at - words.begin() + 1);
+  if (may_be_rest)
+    return fmt::format("Error in {}, the word behind the password: {}", place, error.message);
+  if (is_secret(refused) || refused.find_first_of("><") != refused.npos)
+    return fmt::format("Error in {}, a password: {}", place, error.message);
+  std::string shown;
+  AppendPrintable(shown, refused);
+  const std::optional<FalseBlank> blank = FindFalseBlank(refused);
+  return fmt::format("Error in applying operation '{}': {}{}{}", shown, error.message,
+                     blank ? ": it has " : "", blank ? blank->name : "");
+}
+
+std::optional<FalseBlank> FindFalseBlank(std::string_view text) {
+  constexpr std::pair<std::string_view, std::string_view> kFalseBlanks[] = {
+      {"\xC2\xA0", "a no-break space (U+00A0)"},
+      {"\xE2\x80\xAF", "a narrow no-break space (U+202F)"},
+      {"\xE2\x80\x8B", "a zero-width space (U+200B)"},
+      {"\xE3\x80\x80", "an ideographic space (U+3000)"},
+      {"\xA0", "a no-break space (byte A0)"}};
+  for (const auto& [bytes, name] : kFalseBlanks)
+    if (const size_t at = text.find(bytes); at != text.npos && (bytes.size() > 1 || !IsUtf8(text)))
+      return FalseBlank{at, bytes.size(), name};
+  return std::nullopt;
 }
 
 Result<void> CheckUserName(std::string_view name) {

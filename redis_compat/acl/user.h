@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -64,8 +65,18 @@ struct RuleContext {
 [[nodiscard]] Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
                                           std::string& refused);
 
-/// How an error in a file names the rule that was refused: not at all if it may be a password.
-[[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused);
+/// How an error in a file names the rule that was refused among `rules`, which blanks separate:
+/// only by its place if it may be a password.
+[[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused,
+                                          std::string_view rules);
+
+/// A character that looks like a blank or like nothing, and separates no words.
+struct FalseBlank {
+  size_t at = 0;
+  size_t size_bytes = 0;
+  std::string_view name;
+};
+[[nodiscard]] std::optional<FalseBlank> FindFalseBlank(std::string_view text);
 
 ///   errors  kInvalid  the name has a blank or a NUL, or is empty or too long
 [[nodiscard]] Result<void> CheckUserName(std::string_view name);

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "redis_compat/config/config_file.h"
+#include "store/base/text_lines.h"
 
 namespace cloakroom {
 namespace {
@@ -17,16 +18,13 @@ constexpr size_t kSecretBytesMin = 32;
 }  // namespace
 
 Result<std::vector<std::string>> ParseClusterSecrets(std::string_view text) {
-  while (text.ends_with('\n') || text.ends_with('\r')) text.remove_suffix(1);
-  if (text.empty()) return Fail(Code::kInvalid, "is empty");
-  const auto lines = static_cast<size_t>(std::count(text.begin(), text.end(), '\n')) + 1;
-  if (lines > kSecretsMax)
-    return Fail(Code::kInvalid, "has {} lines, at most {} are allowed", lines, kSecretsMax);
   std::vector<std::string> secrets;
-  for (size_t line = 1; line <= lines; ++line) {
-    std::string_view secret = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(text.size(), secret.size() + 1));
-    if (secret.ends_with('\r')) secret.remove_suffix(1);
+  for (size_t line = 1; !text.empty(); ++line) {
+    const std::string_view raw = NextLine(text);
+    if (const std::string_view fault = EncodingFault(raw); !fault.empty())
+      return Fail(Code::kInvalid, "cannot be read in line {}: {}", line, fault);
+    const std::string_view secret = Trimmed(raw);
+    if (secret.empty()) continue;
     if (std::any_of(secret.begin(), secret.end(), [](char c) { return c <= ' ' || c > '~'; }))
       return Fail(
           Code::kInvalid,
@@ -39,6 +37,10 @@ Result<std::vector<std::string>> ParseClusterSecrets(std::string_view text) {
                   line, kSecretBytesMin);
     secrets.emplace_back(secret);
   }
+  if (secrets.empty()) return Fail(Code::kInvalid, "is empty");
+  if (secrets.size() > kSecretsMax)
+    return Fail(Code::kInvalid, "has {} lines, at most {} are allowed", secrets.size(),
+                kSecretsMax);
   return secrets;
 }
 

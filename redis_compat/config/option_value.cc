@@ -12,6 +12,7 @@
 #include "redis_compat/config/config_options.h"
 #include "redis_compat/migrate/redis_url.h"
 #include "store/base/host_name.h"
+#include "store/base/memory_size.h"
 
 namespace cloakroom {
 namespace {
@@ -176,19 +177,6 @@ Result<OptionValue> ReadSaveRules(std::span<const std::string> words) {
   }
   if (value.numbers.size() % 2 != 0) return Fail(Code::kInvalid, "Invalid save parameters");
   return value;
-}
-
-/// Parses "12h" into milliseconds. Returns false if the text is wrong.
-bool ParseSpan(std::string_view text, int64_t& span_ms) {
-  constexpr std::pair<std::string_view, int64_t> kUnits[] = {
-      {"s", 1000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}, {"w", 604'800'000}};
-  const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  int64_t number = 0;
-  if (digits == 0 || !ParseInteger(text.substr(0, digits), number)) return false;
-  for (const auto& [unit, factor] : kUnits)
-    if (EqualsIgnoreCase(text.substr(digits), unit))
-      return !__builtin_mul_overflow(number, factor, &span_ms);
-  return false;
 }
 
 Result<OptionValue> ReadKeep(std::span<const std::string> words) {

@@ -9,4 +9,8 @@ namespace cloakroom {
 /// False: the text is wrong, or the number too large.
 [[nodiscard]] bool ParseMemory(std::string_view text, int64_t& bytes);
 
+/// Parses a time such as "12h" into milliseconds, as ParseMemory does a size. The units are s, min,
+/// h, d and w.
+[[nodiscard]] bool ParseSpan(std::string_view text, int64_t& span_ms);
+
 }  // namespace cloakroom

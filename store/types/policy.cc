@@ -18,49 +18,56 @@ constexpr int64_t kMaxBytesMax = int64_t{64} << 20;
 
 /// A number in the policy: how to read and set it in the unit that is shown, and its interval.
 struct NumberItem {
+  enum class Kind : uint8_t { kCount, kBytes, kSeconds, kMilliseconds };
   std::string_view name;
+  Kind kind;
   int64_t (*get)(const SessionPolicy&);
   void (*set)(SessionPolicy&, int64_t);
   int64_t min;
   int64_t max;
 };
 
-template <auto kField, int64_t kUnit>
+using Kind = NumberItem::Kind;
+
+template <auto kField, Kind kKind>
 constexpr NumberItem Number(std::string_view name, int64_t min, int64_t max) {
+  constexpr int64_t kUnit = kKind == Kind::kSeconds ? kSecondMs : 1;
   return {name,
+          kKind,
           [](const SessionPolicy& policy) { return static_cast<int64_t>(policy.*kField) / kUnit; },
           [](SessionPolicy& policy, int64_t value) {
             policy.*kField =
                 static_cast<std::remove_reference_t<decltype(policy.*kField)>>(value * kUnit);
           },
-          min, max};
+          min,
+          max};
 }
 
 template <auto kField>
-constexpr NumberItem OfQuota(std::string_view name, int64_t max) {
+constexpr NumberItem OfQuota(std::string_view name, Kind kind, int64_t max) {
   return {name,
+          kind,
           [](const SessionPolicy& policy) { return static_cast<int64_t>(policy.quota.*kField); },
           [](SessionPolicy& policy, int64_t value) {
             policy.quota.*kField = static_cast<uint64_t>(value);
           },
-          0, max};
+          0,
+          max};
 }
 
-constexpr std::string_view kMaxMemory = "max-memory";  // takes units, as maxmemory does
-
 constexpr std::array kNumbers = {
-    Number<&SessionPolicy::idle_ms, kSecondMs>("idle", 1, kSpanSecondsMax),
-    Number<&SessionPolicy::abs_ms, kSecondMs>("abs", 1, kSpanSecondsMax),
-    Number<&SessionPolicy::anon_idle_ms, kSecondMs>("anon-idle", 1, kSpanSecondsMax),
-    Number<&SessionPolicy::anon_abs_ms, kSecondMs>("anon-abs", 1, kSpanSecondsMax),
-    Number<&SessionPolicy::max, 1>("max", 0, kCapMax),
-    Number<&SessionPolicy::grace_ms, 1>("grace-ms", 0, kGraceMsMax),
-    Number<&SessionPolicy::quantum_ms, 1>("quantum-ms", 0, kDayMs),
-    Number<&SessionPolicy::tombstone_ms, kSecondMs>("tombstone", 0, kTombstoneSecondsMax),
-    Number<&SessionPolicy::max_bytes, 1>("max-bytes", 1, kMaxBytesMax),
-    Number<&SessionPolicy::ack_timeout_ms, 1>("ack-timeout-ms", 0, kDayMs),
-    OfQuota<&SessionQuota::sessions>("max-sessions", kQuotaSessionsMax),
-    OfQuota<&SessionQuota::bytes>(kMaxMemory, kQuotaBytesMax),
+    Number<&SessionPolicy::idle_ms, Kind::kSeconds>("idle", 1, kSpanSecondsMax),
+    Number<&SessionPolicy::abs_ms, Kind::kSeconds>("abs", 1, kSpanSecondsMax),
+    Number<&SessionPolicy::anon_idle_ms, Kind::kSeconds>("anon-idle", 1, kSpanSecondsMax),
+    Number<&SessionPolicy::anon_abs_ms, Kind::kSeconds>("anon-abs", 1, kSpanSecondsMax),
+    Number<&SessionPolicy::max, Kind::kCount>("max", 0, kCapMax),
+    Number<&SessionPolicy::grace_ms, Kind::kMilliseconds>("grace-ms", 0, kGraceMsMax),
+    Number<&SessionPolicy::quantum_ms, Kind::kMilliseconds>("quantum-ms", 0, kDayMs),
+    Number<&SessionPolicy::tombstone_ms, Kind::kSeconds>("tombstone", 0, kTombstoneSecondsMax),
+    Number<&SessionPolicy::max_bytes, Kind::kBytes>("max-bytes", 1, kMaxBytesMax),
+    Number<&SessionPolicy::ack_timeout_ms, Kind::kMilliseconds>("ack-timeout-ms", 0, kDayMs),
+    OfQuota<&SessionQuota::sessions>("max-sessions", Kind::kCount, kQuotaSessionsMax),
+    OfQuota<&SessionQuota::bytes>("max-memory", Kind::kBytes, kQuotaBytesMax),
 };
 
 // Clients may read the items by their positions, so new ones come last.
@@ -144,6 +151,21 @@ Result<void> SetAck(SessionPolicy& policy, std::string_view value) {
   return {};
 }
 
+/// Sizes and times may have the units that options take.
+Result<int64_t> ReadNumber(const NumberItem& item, std::string_view value) {
+  int64_t number = 0;
+  if (ParseInteger(value, number) || (item.kind == Kind::kBytes && ParseMemory(value, number)))
+    return number;
+  if (item.kind == Kind::kBytes)
+    return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, {} to {}",
+                item.name, item.min, item.max);
+  const bool is_time = item.kind != Kind::kCount;
+  if (is_time && ParseSpan(value, number))
+    return item.kind == Kind::kSeconds ? number / kSecondMs : number;
+  return Fail(Code::kInvalid, "{} is not an integer or out of range, must be {} to {}{}", item.name,
+              item.min, item.max, is_time ? ", or a time such as 90s, 30min, 12h, 14d" : "");
+}
+
 std::string ShowAck(const SessionPolicy& policy) {
   if (policy.ack == PolicyAck::kReplicas)
     return std::string(kAckReplicas) + ' ' + std::to_string(policy.ack_replicas);
@@ -174,15 +196,7 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
   const std::string lower = Lower(name);
   for (const NumberItem& item : kNumbers) {
     if (item.name != lower) continue;
-    int64_t number = 0;
-    if (item.name == kMaxMemory) {
-      if (!ParseMemory(value, number))
-        return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, 0 to {}",
-                    item.name, item.max);
-    } else if (!ParseInteger(value, number)) {
-      return Fail(Code::kInvalid, "{} is not an integer or out of range, must be {} to {}",
-                  item.name, item.min, item.max);
-    }
+    TRY(const int64_t number, ReadNumber(item, value));
     if (number < item.min || number > item.max)
       return Fail(Code::kOutOfRange, "{} {}, must be {} to {}", item.name, number, item.min,
                   item.max);
