@@ -43,27 +43,31 @@ Result<std::string> AskOverTls(int fd, const std::string& host, const TlsOptions
 }  // namespace
 
 int RunReadyCommand(const Endpoint& endpoint) {
+  const bool is_unix = !endpoint.socket.empty();
+  const std::string place =
+      is_unix ? endpoint.socket : fmt::format("{}:{}", endpoint.host, endpoint.port);
   const std::unique_ptr<redisContext, decltype(&redisFree)> context(
-      redisConnectWithTimeout(endpoint.host.c_str(), endpoint.port, kTimeout), redisFree);
+      is_unix ? redisConnectUnixWithTimeout(endpoint.socket.c_str(), kTimeout)
+              : redisConnectWithTimeout(endpoint.host.c_str(), endpoint.port, kTimeout),
+      redisFree);
   if (context == nullptr || context->err != 0) {
-    fmt::print(stderr, "cloakroom-cli: cannot connect to {}:{}: {}\n", endpoint.host, endpoint.port,
+    fmt::print(stderr, "cloakroom-cli: cannot connect to {}: {}\n", place,
                context == nullptr ? "no memory" : context->errstr);
     return 1;
   }
   redisSetTimeout(context.get(), kTimeout);
-  const Result<std::string> asked = endpoint.tls
+  const Result<std::string> asked = endpoint.tls && !is_unix
                                         ? AskOverTls(context->fd, endpoint.host, *endpoint.tls)
                                         : Result<std::string>(Ask(context->fd));
   if (!asked) {
-    fmt::print(stderr, "cloakroom-cli: cannot connect to {}:{}: {}\n", endpoint.host, endpoint.port,
-               asked.error().message);
+    fmt::print(stderr, "cloakroom-cli: cannot connect to {}: {}\n", place, asked.error().message);
     return 1;
   }
   const std::string& answer = *asked;
   const size_t body = answer.find("\r\n\r\n");
   if (!answer.starts_with("HTTP/1.1 ") || body == answer.npos) {
-    fmt::print(stderr, "cloakroom-cli: {}:{} is no admin-port{}\n", endpoint.host, endpoint.port,
-               answer.empty() && !endpoint.tls ? ", or needs --tls" : "");
+    fmt::print(stderr, "cloakroom-cli: {} is no admin-port{}\n", place,
+               answer.empty() && !endpoint.tls && !is_unix ? ", or needs --tls" : "");
     return 1;
   }
   fmt::print("{}", std::string_view(answer).substr(body + 4));

@@ -1,10 +1,11 @@
-# The image of Cloakroom: the server, cloakroom-cli and the libraries that they need, and nothing
-# else. `./dev image` builds it; docs/installation.md says how to run it.
+# The image of Cloakroom: the server, cloakroom-cli and the libraries that they need, the
+# certificate authorities, and nothing else.
+# `./dev image` builds it; docs/installation.md says how to run it.
 
 FROM debian:bookworm-slim AS build
 WORKDIR /src
 COPY dev ./
-RUN ./dev deps build
+RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates
 COPY . ./
 RUN ./dev build release cloakroom-server cloakroom-cli
 RUN docker/collect.sh /image build/release/cloakroom-server build/release/cloakroom-cli \
@@ -19,5 +20,5 @@ WORKDIR /data
 VOLUME /data
 EXPOSE 6379 9121
 HEALTHCHECK --interval=10s --timeout=6s --start-period=10m \
-  CMD ["cloakroom-cli", "-p", "9121", "ready"]
+  CMD ["cloakroom-cli", "-s", "/dev/shm/cloakroom-admin.sock", "ready"]
 ENTRYPOINT ["cloakroom-server", "/etc/cloakroom/cloakroom.conf"]

@@ -1,22 +1,33 @@
 #!/usr/bin/env bash
 # collect.sh FOLDER PROGRAM...: copies programs into the root of an image, with the libraries that
-# they need. Scanners find those by the descriptions of their packages.
+# they need and their notices. Scanners find those by the descriptions of their packages.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=$1
 shift
 
-install -d "$root"/{etc/cloakroom/conf.d,usr/bin,var/lib/dpkg/status.d}
+install -d "$root"/{etc/cloakroom/conf.d,etc/ssl/certs,usr/bin,usr/lib/ssl,usr/share/doc/cloakroom,var/lib/dpkg/status.d}
+install -d -m 1777 "$root/dev/shm"
+
+# describe PACKAGE
+describe() {
+  dpkg-query -s "$1" >"$root/var/lib/dpkg/status.d/$1"
+  install -D -m 644 "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
+}
+
 for program in "$@"; do
   program=../$program
   install -s "$program" "$root/usr/bin/"
   # "libuv.so.1 => /lib/.../libuv.so.1 (0x...)", or only the path for the loader
   ldd "$program" | grep -o '/[^ ]*' | while read -r library; do
     cp -L --parents "$library" "$root"
-    package=$(dpkg-query -S "*/${library##*/}" | sed -n '1s/:.*//p')
-    dpkg-query -s "$package" >"$root/var/lib/dpkg/status.d/$package"
+    describe "$(dpkg-query -S "*/${library##*/}" | sed -n '1s/:.*//p')"
   done
 done
+../redis_compat/install/notices.sh >"$root/usr/share/doc/cloakroom/copyright"
+install -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
+ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"  # where OpenSSL looks
+describe ca-certificates
 install -m 644 cloakroom.conf "$root/etc/cloakroom/"
 cp -L /etc/os-release /etc/debian_version "$root/etc/"
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"

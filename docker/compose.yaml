@@ -14,7 +14,7 @@
 
 x-store: &store
   image: cloakroom
-  build: {context: .., dockerfile: docker/Dockerfile}
+  pull_policy: never  # store-1 builds it
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -28,6 +28,7 @@ x-store: &store
 services:
   store-1:
     <<: *store
+    build: {context: .., dockerfile: docker/Dockerfile}
     command: ["--requirepass", "${STORE_PASSWORD}", "--maxmemory", "256mb", "--cluster-enabled", "yes",
               "--cluster-secret-file", "/secret/cluster", "--cluster-announce-hostname", "store-1",
               "--cluster-join", "store-1:16379", "store-2:16379"]

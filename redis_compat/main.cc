@@ -197,6 +197,15 @@ std::string Where(const Settings& settings) {
 
 /// Listens at admin-port, if there is one.
 Result<void> ListenForAdmin(const Settings& settings, HttpServer& admin) {
+  if (!settings.admin_socket.empty()) {
+    ListenAddress address;
+    address.path = settings.admin_socket;
+    address.path_mode = settings.unix_socket_mode;
+    address.path_group = settings.unix_socket_group;
+    if (const Result<void> done = admin.Listen(address); !done)
+      return Fail(done.error().code, "Could not listen on admin-unixsocket {}: {}", address.path,
+                  done.error().message);
+  }
   if (settings.admin_port == 0) return {};
   for (const std::string& host : settings.admin_bind)
     if (const Result<void> done = admin.Listen(host, settings.admin_port); !done)

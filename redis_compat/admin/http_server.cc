@@ -12,15 +12,19 @@ HttpServer::HttpServer(const Env& env, size_t connections_max, AnswerHttp answer
       removal_(env.scheduler.MakeTimer([this] { RemoveClosed(); })) {}
 
 Result<void> HttpServer::Listen(std::string_view host, uint16_t port) {
-  const bool optional = host.starts_with('-');
   ListenAddress address;
-  address.host = host.substr(optional ? 1 : 0);
+  address.optional = host.starts_with('-');
+  address.host = host.substr(address.optional ? 1 : 0);
   address.port = port;
+  return Listen(address);
+}
+
+Result<void> HttpServer::Listen(const ListenAddress& address) {
   Result<ListenerPtr> listener =
       env_.network.Listen(address, [this](StreamPtr stream) { Accept(std::move(stream)); });
   if (listener)
     listeners_.push_back(*std::move(listener));
-  else if (!optional || listener.error().code != Code::kUnavailable)
+  else if (!address.optional || listener.error().code != Code::kUnavailable)
     return tl::unexpected(std::move(listener).error());
   return {};
 }

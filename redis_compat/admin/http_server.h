@@ -28,6 +28,7 @@ class HttpServer {
   /// Listens at `host`. If it begins with "-", the machine need not have that address.
   ///   errors  those of Network::Listen
   [[nodiscard]] Result<void> Listen(std::string_view host, uint16_t port);
+  [[nodiscard]] Result<void> Listen(const ListenAddress& address);
 
   [[nodiscard]] size_t connected() const { return connections_.size(); }
 

@@ -8,6 +8,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/versions.h"
+#include "store/base/number.h"
 
 namespace cloakroom {
 namespace {
@@ -58,6 +59,14 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
   text.Histogram("loop_turn_duration_seconds",
                  "How long turns of the event loop last. Clients wait meanwhile.",
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
+  text.Begin(kGauge, "tls_certificate_expiry_timestamp_seconds",
+             "Unix time at which an own certificate ends.");
+  source.server.ForEachFact([&text](std::string_view name, const std::string& value) {
+    for (const std::string_view role : {"server", "client"})
+      if (int64_t seconds = 0;
+          name == fmt::format("tls_{}_cert_expires_at", role) && ParseInteger(value, seconds))
+        text.Add(seconds, {{"certificate", role}});
+  });
 }
 
 void AddClientMetrics(const MetricsSource& source, MetricsText& text) {

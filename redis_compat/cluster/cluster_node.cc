@@ -57,17 +57,19 @@ TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
   const ClusterSettings& cluster = settings.cluster;
   const auto or_else = [](uint16_t announced, uint16_t own) { return announced ? announced : own; };
   const uint16_t for_tls = ClusterHasTls(settings) ? cluster.announce_tls_port : 0;
+  const uint16_t for_clear = or_else(cluster.announce_port, ClusterClientPortOf(settings));
   return {.host = ClusterHostOf(settings),
           .port = or_else(settings.announce_port, MainPortOf(settings)),
           .link_port = or_else(cluster.announce_bus_port, ClusterPortOf(settings)),
-          .cluster_client_port =
-              or_else(or_else(for_tls, cluster.announce_port), ClusterClientPortOf(settings)),
+          .cluster_client_port = or_else(for_tls, for_clear),
           .witness = cluster.witness,
           .delayed = settings.apply_delay_s > 0,
           .memory_mib = MemoryMib(settings.memory_bytes_max, env_.process),
           .zone = cluster.zone,
           .link_host = cluster.announce_hostname.empty() ? "" : cluster.announce_ip,
-          .no_failover = cluster.no_failover || settings.replica_priority == 0};
+          .no_failover = cluster.no_failover || settings.replica_priority == 0,
+          .clear_client_port = for_tls != 0 ? for_clear : uint16_t{0},
+          .tls_client_port = cluster.announce_tls_port};
 }
 
 void ClusterNode::SetOptions(const Settings& settings) {

@@ -25,18 +25,19 @@ std::optional<Error> Redirection(const ClientState& client, Args args, const Com
   const bool reads = (spec.flags & kReadonly) != 0;
   if (at == 0 || !NeedsPrimary(spec) || (reads && client.reads_here)) return std::nullopt;
   return MovedTo(
+      client,
       spec.token_key == nullptr ? SlotOf(args[at]) : spec.token_key(args[at]).position().slot,
       cluster);
 }
 
-Error MovedTo(uint32_t slot, const ClusterControl& cluster) {
+Error MovedTo(const ClientState& client, uint32_t slot, const ClusterControl& cluster) {
   const Topology* const topology = cluster.topology();
   const TopologyShard* const owner = topology == nullptr ? nullptr : topology->OwnerOf(slot);
   const TopologyNode* const primary = owner == nullptr ? nullptr : topology->Find(owner->primary);
   if (primary == nullptr || primary->id == cluster.self())
     return Error{Code::kVerbatim, "CLUSTERDOWN The slot has no primary now"};
-  return Error{Code::kVerbatim,
-               fmt::format("MOVED {} {}:{}", slot, primary->host, primary->cluster_client_port)};
+  return Error{Code::kVerbatim, fmt::format("MOVED {} {}:{}", slot, primary->host,
+                                            primary->ClientPort(client.has_tls))};
 }
 
 }  // namespace cloakroom

@@ -24,6 +24,7 @@ class ClusterControl;
                                                const ClusterControl& cluster);
 
 /// The error MOVED for a slot, or CLUSTERDOWN if no other node can serve it.
-[[nodiscard]] Error MovedTo(uint32_t slot, const ClusterControl& cluster);
+[[nodiscard]] Error MovedTo(const ClientState& client, uint32_t slot,
+                            const ClusterControl& cluster);
 
 }  // namespace cloakroom

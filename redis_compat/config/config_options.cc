@@ -144,6 +144,7 @@ constexpr Option kOptions[] = {
     {"activerehashing", "", kBool, kNoEffect, "yes"},
     {"admin-bind", "", kWords, kFixed, "127.0.0.1 -::1", 0, 0, "", Hosts<&Settings::admin_bind>},
     {"admin-port", "", kInteger, kFixed, "0", 0, 65535, "", Number<&Settings::admin_port>},
+    {"admin-unixsocket", "", kText, kFixed, "", 0, 0, "", Text<&Settings::admin_socket>},
     {"always-show-logo", "", kBool, kImmutable | kNoEffect, "no"},
     {"aof-load-truncated", "", kBool, 0, "yes"},
     {"aof-rewrite-incremental-fsync", "", kBool, kNoEffect, "yes"},

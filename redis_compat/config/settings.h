@@ -33,7 +33,7 @@ struct ClusterSettings {
   std::string announce_ip;         // where others reach this node; empty: not told
   std::string announce_hostname;   // a name that is told in place of the address
   uint16_t announce_port = 0;      // for cluster-aware clients; 0: the one that listens
-  uint16_t announce_tls_port = 0;  // in place of announce_port, if the cluster has TLS
+  uint16_t announce_tls_port = 0;  // in place of announce_port, for clients with TLS
   uint16_t announce_bus_port = 0;  // for other nodes; 0: the one that listens
   std::string zone;                // see TopologyNode::zone
   bool no_failover = false;        // see TopologyNode::no_failover
@@ -91,8 +91,9 @@ struct Settings {
   std::string unix_socket_group;        // empty: that of the process
   std::vector<std::string> admin_bind;  // where admin-port listens; as `bind`
   uint16_t admin_port = 0;              // metrics and health over HTTP; 0: off
-  int tcp_keepalive_s = 0;              // 0: off
-  int timeout_s = 0;                    // idle clients are closed after this time; 0: never
+  std::string admin_socket;  // the path of a unix socket with the same pages; empty: none
+  int tcp_keepalive_s = 0;   // 0: off
+  int timeout_s = 0;         // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
   std::string required_password;  // requirepass; empty: there is none

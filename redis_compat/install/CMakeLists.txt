@@ -25,11 +25,12 @@ install(FILES cloakroom.conf DESTINATION /etc/cloakroom ${for_debian})
 install(FILES cloakroom.logrotate DESTINATION /etc/logrotate.d RENAME cloakroom ${for_debian})
 install(DIRECTORY DESTINATION /var/lib/cloakroom ${for_debian})
 install(DIRECTORY DESTINATION /var/log/cloakroom ${for_debian})
+install(FILES ${PROJECT_BINARY_DIR}/copyright DESTINATION /usr/share/doc/cloakroom
+        COMPONENT cloakroom-doc EXCLUDE_FROM_ALL)
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION /usr/share/doc/cloakroom-client-dev
+        RENAME copyright COMPONENT cloakroom-client-dev-doc EXCLUDE_FROM_ALL)
 foreach(package cloakroom cloakroom-client-dev)
-  set(folder /usr/share/doc/${package})
-  install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${folder} RENAME copyright
-          COMPONENT ${package}-doc EXCLUDE_FROM_ALL)
-  install(FILES ${PROJECT_BINARY_DIR}/changelog.Debian.gz DESTINATION ${folder}
+  install(FILES ${PROJECT_BINARY_DIR}/changelog.Debian.gz DESTINATION /usr/share/doc/${package}
           COMPONENT ${package}-doc EXCLUDE_FROM_ALL)
 endforeach()
 
@@ -46,7 +47,7 @@ set(CPACK_COMPONENT_CLIENT_GROUP client)
 set(CPACK_COMPONENT_CLOAKROOM-CLIENT-DEV-DOC_GROUP client)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
-set(CPACK_DEBIAN_PACKAGE_MAINTAINER "The Cloakroom developers <cloakroom@localhost>")
+set(CPACK_DEBIAN_PACKAGE_MAINTAINER "The Cloakroom developers <developers@cloakroom.example>")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_SERVER_PACKAGE_NAME cloakroom)

@@ -17,6 +17,8 @@ version=$(sed -n 's/^set(CPACK_PACKAGE_VERSION "\(.*\)")$/\1/p' "$build/CPackCon
     "$build/CPackConfig.cmake")  $(date -R)"
 } | gzip -9n >"$build/changelog.Debian.gz"
 
+"$(dirname "$0")/notices.sh" >"$build/copyright"
+
 rm -rf "$folder"
 cpack --config "$build/CPackConfig.cmake" -B "$folder" -D "CPACK_DEBIAN_PACKAGE_RELEASE=$revision" >&2
 rm -rf "$folder/_CPack_Packages"

@@ -39,7 +39,7 @@ void WriteShardNode(const ClusterView& view, const TopologyNode& node, bool is_p
   reply.Map(7);
   reply.Pair("id", NodeIdText(node.id));
   reply.Bulk("port");
-  reply.Integer(node.cluster_client_port);
+  reply.Integer(view.ClientPortOf(node));
   reply.Pair("ip", node.host);
   reply.Pair("endpoint", node.host);
   reply.Pair("role", is_primary ? "master" : "replica");
@@ -76,7 +76,7 @@ std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs w
   const bool is_self = node.id == view.control().self();
   const TimeMs heard_ms = is_self || silent_ms < 0 ? 0 : wall - silent_ms;
   std::string line = NodeIdText(node.id);
-  AppendFormat(line, " {}:{}@{} {}{}{} {} {} {} {} {}", node.host, node.cluster_client_port,
+  AppendFormat(line, " {}:{}@{} {}{}{} {} {} {} {} {}", node.host, view.ClientPortOf(node),
                node.link_port, is_self ? "myself," : "", is_replica ? "slave" : "master",
                is_online       ? ""
                : silent_ms < 0 ? ",fail?"
@@ -109,7 +109,7 @@ Result<void> ClusterSlots(CommandContext& ctx, Args /*args*/, Reply& reply) {
       const TopologyNode& node = *view.topology().Find(id);
       reply.Array(4);
       reply.Bulk(node.host);
-      reply.Integer(node.cluster_client_port);
+      reply.Integer(view.ClientPortOf(node));
       reply.Bulk(NodeIdText(id));
       reply.Map(0);  // further addresses of the node
     }

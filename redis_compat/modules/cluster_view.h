@@ -32,6 +32,10 @@ class ClusterView {
   /// Who has which slots. Neighbouring ranges belong to different shards.
   [[nodiscard]] std::span<const SlotRange> slots() const { return slots_; }
 
+  /// The port of a node for the command's client.
+  [[nodiscard]] uint16_t ClientPortOf(const TopologyNode& node) const {
+    return node.ClientPort(has_tls_);
+  }
   /// How long a node has been silent. 0: it is this node. -1: it has said nothing since this
   /// process began.
   [[nodiscard]] TimeMs SilentMs(NodeId node) const;
@@ -51,6 +55,7 @@ class ClusterView {
 
  private:
   const ClusterControl& control_;
+  const bool has_tls_;
   const uint64_t newest_;  // the newest record here
   Topology alone_;         // in place of a topology that there is not yet
   const Topology* topology_;

@@ -76,8 +76,10 @@ void Clients::Secured(uint64_t id, const TlsPeer& peer) {
   if (settings_.tls.user_from == TlsSettings::UserFrom::kCommonName && !peer.common_name.empty())
     names = {&peer.common_name, 1};
   const auto found = connections_.find(id);
-  if (names.empty() || found == connections_.end()) return;
+  if (found == connections_.end()) return;
   ClientState& client = found->second->client;
+  client.has_tls = !peer.is_clear;
+  if (names.empty()) return;
   for (const std::string& name : names)
     if (accounts_.LogIn(client, name)) return;
   accounts_.LogDenial(client, DenialReason::kAuth, "tls-cert", names.back(), CheckedAt::kArrival);

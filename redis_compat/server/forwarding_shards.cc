@@ -248,7 +248,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return Verdict::kHere;  // on a replica the dispatcher decides
   }
   if (client.is_forwarded) return Verdict::kElsewhere;
-  Misroute(MovedTo(to.slot, *control_.cluster()).message);
+  Misroute(MovedTo(client, to.slot, *control_.cluster()).message);
   return Verdict::kHere;
 }
 

@@ -181,6 +181,7 @@ void ServerTls::ForEachFact(
     const std::optional<CertificateFacts> facts = CertificateOf(context);
     if (!facts) return;
     visit(fmt::format("tls_{}_cert_serial", role), facts->serial);
+    visit(fmt::format("tls_{}_cert_expires_at", role), std::to_string(facts->not_after_ms / 1000));
     visit(fmt::format("tls_{}_cert_expires_in_seconds", role),
           std::to_string(std::max<TimeMs>(facts->not_after_ms - clock_.WallMs(), 0) / 1000));
   };

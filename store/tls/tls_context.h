@@ -22,6 +22,7 @@ struct TlsPeer {
   // The names in the peer's certificate. Empty: it has shown none, or that has no such name.
   std::string common_name{};
   std::vector<std::string> uris{};
+  bool is_clear = false;  // it does not speak TLS: see TlsSide::kServerOrClear
 };
 
 /// The settings of TLS connections: how both ends prove who they are. A connection keeps the

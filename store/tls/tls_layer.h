@@ -61,7 +61,7 @@ class TlsLayer {
   ///   nothing at that moment. Then the peer gets Broken. A peer that has ended without saying so
   ///   is not told.
   /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte.
-  ///   For a peer without TLS, `done` gets a TlsPeer without names.
+  ///   For a peer without TLS, `done` gets a TlsPeer that says so.
   ///
   /// `host` is that of TlsContext::NewConnection.
   [[nodiscard]] StreamPtr Secure(StreamPtr plain, TlsSide side, const TlsContext& context,

@@ -47,6 +47,7 @@ class TlsConnecting final : public Connecting {
 
 Result<ListenerPtr> TlsNetwork::Listen(const ListenAddress& address,
                                        std::function<void(StreamPtr stream)> accepted) {
+  if (!address.path.empty()) return plain_.Listen(address, std::move(accepted));
   return plain_.Listen(address, [this, accepted = std::move(accepted)](StreamPtr stream) {
     const Choice choice = choose_();
     if (choice.context == nullptr) return accepted(std::move(stream));

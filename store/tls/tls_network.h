@@ -20,7 +20,7 @@ class TlsNetwork final : public Network {
   TlsNetwork(Network& plain, TlsLayer& layer, std::function<Choice()> choose)
       : plain_(plain), layer_(layer), choose_(std::move(choose)) {}
 
-  /// `accepted` gets each stream before its handshake.
+  /// `accepted` gets each stream before its handshake. A unix socket has no TLS.
   [[nodiscard]] Result<ListenerPtr> Listen(const ListenAddress& address,
                                            std::function<void(StreamPtr stream)> accepted) override;
   /// `done` gets the stream after its handshake, or the reason why that has failed.

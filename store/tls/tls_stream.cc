@@ -111,7 +111,7 @@ void TlsStream::Written() {
 void TlsStream::Decide(char first) {
   if (first == SSL3_RT_HANDSHAKE) return BeginHandshake();
   tls_.reset();
-  Open({});
+  Open({.is_clear = true});
 }
 
 void TlsStream::Handshake() {

@@ -58,9 +58,16 @@ struct TopologyNode {
   std::string zone{};                // machines that may fail together; empty: not known
   std::string link_host{};           // where other nodes reach it; empty: at `host`
   bool no_failover = false;          // it becomes the primary only if no other copy can
+  uint16_t clear_client_port = 0;    // in place of cluster_client_port for clients without TLS
+  uint16_t tls_client_port = 0;      // and for those with it; 0: nothing takes its place
   std::string later{};
   friend bool operator==(const TopologyNode&, const TopologyNode&) = default;
 
+  /// The port to which a client is redirected.
+  [[nodiscard]] uint16_t ClientPort(bool has_tls) const {
+    const uint16_t own = has_tls ? tls_client_port : clear_client_port;
+    return own != 0 ? own : cluster_client_port;
+  }
   /// Where other nodes reach this one.
   [[nodiscard]] PeerAddress link_address() const {
     return {link_host.empty() ? host : link_host, link_port};

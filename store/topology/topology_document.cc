@@ -59,8 +59,9 @@ void AppendNode(std::string& out, const TopologyNode& node) {
   AppendVarint(out, (node.witness ? kWitness : 0) | (node.leaves ? kLeaves : 0) |
                         (node.delayed ? kDelayed : 0));
   const bool is_plain = node.build == 0 && node.memory_mib == 0 && node.shard == kNoShard;
-  const bool has_more =
-      !node.zone.empty() || !node.link_host.empty() || node.no_failover || !node.later.empty();
+  const bool has_more = !node.zone.empty() || !node.link_host.empty() || node.no_failover ||
+                        node.clear_client_port != 0 || node.tls_client_port != 0 ||
+                        !node.later.empty();
   if (is_plain && !has_more) return;
   AppendVarint(out, node.build);
   AppendVarint(out, node.memory_mib);
@@ -69,6 +70,8 @@ void AppendNode(std::string& out, const TopologyNode& node) {
   AppendSized(out, node.zone);
   AppendSized(out, node.link_host);
   AppendVarint(out, node.no_failover ? kNoFailover : 0);
+  AppendVarint(out, node.clear_client_port);
+  AppendVarint(out, node.tls_client_port);
 }
 
 void AppendCopy(std::string& out, const ShardCopy& copy) {
@@ -178,6 +181,8 @@ TopologyNode ReadNode(ByteReader& in) {
   node.zone = in.Sized();
   node.link_host = in.Sized();
   node.no_failover = (in.Varint() & kNoFailover) != 0;
+  node.clear_client_port = SmallVarint<uint16_t>(in);
+  node.tls_client_port = SmallVarint<uint16_t>(in);
   return node;
 }
 
