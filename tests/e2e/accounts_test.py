@@ -159,6 +159,11 @@ class FilesTest(AccountsCase):
 
     def test_a_wrong_file_prevents_the_start(self) -> None:
         for content, said in ((None, "users.acl"), (b"\nuser ana >hunter2 x\n", "users.acl:2"),
+                              (b"user ana onn", "users.acl:1: Error in applying operation 'onn'"),
+                              (b"user ana >my hunter2", "rule 2, the word behind the password"),
+                              (b"user ana >hunter2 allkyes", "'allkyes'"),
+                              ("user ana on\xa0+get".encode(), "no-break space"),
+                              ("user ana >hunter2\xa0+get".encode("latin-1"), "no-break space"),
                               ("user ana on\n".encode("utf-16"), "UTF-16")):
             if content is not None:
                 self.file.write_bytes(content)

@@ -330,6 +330,11 @@ class OurCli(unittest.TestCase):
                              r"largest (\d\.\d\d) before, (\d\.\d\d) after\n", done.stdout.decode())
         self.assertIsNotNone(found, done.stdout)
         self.assertLess(abs(int(found[1]) - 273), 80)
+        for saved in (keys.replace(b"\n", b"\r"),
+                      b"\xef\xbb\xbf" + keys.replace(b"\n", b" \r\n\t\n")):
+            self.assertEqual(subprocess.check_output(done.args, input=saved), done.stdout)
+        wide = subprocess.run(done.args, input=keys.decode().encode("utf-16"), capture_output=True)
+        self.assertIn(b"UTF-16", wide.stderr)
 
 
 if __name__ == "__main__":

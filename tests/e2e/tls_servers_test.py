@@ -6,6 +6,7 @@ import os
 import subprocess
 import typing
 import unittest
+import unittest.mock
 
 import servers
 from certificates import TlsCase
@@ -46,6 +47,13 @@ class Replicas(TlsCase):
         call(replica, "SET", "after", "1")
         wait_for(lambda: call(primary, "GET", "after") == b"1")
         self.assertTrue(call(replica, "GET", "before") == value)
+
+    def test_ssl_cert_file_names_the_authorities_of_the_system(self) -> None:
+        primary = self.start()
+        with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=self.ca.cert):
+            replica = self.start("--tls-ca-cert-file", "", "--tls-auth-clients", "no",
+                                 "--replicaof", "localhost", primary.port)
+        wait_follows(replica, primary)
 
     def test_a_replica_tells_why_it_has_no_link(self) -> None:
         primary = self.start()
@@ -135,6 +143,14 @@ class Cluster(TlsCase):
             self.assertEqual(client.call("PING"), b"PONG")
         with contextlib.closing(Connection(aware[0])) as client:
             self.assertRaises((EOFError, ConnectionError), client.call, "PING")
+
+        call(nodes[1], "CONFIG", "SET", "cluster-announce-port", 1111,
+             "cluster-announce-tls-port", 2222)
+        for tls, told in ((nodes[1].tls, 2222), (None, 1111)):
+            with contextlib.closing(Connection(aware[1], tls=tls)) as client:
+                wait_for(lambda: told in {each[2][1] for each in client.call("CLUSTER", "SLOTS")})
+        with contextlib.closing(Connection(aware[0], tls=nodes[0].tls)) as client:
+            wait_for(lambda: any(b":2222" in client.raw("GET", key) for key in "abcdefgh"))
 
 
 if __name__ == "__main__":

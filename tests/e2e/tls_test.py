@@ -10,6 +10,7 @@ import ssl
 import subprocess
 import typing
 import unittest
+import unittest.mock
 
 import servers
 from certificates import THIS_MACHINE, Identity, TlsCase, openssl
@@ -167,6 +168,27 @@ class Clients(ClientsCase):
         self.assertEqual(self.connect(server, tls=new).socket.version(), "TLSv1.2")
         admin.call("CONFIG", "SET", "tls-protocols", "TLSv1.3")
         self.assertEqual([gets_in(server.port, each) for each in (old, new)], [False, True])
+
+    def test_the_system_can_demand_a_version(self) -> None:
+        file = self.folder / "openssl.cnf"
+        file.write_text("openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n"
+                        "[c]\nMinProtocol=TLSv1.3\n")
+        old = self.start("--tls-protocols", "TLSv1.2")
+        contexts = [self.ca.context(self.ca.client, each) for each in VERSIONS]
+        with unittest.mock.patch.dict(os.environ, OPENSSL_CONF=str(file)):
+            server = self.start()
+            self.assertEqual(run(CLI, "-p", old.port, *self.ca.cli_options(), "PING").returncode, 1)
+        self.assertEqual([gets_in(server.port, each) for each in contexts], [False, True])
+        self.assertRaisesRegex(ReplyError, "MinProtocol", self.connect(server).call,
+                               "CONFIG", "SET", "tls-protocols", "TLSv1.2")
+
+    def test_the_admin_socket_needs_no_certificate_and_tells_when_the_own_one_ends(self) -> None:
+        path = self.folder / "admin.sock"
+        server = self.start("--admin-unixsocket", path)
+        wait_for(lambda: run(CLI, "-s", path, "ready").returncode == 0)
+        ends = ssl.cert_time_to_seconds(self.connect(server).socket.getpeercert()["notAfter"])
+        self.assertIn(f'_expiry_timestamp_seconds{{certificate="server"}} {ends}\n',
+                      run("curl", "-s", "--unix-socket", path, "http://localhost/metrics").stdout)
 
     def test_both_command_lines_speak_tls(self) -> None:
         admin_port = servers.free_port()

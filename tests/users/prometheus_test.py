@@ -11,6 +11,7 @@ import urllib.parse
 import urllib.request
 
 import servers
+from certificates import Authority
 from clusters import ClusterCase, Node
 from on_disk import wait_for
 
@@ -40,6 +41,8 @@ CAUSES = {
         'cloakroom_loop_turn_duration_seconds_bucket{le="0.01"}': "0+10x17 170x5"},
     "CloakroomRestarted": {"cloakroom_start_time_seconds": "100x15 900x5"},
     "CloakroomTokensReused": {'cloakroom_session_token_reuses_total{namespace="web"}': "0x17 1x5"},
+    "CloakroomCertificateExpires": {"cloakroom_tls_certificate_expiry_timestamp_seconds":
+                                    "9000000 90000x20"},
     "CloakroomNoQuorum": {"cloakroom_cluster_has_quorum": "1 0x20",
                           "cloakroom_cluster_silent_nodes": "0 2x20",
                           "cloakroom_cluster_shards_without_primary": "0 1x20",
@@ -157,8 +160,10 @@ class Scrape(unittest.TestCase):
     def test_it_knows_what_dashboard_and_alerts_ask_for(self) -> None:
         admin = [servers.free_port() for _ in range(3)]
         targets = [f"127.0.0.1:{port}" for port in admin]
+        ca = Authority(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "ca"))
         primary = self.enterContext(
-            servers.cloakroom("--admin-port", admin[0], "--maxmemory", "1gb"))
+            servers.cloakroom("--admin-port", admin[0], "--maxmemory", "1gb",
+                              "--tls-port", servers.free_port(), *ca.server_options()))
         self.enterContext(servers.cloakroom("--admin-port", admin[1],
                                             "--replicaof", f"127.0.0.1 {primary.port}"))
         node = Node()

@@ -25,9 +25,10 @@ std::string FaultOf(const std::string& text) {
 // People make such files with all kinds of editors.
 TEST(ClusterSecretsTest, ASecretALine) {
   using Secrets = std::vector<std::string>;
-  for (const std::string end : {"", "\n", "\r\n", "\n\n"})
+  for (const std::string end : {"", "\n", "\r\n", "\n\n", " \t\n"})
     EXPECT_EQ(ParseClusterSecrets(kFirst + end).value(), Secrets{kFirst});
-  for (const std::string end : {"\n", "\r\n"}) {
+  EXPECT_EQ(ParseClusterSecrets("\xEF\xBB\xBF\n " + kFirst).value(), Secrets{kFirst});
+  for (const std::string end : {"\n", "\r\n", "\r", " \n \n"}) {
     EXPECT_EQ(ParseClusterSecrets(kFirst + end + kSecond).value(), (Secrets{kFirst, kSecond}));
     EXPECT_EQ(ParseClusterSecrets(kFirst + end + kSecond + end).value(),
               (Secrets{kFirst, kSecond}));
@@ -41,8 +42,8 @@ TEST(ClusterSecretsTest, SaysWhatIsWrongWithoutTheSecret) {
             "has a secret of 31 characters in line 1, at least 32 are needed");
   EXPECT_THAT(FaultOf(kFirst + "\nhunter2"), HasSubstr("7 characters in line 2"));
   EXPECT_THAT(FaultOf(kFirst + "\nhunter2"), Not(HasSubstr("hunter2")));
-  EXPECT_THAT(FaultOf("\n" + kFirst), HasSubstr("0 characters in line 1"));
-  for (const std::string& text : {kFirst + " ", "\t" + kFirst, "\xEF\xBB\xBF" + kFirst})
+  EXPECT_THAT(FaultOf("\xFF\xFE" + kFirst), HasSubstr("UTF-16"));
+  for (const std::string& text : {kFirst + " a", kFirst + "\xC2\xA0"})
     EXPECT_THAT(FaultOf(text), HasSubstr("a blank or a special character in line 1"));
 }
 

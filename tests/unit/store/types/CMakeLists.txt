@@ -5,6 +5,7 @@ cloakroom_test(types_test
     far_login_test.cc
     hash_test.cc
     key_test.cc
+    logout_quota_test.cc
     policy_test.cc
     preset_test.cc
     quota_property_test.cc

@@ -130,5 +130,19 @@ TEST(PolicyTest, AcksMayNameReplicas) {
   EXPECT_EQ(ErrorOf("ack", "replicas2"), ErrorOf("ack", "never"));
 }
 
+TEST(PolicyUnitsTest, TimesAndSizesTakeTheUnitsOfOptions) {
+  SessionPolicy policy;
+  const std::string_view items[] = {"idle",     "14d",  "abs",       "6W",
+                                    "grace-ms", "2min", "max-bytes", "2kb"};
+  ASSERT_TRUE(SetPolicyItems(policy, items));
+  EXPECT_EQ(policy.idle_ms, 14 * kDayMs);
+  EXPECT_EQ(policy.abs_ms, 42 * kDayMs);
+  EXPECT_EQ(policy.grace_ms, 2 * kMinuteMs);
+  EXPECT_EQ(policy.max_bytes, 2048U);
+  for (const std::string_view wrong : {"14m", "d", "1.5h", "0s", "9999w"})
+    EXPECT_FALSE(SetPolicyItem(policy, "idle", wrong)) << wrong;
+  EXPECT_FALSE(SetPolicyItem(policy, "max", "1d"));
+}
+
 }  // namespace
 }  // namespace cloakroom

@@ -195,5 +195,25 @@ TEST_F(SessionTest, RemembersEightSpentTokens) {
   EXPECT_TRUE(Put(tokens[0], Request("ana")).has_value());
 }
 
+// Somebody may have planted an earlier token in the browser.
+TEST_F(SessionTest, ALoginByPutEndsAllEarlierTokens) {
+  Policy("grace-ms", "60000");
+  const std::string planted = Create("").token;
+  const std::string renewed = Rotate(planted)->token;
+  EXPECT_EQ(Put(planted, Request("ana")).error().code, Code::kUserMismatch);
+  ASSERT_TRUE(Put(renewed, Request("ana")));
+  EXPECT_FALSE(Lives(planted));
+
+  const std::string last = Rotate(renewed)->token;
+  SessionRequest checked = Request("ana");
+  checked.auth_at = AuthTime(shard.now, shard.now);
+  ASSERT_TRUE(Put(renewed, checked));
+  EXPECT_TRUE(Lives(renewed)) << "the same AUTHAT is no login";
+  shard.now += 1;
+  checked.auth_at = AuthTime(shard.now, shard.now);
+  ASSERT_TRUE(Put(last, checked));
+  EXPECT_FALSE(Lives(renewed));
+}
+
 }  // namespace
 }  // namespace cloakroom
