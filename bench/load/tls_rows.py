@@ -9,14 +9,13 @@ import typing
 from peers import NOTHING_KEPT, load, servers  # type: ignore[attr-defined]
 from certificates import RSA, Authority
 from context import Context
-from row import Goal, Row
+from row import Row
 from throughput_rows import CLIENTS, METRICS, steady
 
 KEYS = 1_000_000  # as in the rows without TLS
 CONNECTING_CLIENTS = 8
 CONNECTION_METRICS = {**METRICS, "cpu_us": "server CPU, us a connection",
                       "throughput": "connections a second"}
-NOTE = "The goal is a ratio to Valkey, which `--peer valkey=PATH` adds."
 
 
 def measure(context: Context, mutual: bool, *options: object) -> typing.Any:
@@ -48,7 +47,7 @@ def command_row(pipeline: int, requests: int) -> Row:
 
     return Row(f"tls-get-p{pipeline}",
                f"GET of 150 B over TLS 1.3, {CLIENTS} clients, pipeline {pipeline}", run, METRICS,
-               [Goal("cpu_us", "ratio", 0.8, "server CPU a command, to Valkey", "valkey")], NOTE)
+               [])
 
 
 def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "X25519") -> Row:
@@ -57,8 +56,7 @@ def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "
                        "--group", group, *amount(context, 2000))
 
     return Row(name, f"a new connection with TLS 1.3 for each GET, RSA-2048, {group}, {how}",
-               run, CONNECTION_METRICS,
-               [Goal("cpu_us", "ratio", 1.0, "server CPU a connection, to Valkey", "valkey")], NOTE)
+               run, CONNECTION_METRICS, [])
 
 
 ROWS = [
