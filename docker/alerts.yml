@@ -138,7 +138,7 @@ groups:
           summary: "{{ $value }} slots are to move, and do not; cluster status says why"
       - alert: CloakroomCertificateExpires
         expr: cloakroom_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
-        for: 1h
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} ends within a week"
