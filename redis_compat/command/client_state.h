@@ -34,36 +34,36 @@ struct ClientState {
   uint64_t id = 0;
   std::string address;        // "127.0.0.1:50412", or "/path/of.sock:0"
   std::string local_address;  // "127.0.0.1:6379"
-  int fd = -1;                // for CLIENT LIST; -1: none
   std::string name;
   std::string lib_name;
   std::string lib_version;
   int protocol = 2;
   uint32_t db = 0;
-  bool authenticated = false;             // from the start if no password is required
-  std::string user{kDefaultUser};         // empty: another node, which no rule concerns
-  std::shared_ptr<const AclUser> rights;  // those of the user; nullptr: it may do everything
+  int fd = -1;                 // for CLIENT LIST; -1: none
+  bool authenticated = false;  // from the start if no password is required
   bool unix_socket = false;
   bool no_evict = false;
   bool no_touch = false;
-  bool decides_expiry = false;       // a Redis that is followed: it deletes what has expired
-  std::optional<TimeMs> lag_max_ms;  // CLIENT MAX-LAG; nullopt: replica-max-lag holds
+  std::string user{kDefaultUser};         // empty: another node, which no rule concerns
+  std::shared_ptr<const AclUser> rights;  // those of the user; nullptr: it may do everything
+  // Of a forwarded client: its rights at the node that forwards it, where the user may be another
+  // than here. See AclUser::AsCeiling. Empty: it may do everything there.
+  std::string ceiling;
+  std::optional<TimeMs> lag_max_ms;    // CLIENT MAX-LAG; nullopt: replica-max-lag holds
+  size_t output_bytes_max = SIZE_MAX;  // see Reply: the next reply stops beyond this size
+  bool reply_is_cut = false;           // one has, so the client must be disconnected
+  bool decides_expiry = false;         // a Redis that is followed: it deletes what has expired
   bool monitor = false;
   bool takes_end_mark = false;    // REPLCONF capa eof: a dump file may come without its size
   bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
   bool takes_dump = false;        // it has sent SYNC
   ReplyMode reply_mode = ReplyMode::kOn;
-  size_t output_bytes_max = SIZE_MAX;  // see Reply: the next reply stops beyond this size
-  bool reply_is_cut = false;           // one has, so the client must be disconnected
 
   // In a cluster
   bool is_forwarded = false;   // connected to another node, which forwards its requests
   bool cluster_aware = false;  // has connected to cluster-client-port, and is redirected by MOVED
   bool has_tls = false;        // decides which ports it is told
-  // Of a forwarded client: its rights at the node that forwards it, where the user may be another
-  // than here. See AclUser::AsCeiling. Empty: it may do everything there.
-  std::string ceiling;
-  bool reads_here = false;  // READONLY: this node answers reads, even if it is not the primary
+  bool reads_here = false;     // READONLY: this node answers reads, even if it is not the primary
   // Whether the primary will execute what the client queues. The role and the state of this node do
   // not matter then.
   bool queues_for_primary = false;

@@ -70,6 +70,7 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
   Forget(client);  // before the commands run: they must not break the transaction's own watches
   client.in_exec = true;
   impl_->shard.OpenRecord();
+  if (impl_->scripts != nullptr) impl_->scripts->BeginTransaction();
   const bool was_following = impl_->shard.following();
   static_cast<void>(reply.Array(queued.size()));
   std::vector<std::string_view> words;

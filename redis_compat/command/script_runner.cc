@@ -17,12 +17,25 @@ namespace {
 constexpr int64_t kBusySliceUs = 5000;       // how long a slow script runs between two pauses
 constexpr int64_t kClusterSliceUs = 20'000;  // the same in a cluster, for one that is not slow yet
 constexpr size_t kKeptBytesMax = size_t{64} << 10;
+constexpr size_t kRecordCopies = 2;  // the open record, and the log's
 
 /// Whether the text of a script, or one of its words, names a SESSION.* command.
 bool NamesSessions(std::string_view text) {
   constexpr std::string_view kName = "session.";
   const auto same = [](char a, char b) { return (a | 0x20) == b || a == b; };
   return std::search(text.begin(), text.end(), kName.begin(), kName.end(), same) != text.end();
+}
+
+size_t DataBytes(const Keyspace& keys) {
+  constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
+  return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
+}
+
+/// Whether there is room for the record of a command, which may hold all of its words.
+bool RecordFits(Args args, size_t room_bytes) {
+  size_t bytes = 0;
+  for (const std::string_view word : args.words()) bytes += word.size();
+  return kRecordCopies * bytes <= room_bytes;
 }
 
 /// A command that may write, in place of a script without flags.
@@ -148,7 +161,9 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   if (says.Has(Shebang::kAllowOom)) lacks_memory_ = false;
   reads_only_ = call.reads_only || says.Has(Shebang::kNoWrites);
   writes_ = record_open_ = killed_ = calls_ = calls_secret_command_ = failed_ = false;
-  built_bytes_ = 0;
+  if (!in_exec_) built_bytes_ = 0;
+  unmeasured_bytes_ = 0;
+  measured_bytes_.reset();
   script_ = &call.script;
   keys_ = call.keys;
   slot_.reset();
@@ -166,7 +181,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   const size_t start = out.size();
   const size_t awaited = impl_.awaited.size();
   impl_.pubsub.set_holds(true);
-  engine_.Run(call.script, call.keys, call.arguments, reply.protocol(), out);
+  engine_.Run(call.script, call.keys, call.arguments, reply.protocol(), out, reply.bytes_max());
   impl_.pubsub.set_holds(false);
   failed_ = out[start] == '-';
   if (record_open_) impl_.shard.CloseRecord();
@@ -216,23 +231,27 @@ bool ScriptRunner::MayHaveSecrets() {
 }
 
 uint64_t ScriptRunner::Commit(WriteBatch& batch) {
-  constexpr size_t kUnmeasuredBytes = 1024;
+  // Measuring costs more than a small change, so it is done for many of them together.
+  constexpr size_t kUnmeasuredMax = size_t{64} << 10;
+  constexpr size_t kBesidesOp = 1024;
   if (!in_exec_ && !std::exchange(record_open_, true)) impl_.shard.OpenRecord();
-  const size_t op_bytes = batch.bytes().size();
-  built_bytes_ += op_bytes;
-  if (batch.reach() <= op_bytes + kUnmeasuredBytes) [[likely]]
+  built_bytes_ += kRecordCopies * batch.bytes().size();
+  unmeasured_bytes_ += batch.reach() + kBesidesOp;
+  if (unmeasured_bytes_ <= kUnmeasuredMax) [[likely]]
     return impl_.shard.Commit(batch);
-  // A short op makes much data, as those of SETRANGE and COPY do.
   const Keyspace& keys = std::as_const(impl_.shard).keys();
-  const size_t counted = keys.Use().used + op_bytes;
+  const size_t before = measured_bytes_ ? *measured_bytes_ : DataBytes(keys);
   const uint64_t record = impl_.shard.Commit(batch);
-  built_bytes_ += std::max(keys.Use().used, counted) - counted;
+  measured_bytes_ = DataBytes(keys);
+  built_bytes_ += std::max(*measured_bytes_, before) - before;
+  unmeasured_bytes_ = 0;
   return record;
 }
 
 // The commands of the script
 
-std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command) {
+std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command,
+                                               size_t room_bytes) {
   if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
@@ -247,6 +266,8 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
+  if (writes && !RecordFits(args, room_bytes))
+    return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {
     if (std::optional<Error> refusal = impl_.Refusal(client_, args, command)) return refusal;
@@ -284,8 +305,9 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, int
   // An unknown command may be a misspelled one with secrets.
   calls_secret_command_ =
       calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
-  calls_ = true;
-  if (const std::optional<Error> refusal = CallRefusal(args, command)) {
+  // At the first call, the engine knows nothing of the transaction's earlier scripts.
+  if (!std::exchange(calls_, true)) room_bytes -= std::min(room_bytes, built_bytes_);
+  if (const std::optional<Error> refusal = CallRefusal(args, command, room_bytes)) {
     if (command != nullptr) ++command->stats.rejected;
     AppendError(out, *refusal);
     impl_.CountError(out);

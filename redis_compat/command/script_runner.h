@@ -60,6 +60,8 @@ class ScriptRunner final : private ScriptHost {
 
   /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
   [[nodiscard]] uint64_t Commit(WriteBatch& batch);
+  /// Called when EXEC opens its record. Its scripts share one limit for their changes.
+  void BeginTransaction() { built_bytes_ = 0; }
   /// Whether `client` is the one that calls the commands of scripts.
   [[nodiscard]] bool Is(const ClientState& client) const { return &client == &client_; }
   /// Keeps a MONITOR line of a script's command. The script's own line must come first.
@@ -83,7 +85,8 @@ class ScriptRunner final : private ScriptHost {
 
   [[nodiscard]] int64_t NextPause(int64_t now_us) const;
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);
-  [[nodiscard]] std::optional<Error> CallRefusal(Args args, const Command* command);
+  [[nodiscard]] std::optional<Error> CallRefusal(Args args, const Command* command,
+                                                 size_t room_bytes);
   [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
   [[nodiscard]] Result<void> AwaitLogRoom(ClientState& client, const ScriptCall& call);
   [[nodiscard]] KeyRef FirstKey(const CommandSpec& spec, Args args);
@@ -100,7 +103,9 @@ class ScriptRunner final : private ScriptHost {
   bool lacks_memory_ = false;
   bool writes_ = false;  // it has called a command that may write
   bool record_open_ = false;
-  size_t built_bytes_ = 0;  // its record, and the data that it has added beyond that
+  size_t built_bytes_ = 0;       // for its record, and the data that it has added
+  size_t unmeasured_bytes_ = 0;  // at most this much data was added since the last measurement
+  std::optional<size_t> measured_bytes_;  // all data at that time; nullopt: there was none
   bool killed_ = false;
   bool calls_ = false;                 // it has called a command
   bool calls_secret_command_ = false;  // it has called one that has secrets or is unknown

@@ -31,7 +31,7 @@ enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeeps
 
 /// Pushes the `count` values of one of the library's settings.
 void PushSetting(lua_State* lua, Upvalue setting, int count) {
-  luaL_checkstack(lua, count, nullptr);
+  luaL_checkstack(lua, count, "too many nested tables");
   lua_pushvalue(lua, lua_upvalueindex(setting));
   lua_call(lua, 0, count);
 }
@@ -63,7 +63,7 @@ struct TextSize {
       bytes += kNumberBytes;
       return;
     }
-    luaL_checkstack(lua, 3, nullptr);
+    luaL_checkstack(lua, 3, "too many nested tables");
     const int table = lua_gettop(lua);
     double items = 0;
     double last = 0;

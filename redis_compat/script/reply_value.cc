@@ -164,6 +164,7 @@ class Appender {
   void Append() {
     if (++count_ % kValuesBetween == 0 && state_.host->LetOthersRun())
       luaL_error(lua_, "Script killed by user with SCRIPT KILL...");
+    if (out_.size() > state_.out_bytes_max) return lua_pop(lua_, 1);
     if (lua_checkstack(lua_, 4) == 0) {
       AppendErrorLine("ERR reached lua stack limit", out_);
       lua_pop(lua_, 1);

@@ -357,12 +357,13 @@ const Script* ScriptEngine::Find(std::string_view sha) const {
 }
 
 void ScriptEngine::Run(const Script& script, std::span<const std::string_view> keys,
-                       std::span<const std::string_view> arguments, int protocol,
-                       std::string& out) {
+                       std::span<const std::string_view> arguments, int protocol, std::string& out,
+                       size_t out_bytes_max) {
   Impl& impl = *impl_;
   lua_State* const lua = impl.lua;
   const size_t start = out.size();
   impl.state.protocol = 2;
+  impl.state.out_bytes_max = out_bytes_max;
   struct Run run {
     script, keys, arguments, protocol, out
   };

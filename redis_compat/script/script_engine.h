@@ -50,9 +50,11 @@ class ScriptEngine {
   void Flush();
 
   /// Runs a script, and appends its reply or its error.
-  ///   protocol  the client's protocol
+  ///   protocol       the client's protocol
+  ///   out_bytes_max  the reply stops, unfinished, when `out` is larger
   void Run(const Script& script, std::span<const std::string_view> keys,
-           std::span<const std::string_view> arguments, int protocol, std::string& out);
+           std::span<const std::string_view> arguments, int protocol, std::string& out,
+           size_t out_bytes_max = SIZE_MAX);
 
   /// Whether the last reply was an error of a command that the script had called. Such an error has
   /// been counted already.

@@ -22,6 +22,7 @@ struct ScriptState {
   ScriptHost* host = nullptr;
   std::string_view redis_version;  // what scripts see
   int protocol = 2;                // protocol of replies to the running script, which may change it
+  size_t out_bytes_max = SIZE_MAX;  // see ScriptEngine::Run
 
   // The command that the script calls.
   std::vector<std::string_view> words;

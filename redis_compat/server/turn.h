@@ -164,8 +164,8 @@ class Turn final : public ConnectionEvents {
  private:
   using Queue = Connection::Queue;
 
-  // Output below this size is not checked against limits. The kernel takes as much at once.
   static constexpr size_t kAnyReplyBytes = SIZE_MAX / 2;
+  // Output below this size is not checked against limits. The kernel takes as much at once.
   static constexpr size_t kOutputUnchecked = size_t{16} << 10;
 
   /// A request of the group. If malformed, its connection is to be closed with an error.

@@ -77,7 +77,6 @@ bool Turn::CheckOutputLimit(Connection& connection) {
   return true;
 }
 
-// Stops serving the connection. The flush at the end of the turn decides whether it must wait.
 void Turn::EvictClients() {
   const size_t limit = ClientMemory::LimitOf(settings_);
   while (limit != 0 && client_memory_.bytes() >= limit) {
@@ -93,6 +92,7 @@ void Turn::EvictClients() {
   }
 }
 
+// Stops serving the connection. The flush at the end of the turn decides whether it must wait.
 void Turn::Stall(Connection& connection) {
   connection.ParseAgain();
   MoveTo(connection, Queue::kStalled);

@@ -21,6 +21,8 @@ TOO_LARGE = (
     "redis.call('set', 'k', s) for i = 1, #t do t[i] = 'k' end redis.call('mget', unpack(t))",
     "for i = 1, #t do redis.call('set', 'k', s) end",
     "for i = 1, #t do redis.call('setrange', i, 1000000, 'x') end",
+    "for i = 1, 1e7 do redis.call('setrange', i, 900, 'x') end",
+    "for i = 1, 1e7 do redis.call('session.anon', 'n' .. i) end",
     "redis.call('set', 'k', s) for i = 1, #t do redis.call('copy', 'k', i) end",
     "redis.call('hset', 'h', 'a', 1) redis.call('hrandfield', 'h', -50000000)",
 )
@@ -29,7 +31,7 @@ TOO_LARGE = (
 class Bounds(unittest.TestCase):
     def setUp(self) -> None:
         self.server = self.enterContext(servers.cloakroom(
-            "--script-memory-max", "32mb", "--appendonly", "no", "--save", "",
+            "--script-memory-max", "32mb", "--save", "",
             under=("prlimit", "--as=1000000000")))
         self.client = self.connect()
 
@@ -46,6 +48,16 @@ class Bounds(unittest.TestCase):
                 self.client.call("FLUSHALL", "SYNC")
                 self.assertEqual(self.client.call("EVAL", MANY + "return #cjson.encode(s)", 0),
                                  2 + (1 << 20))
+
+    def test_the_scripts_of_a_transaction_share_the_limit(self) -> None:
+        script = "return redis.call('set', 'k', string.rep('x', 4194304))"
+        self.client.call("MULTI")
+        for _ in range(20):
+            self.client.call("EVAL", script, 0)
+        replies = self.client.raw("EXEC").splitlines()[1:]
+        self.assertEqual(replies[0], b"+OK")
+        self.assertIn(b"script-memory-max", replies[-1])
+        self.assertEqual(self.client.raw("EVAL", script, 0), b"+OK\r\n")
 
     def test_cjson_keeps_nothing_outside_of_the_limit(self) -> None:
         script = "for i = 1, 6000 do t[i] = cjson.new() t[i].encode(s:sub(1, 100000)) end return 1"
@@ -74,7 +86,7 @@ class Bounds(unittest.TestCase):
                 ("client-output-buffer-limit", "normal 4mb 0 0", "normal 0 0 0"),
                 ("maxmemory-clients", "4mb", "0")):
             self.client.call("CONFIG", "SET", option, value)
-            for commands in ([["MGET", *["k"] * 3000]],
+            for commands in ([["MGET", *["k"] * 3000]], [["EVAL", MANY + "return t", 0]],
                              [["MULTI"], *[["GET", "k"]] * 3000, ["INCR", "n"], ["EXEC"]]):
                 greedy = self.connect()
                 greedy.send_bytes(b"".join(map(encode, commands)))
@@ -84,8 +96,8 @@ class Bounds(unittest.TestCase):
             self.client.call("CONFIG", "SET", option, none)
         self.assertEqual(self.client.call("GET", "n"), b"2", "a transaction stays whole")
         stats = self.client.call("INFO", "stats")
-        self.assertIn(b"evicted_clients:2\r", stats)
-        self.assertIn(b"output_buffer_limit_disconnections:2\r", stats)
+        self.assertIn(b"evicted_clients:3\r", stats)
+        self.assertIn(b"output_buffer_limit_disconnections:3\r", stats)
         self.assertLess(self.peak_bytes(), 100 << 20)
 
 
