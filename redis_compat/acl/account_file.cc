@@ -32,7 +32,9 @@ Result<void> ReadUserLine(std::string line, const RuleContext& context, AclUsers
   if (users.contains(name)) return Fail(Code::kInvalid, "Duplicate user '{}' found", name);
   std::string refused;
   Result<AclUser> user = UserOfRules(rest, context, refused);
-  if (!user) return Fail(Code::kInvalid, "{}", DescribeRefusal(user.error(), refused, rest));
+  if (!user)
+    return Fail(Code::kInvalid, "{}",
+                DescribeRefusal(user.error(), refused, rest, StrayWords::kNamed));
   users.emplace(name, std::make_shared<const AclUser>(*std::move(user)));
   return {};
 }
@@ -46,8 +48,9 @@ Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, 
   while (const std::optional<FalseBlank> blank = FindFalseBlank(mended))
     mended.replace(blank->at, blank->size_bytes, " ");
   AclUsers trial;
-  if (!ReadUserLine(std::string(Trimmed(mended)), context, trial))
-    return ReadUserLine(std::string(line), context, users);
+  if (!ReadUserLine(std::string(Trimmed(mended)), context, trial) &&
+      ReadUserLine(std::string(line), context, users))
+    return {};
   std::string_view word = line.substr(0, first->at);
   word.remove_prefix(word.find_last_of(" \t") + 1);
   const std::string before = word.empty()                      ? "a blank"
@@ -70,7 +73,8 @@ Result<AclUsers> ReadUserLines(std::span<const std::string_view> lines, std::str
   for (size_t i = 0; i < lines.size() && errors.size() < kNamedLinesMax; ++i) {
     if (lines[i].empty() || lines[i][0] == '#') continue;
     if (const Result<void> read = ReadCheckedLine(lines[i], context, users); !read)
-      errors.push_back(fmt::format("{}:{}: {}.", path, i + 1, read.error().message));
+      errors.push_back(fmt::format("{}:{}: {}{}", path, i + 1, read.error().message,
+                                   read.error().message.ends_with('.') ? "" : "."));
   }
   if (errors.empty()) return users;
   return Fail(Code::kInvalid, "{}", fmt::join(errors, " "));

@@ -111,9 +111,17 @@ bool MayListKey(const AclUser& user, const Command& command, Args args, std::str
   });
 }
 
+bool MayListChannel(const AclUser& user, std::string_view channel) {
+  return AnySelector(
+      user, [&](const Selector& selector) { return selector.AllowsChannel(channel, false); });
+}
+
 bool MayWatchNamespace(const AclUser& user, std::string_view ns) {
   const auto allows = [ns](const Selector& selector) { return selector.AllowsNamespace(ns); };
-  return (std::ranges::none_of(user.selectors, &Selector::AllowsAnyNamespace) ||
+  const auto is_confined = [](const Selector& selector) {
+    return selector.AllowsAnyNamespace() || selector.has_key_patterns();
+  };
+  return (std::ranges::none_of(user.selectors, is_confined) ||
           std::ranges::any_of(user.selectors, allows)) &&
          (user.ceiling == nullptr || MayWatchNamespace(*user.ceiling, ns));
 }

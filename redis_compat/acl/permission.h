@@ -60,8 +60,9 @@ class Permissions {
 /// Whether `command`, which lists keys, may show `key` to `user`.
 [[nodiscard]] bool MayListKey(const AclUser& user, const Command& command, Args args,
                               std::string_view key);
-/// Whether INFO shows `user` the figures of `ns`. A user without any namespace is one for
-/// monitoring, and sees all.
+[[nodiscard]] bool MayListChannel(const AclUser& user, std::string_view channel);
+/// Whether INFO shows `user` the figures of `ns`. A user with neither namespaces nor keys is one
+/// for monitoring, and sees all.
 [[nodiscard]] bool MayWatchNamespace(const AclUser& user, std::string_view ns);
 
 }  // namespace cloakroom

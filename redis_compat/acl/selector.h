@@ -39,6 +39,7 @@ class Selector {
   [[nodiscard]] bool AllowsAnyNamespace() const;
 
   [[nodiscard]] bool has_all_keys() const { return all_keys_; }
+  [[nodiscard]] bool has_key_patterns() const { return !keys_.empty(); }
   [[nodiscard]] bool has_all_channels() const { return all_channels_; }
   /// A selector without a rule about namespaces has all of them if it has all keys.
   [[nodiscard]] bool has_all_namespaces() const;

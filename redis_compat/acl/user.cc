@@ -79,6 +79,18 @@ Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUse
   return {};
 }
 
+/// Whether `word` looks like a rule with a slip: a misspelled one, a selector, or a pattern or a
+/// category without its sign.
+bool ResemblesRule(std::string_view word) {
+  static const std::vector<std::string_view> kWords = {
+      "nopass",        "resetpass",       "allkeys",       "resetkeys",
+      "allchannels",   "resetchannels",   "allcommands",   "nocommands",
+      "allnamespaces", "resetnamespaces", "clearselectors"};
+  for (const std::string_view start : {"(", "@", "\u2013", "\u2014", "\u2212"})
+    if (word.starts_with(start)) return true;
+  return word == "*" || word.ends_with(":*") || !NearestName(word, kWords).empty();
+}
+
 }  // namespace
 
 AclUser AclUser::Default(std::string_view password) {
@@ -156,22 +168,22 @@ Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
   return user;
 }
 
-std::string DescribeRefusal(const Error& error, std::string_view refused, std::string_view rules) {
+std::string DescribeRefusal(const Error& error, std::string_view refused, std::string_view rules,
+                            StrayWords stray) {
   if (refused.empty()) return error.message;
   std::vector<std::string_view> words;
   ForEachWord(rules, [&words](std::string_view word) { words.push_back(word); });
   const auto at = std::ranges::find(words, refused.substr(0, refused.find(' ')));
   const auto is_secret = [](std::string_view word) { return word.find_first_of("><#!") == 0; };
-  // A word that is no rule may be the rest of a password with a blank.
-  static const std::vector<std::string_view> kWords = {
-      "nopass",        "resetpass",       "allkeys",       "resetkeys",
-      "allchannels",   "resetchannels",   "allcommands",   "nocommands",
-      "allnamespaces", "resetnamespaces", "clearselectors"};
-  const bool may_be_rest = at != words.begin() && is_secret(at[-1]) &&
-                           error.message == "Syntax error" && NearestName(refused, kWords).empty();
   const std::string place = fmt::format("rule {}", at - words.begin() + 1);
-  if (may_be_rest)
-    return fmt::format("Error in {}, the word behind the password: {}", place, error.message);
+  if (refused == "#")
+    return fmt::format("Error in {}, '#': a comment needs a line of its own", place);
+  if (error.message == "Syntax error" && !ResemblesRule(refused)) {
+    // It may be the rest of a password with a blank, or a password without its >.
+    if (at != words.begin() && is_secret(at[-1]))
+      return fmt::format("Error in {}, the word behind the password: {}", place, error.message);
+    if (stray == StrayWords::kHidden) return fmt::format("Error in {}: {}", place, error.message);
+  }
   if (is_secret(refused) || refused.find_first_of("><") != refused.npos)
     return fmt::format("Error in {}, a password: {}", place, error.message);
   std::string shown;
@@ -186,6 +198,11 @@ std::optional<FalseBlank> FindFalseBlank(std::string_view text) {
       {"\xC2\xA0", "a no-break space (U+00A0)"},
       {"\xE2\x80\xAF", "a narrow no-break space (U+202F)"},
       {"\xE2\x80\x8B", "a zero-width space (U+200B)"},
+      {"\xE2\x80\x82", "an en space (U+2002)"},
+      {"\xE2\x80\x83", "an em space (U+2003)"},
+      {"\xE2\x80\x87", "a no-break figure space (U+2007)"},
+      {"\xE2\x80\x89", "a thin space (U+2009)"},
+      {"\xE2\x80\x8A", "a hair space (U+200A)"},
       {"\xE3\x80\x80", "an ideographic space (U+3000)"},
       {"\xA0", "a no-break space (byte A0)"}};
   for (const auto& [bytes, name] : kFalseBlanks)

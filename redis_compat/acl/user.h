@@ -65,10 +65,13 @@ struct RuleContext {
 [[nodiscard]] Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
                                           std::string& refused);
 
+/// Whether an error may show a word that resembles no rule, and follows no password.
+enum class StrayWords : uint8_t { kNamed, kHidden };
+
 /// How an error in a file names the rule that was refused among `rules`, which blanks separate:
 /// only by its place if it may be a password.
 [[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused,
-                                          std::string_view rules);
+                                          std::string_view rules, StrayWords stray);
 
 /// A character that looks like a blank or like nothing, and separates no words.
 struct FalseBlank {

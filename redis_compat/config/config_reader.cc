@@ -224,9 +224,9 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
   AclUser user = NewUser(context);
   std::string refused;
   if (const Result<void> applied = ApplyRules(rules, context, user, refused); !applied)
-    return Fail(
-        applied.error().code, "Error in user declaration: {}",
-        DescribeRefusal(applied.error(), refused, fmt::format("{}", fmt::join(rules, " "))));
+    return Fail(applied.error().code, "Error in user declaration: {}",
+                DescribeRefusal(applied.error(), refused, fmt::format("{}", fmt::join(rules, " ")),
+                                StrayWords::kHidden));
   if (name != kDefaultUser) return user;
   const bool names_channels = std::any_of(rules.begin(), rules.end(), [](std::string_view rule) {
     return rule.starts_with('&') || EqualsIgnoreCase(rule, "allchannels") ||

@@ -3,6 +3,7 @@
 
 #include "redis_compat/command/pubsub.h"
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/dispatcher.h"
@@ -85,6 +86,7 @@ Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& re
   const size_t place = reply.DeferArray();
   ctx.dispatcher.pubsub().ForEach(topic, [&](std::string_view name) {
     if (args.size() == 3 && !GlobMatch(args[2], name, false)) return;
+    if (ctx.client.rights != nullptr && !MayListChannel(*ctx.client.rights, name)) return;
     static_cast<void>(reply.Bulk(name));
     ++count;
   });

@@ -200,7 +200,7 @@ void AccountKeeper::Learn(const Rules& rules) {
     const Result<AclUser> user = UserOfRules(text, {dispatcher_.registry()}, refused);
     if (!user)
       Log(LogLevel::kWarning, "The cluster's user {} may do nothing on this node: {}", name,
-          DescribeRefusal(user.error(), refused, text));
+          DescribeRefusal(user.error(), refused, text, StrayWords::kNamed));
     change = std::make_shared<const AclUser>(user.value_or(AclUser()));
   }
   Apply(changes);

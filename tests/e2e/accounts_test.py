@@ -162,6 +162,10 @@ class FilesTest(AccountsCase):
                               (b"user ana onn", "users.acl:1: Error in applying operation 'onn'"),
                               (b"user ana >my hunter2", "rule 2, the word behind the password"),
                               (b"user ana >hunter2 allkyes", "'allkyes'"),
+                              (b"user ana >hunter2 @all", "'@all'"),
+                              (b"user ana on # hunter2", "a comment needs a line of its own"),
+                              ("user ana >hunter2\u2009+get".encode(), "thin space"),
+                              ("\xa0".encode(), "no-break space"),
                               ("user ana on\xa0+get".encode(), "no-break space"),
                               ("user ana >hunter2\xa0+get".encode("latin-1"), "no-break space"),
                               ("user ana on\n".encode("utf-16"), "UTF-16")):

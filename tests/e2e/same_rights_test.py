@@ -64,9 +64,11 @@ class SameRightsTest(ShardsCase):
                             "--user", "default", "on", "nopass", *NARROW)
         wait_for(lambda: is_level(first, 2))
         self.admin = self.connect(first)
+        self.admin.call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")
         self.admin.call("ACL", "SETUSER", "narrow", "on", ">pw", *NARROW)
         for node in self.nodes:
             wait_for(lambda: self.connect(node).raw("AUTH", "narrow", "pw") == b"+OK\r\n")
+        self.admin.call("AUTH", "admin", "pw")  # the last node may be a primary
         self.admin.call("SESSION.POLICY", "default", "SET", "on-reuse", "revoke")
 
     def answers(self, words: Words, routed_by: typing.Any) -> dict[str, bytes]:
@@ -99,6 +101,8 @@ class SameRightsTest(ShardsCase):
         self.admin.call("SESSION.CREATE", "secret-namespace", "ana")
         self.admin.call("MSET", "other", SECRET, "mine", "own", "{other}secret", 1, SECRET, 1)
         self.assertEqual(self.admin.call("WAIT", 1, 10_000), 1)
+        for node in self.nodes[:3]:
+            self.connect(node).call("SUBSCRIBE", SECRET)
         slot = self.admin.call("CLUSTER", "KEYSLOT", "other")
         foreign = {b"key": "other", b"ns": "other", b"token": token, b"channel": "other",
                    b"shardchannel": "other", b"user": "other", b"pattern": "*", b"cursor": 0,
@@ -140,8 +144,10 @@ class SameRightsTest(ShardsCase):
         self.assertEqual(client.call("KEYS", "*"), [b"mine{t}"])
         self.assertEqual(client.call("RANDOMKEY"), b"mine{t}")
         self.assertEqual(client.call("CLUSTER", "GETKEYSINSLOT", slot, 10), [b"mine{t}"])
-        self.admin.call("ACL", "SETUSER", "narrow", "-keys", "-scan")
+        self.admin.call("SESSION.CREATE", "secret", "t")
+        self.admin.call("ACL", "SETUSER", "narrow", "-keys", "-scan", "resetnamespaces")
         wait_for(lambda: client.raw("CLUSTER", "GETKEYSINSLOT", slot, 10).startswith(b"-NOPERM"))
+        self.assertNotIn(SECRET, client.call("INFO", "sessions"))
 
     @staticmethod
     def count_in(node: Node, slot: int) -> int:
