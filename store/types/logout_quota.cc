@@ -31,7 +31,8 @@ Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns, bool 
   batch.Clear();
   return Fail(Code::kVerbatim,
               "QUOTA tombstones {} of the namespace's {} are there, so it gets no new token until "
-              "some expire. Lower its tombstone time, or raise its quota",
+              "some expire. Raise its quota, or lower its tombstone time, and with several shards "
+              "its anon-idle",
               TombstonesMax(space, ns), anonymous ? "visitors" : "users");
 }
 

@@ -159,11 +159,11 @@ Result<int64_t> ReadNumber(const NumberItem& item, std::string_view value) {
   if (item.kind == Kind::kBytes)
     return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, {} to {}",
                 item.name, item.min, item.max);
-  const bool is_time = item.kind != Kind::kCount;
-  if (is_time && ParseSpan(value, number))
+  if (item.kind != Kind::kCount && ParseSpan(value, number))
     return item.kind == Kind::kSeconds ? number / kSecondMs : number;
   return Fail(Code::kInvalid, "{} is not an integer or out of range, must be {} to {}{}", item.name,
-              item.min, item.max, is_time ? ", or a time such as 90s, 30min, 12h, 14d" : "");
+              item.min, item.max,
+              item.kind == Kind::kSeconds ? ", or a time such as 90s, 30min, 12h, 14d" : "");
 }
 
 std::string ShowAck(const SessionPolicy& policy) {

@@ -79,8 +79,8 @@ TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
       "grace-ms, quantum-ms, tombstone, max-bytes, on-reuse, strict-login, ack, ack-timeout-ms, "
       "preset, max-sessions, max-memory",
       "SESSION.POLICY", "shop", "SET", "colour", "red");
-  ExpectRefused("ERR max-bytes is not an integer or out of range, must be 1 to 67108864",
-                "SESSION.POLICY", "shop", "SET", "max-bytes", "1mb");
+  ExpectRefused("ERR max-bytes must be a number of bytes or a size such as 100mb, 1 to 67108864",
+                "SESSION.POLICY", "shop", "SET", "max-bytes", "much");
   ExpectRefused("ERR MAX is given twice", "SESSION.POLICY", "shop", "SET", "max", "1", "MAX", "2");
   ExpectRefused("ERR max needs a value", "SESSION.POLICY", "shop", "SET", "max");
   ExpectRefused("ERR the value of ack is one argument: 'replicas 1'", "SESSION.POLICY", "shop",

@@ -101,7 +101,7 @@ void SessionMachine::Put() {
   SessionModel::Session& session = *found.session;
   const bool login = session.user.empty() && !user.empty();
   if (session.ns != ns || (!login && session.user != user) ||
-      (login && model_.Policy(ns).strict_login)) {
+      (login && (model_.Policy(ns).strict_login || found.old != nullptr))) {
     ASSERT_FALSE(put.has_value());
     ASSERT_EQ(put.error().code, Code::kUserMismatch);
     return;
@@ -116,6 +116,8 @@ void SessionMachine::Put() {
   session.user = user;
   session.seen = model_.now;
   if (login) {
+    for (SessionModel::Spent& spent : session.spent)
+      spent.grace_until = std::min(spent.grace_until, model_.now);
     session.serial = ++model_.serials;
     session.auth_at = session.abs_start = model_.now;
     session.idle_ms = model_.Policy(ns).idle_ms;

@@ -62,7 +62,7 @@ TEST(PolicyTest, RefusesQuotasThatAreNone) {
   EXPECT_EQ(ErrorOf("max-sessions", "-1"), "max-sessions -1, must be 0 to 1000000000000");
   EXPECT_EQ(ErrorOf("max-memory", "262145gb"),
             "max-memory 281476050452480, must be 0 to 281474976710656");
-  for (const std::string_view size : {"", "-1", "mb", "1.5gb", "1 mb", "10%", "99999999999gb"})
+  for (const std::string_view size : {"", "-1mb", "mb", "1.5gb", "1 mb", "10%", "99999999999gb"})
     EXPECT_EQ(ErrorOf("max-memory", size),
               "max-memory must be a number of bytes or a size such as 100mb, 0 to 281474976710656");
 }
