@@ -1,5 +1,5 @@
 """A cluster whose nodes get another build one by one. CLOAKROOM_OLD_BUILD names the folder with the
-older cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
+last release's cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
 
 import os
 import pathlib
@@ -53,7 +53,7 @@ class UpgradeTest(ShardsCase):
         self.assertEqual(site.end(), {})
         self.assertEqual(nodes[3].call("GET", "old"), b"value")
 
-    def test_an_old_node_keeps_the_cluster_at_one_shard(self) -> None:
+    def test_a_cluster_with_an_old_node_grows(self) -> None:
         nodes = self.form_old(3)
         for node in nodes[:2]:
             node.server.stop()
@@ -64,7 +64,7 @@ class UpgradeTest(ShardsCase):
         nodes[0].call("CLUSTER", "SET", "SHARDS", 0)
         for i in range(50):
             nodes[i % 4].call("SET", f"key:{i}", i)
-        self.assertEqual(len(nodes[0].status()["shards"]), 1)
+        wait_for(lambda: is_level(nodes[0], 2))
         self.assertEqual(nodes[2].call("DBSIZE"), 50)
 
 
