@@ -96,7 +96,7 @@ class NodeLinks {
   /// Tells in which cluster this node is.
   void SetCluster(uint64_t cluster) { shared_.self.cluster = cluster; }
   /// Changes where others reach this node.
-  void SetAddress(PeerAddress address) {
+  void SetAddress(const PeerAddress& address) {
     if (address != shared_.self.address)
       vacant_home_ = std::exchange(shared_.self.address, address);
   }
