@@ -25,7 +25,8 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 option(CLOAKROOM_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
-option(CLOAKROOM_UNITY "Compile several files of a folder at once: a whole build takes a third" ON)
+option(CLOAKROOM_PLANTED "Build the server so that tests can plant bugs in it, and those tests" OFF)
+option(CLOAKROOM_UNITY "Compile the files of a folder as one: a whole build takes a quarter" ON)
 set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -fno-exceptions -fno-rtti
@@ -50,63 +51,87 @@ if(CLOAKROOM_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
   add_link_options(-fsanitize=fuzzer-no-link)
 endif()
+if(CLOAKROOM_PLANTED)
+  add_compile_definitions(CLOAKROOM_INJECT_BUGS)
+endif()
 find_program(CLOAKROOM_MOLD mold)
 if(CLOAKROOM_MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
 
 find_package(PkgConfig REQUIRED)
-find_package(fmt REQUIRED)
-find_package(Threads REQUIRED)
 find_package(absl REQUIRED)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
+find_package(Boost 1.74 REQUIRED COMPONENTS context)
+find_package(CLI11 REQUIRED)
+find_package(fmt REQUIRED)
+find_package(nlohmann_json REQUIRED)
+find_package(spdlog REQUIRED)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl libcrypto)
-
-# What nearly every file includes is compiled once: with gtest half of all compiling goes without.
-# Each file still names what it includes; `./dev lint all` looks at it without this.
+pkg_check_modules(LIBRARIES REQUIRED IMPORTED_TARGET
+                  libuv libxxhash libzstd liblzf libssl libcrypto)
+# Lua's code is called many times a command: as a part of the program it costs less than from a
+# shared library.
+find_path(LUA_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 REQUIRED)
+find_library(LUA_CJSON liblua5.1-cjson.a REQUIRED)
+find_library(LUA_BITOP liblua5.1-bitop.a REQUIRED)
+find_library(LUA liblua5.1.a REQUIRED)
+add_library(cloakroom_dependencies INTERFACE)
+target_include_directories(cloakroom_dependencies INTERFACE ${PROJECT_SOURCE_DIR})
+target_include_directories(cloakroom_dependencies SYSTEM INTERFACE ${LUA_INCLUDE})
+target_link_libraries(cloakroom_dependencies INTERFACE
+                      absl::btree absl::flat_hash_map Boost::context fmt::fmt PkgConfig::LIBRARIES
+                      nlohmann_json::nlohmann_json ${LUA_CJSON} ${LUA_BITOP} ${LUA} m)
+add_library(cloakroom_malloc INTERFACE)  # is linked first, so that all that follows uses it
+if(NOT CLOAKROOM_SANITIZE)
+  target_link_libraries(cloakroom_malloc INTERFACE PkgConfig::JEMALLOC)
+endif()
 add_compile_definitions(_FILE_OFFSET_BITS=64)  # as hiredis asks for: it must be the same everywhere
-file(WRITE ${PROJECT_BINARY_DIR}/precompiled.cc "")
+set(CMAKE_UNITY_BUILD ${CLOAKROOM_UNITY})
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+
+# What nearly every file includes is compiled once. Each file still names what it includes;
+# `./dev lint all` looks at it without this.
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/precompiled.cc CONTENT "")
 function(cloakroom_precompiled name)
   add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
-  target_precompile_headers(${name} PRIVATE ${ARGN})
+  set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
+  target_link_libraries(${name} PRIVATE cloakroom_dependencies)
+  target_precompile_headers(${name} PRIVATE
+    <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory> <optional> <set>
+    <span> <string> <string_view> <unordered_map> <unordered_set> <utility> <variant> <vector>
+    <absl/container/btree_map.h> <absl/container/btree_set.h> <fmt/format.h> <tl/expected.hpp>
+    ${ARGN})
 endfunction()
-set(common_headers <algorithm> <functional> <memory> <optional> <span> <string> <string_view>
-    <unordered_map> <utility> <vector> <fmt/format.h> <tl/expected.hpp>)
-cloakroom_precompiled(cloakroom_precompiled ${common_headers})
-target_link_libraries(cloakroom_precompiled PRIVATE fmt::fmt)
+cloakroom_precompiled(cloakroom_precompiled)
 
-# One static library a folder: cloakroom_library(NAME SOURCES a.cc ... DEPS other ...)
+# cloakroom_library(NAME FILE...) makes a static library. The files of each folder are one unit.
 function(cloakroom_library name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-  add_library(cloakroom_${name} STATIC ${ARG_SOURCES})
-  target_include_directories(cloakroom_${name} PUBLIC ${PROJECT_SOURCE_DIR})
-  target_precompile_headers(cloakroom_${name} REUSE_FROM cloakroom_precompiled)
-  set_target_properties(cloakroom_${name} PROPERTIES
-                        UNITY_BUILD ${CLOAKROOM_UNITY} UNITY_BUILD_BATCH_SIZE 8)
-  foreach(dep ${ARG_DEPS})
-    if(TARGET ${dep})
-      target_link_libraries(cloakroom_${name} PUBLIC ${dep})
-    else()
-      target_link_libraries(cloakroom_${name} PUBLIC cloakroom_${dep})
-    endif()
+  add_library(${name} STATIC ${ARGN})
+  target_link_libraries(${name} PUBLIC cloakroom_dependencies)
+  target_precompile_headers(${name} REUSE_FROM cloakroom_precompiled)
+  set_target_properties(${name} PROPERTIES UNITY_BUILD_MODE GROUP)
+  foreach(file ${ARGN})
+    get_filename_component(folder ${file} DIRECTORY)
+    file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
+    string(REPLACE / _ unit ${folder})
+    set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${unit})
   endforeach()
 endfunction()
 
-add_subdirectory(store)
-add_subdirectory(redis_compat)
+# All of the server but its process. tests/tidy/rules.py says which folder may use which.
+file(GLOB_RECURSE core CONFIGURE_DEPENDS store/*.cc redis_compat/*.cc)
+file(GLOB process CONFIGURE_DEPENDS redis_compat/*.cc)
+list(REMOVE_ITEM core ${process})
+cloakroom_library(cloakroom_core ${core})
+
+add_executable(cloakroom-server ${process})
+target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_precompiled)
+target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
+target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_core spdlog::spdlog)
+
 add_subdirectory(client)
 if(CLOAKROOM_TESTS)
   enable_testing()
-  find_package(GTest REQUIRED)
-  foreach(name cloakroom_tests_precompiled cloakroom_optimized_tests_precompiled)
-    cloakroom_precompiled(${name} ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
-    target_link_libraries(${name} PRIVATE fmt::fmt GTest::gmock)
-  endforeach()
-  target_compile_options(cloakroom_tests_precompiled PRIVATE -O0)
   add_subdirectory(tests)
 endif()
 if(CLOAKROOM_BENCH)

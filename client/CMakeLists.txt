@@ -45,17 +45,8 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-find_package(nlohmann_json REQUIRED)
-cloakroom_library(tools
-  SOURCES cluster_report.cc reply_text.cc ring_draw.cc ring_simulate.cc
-  DEPS ring resp nlohmann_json::nlohmann_json PkgConfig::HIREDIS)
-
-# CLI11 throws, so the program alone is built with exceptions.
-find_package(CLI11 REQUIRED)
-add_executable(cloakroom-cli main.cc cluster_command.cc cluster_link.cc cluster_local.cc cluster_moves.cc cluster_progress.cc
-                             copy_command.cc ready_command.cc ring_command.cc)
-target_compile_options(cloakroom-cli PRIVATE -fexceptions -O1)  # it waits for servers, mostly
-set_target_properties(cloakroom-cli PROPERTIES
-                      UNITY_BUILD ${CLOAKROOM_UNITY} UNITY_BUILD_BATCH_SIZE 0)
-target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_tools cloakroom_uv
-                                            CLI11::CLI11)
+# The tool waits for servers, mostly, so it is hardly optimized. CLI11 throws.
+file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
+add_executable(cloakroom-cli ${tool})
+target_compile_options(cloakroom-cli PRIVATE -fexceptions -Og)
+target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_core CLI11::CLI11)

@@ -1,2 +1,0 @@
-add_library(cloakroom_env INTERFACE)
-target_link_libraries(cloakroom_env INTERFACE cloakroom_base)
