@@ -8,11 +8,11 @@
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
 #include "store/image/image_files.h"
-#include "store/image/rdb_export.h"
-#include "store/node/clock_file.h"
-#include "store/node/read_state.h"
-#include "store/node/store_clock.h"
+#include "store/persistence/clock_file.h"
+#include "store/persistence/read_state.h"
+#include "store/rdb/rdb_export.h"
 #include "store/sessions/session_space.h"
+#include "store/shard/store_clock.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {

@@ -9,8 +9,8 @@
 #include "store/env/clock.h"
 #include "store/env/disk.h"
 #include "store/env/random.h"
-#include "store/node/persistence.h"
-#include "store/node/shard.h"
+#include "store/persistence/persistence.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

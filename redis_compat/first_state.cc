@@ -14,10 +14,10 @@
 #include "redis_compat/merge_backups.h"
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
+#include "store/cluster/topology/vote_file.h"
 #include "store/image/image_files.h"
 #include "store/image/recovery.h"
-#include "store/node/dump_file.h"
-#include "store/topology/vote_file.h"
+#include "store/rdb/dump_file.h"
 
 namespace cloakroom {
 namespace {

@@ -4,7 +4,7 @@
 #include "redis_compat/data_files.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/node/persistence.h"
+#include "store/persistence/persistence.h"
 
 namespace cloakroom {
 

@@ -20,6 +20,8 @@
 
 #include "redis_compat/admin/admin_pages.h"
 #include "redis_compat/admin/http_server.h"
+#include "redis_compat/clients/file_limit.h"
+#include "redis_compat/clients/server_tls.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/command_line.h"
 #include "redis_compat/config/cluster_secrets.h"
@@ -29,8 +31,6 @@
 #include "redis_compat/first_state.h"
 #include "redis_compat/log_file.h"
 #include "redis_compat/server/assembly.h"
-#include "redis_compat/server/file_limit.h"
-#include "redis_compat/server/server_tls.h"
 #include "redis_compat/supervisor.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"

@@ -6,7 +6,7 @@
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/node/persistence_options.h"
+#include "store/persistence/persistence_options.h"
 
 namespace cloakroom {
 

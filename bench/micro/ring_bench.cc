@@ -4,12 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "client/cli/sharding.h"
 #include "store/base/check.h"
-#include "store/ring/hash_ring.h"
-#include "store/ring/rebalance_plan.h"
-#include "store/ring/shard_list.h"
-#include "store/ring/sharding.h"
-#include "store/ring/slot_map.h"
+#include "store/cluster/ring/hash_ring.h"
+#include "store/cluster/ring/rebalance_plan.h"
+#include "store/cluster/ring/shard_list.h"
+#include "store/cluster/ring/slot_map.h"
 
 namespace cloakroom {
 namespace {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/node/shard.h"
 #include "store/sessions/session_value.h"
+#include "store/shard/shard.h"
 #include "store/types/policy.h"
 #include "store/types/session.h"
 #include "store/types/token.h"

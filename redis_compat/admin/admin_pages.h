@@ -4,8 +4,8 @@
 
 #include "redis_compat/admin/http_request.h"
 #include "redis_compat/admin/http_response.h"
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/env/clock.h"
 
 namespace cloakroom {

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "redis_compat/admin/metrics_text.h"
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 
 namespace cloakroom {
 

@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 
 namespace cloakroom {
 

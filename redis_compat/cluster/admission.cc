@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "store/base/format.h"
-#include "store/links/link_address.h"
-#include "store/links/link_handshake.h"
+#include "store/cluster/links/link_address.h"
+#include "store/cluster/links/link_handshake.h"
 
 namespace cloakroom {
 namespace {

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
 #include "store/env/network.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -8,8 +8,8 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -13,10 +13,10 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/tls_settings.h"
 #include "store/base/log.h"
-#include "store/cluster/placement_warnings.h"
-#include "store/cluster/shard_plan.h"
-#include "store/node/diverged_states.h"
-#include "store/topology/node_message.h"
+#include "store/cluster/failover/placement_warnings.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/node_message.h"
+#include "store/replication/diverged_states.h"
 
 namespace cloakroom {
 namespace {

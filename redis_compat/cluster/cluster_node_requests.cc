@@ -11,10 +11,10 @@
 
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/cluster_names.h"
-#include "store/cluster/membership.h"
-#include "store/cluster/placement.h"
-#include "store/cluster/shard_plan.h"
-#include "store/node/diverged_states.h"
+#include "store/cluster/failover/membership.h"
+#include "store/cluster/failover/placement.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/replication/diverged_states.h"
 
 namespace cloakroom {
 namespace {

@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "redis_compat/command/key_events.h"
+#include "store/cluster/topology/node_message.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
-#include "store/topology/node_message.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "store/cluster/shard_plan.h"
+#include "store/cluster/failover/shard_plan.h"
 
 namespace cloakroom {
 namespace {

@@ -8,9 +8,9 @@
 #include "redis_compat/command/cluster_health.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
-#include "store/cluster/attendance.h"
+#include "store/cluster/failover/attendance.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -7,11 +7,11 @@
 #include <string_view>
 
 #include "store/base/time.h"
+#include "store/cluster/links/node_links.h"
+#include "store/cluster/links/stream_multiplexer.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
-#include "store/links/node_links.h"
-#include "store/links/stream_multiplexer.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -3,10 +3,10 @@
 #include <list>
 #include <memory>
 
+#include "store/cluster/links/node_links.h"
+#include "store/cluster/links/stream_relay.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
-#include "store/links/node_links.h"
-#include "store/links/stream_relay.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -6,10 +6,10 @@
 #include <string_view>
 
 #include "redis_compat/cluster/primary_link.h"
+#include "store/cluster/links/node_links.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
-#include "store/links/node_links.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

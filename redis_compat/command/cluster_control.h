@@ -12,8 +12,8 @@
 #include "store/base/result.h"
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "store/topology/topology.h"
+#include "store/cluster/topology/topology.h"
 
 namespace cloakroom {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "store/topology/topology.h"
+#include "store/cluster/topology/topology.h"
 
 namespace cloakroom {
 

@@ -8,9 +8,9 @@
 #include "redis_compat/command/registry.h"
 #include "store/base/result.h"
 #include "store/keyspace/keyspace.h"
-#include "store/node/shard.h"
 #include "store/op/session_policy.h"
 #include "store/op/write_batch.h"
+#include "store/shard/shard.h"
 #include "store/table/entry.h"
 
 namespace cloakroom {

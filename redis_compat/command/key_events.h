@@ -7,8 +7,8 @@
 
 #include "redis_compat/command/key_event_list.h"
 #include "redis_compat/command/pubsub.h"
-#include "store/node/shard.h"
 #include "store/sessions/event_observer.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

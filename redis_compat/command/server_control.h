@@ -17,8 +17,8 @@
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
-#include "store/node/persistence_status.h"
-#include "store/node/replication_status.h"
+#include "store/persistence/persistence_status.h"
+#include "store/replication/replication_status.h"
 
 namespace cloakroom {
 

@@ -8,7 +8,7 @@
 
 #include "redis_compat/command/client_state.h"
 #include "store/keyspace/keyspace.h"
-#include "store/node/shard.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

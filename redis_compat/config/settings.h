@@ -7,8 +7,8 @@
 
 #include "store/base/log.h"
 #include "store/env/network.h"
-#include "store/node/evictor.h"
-#include "store/node/persistence.h"
+#include "store/persistence/persistence.h"
+#include "store/shard/evictor.h"
 
 namespace cloakroom {
 

@@ -6,14 +6,14 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/dispatcher.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/migrate/command_stream.h"
 #include "redis_compat/migrate/shard_target.h"
 #include "redis_compat/migrate/sync_payload.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
 #include "store/image/state_import.h"
-#include "store/node/shard.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "store/base/number.h"
-#include "store/image/rdb_dump.h"
+#include "store/rdb/rdb_dump.h"
 
 namespace cloakroom {
 namespace {

@@ -13,8 +13,8 @@
 #include "redis_compat/migrate/unsupported_commands.h"
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
-#include "store/node/shard.h"
 #include "store/op/write_batch.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

@@ -8,9 +8,9 @@
 #include "store/base/position.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
-#include "store/image/rdb_import.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/write_batch.h"
+#include "store/rdb/rdb_import.h"
 
 namespace cloakroom {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "redis_compat/command/client_state.h"
-#include "redis_compat/command/dispatcher.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/migrate/absolute_expiry.h"
 #include "redis_compat/migrate/decided_conditions.h"
 #include "redis_compat/migrate/left_out_keys.h"

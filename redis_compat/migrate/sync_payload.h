@@ -7,8 +7,8 @@
 
 #include "redis_compat/migrate/migration_target.h"
 #include "store/base/result.h"
-#include "store/image/rdb_import.h"
-#include "store/image/rdb_reader.h"
+#include "store/rdb/rdb_import.h"
+#include "store/rdb/rdb_reader.h"
 
 namespace cloakroom {
 

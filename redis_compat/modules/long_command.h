@@ -5,8 +5,8 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 
 namespace cloakroom {
 

@@ -11,7 +11,7 @@
 #include "redis_compat/config/config_text.h"
 #include "store/base/coding.h"
 #include "store/base/log.h"
-#include "store/node/state_file.h"
+#include "store/persistence/state_file.h"
 
 namespace cloakroom {
 namespace {

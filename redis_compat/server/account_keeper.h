@@ -9,8 +9,8 @@
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "redis_compat/server/server_tls.h"
-#include "store/topology/vote_file.h"
+#include "redis_compat/clients/server_tls.h"
+#include "store/cluster/topology/vote_file.h"
 
 namespace cloakroom {
 

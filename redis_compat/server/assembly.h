@@ -4,14 +4,14 @@
 #include <functional>
 #include <memory>
 
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/server/server.h"
-#include "redis_compat/server/server_env.h"
 #include "store/base/result.h"
-#include "store/node/persistence.h"
-#include "store/node/replication.h"
-#include "store/node/shard.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/replication.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

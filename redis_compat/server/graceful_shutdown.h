@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <functional>
 
-#include "redis_compat/server/clients.h"
+#include "redis_compat/clients/clients.h"
 #include "store/env/clock.h"
-#include "store/node/persistence.h"
+#include "store/persistence/persistence.h"
 
 namespace cloakroom {
 

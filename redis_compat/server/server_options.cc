@@ -4,13 +4,13 @@
 #include <string>
 #include <utility>
 
+#include "redis_compat/clients/file_limit.h"
 #include "redis_compat/command/latency.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_rewrite.h"
 #include "redis_compat/config/tls_settings.h"
-#include "redis_compat/server/file_limit.h"
 #include "redis_compat/server/server.h"
 #include "store/base/log.h"
 

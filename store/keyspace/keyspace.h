@@ -118,7 +118,7 @@ class Keyspace {
   [[nodiscard]] SessionSpace& sessions();
 
   /// Tells of which cluster the state is a part, and which of its slots it has whole: see
-  /// store/slots/PROTOCOL.md. Empty: that is not known. The keyspace only keeps these bytes.
+  /// store/cluster/slots/PROTOCOL.md. Empty: that is not known. The keyspace only keeps these bytes.
   [[nodiscard]] std::string_view origin() const;
 
   /// Applies the ops of one record, or of one command whose record is still open. Cannot fail: what

@@ -6,8 +6,8 @@
 
 #include "store/base/result.h"
 #include "store/base/slot_set.h"
+#include "store/cluster/topology/topology.h"
 #include "store/merge/merge_source.h"
-#include "store/topology/topology.h"
 
 namespace cloakroom {
 

@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/topology/vote_file.h"
 #include "store/image/image_loader.h"
-#include "store/node/read_state.h"
-#include "store/node/state_directory.h"
-#include "store/topology/vote_file.h"
+#include "store/persistence/read_state.h"
+#include "store/persistence/state_directory.h"
 #include "store/wal/wal_segment.h"
 
 namespace cloakroom {

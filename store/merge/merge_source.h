@@ -4,10 +4,10 @@
 #include <string>
 
 #include "store/base/result.h"
+#include "store/cluster/topology/topology_document.h"
 #include "store/env/disk.h"
 #include "store/image/image_format.h"
 #include "store/keyspace/keyspace.h"
-#include "store/topology/topology_document.h"
 
 namespace cloakroom {
 

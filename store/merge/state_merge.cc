@@ -4,11 +4,11 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/slots/slot_sender.h"
 #include "store/image/image_writer.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
-#include "store/slots/slot_plan.h"
-#include "store/slots/slot_sender.h"
 
 namespace cloakroom {
 namespace {

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "store/links/node_links.h"
-#include "store/links/stream_multiplexer.h"
+#include "store/cluster/links/node_links.h"
+#include "store/cluster/links/stream_multiplexer.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_loop.h"
 #include "store/uv/uv_network.h"

@@ -1,4 +1,4 @@
-// Two nodes of a cluster, as the first of them sees it, for tests/e2e/cluster_test.py:
+// Two nodes of a cluster, as the first of them sees it, for tests/e2e/cluster/cluster_test.py:
 //
 //   cluster_tool PORT LINK_PORT PORT LINK_PORT
 //

@@ -1,4 +1,4 @@
-// Dump files for tests/e2e/rdb_test.py, which compares them with what the real redis-server says:
+// Dump files for tests/e2e/migration/rdb_test.py, which compares them with what the real redis-server says:
 //
 //   rdb_tool describe FILE       a line a key: "db kind deadline key word word ...", all but the
 //                                numbers in hex; "db other type key" of what was passed over
@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "store/base/format.h"
-#include "store/image/rdb_export.h"
-#include "store/image/rdb_import.h"
-#include "store/image/rdb_reader.h"
-#include "store/image/rdb_writer.h"
+#include "store/rdb/rdb_export.h"
+#include "store/rdb/rdb_import.h"
+#include "store/rdb/rdb_reader.h"
+#include "store/rdb/rdb_writer.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/rdb_file.h"
 

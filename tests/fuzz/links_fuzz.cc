@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/links/link_greeting.h"
-#include "store/links/node_links.h"
-#include "store/links/stream_multiplexer.h"
+#include "store/cluster/links/link_greeting.h"
+#include "store/cluster/links/node_links.h"
+#include "store/cluster/links/stream_multiplexer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_network.h"

@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/image/crc64.h"
-#include "store/image/lzf.h"
-#include "store/image/rdb_dump.h"
-#include "store/image/rdb_export.h"
-#include "store/image/rdb_import.h"
+#include "store/rdb/crc64.h"
+#include "store/rdb/lzf.h"
+#include "store/rdb/rdb_dump.h"
+#include "store/rdb/rdb_export.h"
+#include "store/rdb/rdb_import.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/rdb_file.h"

@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "store/base/check.h"
-#include "store/node/clock_file.h"
-#include "store/replication/messages.h"
+#include "store/persistence/clock_file.h"
+#include "store/replication/protocol/messages.h"
 
 // Decodes any bytes as a message of a peer, or as the file `clock`. What was decoded must be the
 // same after it is encoded and decoded again. The first byte chooses the kind.

@@ -4,12 +4,12 @@
 #include <string_view>
 
 #include "store/base/check.h"
-#include "store/cluster/memory_survey.h"
-#include "store/logins/login_message.h"
-#include "store/logins/user_message.h"
+#include "store/cluster/failover/memory_survey.h"
+#include "store/cluster/logins/login_message.h"
+#include "store/cluster/logins/user_message.h"
+#include "store/cluster/slots/slot_message.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_place_op.h"
-#include "store/slots/slot_message.h"
 
 // Decodes any bytes as messages between shards, and as the ops in them. What was decoded must be
 // the same after it is encoded and decoded again. The first byte chooses the form.

@@ -6,8 +6,8 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/crc32c.h"
-#include "store/topology/register_message.h"
-#include "store/topology/vote_file.h"
+#include "store/cluster/topology/register_message.h"
+#include "store/cluster/topology/vote_file.h"
 
 // Decodes any bytes as a topology, a message between nodes, or a voter's file. What was decoded
 // must be the same after it is encoded and decoded again. The first byte chooses the form.

@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <string>
 
-#include "store/node/clock_file.h"
-#include "store/node/shard.h"
-#include "store/node/store_clock.h"
+#include "store/persistence/clock_file.h"
+#include "store/shard/shard.h"
+#include "store/shard/store_clock.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/sim_disk.h"
 

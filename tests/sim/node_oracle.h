@@ -8,8 +8,8 @@
 
 #include "store/env/disk.h"
 #include "store/keyspace/keyspace.h"
-#include "store/node/shard.h"
 #include "store/op/ack_level.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 

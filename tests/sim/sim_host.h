@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "store/cluster/cluster_member.h"
+#include "store/cluster/failover/cluster_member.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_disk.h"

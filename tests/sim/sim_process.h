@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/dispatcher.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/node/persistence.h"
-#include "store/node/shard.h"
+#include "store/persistence/persistence.h"
+#include "store/shard/shard.h"
 #include "tests/sim/node_oracle.h"
 #include "tests/support/fake_server_control.h"
 #include "tests/support/seeded_random.h"

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/dispatcher.h"
 #include "redis_compat/command/registry.h"
-#include "store/node/shard.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "store/shard/shard.h"
 #include "tests/support/fake_server_control.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/node/persistence.h"
-#include "store/node/shard.h"
 #include "store/op/write_batch.h"
+#include "store/persistence/persistence.h"
+#include "store/shard/shard.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_machine.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "store/base/coding.h"
-#include "store/image/crc64.h"
+#include "store/rdb/crc64.h"
 
 namespace cloakroom {
 

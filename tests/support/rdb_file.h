@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "store/image/rdb_writer.h"
+#include "store/rdb/rdb_writer.h"
 
 namespace cloakroom {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "store/image/rdb_reader.h"
+#include "store/rdb/rdb_reader.h"
 
 namespace cloakroom {
 

@@ -6,66 +6,95 @@ import re
 
 # The state of a shard, from above: each folder includes those behind it.
 STATE = ["store/keyspace", "store/sessions", "store/table", "store/op"]
+# What every family of commands uses.
+COMMANDS = ["redis_compat/modules", "redis_compat/acl", "redis_compat/command",
+            "redis_compat/dispatch/dispatcher.h"]
 # Who may include whom. A folder may always include itself and store/base. An entry with a name at
-# its end allows that one file. This is the picture of store/README.md and redis_compat/README.md.
+# its end allows that one file. docs/architecture.md has a picture of this.
 MAY_INCLUDE = {
     "store/base": [],
     "store/env": [],
     "store/op": [],
-    "store/ring": [],
+    "store/uv": ["store/env"],
+    "store/tls": ["store/env"],
     "store/table": ["store/op"],
     "store/sessions": ["store/table", "store/op"],
     "store/keyspace": ["store/sessions", "store/table", "store/op"],
     "store/types": [*STATE, "store/env"],
     "store/wal": ["store/op", "store/env"],
     "store/image": [*STATE, "store/wal", "store/env"],
-    "store/replication": ["store/keyspace", "store/wal", "store/image", "store/op", "store/env"],
-    "store/node": [*STATE, "store/wal", "store/image", "store/types", "store/env", "store/ring",
-                   "store/replication", "store/cluster", "store/topology"],
-    "store/topology": ["store/ring", "store/env"],
-    "store/cluster": ["store/topology", "store/ring", "store/env"],
-    "store/slots": [*STATE, "store/types", "store/node/shard.h", "store/node/store_clock.h",
-                    "store/cluster", "store/topology", "store/ring", "store/env"],
-    "store/logins": [*STATE, "store/slots", "store/cluster", "store/types", "store/node/shard.h",
-                     "store/topology", "store/env"],
-    "store/merge": [*STATE, "store/slots", "store/node", "store/image", "store/wal", "store/types",
-                    "store/topology", "store/env"],
-    "store/uv": ["store/env"],
-    "store/tls": ["store/env"],
-    "store/links": ["store/topology/topology.h", "store/tls", "store/env"],
+    "store/rdb": [*STATE, "store/image", "store/env"],
+    "store/shard": [*STATE, "store/wal", "store/env"],
+    "store/persistence": [*STATE, "store/shard", "store/rdb", "store/image", "store/wal",
+                          "store/types", "store/env"],
+    "store/replication/protocol": ["store/keyspace", "store/wal", "store/image", "store/op",
+                                   "store/env"],
+    "store/replication": ["store/replication/protocol", "store/persistence", "store/shard",
+                          "store/cluster/failover", "store/cluster/topology", "store/image",
+                          "store/wal", "store/keyspace", "store/op", "store/env"],
+    "store/cluster/ring": [],
+    "store/cluster/topology": ["store/cluster/ring", "store/env"],
+    "store/cluster/failover": ["store/cluster/topology", "store/cluster/ring", "store/env"],
+    "store/cluster/links": ["store/cluster/topology/topology.h", "store/tls", "store/env"],
+    "store/cluster/slots": [*STATE, "store/types", "store/shard", "store/cluster/failover",
+                            "store/cluster/topology", "store/cluster/ring", "store/env"],
+    "store/cluster/logins": [*STATE, "store/types", "store/shard", "store/cluster/slots",
+                             "store/cluster/failover", "store/cluster/topology", "store/env"],
+    "store/merge": [*STATE, "store/cluster/slots", "store/cluster/topology", "store/persistence",
+                    "store/image", "store/wal", "store/types", "store/env"],
     "redis_compat/resp": [],
     "redis_compat/script": ["redis_compat/resp"],
-    "redis_compat/command": [*STATE, "redis_compat/resp", "redis_compat/script",
-                             "store/node/shard.h", "store/node/persistence_status.h",
-                             "store/node/replication_status.h", "store/topology/topology.h",
-                             "store/env/network.h"],
+    "redis_compat/command": [*STATE, "redis_compat/resp", "store/shard/shard.h",
+                             "store/persistence/persistence_status.h",
+                             "store/replication/replication_status.h",
+                             "store/cluster/topology/topology.h", "store/env/network.h"],
+    "redis_compat/dispatch": [*STATE, "redis_compat/command", "redis_compat/script",
+                              "store/shard/shard.h"],
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
-    "redis_compat/modules": [*STATE, "redis_compat/acl", "redis_compat/command",
-                             "redis_compat/script", "store/types",
-                             "store/logins", "store/image"],
-    "redis_compat/router": ["redis_compat/command", "redis_compat/resp", "store/topology",
-                            "store/ring"],
-    "redis_compat/migrate": ["redis_compat/command", "redis_compat/resp", "store/image",
-                             "store/keyspace", "store/sessions", "store/op", "store/env",
-                             "store/node/shard.h"],
-    "redis_compat/admin": [*STATE, "redis_compat/command", "store/env"],
+    "redis_compat/modules": ["redis_compat/command", "redis_compat/dispatch/dispatcher.h"],
+    "redis_compat/modules/data": [*COMMANDS, *STATE, "store/types", "store/rdb"],
+    "redis_compat/modules/sessions": [*COMMANDS, *STATE, "store/types", "store/cluster/logins"],
+    "redis_compat/modules/cluster": [*COMMANDS, "store/cluster/topology"],
+    "redis_compat/modules/server": [*COMMANDS, *STATE, "redis_compat/modules/data",
+                                    "redis_compat/modules/sessions", "redis_compat/script",
+                                    "store/image", "store/shard"],
+    "redis_compat/migrate": ["redis_compat/command", "redis_compat/dispatch", "redis_compat/resp",
+                             "store/image", "store/rdb", "store/keyspace", "store/op", "store/env",
+                             "store/shard/shard.h"],
+    "redis_compat/migrate/copy_out": [*STATE, "redis_compat/migrate", "redis_compat/command",
+                                      "redis_compat/resp", "store/rdb", "store/env"],
+    "redis_compat/admin": [*STATE, "redis_compat/command", "redis_compat/dispatch", "store/env"],
     "redis_compat/config": ["redis_compat/command", "redis_compat/resp", "redis_compat/migrate",
-                            "redis_compat/acl", "store/node", "store/env"],
-    "redis_compat/cluster": ["redis_compat/config", "redis_compat/command", "store/cluster",
-                             "store/links", "store/logins", "store/node", "store/slots",
-                             "store/topology",
+                            "redis_compat/acl", "store/persistence", "store/shard", "store/env"],
+    "redis_compat/cluster": ["redis_compat/config", "redis_compat/command",
+                             "store/cluster/failover", "store/cluster/links",
+                             "store/cluster/logins", "store/cluster/slots",
+                             "store/cluster/topology", "store/replication", "store/shard",
                              "store/tls", "store/env"],
-    "redis_compat/server": ["store/keyspace/idle_compressor.h",
-                            "redis_compat/acl", "redis_compat/cluster", "redis_compat/config",
-                            "redis_compat/command", "redis_compat/resp",
-                            "redis_compat/migrate", "redis_compat/router", "store/node",
-                            "store/replication", "store/topology", "store/tls", "store/env"],
+    "redis_compat/clients": ["redis_compat/forwarding/forwarding.h",
+                             "redis_compat/acl", "redis_compat/command", "redis_compat/config",
+                             "redis_compat/dispatch", "redis_compat/migrate", "redis_compat/resp",
+                             "store/cluster/topology", "store/replication", "store/shard",
+                             "store/tls", "store/env"],
+    "redis_compat/forwarding": ["redis_compat/acl", "redis_compat/clients", "redis_compat/command",
+                                "redis_compat/config", "redis_compat/dispatch",
+                                "redis_compat/migrate", "redis_compat/resp", "store/cluster/ring",
+                                "store/cluster/topology", "store/env"],
+    "redis_compat/jobs": ["redis_compat/clients", "redis_compat/command", "redis_compat/config",
+                          "redis_compat/dispatch", "redis_compat/migrate",
+                          "redis_compat/migrate/copy_out", "store/keyspace/idle_compressor.h",
+                          "store/persistence", "store/rdb", "store/replication", "store/shard",
+                          "store/env"],
+    "redis_compat/server": ["redis_compat/acl", "redis_compat/clients", "redis_compat/cluster",
+                            "redis_compat/command", "redis_compat/config", "redis_compat/dispatch",
+                            "redis_compat/forwarding", "redis_compat/jobs", "redis_compat/migrate",
+                            "store/cluster/topology", "store/persistence", "store/replication",
+                            "store/shard", "store/env"],
     "redis_compat": ["redis_compat/config/settings.h"],
-    "client": ["store/ring", "redis_compat/resp", "store/uv/uv_random.h"],
+    "client": [],
+    "client/cli": ["client", "store/cluster/ring", "redis_compat/resp", "store/uv/uv_random.h"],
 }
-# Families that look after the server itself may also ask the node and the cluster.
-ADMIN_FAMILIES = ["cluster", "info", "replication", "server"]
-# The one place where uv, node and server meet.
+# The one place where uv and the server meet.
 ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",
             "redis_compat/data_files.h", "redis_compat/data_files.cc",
             "redis_compat/first_state.h", "redis_compat/first_state.cc",
@@ -75,10 +104,10 @@ ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat
 LIBRARY_HOME = {
     r"uv\.h|uv/.*": ["store/uv"],
     r"openssl/ssl\.h": ["store/tls", "client"],
-    r"hiredis/.*": ["client"],
+    r"hiredis/.*": ["client", "client/cli"],
     r"boost/(?:asio|beast)/.*": ["redis_compat/admin"],
-    r"CLI/.*": ["client"],
-    r"nlohmann/.*": ["client"],
+    r"CLI/.*": ["client/cli"],
+    r"nlohmann/.*": ["client/cli"],
     r"spdlog/.*": ["redis_compat"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],
@@ -152,19 +181,6 @@ def _folder(path):
     return str(pathlib.PurePosixPath(path).parent)
 
 
-def _is_admin_family(path):
-    name = pathlib.PurePosixPath(path).stem
-    return any(name == family or name.startswith(family + "_") for family in ADMIN_FAMILIES)
-
-
-def allowed_includes(path):
-    """The folders and files that `path` may include, besides its own folder and store/base."""
-    allowed = list(MAY_INCLUDE.get(_folder(path), []))
-    if path.startswith("redis_compat/modules/") and _is_admin_family(path):
-        allowed += ["store/node", "store/topology"]
-    return allowed
-
-
 def check_includes(path, text):
     """Layers include only downward, as the table says."""
     if path in ASSEMBLY:
@@ -173,7 +189,7 @@ def check_includes(path, text):
     if folder not in MAY_INCLUDE:
         yield 1, f"the folder {folder} is not in the table of who may include whom"
         return
-    allowed = allowed_includes(path)
+    allowed = MAY_INCLUDE[folder]
     code = without_comments(text)
     for match in INCLUDE.finditer(code):
         line = _line_of(code, match.start(1) if match.group(1) else match.start(2))

@@ -1,4 +1,4 @@
-#include "client/reply_text.h"
+#include "client/cli/reply_text.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/command/unknown_command.h"
+#include "redis_compat/dispatch/unknown_command.h"
 
 namespace cloakroom {
 namespace {

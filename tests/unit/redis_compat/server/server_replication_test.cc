@@ -1,6 +1,6 @@
 // A server and its replicas, or the Redis that it follows. The test plays the others.
 
-#include "store/replication/messages.h"
+#include "store/replication/protocol/messages.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 
 namespace cloakroom {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/topology/topology_document.h"
+#include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {
 

@@ -1,0 +1,298 @@
+#include "client/cli/cluster_command.h"
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdio>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "client/cli/cluster_link.h"
+#include "client/cli/cluster_local.h"
+#include "client/cli/cluster_moves.h"
+#include "client/cli/cluster_progress.h"
+#include "client/cli/cluster_report.h"
+#include "client/cli/cluster_secret.h"
+#include "store/base/host_name.h"
+#include "store/uv/uv_random.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kClusterFailed = 1, kWrongClusterUsage = 2;
+// For what needs no agreement. It is longer than a command may hold a node up.
+constexpr std::chrono::seconds kAnswerTime{8};
+
+struct ClusterArguments {
+  std::string node;
+  std::string name;
+  std::string shard;
+  std::string weight;
+  std::string replicas;
+  std::string shards;
+  bool stops = false;
+  bool json = false;
+  LocalClusterOptions local;
+};
+
+/// The node knows best what is to do: it may be joining, or have been removed.
+tl::unexpected<Error> NotInCluster(const Endpoint& endpoint, const ClusterReport& report) {
+  return Fail(Code::kUnavailable, "the node at {}:{} belongs to no cluster: {}", endpoint.host,
+              endpoint.port,
+              report.warnings.empty() ? "found one with cluster create" : report.warnings.front());
+}
+
+Result<std::string> Create(const Endpoint& endpoint) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "CREATE"}));
+  TRY(const ClusterReport report, AskReport(link));
+  return fmt::format("founded cluster {} with this node; cluster add adds others\n",
+                     report.cluster);
+}
+
+Result<std::string> Status(const Endpoint& endpoint, bool json) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const std::string text, AskNode(link, {"CLUSTER", "STATUS"}));
+  if (json) return text + "\n";
+  TRY(const ClusterReport report, ReadClusterReport(text));
+  return ClusterTables(report);
+}
+
+/// Tells the new node where the cluster is.
+Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
+  const std::optional<HostAndPort> split = SplitHostPort(address);
+  if (!split) return Fail(Code::kInvalid, "\"{}\" is no address of the form HOST:PORT", address);
+  TRY(Link member, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(member));
+  const ClusterReport::Node* const self = report.Find(report.self);
+  if (report.cluster.empty() || self == nullptr) return NotInCluster(endpoint, report);
+  Endpoint joins = endpoint;
+  joins.host = split->host;
+  joins.port = split->port;
+  joins.socket.clear();
+  const Result<void> joined = AskPatiently(
+      joins,
+      {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
+  if (!joined) {
+    const std::string& why = joined.error().message;
+    const bool is_no_node = why.find("cluster support disabled") != std::string::npos;
+    return Fail(joined.error().code, "{}: {}", address,
+                is_no_node ? "this server is no node of a cluster: set cluster-enabled yes, and "
+                             "restart it"
+                           : why);
+  }
+  TRY_VOID(AwaitMoves(endpoint));
+  return fmt::format("{} has joined the cluster\n", address);
+}
+
+/// Removes a node. A person who takes a node for dead or alive by mistake is told so.
+Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bool is_dead) {
+  constexpr int64_t kDeadAfterMs = 2000;
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  TRY(const ClusterReport::Node node, NodeNamed(report, name));
+  if (node.id == report.self)
+    return Fail(Code::kUnavailable,
+                "{} is the node that answers, and it cannot remove itself: connect to another one "
+                "with -h and -p",
+                NameOf(node));
+  // Without a value it may have joined a moment ago, or have been dead for long.
+  const bool is_heard = node.silent_ms && *node.silent_ms <= kDeadAfterMs;
+  if (is_dead && is_heard)
+    return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its tasks first",
+                NameOf(node));
+  if (!is_dead && node.silent_ms && !is_heard)
+    return Fail(Code::kUnavailable,
+                "{} is silent: start it again, or use cluster forget if it is gone for good",
+                NameOf(node));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FORGET", node.id}));
+  TRY_VOID(AwaitMoves(endpoint));
+  return fmt::format("{} is no longer in the cluster\n", NameOf(node));
+}
+
+/// The replica that can take over the shard of the node that answers, with the least delay.
+Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
+  const ClusterReport::Node* const self = report.Find(report.self);
+  const ClusterReport::Node* best = nullptr;
+  for (const ClusterReport::Node& node : report.nodes) {
+    const bool is_near = self == nullptr || !self->shard || node.shard == self->shard;
+    const bool can = node.role == "replica" && node.in_step && node.silent_ms && is_near;
+    if (can && (best == nullptr || std::pair(!node.no_failover, node.newest) >
+                                       std::pair(!best->no_failover, best->newest)))
+      best = &node;
+  }
+  if (best == nullptr)
+    return Fail(Code::kUnavailable, "no replica has all data, so none can take over");
+  return *best;
+}
+
+Result<std::string> Failover(const Endpoint& endpoint, const std::string& name) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  if (report.cluster.empty()) return NotInCluster(endpoint, report);
+  TRY(const ClusterReport::Node node, name.empty() ? BestReplica(report) : NodeNamed(report, name));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FAILOVER", "TO", node.id}));
+  return fmt::format("{} is the primary\n", NameOf(node));
+}
+
+/// Founds a new cluster with the node at `endpoint`. Refuses if another node of the old one has
+/// more data, because what only that one has would be lost.
+Result<std::string> Recover(const Endpoint& endpoint) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  const ClusterReport::Node* const self = report.Find(report.self);
+  std::string silent;
+  for (const ClusterReport::Node& node : report.nodes) {
+    if (report.shards.size() > 1) break;  // the node refuses, and says what to do instead
+    if (self == nullptr || node.id == report.self || node.role == "witness") continue;
+    Endpoint there = EndpointOf(node, endpoint);
+    Result<Link> other = Link::Open(there);
+    const Result<ClusterReport> its_report =
+        other ? AskReport(*other) : Result<ClusterReport>(Fail(Code::kUnavailable, ""));
+    const ClusterReport::Node* const its_self =
+        its_report ? its_report->Find(its_report->self) : nullptr;
+    if (its_self == nullptr) {
+      silent += (silent.empty() ? "" : ", ") + NameOf(node);
+    } else if (std::pair(its_self->newest_epoch, its_self->newest) >
+               std::pair(self->newest_epoch, self->newest)) {
+      return Fail(Code::kUnavailable,
+                  "{} has newer data than {}: recover that one, or stop it if its data is not to "
+                  "be kept",
+                  NameOf(node), NameOf(*self));
+    }
+  }
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "RECOVER"}));
+  std::string text = "a new cluster has begun with this node and its data\n";
+  if (!silent.empty())
+    text +=
+        fmt::format("what only {} had is not in it, and may include confirmed writes\n", silent);
+  return text + "start the other nodes with empty directories, and add them with cluster add\n";
+}
+
+std::string Secret() {
+  std::array<unsigned char, kClusterSecretBytes> bytes{};
+  UvRandom random;
+  random.Fill(bytes.data(), bytes.size());
+  return ClusterSecretText(bytes) + "\n";
+}
+
+}  // namespace
+
+bool ManagesCluster(const std::vector<std::string>& words) {
+  constexpr std::string_view kCommands[] = {"create",  "status",    "add",    "remove", "failover",
+                                            "forget",  "recover",   "secret", "local",  "drain",
+                                            "reweigh", "rebalance", "set",    "backup", "abandon"};
+  return words.front() == "cluster" &&
+         (words.size() == 1 || words[1].starts_with('-') ||
+          std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
+}
+
+int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) {
+  endpoint.timeout = kAnswerTime;
+  ClusterArguments arguments;
+  CLI::App app(
+      "Found, show and change the cluster of the node that -h and -p name.\n"
+      "NODE is an address as status prints it, an id, or the beginning of an id.",
+      "cloakroom-cli [OPTIONS] cluster");
+  app.set_help_flag("--help", "Print this and exit");
+  app.require_subcommand(1);
+  CLI::App* const create =
+      app.add_subcommand("create", "Found a cluster with this node as its only one");
+  CLI::App* const status = app.add_subcommand("status", "Print nodes, shards and warnings");
+  status->add_flag("--json", arguments.json, "Print them as JSON");
+  CLI::App* const add = app.add_subcommand("add", "Have an empty node join the cluster");
+  add->add_option("HOST:PORT", arguments.node, "Where clients reach the new node")->required();
+  CLI::App* const remove =
+      app.add_subcommand("remove", "Remove a node that is alive; others take over its tasks first");
+  remove->add_option("NODE", arguments.node, "The node")->required();
+  CLI::App* const forget = app.add_subcommand("forget", "Remove a node that is gone for good");
+  forget->add_option("NODE", arguments.node, "The node")->required();
+  CLI::App* const failover = app.add_subcommand("failover", "Make a replica the primary");
+  failover->add_option("NODE", arguments.node, "The replica; default: one that has all data");
+  CLI::App* const recover = app.add_subcommand(
+      "recover", "Found a new cluster with this node and its data, after most nodes were lost");
+  CLI::App* const drain = app.add_subcommand("drain", "Give the slots of a shard to the others");
+  drain->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
+      ->required();
+  CLI::App* const abandon =
+      app.add_subcommand("abandon", "Give up a shard whose nodes are all gone for good");
+  abandon->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
+      ->required();
+  CLI::App* const reweigh =
+      app.add_subcommand("reweigh", "Give a shard more or fewer slots than its memory would get");
+  reweigh->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
+      ->required();
+  reweigh->add_option("WEIGHT", arguments.weight, "1: as much as its memory gets; 0: no slots")
+      ->required()
+      ->check(CLI::Range(0.0, 1000.0));
+  CLI::App* const rebalance =
+      app.add_subcommand("rebalance", "Move slots until each shard has its share");
+  rebalance->add_flag("--stop", arguments.stops, "Stop all moves instead");
+  CLI::App* const backup = app.add_subcommand(
+      "backup", "Save a backup of each shard; cloakroom-server --recover-from restores them");
+  backup
+      ->add_option(
+          "NAME", arguments.name,
+          "The file's name in each backup-dir; %Y %m %d %H %M %S and %F are the time in UTC")
+      ->required();
+  CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
+  set->add_option("--replicas", arguments.replicas, "How many replicas each shard has");
+  set->add_option("--shards", arguments.shards,
+                  "How many shards there are at most; 0: as many as there are nodes for");
+  CLI::App* const secret =
+      app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
+  CLI::App* const local =
+      app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
+  local->add_option("--nodes", arguments.local.nodes, "How many nodes")
+      ->check(CLI::Range(1, kLocalNodesMax))
+      ->capture_default_str();
+  local->add_option("--shards", arguments.local.shards, "How many shards, in place of --nodes")
+      ->check(CLI::Range(1, kLocalNodesMax));
+  local->add_option("--replicas", arguments.local.replicas, "How many replicas each shard has")
+      ->check(CLI::Range(0, kLocalNodesMax - 1))
+      ->capture_default_str();
+  local->add_option("--port", arguments.local.port, "Port of the first node; the next ones follow")
+      ->check(CLI::Range(1, kLocalPortMax))
+      ->capture_default_str();
+  local->add_option("--dir", arguments.local.directory,
+                    "Where they keep their data; default: a directory that is deleted at the end");
+
+  try {
+    std::vector<std::string> rest(words.begin() + 1, words.end());
+    std::reverse(rest.begin(), rest.end());  // CLI11 takes the words in reverse order
+    app.parse(rest);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kWrongClusterUsage;
+  }
+  if (local->parsed()) return RunLocalCluster(arguments.local);
+  Result<std::string> text = std::string();
+  if (create->parsed()) text = Create(endpoint);
+  if (status->parsed()) text = Status(endpoint, arguments.json);
+  if (add->parsed()) text = Add(endpoint, arguments.node);
+  if (remove->parsed()) text = Remove(endpoint, arguments.node, false);
+  if (forget->parsed()) text = Remove(endpoint, arguments.node, true);
+  if (failover->parsed())
+    text = failover->count("NODE") > 0 && arguments.node.empty()
+               ? Result<std::string>(Fail(Code::kInvalid, "NODE is empty"))
+               : Failover(endpoint, arguments.node);
+  if (recover->parsed()) text = Recover(endpoint);
+  if (drain->parsed()) text = Reweigh(endpoint, arguments.shard, "0");
+  if (abandon->parsed()) text = Abandon(endpoint, arguments.shard);
+  if (reweigh->parsed()) text = Reweigh(endpoint, arguments.shard, arguments.weight);
+  if (rebalance->parsed()) text = Rebalance(endpoint, arguments.stops);
+  if (backup->parsed()) text = BackUp(endpoint, arguments.name);
+  if (set->parsed()) text = SetRules(endpoint, arguments.replicas, arguments.shards);
+  if (secret->parsed()) text = Secret();
+  if (!text) {
+    fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);
+    return text.error().code == Code::kInvalid ? kWrongClusterUsage : kClusterFailed;
+  }
+  fmt::print("{}", *text);
+  return std::fflush(stdout) == 0 ? 0 : kClusterFailed;
+}
+
+}  // namespace cloakroom

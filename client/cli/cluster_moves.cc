@@ -1,0 +1,137 @@
+#include "client/cli/cluster_moves.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "client/cli/cluster_link.h"
+#include "store/base/dated_name.h"
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kLevelLooks = 8;  // the nodes decide about further moves within that time
+
+/// The name of a backup, with the time of the node in place of %F and the like. So the files of all
+/// shards have the same name.
+Result<std::string> NameWithDate(Link& link, const std::string& name) {
+  if (name.find('%') == name.npos) return name;
+  const size_t file = name.rfind('/') + 1;  // 0 if `name` has no slash
+  TRY(const DatedName pattern, DatedName::ParseAny(name.substr(file)));
+  TRY(const ReplyPtr time, link.Call(std::vector<std::string>{"TIME"}));
+  int64_t seconds = 0;
+  const redisReply* const first = time->elements > 0 ? time->element[0] : nullptr;
+  if (first == nullptr || first->str == nullptr || !ParseInteger(first->str, seconds))
+    return Fail(Code::kUnavailable, "a name with the date needs the command TIME: {}",
+                time->str == nullptr ? "its reply has no time" : time->str);
+  return name.substr(0, file) + pattern.At(seconds * 1000);
+}
+
+}  // namespace
+
+Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
+  TRY(Link link, Link::Open(endpoint));
+  Progress progress("slots to move", quiet_ms);
+  for (int calm = 0; calm < kLevelLooks;) {
+    TRY(const ClusterReport report, AskReport(link));
+    calm = report.slots_to_move > 0 ? 0 : calm + 1;
+    if (report.moves_stopped)
+      return Fail(Code::kUnavailable, "slots do not move until cluster rebalance is called");
+    if (calm <= 1) progress.Show(report);
+    poll(nullptr, 0, Progress::kLookEachMs);
+  }
+  return {};
+}
+
+Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
+                            const std::string& weight) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "REWEIGH", std::to_string(shard.id), weight}));
+  TRY_VOID(AwaitMoves(endpoint));
+  TRY(const ClusterReport after, AskReport(link));
+  TRY(const ClusterReport::Shard now, ShardNamed(after, std::to_string(shard.id)));
+  return fmt::format("shard {} has {} slots\n", now.id, now.slots);
+}
+
+Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "ABANDON", std::to_string(shard.id)}));
+  TRY_VOID(AwaitMoves(endpoint));
+  return fmt::format("shard {} and its data are given up, and others have its slots\n", shard.id);
+}
+
+Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", stops ? "NO" : "YES"}));
+  if (stops) return std::string("no slot moves until cluster rebalance is called again\n");
+  TRY_VOID(AwaitMoves(endpoint));
+  return std::string("each shard has its share of the slots\n");
+}
+
+/// Has no slot move from now on.
+Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
+  for (Progress progress("the slots that are under way");;) {
+    TRY(const ClusterReport report, AskReport(link));
+    const bool any = std::any_of(report.shards.begin(), report.shards.end(),
+                                 [](const ClusterReport::Shard& shard) { return shard.moves; });
+    if (!any) return {};
+    progress.Show(report);
+    poll(nullptr, 0, Progress::kLookEachMs);
+  }
+}
+
+/// Saves a backup of the shard whose primary is `node`.
+Result<std::string> BackUpShard(const Endpoint& endpoint, const ClusterReport::Shard& shard,
+                                const ClusterReport::Node& node, const std::string& name) {
+  const Result<void> saved = AskPatiently(EndpointOf(node, endpoint), {"BACKUP", name});
+  if (!saved) return Fail(saved.error().code, "{}: {}", NameOf(node), saved.error().message);
+  return fmt::format("shard {}: {} in the backup-dir of {}\n", shard.id, name, NameOf(node));
+}
+
+Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const std::string name, NameWithDate(link, pattern));
+  TRY(const ClusterReport report, AskReport(link));
+  const bool has_many = report.shards.size() > 1;
+  // A slot that moves between two backups would be in both, or in none.
+  if (has_many) TRY_VOID(StopMoves(endpoint, link));
+  std::string text;
+  Result<void> done;
+  for (const ClusterReport::Shard& shard : report.shards) {
+    const ClusterReport::Node* const primary = report.Find(shard.primary);
+    const Result<std::string> saved =
+        primary == nullptr
+            ? Result<std::string>(Fail(Code::kUnavailable, "shard {} has no primary", shard.id))
+            : BackUpShard(endpoint, shard, *primary, name);
+    if (saved)
+      text += *saved;
+    else if (done)
+      done = tl::unexpected(saved.error());
+  }
+  const bool had_moves = has_many && !report.moves_stopped;
+  if (had_moves) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "YES"}));
+  if (done) return text;
+  return Fail(done.error().code, "{}{}{}", done.error().message,
+              text.empty() ? "" : ". These files were saved, and are no whole backup:\n", text);
+}
+
+Result<std::string> SetRules(const Endpoint& endpoint, const std::string& replicas,
+                             const std::string& shards) {
+  if (replicas.empty() && shards.empty())
+    return Fail(Code::kInvalid, "name --replicas or --shards");
+  TRY(Link link, Link::Open(endpoint));
+  if (!replicas.empty()) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "REPLICAS", replicas}));
+  if (!shards.empty()) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "SHARDS", shards}));
+  TRY_VOID(AwaitMoves(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  return fmt::format("the cluster has {} shards\n", report.shards.size());
+}
+
+}  // namespace cloakroom

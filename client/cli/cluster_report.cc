@@ -1,0 +1,214 @@
+#include "client/cli/cluster_report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+namespace cloakroom {
+namespace {
+
+using nlohmann::json;
+
+constexpr size_t kShownIdDigits = 16;  // the others are 0
+
+/// The member `name` of an object, or null if there is none.
+json Member(const json& object, const char* name) {
+  const auto found = object.find(name);
+  return found == object.end() ? json() : *found;
+}
+
+std::string Text(const json& object, const char* name) {
+  const json member = Member(object, name);
+  return member.is_string() ? member.get<std::string>() : std::string();
+}
+
+uint64_t Number(const json& object, const char* name) {
+  const json member = Member(object, name);
+  return member.is_number_unsigned() ? member.get<uint64_t>() : 0;
+}
+
+uint16_t Port(const json& object, const char* name) {
+  const uint64_t port = Number(object, name);
+  return port <= UINT16_MAX ? static_cast<uint16_t>(port) : 0;
+}
+
+bool Flag(const json& object, const char* name) {
+  const json member = Member(object, name);
+  return member.is_boolean() && member.get<bool>();
+}
+
+ClusterReport::Node ReadNode(const json& object) {
+  ClusterReport::Node node;
+  node.id = Text(object, "id");
+  node.host = Text(object, "host");
+  node.port = Port(object, "port");
+  node.client_port = Port(object, "cluster_client_port");
+  node.link_port = Port(object, "cluster_port");
+  node.role = Text(object, "role");
+  if (Member(object, "shard").is_number_unsigned()) node.shard = Number(object, "shard");
+  node.votes = Flag(object, "voter");
+  node.in_step = Flag(object, "in_step");
+  node.no_failover = Flag(object, "no_failover");
+  if (Member(object, "silent_ms").is_number_unsigned())
+    node.silent_ms = static_cast<int64_t>(Number(object, "silent_ms"));
+  if (object.contains("newest") && object["newest"].is_number())
+    node.newest = Number(object, "newest");
+  node.newest_epoch = Number(object, "newest_epoch");
+  return node;
+}
+
+ClusterReport::Shard ReadShard(const json& object) {
+  ClusterReport::Shard shard;
+  shard.id = Number(object, "id");
+  shard.epoch = Number(object, "epoch");
+  shard.primary = Text(object, "primary");
+  shard.slots = Number(object, "slots");
+  if (const json weight = Member(object, "weight"); weight.is_number())
+    shard.weight = weight.get<double>();
+  shard.leaves = Flag(object, "leaves");
+  shard.moves = Flag(object, "moves");
+  return shard;
+}
+
+using Row = std::vector<std::string>;
+
+/// Aligns the columns of a table. Two blanks stand between them.
+std::string Table(const std::vector<Row>& rows) {
+  std::vector<size_t> widths(rows.front().size());
+  for (const Row& row : rows)
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  std::string text;
+  for (const Row& row : rows) {
+    for (size_t i = 0; i + 1 < row.size(); ++i) text += fmt::format("{:<{}}  ", row[i], widths[i]);
+    text += row.back() + "\n";
+  }
+  return text;
+}
+
+std::string InSmallLetters(std::string_view text) {
+  std::string small(text);
+  for (char& c : small)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
+  return small;
+}
+
+/// How long a node has been silent, in a form that fits a column.
+std::string Silence(const ClusterReport& report, const ClusterReport::Node& node) {
+  if (node.id == report.self) return "-";
+  if (!node.silent_ms) return "never heard";
+  constexpr int64_t kSecondsFromMs = 10'000;
+  if (*node.silent_ms < kSecondsFromMs) return fmt::format("{} ms", *node.silent_ms);
+  return fmt::format("{} s", *node.silent_ms / 1000);
+}
+
+}  // namespace
+
+const ClusterReport::Node* ClusterReport::Find(std::string_view id) const {
+  const auto found =
+      std::find_if(nodes.begin(), nodes.end(), [id](const Node& node) { return node.id == id; });
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+Result<ClusterReport> ReadClusterReport(std::string_view text) {
+  const json object = json::parse(text, nullptr, false);
+  if (!object.is_object())
+    return Fail(Code::kUnavailable, "CLUSTER STATUS has answered no JSON object");
+  ClusterReport report;
+  report.cluster = Text(object, "cluster");
+  report.version = Number(object, "version");
+  report.self = Text(object, "self");
+  for (const json& node : Member(object, "nodes"))
+    if (node.is_object()) report.nodes.push_back(ReadNode(node));
+  for (const json& shard : Member(object, "shards"))
+    if (shard.is_object()) report.shards.push_back(ReadShard(shard));
+  report.slots_to_move = Number(object, "slots_to_move");
+  report.move_bytes_left = Number(object, "move_bytes_left");
+  report.move_bytes_per_second = Number(object, "move_bytes_per_second");
+  report.move_seconds_left = Number(object, "move_seconds_left");
+  report.moves_stopped = Flag(object, "moves_stopped");
+  for (const json& warning : Member(object, "warnings"))
+    if (warning.is_string()) report.warnings.push_back(warning.get<std::string>());
+  return report;
+}
+
+std::string NameOf(const ClusterReport::Node& node) {
+  const bool has_colon = node.host.find(':') != std::string::npos;
+  return fmt::format("{}{}{}:{}", has_colon ? "[" : "", node.host, has_colon ? "]" : "", node.port);
+}
+
+std::string MovesText(const ClusterReport& report) {
+  std::string text = fmt::format("{} slots left", report.slots_to_move);
+  if (report.moves_stopped) return text + ", but cluster rebalance --stop has stopped them";
+  if (report.move_seconds_left == 0) return text;
+  return text + fmt::format(", about {:.1f} MB at {:.1f} MB/s: {} s",
+                            static_cast<double>(report.move_bytes_left) / 1e6,
+                            static_cast<double>(report.move_bytes_per_second) / 1e6,
+                            report.move_seconds_left);
+}
+
+std::string ClusterTables(const ClusterReport& report) {
+  std::string text;
+  if (!report.cluster.empty()) {
+    text = fmt::format("cluster {}, version {}\n\n", report.cluster, report.version);
+    std::vector<Row> rows = {
+        {"node", "id", "role", "shard", "votes", "in step", "silent for", "newest record"}};
+    for (const ClusterReport::Node& node : report.nodes) {
+      const bool has_data = node.role == "primary" || node.role == "replica";
+      rows.push_back({NameOf(node), node.id.substr(0, kShownIdDigits), node.role,
+                      node.shard ? std::to_string(*node.shard) : "-", node.votes ? "yes" : "no",
+                      !has_data      ? "-"
+                      : node.in_step ? "yes"
+                                     : "no",
+                      Silence(report, node),
+                      has_data && node.newest ? std::to_string(*node.newest) : "-"});
+    }
+    text += Table(rows);
+    rows = {{"shard", "epoch", "primary", "slots", "weight"}};
+    for (const ClusterReport::Shard& shard : report.shards) {
+      const ClusterReport::Node* const primary = report.Find(shard.primary);
+      rows.push_back({std::to_string(shard.id), std::to_string(shard.epoch),
+                      primary == nullptr ? "none" : NameOf(*primary), std::to_string(shard.slots),
+                      shard.leaves ? "leaves" : fmt::format("{}", shard.weight)});
+    }
+    if (rows.size() > 1) text += "\n" + Table(rows);
+  }
+  if (report.slots_to_move > 0)
+    text += fmt::format("\nslots move to other shards: {}\n", MovesText(report));
+  if (!text.empty() && !report.warnings.empty()) text += "\n";
+  for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
+  return text;
+}
+
+Result<ClusterReport::Node> NodeNamed(const ClusterReport& report, std::string_view name) {
+  const std::string id = InSmallLetters(name);
+  std::vector<const ClusterReport::Node*> found;
+  for (const ClusterReport::Node& node : report.nodes)
+    if (id == InSmallLetters(NameOf(node)) || (!id.empty() && node.id.starts_with(id)))
+      found.push_back(&node);
+  if (found.size() == 1) return *found.front();
+  if (found.empty())
+    return Fail(Code::kInvalid,
+                "no node of the cluster is called \"{}\"; cluster status lists the nodes", name);
+  return Fail(Code::kInvalid,
+              "more than one node of the cluster is called \"{}\": use an id of cluster status",
+              name);
+}
+
+Result<ClusterReport::Shard> ShardNamed(const ClusterReport& report, std::string_view name) {
+  std::optional<uint64_t> id;
+  for (const ClusterReport::Shard& shard : report.shards)
+    if (name == std::to_string(shard.id)) id = shard.id;
+  if (!id) {
+    const Result<ClusterReport::Node> node = NodeNamed(report, name);
+    if (node) id = node->shard;
+  }
+  for (const ClusterReport::Shard& shard : report.shards)
+    if (id && shard.id == *id) return shard;
+  return Fail(
+      Code::kInvalid,
+      "no shard is called \"{}\", and no node with a copy of one; cluster status lists them", name);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <vector>
+
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/config/settings.h"
+
+namespace cloakroom {
+
+/// Counts the memory of all connections for maxmemory-clients, and finds the largest of them.
+/// Connections are in buckets by the power of two of their size. So an update is O(1), and Largest
+/// does not look at small ones.
+class ClientMemory {
+ public:
+  /// The objects of a connection, without its buffers.
+  static constexpr size_t kConnectionBytes = 1024;
+
+  /// Updates the memory of `connection`. O(1), and almost free if nothing has changed.
+  void Count(Connection& connection) {
+    const ClientState& client = connection.client;
+    const size_t bytes = kConnectionBytes + connection.input().kept_bytes() +
+                         connection.counted_output + connection.forwarded_bytes +
+                         client.queued_memory_bytes + client.watched_memory_bytes +
+                         client.subscription_memory_bytes;
+    const bool evictable = connection.memory.bucket != Connection::Memory::kNoBucket;
+    if (bytes != connection.memory.bytes || evictable == client.no_evict) [[unlikely]]
+      Recount(connection, bytes);
+  }
+  /// Removes a connection that ends.
+  void Forget(Connection& connection);
+
+  /// The memory of all connections.
+  [[nodiscard]] size_t bytes() const { return bytes_; }
+
+  /// The limit that maxmemory-clients sets for all connections together. 0: no limit.
+  [[nodiscard]] static size_t LimitOf(const Settings& settings);
+
+  /// One of the largest connections that may be evicted, or nullptr if there is none.
+  [[nodiscard]] Connection* Largest() const;
+
+ private:
+  // The first bucket is for up to 32 KiB, the last for more than 4 GiB.
+  static constexpr size_t kBuckets = 19;
+  static constexpr unsigned kFirstBits = 15;
+  static constexpr size_t kLooksMax = 64;
+
+  void Recount(Connection& connection, size_t bytes);
+  void Leave(Connection& connection);
+
+  std::array<std::vector<Connection*>, kBuckets> buckets_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace cloakroom

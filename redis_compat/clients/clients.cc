@@ -1,0 +1,228 @@
+#include "redis_compat/clients/clients.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "redis_compat/clients/file_limit.h"
+#include "redis_compat/clients/refusals.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kClosingMaxMs = 30'000;  // for a peer to take the last replies
+constexpr size_t kVisitsMin = 5;          // in each call of VisitSome
+// How long a connection above maxclients may take until its first request, and until it has become
+// a replica.
+constexpr TimeMs kSilentMs = 500;
+constexpr TimeMs kOverLimitMs = 2000;
+
+}  // namespace
+
+bool Matches(const ClientFilter& filter, const ClientState& client, TimeMs now) {
+  if (filter.id && client.id != *filter.id) return false;
+  if (filter.address && client.address != *filter.address) return false;
+  if (filter.local_address && client.local_address != *filter.local_address) return false;
+  if (filter.user && (*filter.user != client.user || !client.authenticated)) return false;
+  if (filter.type && *filter.type != client.type()) return false;
+  if (filter.max_age_s && (now - client.created_ms) / 1000 < *filter.max_age_s) return false;
+  return !filter.skip_id || client.id != *filter.skip_id;
+}
+
+Clients::~Clients() {
+  for (auto& [id, connection] : connections_) dispatcher_.Leave(connection->client);
+}
+
+void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
+  const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(speech);
+  const size_t replicas = replication_ == nullptr ? 0 : replication_->feeds().size();
+  const size_t files =
+      connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
+  const bool full = files >= settings_.clients_max;
+  // The peer may be a replica. Its first request will show that.
+  const size_t late = kReplicaFiles * (over_limit_.size() + 1);
+  if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
+    if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
+    ++turn_.counters().refused_connections;
+    return;
+  }
+  const bool denied =
+      settings_.protected_mode && accounts_.default_user().IsOpen() && !stream->info().loopback;
+  if (denied && !with_tls) {
+    static_cast<void>(stream->TryWrite(kProtectedMode));
+    ++turn_.counters().refused_connections;
+    return;
+  }
+  if (!full && !denied) ++turn_.counters().accepted_connections;
+  stream->SetKeepAlive(settings_.tcp_keepalive_s);
+  if (with_tls)
+    stream = tls_->Accept(std::move(stream), speech,
+                          [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
+  Connection& connection = Add(std::move(stream));
+  accounts_.LogOut(connection.client);
+  connection.client.cluster_aware = cluster_aware;
+  connection.over_limit = full;
+  if (full) over_limit_.push_back(&connection);
+  Log(LogLevel::kVerbose, "Accepted {}", connection.client.address);
+  if (denied) turn_.RefuseConnection(connection, kProtectedMode);  // sent after the handshake
+}
+
+/// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
+void Clients::Secured(uint64_t id, const TlsPeer& peer) {
+  std::span<const std::string> names;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kUri) names = peer.uris;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kCommonName && !peer.common_name.empty())
+    names = {&peer.common_name, 1};
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) return;
+  ClientState& client = found->second->client;
+  client.has_tls = !peer.is_clear;
+  if (names.empty()) return;
+  for (const std::string& name : names)
+    if (accounts_.LogIn(client, name)) return;
+  accounts_.LogDenial(client, DenialReason::kAuth, "tls-cert", names.back(), CheckedAt::kArrival);
+}
+
+Connection& Clients::Add(StreamPtr stream) {
+  const uint64_t id = TakeId();
+  auto owned =
+      std::make_unique<Connection>(id, std::move(stream), turn_, dispatcher_.shard().steady());
+  Connection& connection = *owned;
+  connection.SetReading(true);
+  turn_.client_memory().Count(connection);
+  connections_.emplace_hint(connections_.end(), id, std::move(owned));
+  return connection;
+}
+
+ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
+  ClientState& client = Add(std::move(stream)).client;
+  ++forwarded_;
+  client.is_forwarded = true;
+  client.ceiling = greeting.ceiling;
+  accounts_.Adopt(client, greeting.user);
+  client.address = greeting.address;
+  client.name = greeting.name;
+  client.db = greeting.db;
+  client.protocol = greeting.protocol;
+  client.no_touch = greeting.no_touch;
+  client.no_evict = greeting.no_evict;
+  client.takes_write_marks = greeting.shard != kNoShard;
+  client.loss = greeting.last_write.loss;
+  client.written = greeting.last_write.sequence;
+  // WAIT must cover what the client has written to an earlier primary, which was before this
+  // record.
+  if (greeting.has_written && greeting.last_write == LastWrite())
+    client.written = dispatcher_.shard().newest().sequence;
+  return client;
+}
+
+void Clients::AcceptNode(StreamPtr stream) {
+  ClientState& client = Add(std::move(stream)).client;
+  client.authenticated = true;
+  client.user.clear();
+}
+
+void Clients::EndForwarded() {
+  if (forwarded_ == 0) return;
+  for (auto& [id, connection] : connections_)
+    if (connection->client.is_forwarded) turn_.EndForwarded(*connection);
+}
+
+void Clients::Destroy(Connection& connection) {
+  Log(LogLevel::kVerbose, "Client closed connection id={} addr={}", connection.client.id,
+      connection.client.address);
+  std::erase(over_limit_, &connection);
+  if (connection.client.is_forwarded) --forwarded_;
+  connections_.erase(connection.client.id);
+}
+
+void Clients::Housekeep() {
+  VisitSome();
+  RefuseOverLimit();
+}
+
+// A tenth of the clients at a time.
+void Clients::VisitSome() {
+  const TimeMs now = dispatcher_.shard().steady();
+  size_t visits = std::min(connections_.size(), std::max(connections_.size() / 10, kVisitsMin));
+  auto at = connections_.upper_bound(visited_id_);
+  for (; visits > 0; --visits, ++at) {
+    if (at == connections_.end()) at = connections_.begin();
+    visited_id_ = at->first;
+    Visit(*at->second, now);
+  }
+}
+
+void Clients::Visit(Connection& connection, TimeMs now) {
+  using Queue = Connection::Queue;
+  if (connection.queue == Queue::kClosed) return;
+  if (connection.PendingBytes() > 0 && turn_.CheckOutputLimit(connection)) return;
+  if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
+    turn_.Close(connection);
+    return;
+  }
+  const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
+  const bool waits = connection.queue == Queue::kPaused || connection.forwarded_bytes > 0 ||
+                     connection.client.takes_dump;
+  if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
+      !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
+    Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);
+    turn_.Close(connection);
+  }
+}
+
+void Clients::RefuseOverLimit() {
+  const TimeMs now = dispatcher_.shard().steady();
+  for (Connection* const connection : over_limit_) {
+    const ClientState& client = connection->client;
+    const TimeMs age_ms = now - client.created_ms;
+    const bool unknown = client.commands > 0 && !client.authenticated;
+    if (unknown || age_ms > (client.commands == 0 ? kSilentMs : kOverLimitMs))
+      turn_.RefuseConnection(*connection, kTooManyClients);
+  }
+}
+
+void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
+  for (auto& [id, connection] : connections_) {
+    if (connection->queue == Connection::Queue::kClosed) continue;
+    ClientState& client = connection->client;
+    const InputBuffer& input = connection->input();
+    client.memory_bytes = connection->memory.bytes;
+    client.query_buffer_bytes = input.size();
+    client.query_buffer_free_bytes = input.own_bytes() - std::min(input.own_bytes(), input.size());
+    client.output_buffer_bytes = connection->PendingBytes();
+    client.output_buffer_max_bytes =
+        std::max(client.output_buffer_max_bytes, connection->output.memory_bytes());
+    visit(client);
+  }
+}
+
+size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
+  const TimeMs now = dispatcher_.shard().steady();
+  size_t killed = 0;
+  for (auto& [id, connection] : connections_) {
+    if (connection->queue == Connection::Queue::kClosed ||
+        !Matches(filter, connection->client, now))
+      continue;
+    ++killed;
+    if (&connection->client == &self) {
+      connection->client.close_after_reply = true;
+      continue;
+    }
+    turn_.Close(*connection);
+    dispatcher_.Leave(connection->client);  // PUBLISH must not count it any more
+  }
+  return killed;
+}
+
+size_t Clients::UnsentBytes() const {
+  size_t bytes = 0;
+  for (const auto& [id, connection] : connections_)
+    if (connection->queue != Connection::Queue::kClosed)
+      bytes += connection->PendingBytes() + connection->forwarded_bytes;
+  return bytes;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,103 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/acl/accounts.h"
+#include "redis_compat/clients/client_greeting.h"
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/server_tls.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/command/client_state.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/config/settings.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "store/base/function_ref.h"
+#include "store/base/time.h"
+#include "store/env/network.h"
+#include "store/replication/replication.h"
+
+namespace cloakroom {
+
+/// Whether CLIENT KILL with `filter` ends `client`. `now` is Shard::steady().
+[[nodiscard]] bool Matches(const ClientFilter& filter, const ClientState& client, TimeMs now);
+
+/// Owns the connections of all clients. Accepts up to maxclients of them, and closes those that are
+/// idle for too long. The turn serves them.
+///
+/// A few connections are accepted above maxclients, because the peer may be a replica. The turn
+/// closes such a connection if its first request is not that of a replica.
+class Clients {
+ public:
+  /// `replication` and `tls` are nullptr if the server has none.
+  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings, Accounts& accounts,
+          const Replication* replication, ServerTls* tls)
+      : turn_(turn),
+        dispatcher_(dispatcher),
+        settings_(settings),
+        accounts_(accounts),
+        replication_(replication),
+        tls_(tls) {}
+  ~Clients();
+  Clients(const Clients&) = delete;
+  Clients& operator=(const Clients&) = delete;
+
+  /// Makes a client of a new connection, or refuses it. It counts from now on, also while its
+  /// TLS handshake is under way.
+  ///   cluster_aware  see ClientState
+  void Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware);
+  /// Makes a client of a channel that another node has opened for it. It is never refused.
+  ClientState& AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
+  /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
+  void AcceptNode(StreamPtr stream);
+  /// Called when this node is not the primary any more, or stops. The other nodes learn which
+  /// requests were executed.
+  void EndForwarded();
+  /// Destroys a connection that has ended. The turn calls this.
+  void Destroy(Connection& connection);
+  /// Checks some of the clients, so that each is checked about once a second. Closes those that
+  /// exceed an output limit or a timeout, or do not take their last replies. Also closes
+  /// connections above maxclients that have not become replicas in time. Called ten times a second.
+  void Housekeep();
+
+  /// Visits each client, with the figures that CLIENT LIST shows.
+  void ForEach(FunctionRef<void(ClientState&)> visit);
+  /// Ends the clients that match `filter`, and returns how many. `self` ends after its reply.
+  size_t Kill(const ClientFilter& filter, const ClientState& self);
+  /// Returns a new number for a connection, which CLIENT ID shows.
+  [[nodiscard]] uint64_t TakeId() { return next_id_++; }
+
+  /// The number of connections, with those above maxclients.
+  [[nodiscard]] size_t size() const { return connections_.size(); }
+  /// The number of clients that are connected to other nodes. They do not count for maxclients.
+  [[nodiscard]] size_t forwarded() const { return forwarded_; }
+  /// The number of connections above maxclients.
+  [[nodiscard]] size_t over_limit() const { return over_limit_.size(); }
+  /// How many bytes of replies are not sent yet, and of requests that the primary has not answered.
+  [[nodiscard]] size_t UnsentBytes() const;
+
+ private:
+  Connection& Add(StreamPtr stream);
+  void Secured(uint64_t id, const TlsPeer& peer);
+  void VisitSome();
+  void Visit(Connection& connection, TimeMs now);
+  void RefuseOverLimit();
+
+  Turn& turn_;
+  Dispatcher& dispatcher_;
+  const Settings& settings_;
+  Accounts& accounts_;
+  const Replication* const replication_;
+  ServerTls* const tls_;
+  std::map<uint64_t, std::unique_ptr<Connection>> connections_;  // by id, so the oldest is first
+  std::vector<Connection*> over_limit_;                          // few, and not for long
+  size_t forwarded_ = 0;                                         // see forwarded()
+  uint64_t next_id_ = 1;
+  uint64_t visited_id_ = 0;  // the client that VisitSome has visited last
+};
+
+}  // namespace cloakroom

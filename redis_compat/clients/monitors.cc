@@ -1,0 +1,21 @@
+#include "redis_compat/clients/monitors.h"
+
+namespace cloakroom {
+
+void Monitors::Add(Connection& connection) {
+  if (connection.client.monitor) return;
+  connection.client.monitor = true;
+  monitors_.push_back(&connection);
+}
+
+void Monitors::Feed(std::string_view line) {
+  std::erase_if(monitors_, [](const Connection* each) { return !each->client.monitor; });
+  for (Connection* const monitor : monitors_) {
+    if (monitor->queue == Connection::Queue::kClosed) continue;
+    monitor->output.Writer(turn_.pool()).append(line);
+    turn_.NeedsFlush(*monitor);
+    turn_.CheckOutputLimit(*monitor);
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,98 @@
+#include "redis_compat/clients/output_buffer.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+namespace cloakroom {
+
+std::string StringPool::Take() {
+  std::string text;
+  if (free_.empty()) {
+    text.reserve(kBytesMin);
+  } else {
+    text = std::move(free_.back());
+    free_.pop_back();
+    unused_ = std::min(unused_, free_.size());
+  }
+  return text;
+}
+
+void StringPool::DropUnused() {
+  const size_t dropped = (unused_ + 7) / 8;
+  free_.erase(free_.begin(), free_.begin() + static_cast<std::ptrdiff_t>(dropped));
+  unused_ = free_.size();
+}
+
+void StringPool::Give(std::string text) {
+  if (text.capacity() < kBytesMin || text.capacity() > kBytesMax || free_.size() == kStringsMax)
+    return;
+  text.clear();
+  free_.push_back(std::move(text));
+}
+
+size_t OutputBuffer::Releasable(Reached reached) {
+  size_t satisfied = 0;
+  while (satisfied < holds_.size() && reached(holds_[satisfied].level, holds_[satisfied].sequence))
+    ++satisfied;
+  holds_.erase(holds_.begin(), holds_.begin() + static_cast<std::ptrdiff_t>(satisfied));
+  const size_t ready = holds_.empty() ? text_.size() : holds_.front().offset;
+  return awaits_replicas() ? std::min(ready, replica_holds_->Releasable(text_.size())) : ready;
+}
+
+void OutputBuffer::HoldForReplicas(ReplicaHold hold) {
+  if (!awaits_replicas()) replica_holds_ = std::make_unique<ReplicaHolds>();
+  replica_holds_->Add(std::move(hold));
+}
+
+/// Replaces replies by errors if replicas did not acknowledge them in time. Returns the new length
+/// of the first `ready` bytes.
+size_t OutputBuffer::PutErrors(size_t ready) {
+  const size_t told = replica_holds_->PutErrors(text_, ready);
+  for (Hold& hold : holds_) hold.offset += told - ready;
+  replica_holds_->Left(told);
+  if (replica_holds_->empty()) replica_holds_.reset();
+  return told;
+}
+
+size_t OutputBuffer::Flush(Stream& stream, StringPool& pool, Reached reached) {
+  if (text_.empty()) {
+    if (memory_bytes() > 0) pool.Give(std::exchange(text_, {}));
+    return 0;
+  }
+  if (stream.Unwritten() > 0) return 0;
+  size_t ready = held() ? Releasable(reached) : text_.size();
+  if (ready == 0) return 0;
+  if (awaits_replicas()) [[unlikely]]
+    ready = PutErrors(ready);
+  const size_t taken = stream.TryWrite(std::string_view(text_).substr(0, ready));
+  if (ready == text_.size()) {
+    if (taken == ready)
+      pool.Give(std::exchange(text_, {}));
+    else
+      stream.Write(std::exchange(text_, {}), taken);
+    return ready;
+  }
+  if (taken < ready) stream.Write(text_.substr(taken, ready - taken), 0);
+  text_.erase(0, ready);
+  for (Hold& hold : holds_) hold.offset -= ready;
+  return ready;
+}
+
+void OutputBuffer::Clear() {
+  std::string().swap(text_);
+  holds_ = {};
+  replica_holds_.reset();
+}
+
+bool OutputWatch::Exceeded(const OutputLimit& limit, size_t pending_bytes, TimeMs now) {
+  if (limit.hard_bytes > 0 && pending_bytes >= limit.hard_bytes) return true;
+  if (limit.soft_bytes == 0 || pending_bytes < limit.soft_bytes) {
+    soft_since_ms_ = 0;
+    return false;
+  }
+  if (soft_since_ms_ == 0) soft_since_ms_ = now;
+  return now - soft_since_ms_ > limit.soft_seconds * 1000;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,119 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "redis_compat/clients/replica_holds.h"
+#include "redis_compat/config/settings.h"
+#include "store/base/function_ref.h"
+#include "store/base/time.h"
+#include "store/env/network.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Empty strings with memory, for reuse. An idle connection has none. A busy one takes the string
+/// that was used last.
+class StringPool {
+ public:
+  [[nodiscard]] std::string Take();
+  void Give(std::string text);
+  /// Frees an eighth of the strings that were not taken since the last call, so that memory from a
+  /// burst is given back. Called some ten times a second.
+  void DropUnused();
+  /// O(strings).
+  [[nodiscard]] size_t bytes() const {
+    size_t sum = 0;
+    for (const std::string& text : free_) sum += text.capacity();
+    return sum;
+  }
+
+ private:
+  static constexpr size_t kStringsMax = 256;
+  static constexpr size_t kBytesMin = 1024;
+  static constexpr size_t kBytesMax = size_t{64} << 10;
+
+  std::vector<std::string> free_;  // the one used last is at the back
+  size_t unused_ = 0;              // how many at the front were not taken since DropUnused
+};
+
+/// The replies of a connection that are not sent, in order. A reply that depends on a record is
+/// held until the record has reached its level. Everything after it is held, too.
+class OutputBuffer {
+ public:
+  /// Whether a record has reached a level.
+  using Reached = FunctionRef<bool(AckLevel level, uint64_t sequence)>;
+
+  /// The end of the buffer, for new replies. The reference is valid until Flush.
+  [[nodiscard]] std::string& Writer(StringPool& pool) {
+    if (text_.capacity() <= kNoMemory) text_ = pool.Take();
+    return text_;
+  }
+
+  /// Holds the output from `offset` until record `sequence` has reached `level`. `offset` is an
+  /// earlier size().
+  void HoldFrom(size_t offset, AckLevel level, uint64_t sequence) {
+    if (!holds_.empty() && holds_.back().level == level && holds_.back().sequence >= sequence)
+      return;  // that hold covers this output, too
+    holds_.push_back({offset, level, sequence});
+  }
+
+  /// Holds a reply, and the output after it, until JudgeReplicas releases it.
+  void HoldForReplicas(ReplicaHold hold);
+  [[nodiscard]] bool awaits_replicas() const { return replica_holds_ != nullptr; }
+  /// Asks for a verdict on replies that wait for replicas. Returns whether a reply still waits.
+  bool JudgeReplicas(ReplicaHolds::Verdict verdict) { return replica_holds_->Judge(verdict); }
+  /// See ReplicaHolds::TakeUndelivered.
+  void TakeUndelivered(std::vector<ReplicaHold>& into) {
+    if (awaits_replicas()) replica_holds_->TakeUndelivered(into);
+  }
+
+  /// Gives the stream all output that is not held. Returns its size.
+  size_t Flush(Stream& stream, StringPool& pool, Reached reached);
+
+  /// Drops all output.
+  void Clear();
+
+  [[nodiscard]] size_t size() const { return text_.size(); }
+  [[nodiscard]] bool empty() const { return text_.empty(); }
+  /// Whether any output is held.
+  [[nodiscard]] bool held() const { return !holds_.empty() || awaits_replicas(); }
+  /// The memory for replies that wait for replicas.
+  [[nodiscard]] size_t hold_bytes() const {
+    return awaits_replicas() ? replica_holds_->memory_bytes() : 0;
+  }
+  [[nodiscard]] size_t memory_bytes() const {
+    return text_.capacity() > kNoMemory ? text_.capacity() : 0;
+  }
+
+ private:
+  struct Hold {
+    size_t offset;
+    AckLevel level;
+    uint64_t sequence;
+  };
+  static constexpr size_t kNoMemory = 15;  // capacity of a std::string without allocated memory
+
+  [[nodiscard]] size_t Releasable(Reached reached);
+  [[nodiscard]] size_t PutErrors(size_t ready);
+
+  std::string text_;
+  std::vector<Hold> holds_;
+  std::unique_ptr<ReplicaHolds> replica_holds_;  // nullptr: no reply waits for replicas
+};
+
+/// Checks the unsent output of one client against its limit.
+class OutputWatch {
+ public:
+  /// Whether `pending_bytes` of unsent output exceed the limit at `now`: the hard limit, or the
+  /// soft limit for longer than soft_seconds.
+  [[nodiscard]] bool Exceeded(const OutputLimit& limit, size_t pending_bytes, TimeMs now);
+
+ private:
+  TimeMs soft_since_ms_ = 0;  // when the soft limit was exceeded; 0: it is not
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,192 @@
+#include "redis_compat/clients/server_tls.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+#include <utility>
+
+#include "redis_compat/clients/tls_files.h"
+#include "redis_compat/config/tls_settings.h"
+#include "redis_compat/migrate/redis_url.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+// Anybody can cause failed handshakes. So only one in this time is logged as a warning.
+constexpr int64_t kFailureQuietUs = 10'000'000;
+
+ServerTls::Loaded WithoutCertificates(const Settings& settings) {
+  ServerTls::Loaded loaded;
+  loaded.settings = settings.tls;
+  loaded.only_tls = HasOnlyTls(settings);
+  loaded.replicates = ReplicatesWithTls(settings);
+  const Result<RedisUrl> copy_out = ParseRedisUrl(settings.copy_out);
+  loaded.copies_out = copy_out && copy_out->tls;
+  return loaded;
+}
+
+bool NeedsCertificates(const ServerTls::Loaded& loaded) {
+  return loaded.settings.port != 0 || loaded.replicates || loaded.copies_out;
+}
+
+Result<void> MakeContexts(const TlsFiles& files, ServerTls::Loaded& loaded) {
+  if (loaded.settings.port != 0) {
+    TRY(loaded.accepting, files.ForAccepting());
+  }
+  TRY(loaded.connecting, files.ForConnecting());
+  loaded.digest = files.Digest();
+  return {};
+}
+
+Result<void> AddCertificates(ServerTls::Loaded& loaded) {
+  if (!NeedsCertificates(loaded)) return {};
+  TlsFiles files(loaded.settings);
+  TRY_VOID(files.Read());
+  return MakeContexts(files, loaded);
+}
+
+std::optional<CertificateFacts> CertificateOf(const std::optional<TlsContext>& context) {
+  return context ? context->certificate() : std::nullopt;
+}
+
+Result<void> CheckValidAt(TimeMs now, const std::optional<CertificateFacts>& certificate,
+                          std::string_view option, const std::string& path) {
+  if (!certificate || (certificate->not_before_ms <= now && now < certificate->not_after_ms))
+    return {};
+  const bool early = now < certificate->not_before_ms;
+  const std::time_t seconds =
+      (early ? certificate->not_before_ms : certificate->not_after_ms) / 1000;
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  return Fail(Code::kInvalid, "{} '{}' {} {:%Y-%m-%d %H:%M:%S} UTC", option, path,
+              early ? "is not valid before" : "has expired at", parts);
+}
+
+}  // namespace
+
+ServerTls::ServerTls(Clock& clock, Scheduler& scheduler, Network& network)
+    : clock_(clock),
+      layer_(scheduler),
+      admin_(network, layer_, [this] { return ChoiceFor(PortSpeech::kAsOthers); }),
+      primary_(
+          network, layer_,
+          [this] {
+            return TlsNetwork::Choice{loaded_.replicates ? &loaded_.connecting.value() : nullptr};
+          }),
+      copy_out_(network, layer_,
+                [this] { return TlsNetwork::Choice{&loaded_.connecting.value()}; }),
+      reload_timer_(scheduler.MakeTimer([this] { Reload(); })) {}
+
+Result<void> ServerTls::Start(const Settings& settings) {
+  Loaded loaded = WithoutCertificates(settings);
+  TRY_VOID(AddCertificates(loaded));
+  if (const Result<void> valid = CheckDates(loaded); !valid)
+    Log(LogLevel::kWarning, "{}: peers will refuse it", valid.error().message);
+  Use(std::move(loaded));
+  return {};
+}
+
+Result<ServerTls::Loaded> ServerTls::Load(const Settings& settings) const {
+  Loaded loaded = WithoutCertificates(settings);
+  TRY_VOID(AddCertificates(loaded));
+  TRY_VOID(CheckDates(loaded));
+  return loaded;
+}
+
+Result<void> ServerTls::CheckDates(const Loaded& loaded) const {
+  const TlsSettings& tls = loaded.settings;
+  const TimeMs now = clock_.WallMs();
+  TRY_VOID(CheckValidAt(now, CertificateOf(loaded.accepting), "tls-cert-file", tls.own.cert_file));
+  const bool apart = !tls.as_client.cert_file.empty();
+  return CheckValidAt(now, CertificateOf(loaded.connecting),
+                      apart ? "tls-client-cert-file" : "tls-cert-file",
+                      apart ? tls.as_client.cert_file : tls.own.cert_file);
+}
+
+void ServerTls::Use(Loaded loaded) {
+  loaded_ = std::move(loaded);
+  reload_error_.clear();
+  if (loaded_.settings.reload_s > 0 && NeedsCertificates(loaded_))
+    reload_timer_->Start(TimeMs{loaded_.settings.reload_s} * 1000);
+  else
+    reload_timer_->Stop();
+}
+
+Result<Network*> ServerTls::ForCopyOut() {
+  if (loaded_.settings.port == 0 && !loaded_.replicates) {
+    Loaded loaded = loaded_;
+    loaded.copies_out = true;
+    TRY_VOID(AddCertificates(loaded));
+    Use(std::move(loaded));
+  }
+  return &copy_out_;
+}
+
+void ServerTls::Reload() {
+  reload_timer_->Start(TimeMs{loaded_.settings.reload_s} * 1000);
+  const Result<void> done = ReloadIfChanged();
+  const std::string error = done ? "" : done.error().message;
+  if (std::exchange(reload_error_, error) != error && !done)
+    Log(LogLevel::kWarning, "The certificates stay as they are: {}", error);
+}
+
+/// Unchanged files keep their contexts, and so the sessions that clients may resume.
+Result<void> ServerTls::ReloadIfChanged() {
+  Loaded loaded = loaded_;
+  TlsFiles files(loaded.settings);
+  TRY_VOID(files.Read());
+  if (files.Digest() == loaded.digest) return {};
+  TRY_VOID(MakeContexts(files, loaded));
+  TRY_VOID(CheckDates(loaded));
+  loaded_ = loaded;
+  Log(LogLevel::kNotice, "The files of TLS have changed: new connections use them");
+  return {};
+}
+
+TlsNetwork::Choice ServerTls::ChoiceFor(PortSpeech speech) const {
+  if (speech == PortSpeech::kClear || !loaded_.accepting) return {};
+  const bool both = speech == PortSpeech::kAsOthers && !loaded_.only_tls;
+  return {&*loaded_.accepting, both ? TlsSide::kServerOrClear : TlsSide::kServer};
+}
+
+StreamPtr ServerTls::Accept(StreamPtr stream, PortSpeech speech,
+                            std::function<void(const TlsPeer& peer)> secured) {
+  const TlsNetwork::Choice choice = ChoiceFor(speech);
+  if (choice.context == nullptr) return stream;
+  auto ended = [this, from = stream->info().peer,
+                secured = std::move(secured)](const Result<TlsPeer>& peer) {
+    if (peer)
+      secured(*peer);
+    else
+      LogFailure(from, peer.error().message);
+  };
+  return layer_.Secure(std::move(stream), choice.side, *choice.context, std::move(ended));
+}
+
+void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
+  const int64_t now_us = clock_.MonotonicUs();
+  // A peer that only tries whether the port is open has done nothing wrong.
+  const bool aloud = reason != kTlsPeerSaidNothing &&
+                     (!failure_logged_us_ || now_us - *failure_logged_us_ >= kFailureQuietUs);
+  if (aloud) failure_logged_us_ = now_us;
+  Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "No TLS with {}: {}", peer, reason);
+}
+
+void ServerTls::ForEachFact(
+    FunctionRef<void(std::string_view name, std::string value)> visit) const {
+  const auto describe = [&](std::string_view role, const std::optional<TlsContext>& context) {
+    const std::optional<CertificateFacts> facts = CertificateOf(context);
+    if (!facts) return;
+    visit(fmt::format("tls_{}_cert_serial", role), facts->serial);
+    visit(fmt::format("tls_{}_cert_expires_at", role), std::to_string(facts->not_after_ms / 1000));
+    visit(fmt::format("tls_{}_cert_expires_in_seconds", role),
+          std::to_string(std::max<TimeMs>(facts->not_after_ms - clock_.WallMs(), 0) / 1000));
+  };
+  describe("server", loaded_.accepting);
+  if (!loaded_.settings.as_client.cert_file.empty()) describe("client", loaded_.connecting);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,436 @@
+#include "redis_compat/clients/turn.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/clients/refusals.h"
+#include "redis_compat/command/server_control.h"
+#include "store/base/check.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+// The sizes of an entry's key and value have 32 bits.
+constexpr uint64_t kWordBytesMax = UINT32_MAX;
+// After a larger request, the client's memory is counted at once.
+constexpr size_t kLargeRequest = size_t{64} << 10;
+// A larger buffer of words is freed before the next group.
+constexpr size_t kWordsKept = size_t{64} << 10;
+// Units of work for ending entries that are due, before a turn's commands read.
+constexpr size_t kDueBudget = 256;
+
+// A browser that was tricked into sending a form to this server begins with one of these words.
+bool IsHttp(std::string_view word) {
+  return EqualsIgnoreCase(word, "POST") || EqualsIgnoreCase(word, "HOST:");
+}
+
+}  // namespace
+
+Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
+           const ServerControl& control, const Settings& settings,
+           std::function<void(Connection&)> destroy)
+    : dispatcher_(dispatcher),
+      meter_(meter),
+      scheduler_(scheduler),
+      control_(control),
+      settings_(settings),
+      destroy_(std::move(destroy)),
+      replicas_timer_(scheduler.MakeTimer([this] {
+        replicas_due_us_ = 0;
+        scheduler_.RequestTurn();
+      })) {}
+
+bool Turn::Run() {
+  executed_ = 0;
+  late_ = false;
+  meter_.Wake();
+  ++turn_;
+  shared_ = meter_.since_us() < shared_until_us_;
+  dispatcher_.shard().BeginTurn();
+  in_run_ = true;
+  pushed_late_ = false;
+  if (dispatcher_.HasExpiryListeners()) [[unlikely]]
+    EndDue();
+  if (!unsettled_.empty()) [[unlikely]]
+    SettleRest();
+  ResumeWaiting();
+  bool flushed = false;
+  while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().Congested()) {
+    if (!flushed && executed_ > 0 && In(Queue::kFresh).empty() && !In(Queue::kBacklog).empty()) {
+      FlushIdle();
+      flushed = true;
+    }
+    FillGroup();
+    if (visits_.empty()) break;
+    if (items_.size() > 1) {  // for a single request, prefetching saves nothing
+      for (const Item& item : items_)
+        if (!item.malformed) dispatcher_.PrefetchBucket(item.prepared);
+      for (const Item& item : items_)
+        if (!item.malformed) dispatcher_.PrefetchEntry(item.prepared);
+    }
+    ExecuteGroup();
+    AfterGroup();
+  }
+  while (Connection* const connection = In(Queue::kSpent).first())
+    MoveTo(*connection, Queue::kBacklog);
+  if (awaits_replicas_ && in_script_ == nullptr) [[unlikely]]
+    JudgeReplicas();  // it may write, which is not possible while a script is paused
+  dispatcher_.shard().EndTurn();
+  FlushAll();
+  in_run_ = false;
+  EmptyArena();
+  if (settings_.clients_memory_max != 0) EvictClients();
+  DestroyClosed();
+  ReportMemory();
+  arena_.Reset();
+  // While the log is congested, no turn is needed: the log asks for one when it has caught up.
+  return !stopped_ && !dispatcher_.shard().Congested() &&
+         !(In(Queue::kFresh).empty() && In(Queue::kBacklog).empty() && !AnyWaitsForMemory());
+}
+
+// Ends what is due, so that a client gets the `expired` event before it can find the key gone.
+// Nothing ends during CLIENT PAUSE.
+void Turn::EndDue() {
+  Shard& shard = dispatcher_.shard();
+  if (!stopped_ && !shard.loading() && control_.paused() == PauseMode::kOff)
+    shard.EndDue(kDueBudget);
+}
+
+Connection* Turn::Pick() {
+  Connection* const fresh = In(Queue::kFresh).first();
+  Connection* const backlog = executed_ < kRequestsMax ? In(Queue::kBacklog).first() : nullptr;
+  if (fresh == nullptr || backlog == nullptr) return fresh != nullptr ? fresh : backlog;
+  return ++picks_ % 4 == 0 ? backlog : fresh;
+}
+
+void Turn::FillGroup() {
+  items_.clear();
+  visits_.clear();
+  words_.Clear();
+  if (words_.views.capacity() > kWordsKept)
+    std::vector<std::string_view>().swap(words_.views);  // an assignment would keep the memory
+  while (items_.size() < kGroup) {
+    Connection* const connection = Pick();
+    if (connection == nullptr) return;
+    Parse(*connection);
+  }
+}
+
+void Turn::Parse(Connection& connection) {
+  Visit visit{&connection, true, connection.queue == Queue::kFresh};
+  MoveTo(connection, Queue::kRunning);
+  NoteServed(connection, visit.fresh);
+  const RequestLimits limits{
+      .word_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kWordBytesMax)),
+      .unauthenticated = !connection.client.authenticated && control_.PasswordRequired()};
+  // If this request is AUTH, the next ones have other limits.
+  const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
+  const size_t items_before = items_.size();
+  while (items_.size() < items_max) {
+    Item item{&connection, words_.views.size(), 0, 0, false, {}};
+    const RequestParser::Status status = connection.ParseNext(limits, words_, item.bytes);
+    if (status == RequestParser::Status::kNeedMore) {
+      visit.more = false;
+      if (items_.size() > items_before)
+        items_.back().bytes += item.bytes;
+      else
+        connection.Executed(item.bytes);
+      break;
+    }
+    item.malformed = status == RequestParser::Status::kError;
+    item.words = words_.views.size() - item.first_word;
+    if (!item.malformed) item.prepared = dispatcher_.Prepare(connection.client, Words(item));
+    items_.push_back(item);
+    if (item.malformed) break;
+  }
+  visits_.push_back(visit);
+  if (connection.over_limit) [[unlikely]]
+    Admit(connection, items_before);
+}
+
+/// Refuses a connection above maxclients if it sends any other command than REPLICATE and AUTH.
+void Turn::Admit(Connection& connection, size_t first_item) {
+  const auto first = items_.begin() + static_cast<std::ptrdiff_t>(first_item);
+  const bool follows = std::all_of(first, items_.end(), [](const Item& item) {
+    const Command* const command = item.prepared.command;
+    return command != nullptr &&
+           (command->full_name == "replicate" || command->full_name == "auth");
+  });
+  if (follows) return;
+  items_.erase(first, items_.end());
+  RefuseConnection(connection, kTooManyClients);
+}
+
+void Turn::NoteServed(Connection& connection, bool fresh) {
+  if (connection.client.id != last_id_) {
+    last_id_ = connection.client.id;
+    shared_until_us_ = meter_.since_us() + kAloneUs;
+  }
+  connection.share_us = !shared_ ? kTurnMaxUs : fresh ? kFreshUs : kBacklogUs;
+  if (connection.turn == turn_) return;
+  connection.turn = turn_;
+  connection.spent_us = 0;
+}
+
+Args Turn::Words(const Item& item) const {
+  return Args(std::span(words_.views).subspan(item.first_word, item.words));
+}
+
+void Turn::ExecuteGroup() {
+  for (const Item& item : items_) {
+    if (item.connection->queue != Queue::kRunning) continue;
+    const bool spent = item.connection->spent_us >= item.connection->share_us;
+    if (late_ || stopped_ || spent) {
+      item.connection->ParseAgain();
+      MoveTo(*item.connection, spent ? Queue::kSpent : Queue::kBacklog);
+      continue;
+    }
+    if (forwarding_ != nullptr && Forwards(item)) [[unlikely]]
+      continue;
+    if (item.malformed)
+      EndMalformed(*item.connection);
+    else
+      Execute(item);
+  }
+}
+
+void Turn::Execute(const Item& item) {
+  Connection& connection = *item.connection;
+  const Args words = Words(item);
+  if (item.prepared.command == nullptr && IsHttp(words[0])) [[unlikely]] {
+    Log(LogLevel::kWarning,
+        "Client {} speaks HTTP: perhaps a browser was made to attack this server. Closed.",
+        connection.client.address);
+    Close(connection);
+    return;
+  }
+
+  if (is_primary_) NoteLease(item);
+  std::string& out = connection.output.Writer(pool_);
+  size_t mark = std::string::npos;
+  if (connection.client.takes_write_marks) [[unlikely]]
+    mark = BeginMark(item.prepared.command, out);
+  const size_t start = out.size();
+  connection.client.output_bytes_max = start + ReplyBytesMax(connection);
+  const Dispatcher::Outcome outcome =
+      dispatcher_.Execute(connection.client, words, item.prepared, out);
+  if (mark != std::string::npos) [[unlikely]]
+    EndMark(connection.client, mark, out);
+  if (outcome.postponed) [[unlikely]] {
+    connection.ParseAgain();
+    connection.SetReading(false);
+    MoveTo(connection, Queue::kPaused);
+    NeedsFlush(connection);
+    return;
+  }
+  if (outcome.waits_for_memory || outcome.waits_for_log) [[unlikely]] {
+    connection.ParseAgain();
+    MoveTo(connection, Queue::kWaiting);
+    NeedsFlush(connection);
+    return;
+  }
+  ++executed_;
+  ++connection.taken;
+  connection.Executed(item.bytes);
+  NeedsFlush(connection);
+  if (outcome.busy) [[unlikely]] {
+    in_script_ = &connection;
+    connection.ParseAgain();
+    MoveTo(connection, Queue::kScript);
+    late_ = true;
+    return;
+  }
+  if (item.bytes >= kLargeRequest) [[unlikely]] {
+    client_memory_.Count(connection);  // the command has consumed the request's memory
+    ReportMemory();
+  }
+  Finish(connection, outcome, start);
+  late_ = dispatcher_.LastReadingUs() - meter_.since_us() > kTurnMaxUs;
+}
+
+/// Handles the outcome of a command whose reply begins at `start` of the output.
+void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start) {
+  std::string& out = connection.output.Writer(pool_);
+  connection.spent_us += outcome.duration_us;
+  if (outcome.level != AckLevel::kMemory && out.size() > start &&
+      dispatcher_.shard().Reached(outcome.level) < outcome.depends_on)
+    connection.output.HoldFrom(start, outcome.level, outcome.depends_on);
+  if (outcome.awaits_replicas) [[unlikely]]
+    AwaitReplicas(connection, outcome.depends_on);
+
+  if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
+  if (connection.client.reply_is_cut) [[unlikely]]
+    return CloseForReply(connection, out.size() - start);
+  if (connection.client.becomes_replica) [[unlikely]] {
+    std::string received;
+    StreamPtr stream = connection.Release(received);
+    const uint64_t id = connection.client.id;
+    Close(connection);
+    adopt_(std::move(stream), received, id);
+    return;
+  }
+  if (connection.client.close_after_reply) [[unlikely]] {
+    CloseAfterReply(connection);
+    return;
+  }
+  if (out.size() > kOutputUnchecked && !CheckOutputLimit(connection) && out.size() >= kOutputEnough)
+    Stall(connection);
+}
+
+void Turn::EndMalformed(Connection& connection) {
+  Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(), connection.client.address);
+  if (connection.client.reply_mode == ReplyMode::kOn) {
+    std::string& out = connection.output.Writer(pool_);
+    const size_t start = out.size();
+    out.append("-ERR ").append(connection.parse_error()).append("\r\n");
+    dispatcher_.CountError(std::string_view(out).substr(start));
+  }
+  CloseAfterReply(connection);
+}
+
+void Turn::AfterGroup() {
+  // Goes through the visits backwards, because connections that continue are moved to the front.
+  for (size_t i = visits_.size(); i-- > 0;) {
+    Connection& connection = *visits_[i].connection;
+    if (connection.queue == Queue::kBacklog) {  // interrupted before its last request
+      if (visits_[i].fresh) MoveTo(connection, Queue::kFresh, true);
+      continue;
+    }
+    if (connection.queue != Queue::kRunning) continue;
+    if (!visits_[i].more) {
+      MoveTo(connection, Queue::kIdle);
+      if (connection.peer_ended) CloseAfterReply(connection);
+    } else if (connection.spent_us >= connection.share_us) {
+      MoveTo(connection, Queue::kSpent);
+    } else if (visits_[i].fresh && connection.taken < kQuantum) {
+      MoveTo(connection, Queue::kFresh, true);
+    } else {
+      MoveTo(connection, Queue::kBacklog);
+    }
+  }
+}
+
+void Turn::MoveTo(Connection& connection, Queue queue, bool front) {
+  if (connection.queue != Queue::kIdle) In(connection.queue).Remove(connection);
+  connection.queue = queue;
+  if (queue == Queue::kIdle) return;
+  if (front)
+    In(queue).PushFront(connection);
+  else
+    In(queue).PushBack(connection);
+}
+
+void Turn::Readable(Connection& connection, size_t new_bytes) {
+  ++counters_.reads;
+  counters_.net_input_bytes += new_bytes;
+  if (!connection.touched) {
+    connection.touched = true;
+    touched_.push_back(&connection);
+  }
+  const size_t held_bytes = connection.input().size() + connection.client.queued_bytes;
+  if (held_bytes > settings_.query_buffer_bytes_max) [[unlikely]] {
+    Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
+        connection.client.address, held_bytes);
+    ++counters_.query_buffer_limit_disconnections;
+    Close(connection);
+  } else if (connection.queue == Queue::kIdle) {
+    connection.taken = 0;
+    MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
+  }
+}
+
+void Turn::Close(Connection& connection) {
+  if (connection.queue == Queue::kClosed) return;
+  connection.SetReading(false);
+  if (&connection == in_script_) {
+    script_is_orphan_ = true;
+    return;
+  }
+  MoveTo(connection, Queue::kClosed);
+  scheduler_.RequestTurn();
+}
+
+void Turn::RefuseConnection(Connection& connection, std::string_view error) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  ++counters_.refused_connections;
+  connection.output.Writer(pool_).append(error);
+  CloseAfterReply(connection);
+}
+
+void Turn::CloseAfterReply(Connection& connection) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  if (&connection == in_script_) return Close(connection);
+  connection.SetReading(false);
+  connection.closing_since_ms = dispatcher_.shard().steady();
+  MoveTo(connection, Queue::kClosing);
+  NeedsFlush(connection);
+}
+
+void Turn::ResumePaused() {
+  if (in_script_ != nullptr) return;  // RunBusy does it when the script has ended
+  while (Connection* const connection = In(Queue::kPaused).first()) {
+    connection->SetReading(true);
+    connection->taken = 0;
+    MoveTo(*connection, Queue::kFresh);
+  }
+  scheduler_.RequestTurn();
+}
+
+void Turn::ResumeWaiting() {
+  while (Connection* const connection = In(Queue::kWaiting).first())
+    MoveTo(*connection, Queue::kBacklog);
+}
+
+/// Whether a client waits for memory. The log asks for a turn by itself, so clients that wait for
+/// the log do not count.
+bool Turn::AnyWaitsForMemory() {
+  for (const Connection* at = In(Queue::kWaiting).first(); at != nullptr; at = at->next_in_queue)
+    if (at->client.awaited_log_bytes == 0) return true;
+  return false;
+}
+
+size_t Turn::PausedCount() const {
+  size_t count = 0;
+  const ConnectionList& paused = queues_[static_cast<size_t>(Queue::kPaused)];
+  for (const Connection* at = paused.first(); at != nullptr; at = at->next_in_queue) ++count;
+  return count;
+}
+
+void Turn::EmptyArena() {
+  for (Connection* const connection : touched_) {
+    connection->touched = false;
+    connection->LeaveArena();
+    client_memory_.Count(*connection);
+  }
+  touched_.clear();
+}
+
+void Turn::ReportMemory() {
+  if (dispatcher_.shard().budget().limited())
+    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.bytes());
+}
+
+void Turn::SetOutsideBytes(size_t bytes) {
+  outside_bytes_ = bytes - std::min(bytes, client_memory_.bytes());
+  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.bytes());
+}
+
+void Turn::DestroyClosed() {
+  const size_t orphaned = orphaned_.size();
+  while (Connection* const connection = In(Queue::kClosed).first()) {
+    if (connection->flushing) std::erase(flushing_, connection);
+    if (connection->touched) std::erase(touched_, connection);
+    In(Queue::kClosed).Remove(*connection);
+    connection->output.TakeUndelivered(orphaned_);
+    unsent_bytes_ -= connection->counted_output;
+    client_memory_.Forget(*connection);
+    dispatcher_.Leave(connection->client);
+    destroy_(*connection);
+  }
+  if (orphaned_.size() == orphaned) return;
+  awaits_replicas_ = true;
+  scheduler_.RequestTurn();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,237 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/client_state.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/pubsub.h"
+#include "redis_compat/command/registry.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/dispatch/undelivered_token.h"
+#include "store/base/function_ref.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+struct Script;
+class ScriptEngine;
+
+/// A call of a script, with the client's KEYS and ARGV.
+struct ScriptCall {
+  const Script& script;
+  std::span<const std::string_view> keys;
+  std::span<const std::string_view> arguments;
+  bool reads_only = false;  // the script may not call commands that write
+};
+
+class LatencyEvents;
+class LatencyHistograms;
+class RemoteListeners;
+
+/// Executes commands. It finds the command, checks arity, authentication, MULTI and pause, and
+/// calls the handler. It commits the handler's batch on success and drops it on failure. It keeps
+/// the counters of INFO, and feeds SLOWLOG and MONITOR.
+class Dispatcher {
+ public:
+  Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
+             Random& random);
+  ~Dispatcher();
+
+  /// What became of a command.
+  struct Outcome {
+    /// The record that must reach `level` before the reply leaves. For a write it is the command's
+    /// own record, for a read the newest one that changed something.
+    uint64_t depends_on = 0;
+    AckLevel level = AckLevel::kMemory;
+    /// How long the command took, also if it was refused.
+    int64_t duration_us = 0;
+
+    // If one of the next three is set, the command has had no effect and no reply. The caller keeps
+    // its words, executes the command again later, and no other of that client before it.
+
+    /// The command waits for the end of CLIENT PAUSE, or its handler has set CommandContext::waits.
+    bool postponed = false;
+    /// The command needs memory that eviction has yet to free: execute it again in the next turn.
+    bool waits_for_memory = false;
+    /// The command needs space in the log on disk: execute it again in any later turn. The log asks
+    /// for a turn when it has made progress.
+    bool waits_for_log = false;
+
+    /// Some part of the reply waits for replicas. See awaited().
+    bool awaits_replicas = false;
+    /// The command runs a slow script that is not finished. See busy().
+    bool busy = false;
+  };
+  /// A reply that waits for replicas, and where it stands in the output. EXEC may have several.
+  struct Awaited {
+    size_t from = 0;
+    size_t to = 0;
+    size_t replicas = 0;
+    TimeMs timeout_ms = 0;  // 0: no limit
+    UndeliveredToken undelivered;
+  };
+
+  /// What Prepare has found out about a command.
+  struct Prepared {
+    const Command* command = nullptr;  // nullptr: there is no such command
+    KeyRef first_key;                  // empty if the command has no key
+    SessionKey first_token;            // the key of the session, if first_key is a token
+    bool has_token = false;            // whether first_key is a token
+    bool of_user = false;              // whether the command concerns a user's sessions
+    uint32_t db = 0;
+
+    /// Whether the first key is a key of a database.
+    [[nodiscard]] bool OfDatabase() const {
+      return !has_token && !of_user && first_key.bytes.data() != nullptr;
+    }
+  };
+  /// Finds the command and hashes its first key. O(1).
+  [[nodiscard]] Prepared Prepare(const ClientState& client, Args args) const;
+  /// Prefetches the table's bucket for the first key. Called for a group of commands in a row, so
+  /// that their cache misses overlap.
+  void PrefetchBucket(const Prepared& prepared) const;
+  /// Prefetches the entry of the first key. Called when the bucket has had time to arrive.
+  void PrefetchEntry(const Prepared& prepared) const;
+
+  /// Executes one command for `client` and appends its reply to `out`. `prepared` is the result of
+  /// Prepare for `args`.
+  Outcome Execute(ClientState& client, Args args, const Prepared& prepared, std::string& out);
+
+  /// Has the next commands answer `error`, because they do not belong to this node, or to any one
+  /// shard. Empty: they are executed.
+  void SetMisroute(std::string error);
+
+  // A slow script runs in slices. Between them other clients are served by ExecuteWhileBusy. Until
+  // the script has ended, its client must exist and nobody else may use the shard.
+
+  /// Whether a script is under way that has paused.
+  [[nodiscard]] bool busy() const;
+  /// Whether that script is slow, so that others are answered meanwhile. If not, they wait for it.
+  [[nodiscard]] bool answers_while_busy() const;
+  /// Runs the next slice of the script. When the script ends, this appends its reply to `out`, the
+  /// output of its client, and returns the outcome.
+  [[nodiscard]] std::optional<Outcome> ContinueScript(std::string& out);
+  /// Answers another client's command with BUSY, or executes it if it is allowed meanwhile.
+  void ExecuteWhileBusy(ClientState& client, Args args, const Prepared& prepared, std::string& out);
+
+  // Logins that wait for replicas.
+
+  /// The parts of the last command's reply that wait for replicas, in order.
+  [[nodiscard]] const std::vector<Awaited>& awaited() const;
+  /// Called by a handler whose reply waits for replicas and holds a new token.
+  void SetNewToken(const UndeliveredToken& undelivered);
+  /// Undoes a login whose client gets an error instead of the token. Called between two commands,
+  /// on a shard that takes writes.
+  ///   returns  the number of the record; 0 if there was nothing to undo
+  uint64_t Settle(const UndeliveredToken& undelivered);
+
+  /// The server's secret from which tokens of logins are made. See LoginToken.
+  void set_login_key(std::string key);
+  [[nodiscard]] std::string_view login_key() const;
+
+  /// Executes a command from the Redis that this shard follows. There is no reply, and none of the
+  /// checks for clients (authentication, role, memory, pause). The shard's time is held meanwhile,
+  /// so that every key that lives at the Redis lives here.
+  ///   command    the command that `args` name; it writes
+  ///   first_key  one of the words with its hash, if that is known
+  ///   ahead_ms   wall clock of the Redis less store time
+  ///   errors     the number of words is wrong, or the handler fails. Then nothing was changed
+  [[nodiscard]] Result<void> ExecuteForPrimary(ClientState& client, Args args,
+                                               const Command& command, const KeyRef& first_key,
+                                               TimeMs ahead_ms);
+
+  /// Drops a client's watches and its MULTI queue.
+  void Forget(ClientState& client);
+  /// Drops a client's watches, MULTI queue and subscriptions. Called for RESET, and when the client
+  /// disconnects.
+  void Leave(ClientState& client);
+
+  /// The subscriptions of all clients.
+  [[nodiscard]] PubSub& pubsub();
+  /// Sets notify-keyspace-events, as bits of EventClass.
+  void SetEventClasses(uint32_t classes);
+  /// See KeyEvents::set_remote.
+  void SetRemoteListeners(RemoteListeners* remote);
+  /// Whether anybody may receive an event when a key or session expires.
+  [[nodiscard]] bool HasExpiryListeners() const;
+
+  // For the transactions family.
+
+  /// WATCH `key` in the client's database.
+  void Watch(ClientState& client, std::string_view key);
+  void Unwatch(ClientState& client);
+  /// Whether a key that the client watches has changed or expired.
+  [[nodiscard]] bool WatchBroken(const ClientState& client) const;
+  /// Makes room for all commands of the queue, in memory by eviction and in the log. Called before
+  /// EXEC runs the first of them.
+  ///   errors  kNoMemory   eviction needs more turns: the client waits, and EXEC runs again
+  ///           kRefused    the log has no space yet: the client waits, and EXEC runs again
+  ///           kExecAbort  the queue cannot fit, and was dropped
+  [[nodiscard]] Result<void> MakeRoomForQueue(ClientState& client);
+  /// Executes the client's queue as one record, writes the reply of EXEC, and ends MULTI.
+  Result<void> ExecuteQueue(ClientState& client, Reply& reply);
+  /// Calls `change`, which gives this server another role. No record may be open then. So within a
+  /// transaction, the commands before and after it have a record each.
+  [[nodiscard]] Result<void> ChangeRole(const ClientState& client,
+                                        FunctionRef<Result<void>()> change);
+
+  // For the scripting family.
+
+  [[nodiscard]] ScriptEngine& scripts();
+  /// Runs a script and writes its reply. All its changes are one record.
+  ///   errors  the script may not run at this time, or not in this way
+  [[nodiscard]] Result<void> RunScript(CommandContext& ctx, const ScriptCall& call, Reply& reply);
+  /// Ends the slow script that is under way.
+  ///   errors  there is none, or it has changed something
+  [[nodiscard]] Result<void> KillScript();
+  struct ScriptFigures {
+    size_t lua_bytes = 0;
+    size_t text_bytes = 0;
+    size_t scripts = 0;
+  };
+  [[nodiscard]] ScriptFigures script_figures() const;
+
+  /// The counters of INFO stats and errorstats.
+  struct Counters {
+    uint64_t commands = 0;
+    uint64_t error_replies = 0;
+    std::map<std::string, uint64_t, std::less<>> errors;  // by the reply's first word
+    uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
+    uint64_t expired_fields_before = 0;  // its count of expired hash fields at the last reset
+    uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
+    int64_t longest_us = 0;              // duration of the slowest command
+    const Command* longest = nullptr;    // the slowest command
+  };
+  [[nodiscard]] const Counters& counters() const;
+  [[nodiscard]] LatencyEvents& latency_events();
+  [[nodiscard]] const LatencyHistograms& latency_histograms() const;
+  /// Counts an error reply that the server has sent by itself, such as a protocol error.
+  void CountError(std::string_view reply);
+  /// CONFIG RESETSTAT: resets these counters, those of lookups, and those of each command.
+  void ResetStats();
+
+  /// The monotonic time at which the last command ended. Costs no system call.
+  [[nodiscard]] int64_t LastReadingUs() const;
+  /// Reads the wall clock. A script may wait for it to advance.
+  [[nodiscard]] int64_t WallUs() const;
+
+  [[nodiscard]] const Registry& registry() const;
+  [[nodiscard]] Shard& shard();
+  [[nodiscard]] LookupCounters& lookups();
+
+ private:
+  friend class ScriptRunner;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace cloakroom

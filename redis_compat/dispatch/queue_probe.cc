@@ -1,0 +1,104 @@
+#include "redis_compat/dispatch/queue_probe.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "redis_compat/dispatch/dispatcher_impl.h"
+#include "store/base/check.h"
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kFar = size_t{1} << 50;  // sums stop here, so that they do not overflow
+
+/// The database that COPY or MOVE names. The handler must have accepted the words.
+uint32_t OtherDatabase(const CommandContext& ctx, Args args, bool copies) {
+  int64_t db = ctx.db();
+  for (size_t i = 3; copies && i + 1 < args.size(); ++i)
+    if (args.Is(i, "DB")) CHECK(ParseInteger(args[i + 1], db));
+  if (!copies) CHECK(ParseInteger(args[2], db));
+  return static_cast<uint32_t>(db);
+}
+
+/// Adds what a command may write if earlier commands of the queue change its keys. COPY, MOVE and
+/// RENAME may then find a source, or their destination free. APPEND may append to a longer value.
+void AddPossibleOps(CommandContext& ctx, Args args, bool done) {
+  const std::string_view name = ctx.command.spec->name;
+  if (name == "append") {
+    ctx.batch.Clear();
+    ctx.batch.AppendString(ctx.db(), ctx.Ref(args[1]), 0, args[2]);
+  }
+  if (!ctx.batch.empty()) return;
+  if (name == "rename" || name == "renamenx")
+    ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), ctx.db(), ctx.Ref(args[2]));
+  else if (name == "copy" && done)
+    ctx.batch.Copy(ctx.db(), ctx.Ref(args[1]), OtherDatabase(ctx, args, true), ctx.Ref(args[2]));
+  else if (name == "move" && done)
+    ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), OtherDatabase(ctx, args, false), ctx.Ref(args[1]));
+}
+
+/// Plans a command that stores a combination of sets, if the queue changes one of the sets before.
+/// A union holds at most all their members, any other result at most those of the first set.
+///   returns  about how much is stored; 0: the ops of the command tell
+size_t PlanStore(const CommandContext& ctx, Args args, Keyspace::RoomPlan& plan) {
+  const std::string_view name = ctx.command.spec->name;
+  if (name != "sunionstore" && name != "sinterstore" && name != "sdiffstore") return 0;
+  std::vector<KeyRef> sets;
+  bool changes = false;
+  for (const std::string_view word : args.From(2)) {
+    sets.push_back(ctx.Ref(word));
+    changes = changes || plan.Names(ctx.db(), sets.back());
+  }
+  if (!changes) {
+    WriteBatch before;  // the command replaces what the queue has stored there
+    before.Delete(ctx.db(), ctx.Ref(args[1]));
+    plan.Add(before.bytes(), before.positions());
+    return 0;
+  }
+  if (name != "sunionstore") sets.resize(1);
+  return plan.Unite(ctx.db(), ctx.Ref(args[1]), sets);
+}
+
+}  // namespace
+
+QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& random,
+                      ClientState& client, Keyspace::RoomPlan* plan) {
+  const Shard& shard = dispatcher.shard();
+  const uint32_t db = client.db;
+  const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use
+  QueueProbe probe;
+  LookupCounters lookups;
+  WriteBatch batch;
+  std::string out;
+  std::vector<std::string_view> words;
+  for (const std::vector<std::string>& queued : client.queued) {
+    words.assign(queued.begin(), queued.end());
+    const Args args(words);
+    const Command* const command = dispatcher.registry().Resolve(args);
+    CHECK(command != nullptr);  // it was found when it was queued
+    const CommandSpec& spec = *command->spec;
+    const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);
+    if (!counts && spec.name != "select") continue;
+    out.clear();
+    batch.Clear();
+    Reply reply(out, client.protocol);
+    CommandContext ctx(shard.keys(), batch, shard.now(), shard.ahead(), client, random, server,
+                       dispatcher, *command, lookups, KeyRef{});
+    const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
+    if (plan != nullptr) AddPossibleOps(ctx, args, done);
+    const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
+    if (plan != nullptr && stored == 0) plan->Add(batch.bytes(), batch.positions());
+    probe.log_bytes += std::max(stored, batch.bytes().size());
+    probe.reach = std::min(probe.reach + batch.reach(), kFar);
+    probe.positions.insert(probe.positions.end(), batch.positions().begin(),
+                           batch.positions().end());
+  }
+  client.db = db;
+  client.no_touch = no_touch;
+  return probe;
+}
+
+}  // namespace cloakroom

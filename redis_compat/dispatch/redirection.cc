@@ -1,0 +1,43 @@
+#include "redis_compat/dispatch/redirection.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_names.h"
+#include "store/base/hash.h"
+
+namespace cloakroom {
+
+/// The index of the first key to prefetch. 0: there is none.
+size_t FirstKeyAt(const CommandSpec& spec, Args args) {
+  constexpr size_t kOfScripts = 3;
+  const bool of_script = (spec.flags & kRunsScripts) != 0 && args.size() > kOfScripts;
+  if (of_script) return args[kOfScripts - 1] != "0" ? kOfScripts : 0;
+  const auto at = static_cast<size_t>(std::max(spec.keys.first, 0));
+  return at < args.size() ? at : 0;
+}
+
+std::optional<Error> Redirection(const ClientState& client, Args args, const CommandSpec& spec,
+                                 const ClusterControl& cluster) {
+  const size_t at = FirstKeyAt(spec, args);
+  const bool reads = (spec.flags & kReadonly) != 0;
+  if (at == 0 || !NeedsPrimary(spec) || (reads && client.reads_here)) return std::nullopt;
+  return MovedTo(
+      client,
+      spec.token_key == nullptr ? SlotOf(args[at]) : spec.token_key(args[at]).position().slot,
+      cluster);
+}
+
+Error MovedTo(const ClientState& client, uint32_t slot, const ClusterControl& cluster) {
+  const Topology* const topology = cluster.topology();
+  const TopologyShard* const owner = topology == nullptr ? nullptr : topology->OwnerOf(slot);
+  const TopologyNode* const primary = owner == nullptr ? nullptr : topology->Find(owner->primary);
+  if (primary == nullptr || primary->id == cluster.self())
+    return Error{Code::kVerbatim, "CLUSTERDOWN The slot has no primary now"};
+  return Error{Code::kVerbatim, fmt::format("MOVED {} {}:{}", slot, primary->host,
+                                            primary->ClientPort(client.has_tls))};
+}
+
+}  // namespace cloakroom

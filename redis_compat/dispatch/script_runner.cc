@@ -1,0 +1,349 @@
+#include "redis_compat/dispatch/script_runner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/command/error_reply.h"
+#include "redis_compat/dispatch/dispatcher_impl.h"
+#include "store/base/check.h"
+#include "store/base/clear_buffer.h"
+#include "store/base/hash.h"
+#include "store/base/log.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kBusySliceUs = 5000;       // how long a slow script runs between two pauses
+constexpr int64_t kClusterSliceUs = 20'000;  // the same in a cluster, for one that is not slow yet
+constexpr size_t kKeptBytesMax = size_t{64} << 10;
+constexpr size_t kRecordCopies = 2;  // the open record, and the log's
+
+/// Whether the text of a script, or one of its words, names a SESSION.* command.
+bool NamesSessions(std::string_view text) {
+  constexpr std::string_view kName = "session.";
+  const auto same = [](char a, char b) { return (a | 0x20) == b || a == b; };
+  return std::search(text.begin(), text.end(), kName.begin(), kName.end(), same) != text.end();
+}
+
+size_t DataBytes(const Keyspace& keys) {
+  constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
+  return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
+}
+
+/// Whether there is room for the record of a command, which may hold all of its words.
+bool RecordFits(Args args, size_t room_bytes) {
+  size_t bytes = 0;
+  for (const std::string_view word : args.words()) bytes += word.size();
+  return kRecordCopies * bytes <= room_bytes;
+}
+
+/// A command that may write, in place of a script without flags.
+constexpr CommandSpec kAnyWrite = {.name = "eval",
+                                   .arity = -1,
+                                   .flags = kWrite | kDenyOom,
+                                   .keys = {},
+                                   .categories = "",
+                                   .group = "",
+                                   .since = "",
+                                   .summary = "",
+                                   .syntax = "",
+                                   .handler = nullptr};
+
+}  // namespace
+
+ScriptRunner::ScriptRunner(Dispatcher::Impl& impl, const ScriptEngine::Options& options)
+    : impl_(impl), engine_(*this, options) {
+  client_.address = "lua";
+  client_.authenticated = true;
+  client_.in_exec = true;
+}
+
+// The command on the fiber
+
+bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
+                         const KeyRef& first_key) {
+  known_key_ = first_key.bytes;
+  known_position_ = first_key.position;
+  size_t bytes = 0;
+  for (const std::string_view word : args.words()) bytes += word.size();
+  ClearBuffer(bytes_, kKeptBytesMax);
+  bytes_.reserve(bytes);
+  words_.clear();
+  for (const std::string_view word : args.words()) {
+    words_.emplace_back(bytes_.data() + bytes_.size(), word.size());
+    bytes_ += word;
+  }
+  told_ = false;
+  began_us_ = impl_.Begin();
+  const int64_t patience_ms = impl_.server.BusyThresholdMs();
+  slow_us_ = patience_ms == 0 || patience_ms > INT64_MAX / 2000 ? INT64_MAX
+                                                                : began_us_ + patience_ms * 1000;
+  pause_us_ = NextPause(began_us_);
+  caller_ = &client;
+  command_ = &command;
+  return fiber_.Run(
+      [](void* self) {
+        auto& runner = *static_cast<ScriptRunner*>(self);
+        runner.impl_.Call(*runner.caller_, Args(runner.words_), *runner.command_,
+                          Dispatcher::Prepared{}, runner.output_);
+      },
+      this);
+}
+
+void ScriptRunner::MoveOutputTo(std::string& out) {
+  out += output_;
+  ClearBuffer(output_, kKeptBytesMax);
+}
+
+int64_t ScriptRunner::NextPause(int64_t now_us) const {
+  if (told_) return now_us + kBusySliceUs;
+  const bool in_cluster = impl_.server.cluster() != nullptr;
+  return in_cluster ? std::min(slow_us_, now_us + kClusterSliceUs) : slow_us_;
+}
+
+bool ScriptRunner::LetOthersRun() {
+  const int64_t now_us = impl_.clock.MonotonicUs();
+  if (killed_ || now_us < pause_us_) return killed_;
+  if (now_us >= slow_us_ && !std::exchange(told_, true))
+    Log(LogLevel::kWarning,
+        "A script has run for {} ms: others are told that the server is busy until it ends. SCRIPT "
+        "KILL ends it if it has changed nothing",
+        (now_us - began_us_) / 1000);
+  fiber_.Pause();
+  pause_us_ = NextPause(impl_.clock.MonotonicUs());
+  return killed_;
+}
+
+Result<void> ScriptRunner::Kill() {
+  if (!busy()) return Fail(Code::kVerbatim, "NOTBUSY No scripts in execution right now.");
+  if (writes_)
+    return Fail(Code::kVerbatim,
+                "UNKILLABLE Sorry the script already executed write commands against the dataset. "
+                "You can either wait the script termination or kill the server in a hard way using "
+                "the SHUTDOWN NOSAVE command.");
+  killed_ = true;
+  return {};
+}
+
+// The script
+
+std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const ScriptCall& call) {
+  const Shebang& says = call.script.shebang;
+  const Shard::Lag& lag = impl_.shard.lag();
+  if (impl_.shard.following() && lag.cut_off && !says.Has(Shebang::kAllowStale))
+    return Error{Code::kPrimaryLost, ""};
+  if (!says.given || says.Has(Shebang::kNoWrites)) return std::nullopt;
+  Command any;
+  any.spec = &kAnyWrite;
+  any.full_name = "eval";
+  constexpr std::string_view kWords[] = {"eval"};
+  if (impl_.shard.Refuses() && !impl_.TakesWrite(client, Args(kWords), any))
+    return impl_.shard.refusal();
+  if (impl_.shard.guarded())
+    if (std::optional<Error> refusal = impl_.RoleRefusal(client, Args(kWords), any)) return refusal;
+  if (lacks_memory_ && !says.Has(Shebang::kAllowOom)) return Error{Code::kNoMemory, ""};
+  if (call.reads_only)
+    return Error{Code::kInvalid, "Can not execute a script with write flag using *_ro command."};
+  return std::nullopt;
+}
+
+Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Reply& reply) {
+  const Shebang& says = call.script.shebang;
+  ClientState& caller = ctx.client;
+  in_exec_ = caller.in_exec;
+  TRY_VOID(AwaitLogRoom(caller, call));
+  // Eviction makes records, which is not possible while EXEC's record is open.
+  lacks_memory_ =
+      impl_.budget.limited() && impl_.budget.IsOver() && (in_exec_ || !impl_.shard.MakeRoom());
+  if (std::optional<Error> refusal = Refusal(caller, call))
+    return tl::unexpected(*std::move(refusal));
+  if (says.Has(Shebang::kAllowOom)) lacks_memory_ = false;
+  reads_only_ = call.reads_only || says.Has(Shebang::kNoWrites);
+  writes_ = record_open_ = killed_ = calls_ = calls_secret_command_ = failed_ = false;
+  if (!in_exec_) built_bytes_ = 0;
+  unmeasured_bytes_ = 0;
+  measured_bytes_.reset();
+  script_ = &call.script;
+  keys_ = call.keys;
+  slot_.reset();
+  if (!call.keys.empty()) slot_ = SlotOf(call.keys.front());
+  arguments_ = call.arguments;
+  names_sessions_.reset();
+  client_.user = caller.user;
+  client_.rights = caller.rights;
+  client_.db = caller.db;
+  client_.no_touch = caller.no_touch;
+  client_.lag_max_ms = caller.lag_max_ms;
+  client_.written = 0;
+
+  std::string& out = reply.out();
+  const size_t start = out.size();
+  const size_t awaited = impl_.awaited.size();
+  impl_.pubsub.set_holds(true);
+  engine_.Run(call.script, call.keys, call.arguments, reply.protocol(), out, reply.bytes_max());
+  impl_.pubsub.set_holds(false);
+  failed_ = out[start] == '-';
+  if (record_open_) impl_.shard.CloseRecord();
+  if (client_.written != 0) caller.written = client_.written;
+  MergeAwaited(awaited, start, out.size());
+  return {};
+}
+
+/// Asks for as much space in the log as the script's words need, and has the client wait for it.
+/// Larger records of the script delay its reply, and are refused only if the disk is full.
+Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& call) {
+  if (in_exec_ || call.reads_only || impl_.shard.following()) return {};
+  uint64_t bytes = kLoggedBesidesCommand;
+  for (const std::string_view word : call.keys) bytes += word.size() + kLoggedBesidesWord;
+  for (const std::string_view word : call.arguments) bytes += word.size() + kLoggedBesidesWord;
+  if (impl_.shard.HasLogRoom(bytes) || impl_.shard.MakeLogRoom(bytes) != LogRoom::kLater) return {};
+  client.awaited_log_bytes = bytes;
+  return Fail(Code::kRefused, "");
+}
+
+/// Joins the waiting replies of the script's commands into one, because the script's reply waits
+/// for all of them. Only the script knows what it did with a new token, so nothing is undone.
+void ScriptRunner::MergeAwaited(size_t before, size_t from, size_t to) {
+  if (impl_.awaited.size() == before) return;
+  Dispatcher::Awaited all{
+      .from = from, .to = to, .replicas = 0, .timeout_ms = 0, .undelivered = {}};
+  bool forever = false;
+  for (size_t i = before; i < impl_.awaited.size(); ++i) {
+    const Dispatcher::Awaited& each = impl_.awaited[i];
+    all.replicas = std::max(all.replicas, each.replicas);
+    all.timeout_ms = std::max(all.timeout_ms, each.timeout_ms);
+    forever = forever || each.timeout_ms == 0;
+  }
+  if (forever) all.timeout_ms = 0;
+  impl_.awaited.resize(before);
+  impl_.awaited.push_back(all);
+}
+
+bool ScriptRunner::MayHaveSecrets() {
+  if (script_ == nullptr) return true;  // a refused script may contain anything
+  if (!names_sessions_) {
+    const auto names = [](std::string_view word) { return NamesSessions(word); };
+    names_sessions_ = names(script_->text) || std::any_of(keys_.begin(), keys_.end(), names) ||
+                      std::any_of(arguments_.begin(), arguments_.end(), names);
+  }
+  return *names_sessions_ || calls_secret_command_;
+}
+
+uint64_t ScriptRunner::Commit(WriteBatch& batch) {
+  // Measuring costs more than a small change, so it is done for many of them together.
+  constexpr size_t kUnmeasuredMax = size_t{64} << 10;
+  constexpr size_t kBesidesOp = 1024;
+  if (!in_exec_ && !std::exchange(record_open_, true)) impl_.shard.OpenRecord();
+  built_bytes_ += kRecordCopies * batch.bytes().size();
+  unmeasured_bytes_ += batch.reach() + kBesidesOp;
+  if (unmeasured_bytes_ <= kUnmeasuredMax) [[likely]]
+    return impl_.shard.Commit(batch);
+  const Keyspace& keys = std::as_const(impl_.shard).keys();
+  const size_t before = measured_bytes_ ? *measured_bytes_ : DataBytes(keys);
+  const uint64_t record = impl_.shard.Commit(batch);
+  measured_bytes_ = DataBytes(keys);
+  built_bytes_ += std::max(*measured_bytes_, before) - before;
+  unmeasured_bytes_ = 0;
+  return record;
+}
+
+// The commands of the script
+
+std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command,
+                                               size_t room_bytes) {
+  if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
+  if (!ArityFits(command->spec->arity, args.size()))
+    return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
+  const uint32_t flags = command->spec->flags;
+  if ((flags & kNoScript) != 0)
+    return Error{Code::kInvalid, "This Redis command is not allowed from script"};
+  if (caller_->rights != nullptr) [[unlikely]]
+    if (auto refusal = impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
+      return refusal;
+  if (!std::as_const(impl_.shard).keys().sessions().OwnsAll()) [[unlikely]]
+    if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
+  const bool writes = Writes(*command->spec, args.size());
+  if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
+    return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
+  if (writes && !RecordFits(args, room_bytes))
+    return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
+  // Once a script has written something, no temporary state may stop it.
+  if (!writes_) {
+    if (std::optional<Error> refusal = impl_.Refusal(client_, args, command)) return refusal;
+    if (lacks_memory_ && (flags & kDenyOom) != 0) return Error{Code::kNoMemory, ""};
+  }
+  writes_ = writes_ || writes;
+  return std::nullopt;
+}
+
+/// In a cluster of several shards, a script uses keys of one slot, which this shard must have.
+std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spec) {
+  const bool asks_all = (spec.flags & (kAsksAllShards | kHasCursor)) != 0;
+  if (asks_all && (spec.flags & kPubsub) == 0)
+    return Error{Code::kVerbatim,
+                 "CROSSSLOT This command asks several shards, so a script cannot call it"};
+  std::vector<size_t> found;
+  if (!FindKeys(spec, args, found)) return std::nullopt;
+  const SessionSpace& sessions = std::as_const(impl_.shard).keys().sessions();
+  for (const size_t at : found) {
+    const uint32_t slot = SlotOf(args[at]);
+    if (!sessions.IsOpen(slot))
+      return Error{Code::kInvalid, "Script attempted to access a non local key in a cluster node"};
+    if (std::exchange(slot_, slot).value_or(slot) != slot)
+      return Error{Code::kInvalid,
+                   "Script attempted to access keys that do not hash to the same slot"};
+  }
+  return std::nullopt;
+}
+
+size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, int protocol,
+                                    size_t room_bytes, std::string& out) {
+  const Args args(words);
+  const Command* const command = impl_.registry.Resolve(args);
+  client_.protocol = protocol;
+  // An unknown command may be a misspelled one with secrets.
+  calls_secret_command_ =
+      calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
+  // At the first call, the engine knows nothing of the transaction's earlier scripts.
+  if (!std::exchange(calls_, true)) room_bytes -= std::min(room_bytes, built_bytes_);
+  if (const std::optional<Error> refusal = CallRefusal(args, command, room_bytes)) {
+    if (command != nullptr) ++command->stats.rejected;
+    AppendError(out, *refusal);
+    impl_.CountError(out);
+  } else {
+    Dispatcher::Prepared prepared;
+    prepared.first_key = FirstKey(*command->spec, args);
+    client_.output_bytes_max = room_bytes;
+    impl_.Call(client_, args, *command, prepared, out);
+  }
+  return built_bytes_ + monitored_.size() + impl_.pubsub.kept_bytes();
+}
+
+/// Most scripts call several commands with the same key. It is hashed once.
+KeyRef ScriptRunner::FirstKey(const CommandSpec& spec, Args args) {
+  if (spec.keys.first <= 0 || (spec.flags & kSessionKeys) != 0) return {};
+  const std::string_view key = args[static_cast<size_t>(spec.keys.first)];
+  if (key != known_key_ || key.empty()) {  // an empty known_key_ means that none is known
+    known_key_ = key;
+    known_position_ = std::as_const(impl_.shard).keys().Ref(key).position;
+  }
+  return {key, known_position_};
+}
+
+std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> words) const {
+  const Args args(words);
+  const Command* const command = impl_.registry.Resolve(args);
+  if (command == nullptr) return std::nullopt;
+  if (caller_->rights == nullptr) return true;
+  return ArityFits(command->spec->arity, args.size()) &&
+         !impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
+}
+
+void ScriptRunner::LogFromScript(int level, std::string_view line) {
+  constexpr LogLevel kLevels[] = {LogLevel::kDebug, LogLevel::kVerbose, LogLevel::kNotice,
+                                  LogLevel::kWarning};
+  Log(kLevels[level], "{}", line);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,134 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/script/fiber.h"
+#include "redis_compat/script/script_engine.h"
+
+namespace cloakroom {
+
+/// Runs scripts for a dispatcher, which creates it for the first one.
+///
+/// A command that may run scripts runs on a fiber. When it has taken longer than
+/// busy-reply-threshold, it pauses now and then, and the server answers other clients with BUSY. In
+/// a cluster it also pauses before that: the server must renew its right to serve.
+/// Meanwhile nothing else may use the shard, and no time passes on it.
+class ScriptRunner final : private ScriptHost {
+ public:
+  ScriptRunner(Dispatcher::Impl& impl, const ScriptEngine::Options& options);
+
+  [[nodiscard]] ScriptEngine& engine() { return engine_; }
+  [[nodiscard]] const ScriptEngine& engine() const { return engine_; }
+
+  /// Runs a script for EVAL, EVALSHA and their _RO variants. All changes of the script become one
+  /// record.
+  ///   errors  the script may not run at this time, or not in this way
+  [[nodiscard]] Result<void> Run(CommandContext& ctx, const ScriptCall& call, Reply& reply);
+
+  /// Runs `command`, which may run scripts, on the fiber. Copies `args`, because the command may
+  /// outlive them.
+  ///   first_key  the script's first key, if it is hashed already
+  ///   returns    whether the command has ended; if not, the server calls Resume between its events
+  [[nodiscard]] bool Begin(ClientState& client, Args args, const Command& command,
+                           const KeyRef& first_key);
+  [[nodiscard]] bool Resume() { return fiber_.Resume(); }
+  [[nodiscard]] bool busy() const { return fiber_.paused(); }
+  /// Whether the command on the fiber has taken longer than busy-reply-threshold.
+  [[nodiscard]] bool slow() const { return told_; }
+  /// Appends the reply of the command on the fiber to `out`, and forgets it.
+  void MoveOutputTo(std::string& out);
+  /// The client that has sent the command on the fiber. It must exist until the command has ended.
+  [[nodiscard]] ClientState& caller() { return *caller_; }
+  [[nodiscard]] const Command& command() const { return *command_; }
+
+  /// Whether the script's reply is an error that one of its commands had returned. Such an error
+  /// has been counted already.
+  [[nodiscard]] bool ReplyWasCounted() const {
+    return script_ != nullptr && failed_ && engine_.error_was_counted();
+  }
+
+  /// SCRIPT KILL.
+  ///   errors  no slow script is under way, or it has changed something
+  [[nodiscard]] Result<void> Kill();
+
+  /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
+  [[nodiscard]] uint64_t Commit(WriteBatch& batch);
+  /// Called when EXEC opens its record. Its scripts share one limit for their changes.
+  void BeginTransaction() { built_bytes_ = 0; }
+  /// Whether `client` is the one that calls the commands of scripts.
+  [[nodiscard]] bool Is(const ClientState& client) const { return &client == &client_; }
+  /// Keeps a MONITOR line of a script's command. The script's own line must come first.
+  void Monitor(std::string_view line) { monitored_ += line; }
+  [[nodiscard]] std::string TakeMonitored() { return std::exchange(monitored_, {}); }
+  /// Whether the words of the script, or of the commands that it calls, may contain secrets.
+  [[nodiscard]] bool MayHaveSecrets();
+  /// Whether the script has called commands and has not failed. Otherwise its words may hold a
+  /// token for a command that it did not reach.
+  [[nodiscard]] bool has_succeeded() const { return calls_ && !failed_; }
+  /// Forgets the script's words, because the command that has run it ends.
+  void EndCall() { script_ = nullptr; }
+
+ private:
+  // ScriptHost
+  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, int protocol,
+                                      size_t room_bytes, std::string& out) override;
+  [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> words) const override;
+  void LogFromScript(int level, std::string_view line) override;
+  [[nodiscard]] bool LetOthersRun() override;
+
+  [[nodiscard]] int64_t NextPause(int64_t now_us) const;
+  [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);
+  [[nodiscard]] std::optional<Error> CallRefusal(Args args, const Command* command,
+                                                 size_t room_bytes);
+  [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
+  [[nodiscard]] Result<void> AwaitLogRoom(ClientState& client, const ScriptCall& call);
+  [[nodiscard]] KeyRef FirstKey(const CommandSpec& spec, Args args);
+  void MergeAwaited(size_t before, size_t from, size_t to);
+
+  Dispatcher::Impl& impl_;
+  ScriptEngine engine_;
+  ClientState client_;  // calls the scripts' commands
+
+  // The script that runs.
+  bool in_exec_ = false;          // EXEC runs it, and has opened its record
+  std::optional<uint32_t> slot_;  // that of the keys, if there are several shards
+  bool reads_only_ = false;
+  bool lacks_memory_ = false;
+  bool writes_ = false;  // it has called a command that may write
+  bool record_open_ = false;
+  size_t built_bytes_ = 0;       // for its record, and the data that it has added
+  size_t unmeasured_bytes_ = 0;  // at most this much data was added since the last measurement
+  std::optional<size_t> measured_bytes_;  // all data at that time; nullopt: there was none
+  bool killed_ = false;
+  bool calls_ = false;                 // it has called a command
+  bool calls_secret_command_ = false;  // it has called one that has secrets or is unknown
+  bool failed_ = false;
+  const Script* script_ = nullptr;  // nullptr: the script was refused
+  std::span<const std::string_view> keys_;
+  std::span<const std::string_view> arguments_;
+  std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
+  std::string monitored_;
+  std::string known_key_;
+  Position known_position_;  // the position of known_key_
+
+  // The command on the fiber.
+  Fiber fiber_;
+  ClientState* caller_ = nullptr;
+  const Command* command_ = nullptr;
+  std::string bytes_;
+  std::vector<std::string_view> words_;
+  std::string output_;
+  int64_t began_us_ = 0;
+  int64_t slow_us_ = 0;   // when busy-reply-threshold is over
+  int64_t pause_us_ = 0;  // when the script pauses next
+  bool told_ = false;     // whether the server's log says that it is slow
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,85 @@
+#include "redis_compat/dispatch/unknown_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/command/command_trace.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/dispatch/dispatcher_impl.h"
+#include "store/base/format.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kQuotedBytesMax = 128;  // how much an error quotes
+constexpr size_t kTinyNameMax = 3;
+constexpr std::string_view kNameChars =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-|";
+
+/// The part of a word that an error may quote: up to the first NUL, and at most `bytes_max` bytes.
+/// A long word may be a token whose command was left out.
+std::string_view Quotable(std::string_view word, size_t bytes_max) {
+  if (word.size() >= kTokenBytesMin) return kRedacted;
+  return word.substr(0, std::min(word.find('\0'), bytes_max));
+}
+
+bool TakesSecrets(const CommandSpec& spec) {
+  return spec.redact != nullptr ||
+         std::any_of(spec.subcommands.begin(), spec.subcommands.end(), TakesSecrets);
+}
+
+/// Whether `name` may be a misspelled command that takes secrets. For a family such as SESSION.*,
+/// the part before the dot decides.
+bool ResemblesSecret(const Registry& registry, std::string_view name) {
+  const Command* const renamed = registry.FindOriginal(name);
+  if (renamed != nullptr && TakesSecrets(*renamed->spec)) return true;
+  const auto& commands = registry.commands();
+  return std::any_of(commands.begin(), commands.end(), [name](const auto& command) {
+    const std::string_view known = command->spec->name;
+    // Many words begin with nearly the three letters of a short name.
+    if (known.size() <= kTinyNameMax && name.size() > kTinyNameMax + 1 &&
+        !EqualsIgnoreCase(name.substr(0, known.size()), known))
+      return false;
+    return TakesSecrets(*command->spec) && Resembles(name, known.substr(0, known.find('.')));
+  });
+}
+
+}  // namespace
+
+Error UnknownCommand(const Registry& registry, Args args) {
+  if (args.size() > 1 && registry.Find(args[0]) != nullptr) {
+    std::string parent(args[0]);
+    for (char& c : parent)
+      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 0x20);
+    const bool is_url = args[1].find("://") != args[1].npos;  // it may contain a password
+    return {Code::kInvalid,
+            fmt::format("unknown subcommand '{}'. Try {} HELP.",
+                        is_url ? kRedacted : Quotable(args[1], kQuotedBytesMax), parent)};
+  }
+  // The row of a command that was renamed still knows which words are secret.
+  std::vector<std::string> storage;
+  std::vector<std::string_view> shown;
+  const Command* const renamed = registry.ResolveOriginal(args);
+  if (renamed != nullptr && ArityFits(renamed->spec->arity, args.size())) {
+    args = WithoutSecrets(*renamed, args, storage, shown);
+  } else if (args.size() > 0 && ResemblesSecret(registry, args[0])) {
+    // "AUTH secret" may have been sent as one word.
+    const std::string_view name = args[0].substr(0, args[0].find_first_not_of(kNameChars));
+    return {Code::kInvalid,
+            fmt::format("unknown command '{}', with args beginning with: {}",
+                        name.substr(0, kTokenBytesMin - 1), args.size() > 1 ? kRedacted : "")};
+  }
+  std::string words;
+  for (size_t i = 1; i < args.size() && words.size() < kQuotedBytesMax; ++i) {
+    const size_t room = kQuotedBytesMax - words.size();
+    AppendFormat(words, "'{}' ", Quotable(args[i], room));
+  }
+  return {Code::kInvalid, fmt::format("unknown command '{}', with args beginning with: {}",
+                                      Quotable(args[0], kQuotedBytesMax), words)};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,84 @@
+#include "redis_compat/forwarding/forwarded_requests.h"
+
+#include <utility>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+
+std::string& ForwardedRequests::Writer(StringPool& pool) {
+  if (text_.empty()) {
+    text_ = pool.Take();
+  } else if (begin_ >= kDeadMin && 2 * begin_ >= text_.size()) {
+    text_.erase(0, begin_);
+    sent_ -= begin_;
+    added_ -= begin_;
+    begin_ = 0;
+  }
+  return text_;
+}
+
+void ForwardedRequests::Add(Request request) {
+  if (first_ >= kMemoryKept && 2 * first_ >= requests_.size()) {
+    requests_.erase(requests_.begin(), requests_.begin() + static_cast<std::ptrdiff_t>(first_));
+    first_ = 0;
+  }
+  request.bytes = text_.size() - std::exchange(added_, text_.size());
+  requests_.push_back(request);
+}
+
+void ForwardedRequests::Pop(StringPool& pool) {
+  CHECK(!empty());
+  begin_ += requests_[first_].bytes;
+  ++first_;
+  if (empty()) Clear(pool);
+}
+
+void ForwardedRequests::Clear(StringPool& pool) {
+  pool.Give(std::exchange(text_, {}));
+  begin_ = sent_ = added_ = 0;
+  if (requests_.capacity() > kMemoryKept)
+    std::vector<Request>().swap(requests_);
+  else
+    requests_.clear();
+  first_ = 0;
+}
+
+void ForwardedRequests::TakeAll(StringPool& pool,
+                                FunctionRef<void(std::string_view bytes, Request request)> visit) {
+  const std::string text = std::exchange(text_, {});
+  const std::vector<Request> requests = std::exchange(requests_, {});
+  size_t at = begin_;
+  const size_t first = first_;
+  Clear(pool);
+  for (size_t i = first; i < requests.size(); ++i) {
+    visit(std::string_view(text).substr(at, requests[i].bytes), requests[i]);
+    at += requests[i].bytes;
+  }
+}
+
+void ForwardedRequests::Lose(bool none_executed) {
+  std::string rest;
+  size_t at = begin_;
+  for (size_t i = first_; i < requests_.size(); ++i) {
+    Request& request = requests_[i];
+    if (request.fate != Fate::kSend) continue;  // it has no bytes
+    const size_t end = at + request.bytes;
+    // A request whose last byte was not sent cannot have been executed.
+    const bool executed = !none_executed && end <= sent_;
+    if (executed && !request.repeatable)
+      request.fate = Fate::kUncertain;
+    else if (request.watched)
+      request.fate = Fate::kUnwatched;
+    if (request.fate == Fate::kSend)
+      rest.append(text_, at, request.bytes);
+    else
+      request.bytes = 0;
+    at = end;
+  }
+  text_ = std::move(rest);
+  begin_ = sent_ = 0;
+  added_ = text_.size();
+}
+
+}  // namespace cloakroom

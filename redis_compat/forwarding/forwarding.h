@@ -1,0 +1,247 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "redis_compat/clients/client_greeting.h"
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/config/settings.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/forwarding/client_route.h"
+#include "redis_compat/forwarding/gathering.h"
+#include "redis_compat/forwarding/loopback.h"
+#include "redis_compat/forwarding/primary_channel.h"
+#include "redis_compat/forwarding/slot_router.h"
+
+namespace cloakroom {
+
+/// Lets clients of any node of a cluster send any command. What only a primary can answer is
+/// forwarded to the shard that owns the keys, over one channel for each client and shard. What
+/// concerns this node or the connection is executed here, after the replies to the requests before
+/// it. If a command asks several shards, it waits for earlier replies, too.
+///
+/// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction. The
+/// primary watches keys for the client. If the channel is lost, the next EXEC answers a null.
+///
+/// While there is no primary, requests wait. When there is one again, it gets those that were
+/// surely not executed, and those that only read. The others are answered with UNCERTAIN.
+class Forwarding {
+ public:
+  /// Opens a channel to the primary of `shard`. The other node gives the stream to
+  /// Server::AcceptForwarded, with the greeting. Returns nullptr if there is no primary now, or no
+  /// link to it.
+  using Open = std::function<StreamPtr(ShardId shard, std::string_view greeting)>;
+  /// Accepts a channel that this node has opened to itself.
+  using Accept = std::function<void(StreamPtr stream, const ClientGreeting& greeting)>;
+  /// Whether this node has a record as the primary of `epoch` had it.
+  using Keeps = std::function<bool(uint64_t epoch, uint64_t sequence)>;
+
+  static constexpr TimeMs kWaitMs = 5000;       // how long a request waits for a primary
+  static constexpr TimeMs kRetryMs = 100;       // between two attempts to open channels
+  static constexpr TimeMs kRetrySoonMs = 2;     // the same while the next primary is taking over
+  static constexpr TimeMs kTakeOverMs = 500;    // how long that may last
+  static constexpr TimeMs kAwareWaitMs = 2000;  // how long a cluster-aware client waits for one
+  static constexpr TimeMs kFarewellMs = 200;    // for the last replies of the primary before
+
+  static constexpr std::string_view kNoClusterError =
+      "CLUSTERDOWN This node belongs to no cluster yet: found one with cloakroom-cli cluster "
+      "create, or add the node to one with cluster add";
+
+  struct Counters {
+    uint64_t forwarded = 0;  // requests
+    uint64_t uncertain = 0;  // requests that may or may not have been executed
+    uint64_t refused = 0;    // requests that have waited for a primary in vain
+  };
+
+  /// At first, another node is taken for the primary.
+  Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
+             const Settings& settings, Open open, Accept accept, Keeps keeps);
+  Forwarding(const Forwarding&) = delete;
+  Forwarding& operator=(const Forwarding&) = delete;
+
+  // For those who know the cluster. Not to be called during a turn.
+
+  /// Called when another node has become the primary of `shard`, or when there is none any more.
+  ///   is_here  whether this node is the primary
+  void PrimaryChanged(ShardId shard, bool is_here);
+  /// Called when the topology is another one.
+  void TopologyChanged();
+  /// Called when a channel can be opened again, as after a link was lost.
+  void LinkIsUp();
+  /// Whether this node is the primary that a channel is meant for. If so, notes in the greeting
+  /// whether the client's last write is lost.
+  [[nodiscard]] bool Admit(ClientGreeting& greeting) const;
+  [[nodiscard]] bool is_here() const { return is_here_; }
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+
+  // For the turn and the server.
+
+  enum class Verdict : uint8_t {
+    kHere,       // the request is to be executed here
+    kWait,       // it must wait for replies of the primary; then Turn::Answered is called
+    kForwarded,  // the primary gets it
+    kPaused,     // it must wait for the end of CLIENT PAUSE, or until a slot has moved
+    kElsewhere,  // another node must get it: the client's own node will see to that
+  };
+  /// Whether a request is surely to be executed here: it has one key, which this node serves, and
+  /// no reply must come before its own. Otherwise Take decides.
+  [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
+                                   const KeyRef& first_key) const {
+    constexpr uint32_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
+    const ClientState& client = connection.client;
+    const uint32_t slot = first_key.position.slot;
+    return held_ != nullptr && is_here_ && !misroutes_ && (spec.flags & kSpecial) == 0 &&
+           spec.keys.first == spec.keys.last && first_key.bytes.data() != nullptr &&
+           !client.in_multi && !client.queues_for_primary && connection.route == nullptr &&
+           router_.OwnerOf(slot) == router_.own() && !(*held_)[slot];
+  }
+  /// Decides about the next request of a client.
+  ///   command  nullptr: unknown, or the request is malformed
+  ///   bytes    the whole request
+  ///   first_key  see Dispatcher::Prepared
+  [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
+                             const KeyRef& first_key, std::string_view bytes);
+  /// Called before each turn.
+  void BeginTurn() { loopback_.Deliver(); }
+  /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
+  [[nodiscard]] bool EndTurn();
+  /// Ends the channel of a connection that is about to be destroyed.
+  void Leave(Connection& connection);
+
+  // For the channels.
+
+  [[nodiscard]] StreamPtr OpenChannel(ShardId shard, ClientGreeting greeting);
+  /// Adds to `write` what the client has written here while this node was the primary of `shard`.
+  void TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const;
+  /// Notes in `write` if it is lost, provided that no other node will: this one is the primary of
+  /// `shard`, or the shard is gone.
+  void JudgeLate(ShardId shard, LastWrite& write) const;
+  /// Has Flush called for the channel at the end of the turn.
+  void NeedsFlush(PrimaryChannel& channel) { flushing_.push_back(&channel); }
+  /// Has the channel opened when there is a primary.
+  void AwaitPrimary(PrimaryChannel& channel);
+  /// Has the channel read again when its client has taken enough of its output.
+  void AwaitClient(PrimaryChannel& channel) { held_up_.push_back(&channel); }
+  /// How often the primary of `shard` has changed.
+  [[nodiscard]] uint64_t changes(ShardId shard) { return shards_[shard].changes; }
+  [[nodiscard]] const SlotRouter& router() const { return router_; }
+  /// Sends a command to all shards again, if they did not agree on who owns which slot.
+  [[nodiscard]] bool GatherAgain(Connection& connection, const Gathering& last);
+  [[nodiscard]] int64_t NowUs() { return clock_.MonotonicUs(); }
+  [[nodiscard]] uint64_t newest() const { return dispatcher_.shard().newest().sequence; }
+  /// Whether this node belongs to a cluster. If not, there is no primary to wait for.
+  [[nodiscard]] bool has_cluster() const;
+  /// The memory into which all channels read.
+  [[nodiscard]] std::span<char> space() { return space_; }
+  [[nodiscard]] Turn& turn() { return turn_; }
+  [[nodiscard]] Counters& counters() { return counters_; }
+
+ private:
+  struct ShardWay {
+    uint64_t changes = 0;    // see changes()
+    int64_t changed_us = 0;  // when the primary changed last
+    bool any_late = false;   // whether the primary before may still send replies
+    bool is_gone = false;
+    uint64_t emptied_epoch = 0;  // in which it was last seen, if it had no slots then; else 0
+  };
+  /// What EXEC would execute.
+  struct Transaction {
+    bool needs_primary = false;
+    bool is_mixed = false;  // has commands that must be executed here, whatever the others need
+    bool repeatable = true;
+    int32_t db = -1;    // the database that it selects last; -1: none
+    int32_t slot = -1;  // that of its keys; -1: it has none
+    std::string error;  // why no single shard can execute it; empty: one can
+  };
+
+  void BeginLeading();
+  void NoteShards(const Topology& topology);
+  void Judge(LastWrite& write) const;
+  void JudgeOfGone(ShardId shard, LastWrite& write) const;
+  [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
+  [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
+                                Args words) const;
+  [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command,
+                                Args words) const;
+  [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;
+  [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec) const;
+  [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
+  [[nodiscard]] Transaction Examine(const Connection& connection) const;
+  void ExamineSlot(const Command& command, Args words, Transaction& transaction) const;
+  /// Whether this node has begun a login. It ends here, whoever owns the slot meanwhile.
+  [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
+    return client.awaited_job != 0 && command.spec->name == "session.rotate";
+  }
+  /// Whether the command changes nothing and sends no message. To execute it twice does no harm.
+  [[nodiscard]] static bool IsRepeatable(const CommandSpec& spec);
+  [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
+  [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args words,
+                                   SlotRouter::Route to, std::string_view bytes);
+  [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args words,
+                                  const KeyRef& first_key);
+  [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
+                                  int32_t slot, std::string_view bytes);
+  [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
+  void Misroute(std::string error);
+  void GatherKeys(Connection& connection, const Command& command, Args words);
+  void GatherAll(Connection& connection, const Command& command, Args words, bool silent);
+  [[nodiscard]] bool IsThere(ShardId shard) const;
+  [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
+                                   const KeyRef& first_key);
+  [[nodiscard]] bool IsHeld(uint32_t slot) const;
+  [[nodiscard]] bool AnyHeld() const;
+  [[nodiscard]] ClientRoute& RouteOf(Connection& connection);
+  [[nodiscard]] static bool WantsReply(ClientState& client);
+  [[nodiscard]] bool IsPaused(bool repeatable) const;
+  void Count(ClientState& client, const Command& command);
+  void Retry();
+  void RetrySoon();
+  void LeaveIdle();
+
+  Clock& clock_;
+  Scheduler& scheduler_;
+  Random& random_;
+  Turn& turn_;
+  Dispatcher& dispatcher_;
+  ServerControl& control_;
+  const Settings& settings_;
+  const Open open_;
+  const Accept accept_;
+  const Keeps keeps_;
+  Loopback loopback_;  // for requests that were forwarded before this node became the primary
+  std::unique_ptr<Timer> retry_timer_;
+
+  SlotRouter router_;
+  const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots
+  std::map<ShardId, ShardWay> shards_;
+  bool is_here_ = false;       // whether this node is the primary of its shard
+  bool holds_paused_ = false;  // a paused client waits for a primary or for the topology
+  bool misroutes_ = false;     // whether the dispatcher refuses the last request
+  bool retry_due_ = false;     // whether retry_timer_ runs
+  int64_t changed_us_ = 0;     // when a primary or the owner of a slot changed last
+  int64_t blind_us_ = 0;       // since when requests wait for the topology
+  // The role in which this node has executed the writes that ClientState::written tells of.
+  ShardId led_shard_ = kNoShard;
+  uint64_t led_epoch_ = 0;
+  Counters counters_;
+
+  std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id
+  std::vector<PrimaryChannel*> flushing_;                              // have something to send
+  std::vector<PrimaryChannel*> waiting_;  // wait for a primary, or for the owner of a slot
+  std::vector<PrimaryChannel*> held_up_;  // do not read, because their clients do not
+  std::array<char, size_t{64} << 10> space_;
+};
+
+}  // namespace cloakroom

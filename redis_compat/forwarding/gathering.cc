@@ -1,0 +1,293 @@
+#include "redis_compat/forwarding/gathering.h"
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+#include <utility>
+
+#include "redis_compat/resp/reply_scanner.h"
+#include "store/base/format.h"
+
+namespace cloakroom {
+namespace {
+
+/// The number in the first line of a reply.
+int64_t NumberOf(std::string_view reply) {
+  int64_t number = 0;
+  std::from_chars(reply.data() + 1, reply.data() + reply.size(), number);
+  return number;
+}
+
+/// The elements of an array or map, as they came.
+std::vector<std::string_view> ElementsOf(std::string_view reply) {
+  std::vector<std::string_view> elements;
+  int64_t count = NumberOf(reply);
+  if (reply.front() == '%') count *= 2;
+  reply.remove_prefix(std::min(reply.find('\n') + 1, reply.size()));
+  for (; count > 0 && !reply.empty(); --count) {
+    const size_t size = ReplyScanner().Next(reply).consumed;
+    if (size == 0) break;
+    elements.push_back(reply.substr(0, size));
+    reply.remove_prefix(size);
+  }
+  return elements;
+}
+
+// A cursor behind which no session is.
+constexpr std::string_view kNothingMore = "0-0";
+
+bool IsNull(std::string_view reply) { return reply.front() == '_' || reply.starts_with("$-1"); }
+
+std::string ArrayOf(const std::vector<std::string_view>& elements) {
+  std::string reply;
+  AppendFormat(reply, "*{}\r\n", elements.size());
+  for (const std::string_view element : elements) reply += element;
+  return reply;
+}
+
+}  // namespace
+
+size_t Gathering::Expect(uint32_t shard, std::vector<size_t> keys) {
+  Part& part = parts_.emplace_back();
+  part.shard = shard;
+  part.keys = std::move(keys);
+  return parts_.size() - 1;
+}
+
+void Gathering::Continue(const Gathering& last) {
+  until_us = last.until_us;
+  attempts_ = last.attempts_ + 1;
+  // Each attempt ends sessions, and the client wants to know how many there were.
+  if (command_ != "session.revokeall") return;
+  before_ = last.before_;
+  for (const Part* const part : last.Answers())
+    if (part->reply.front() == ':') before_ += NumberOf(part->reply);
+}
+
+size_t Gathering::ExpectOwners() {
+  parts_.emplace_back().of_owners = true;
+  return parts_.size() - 1;
+}
+
+bool Gathering::agrees() const {
+  const std::string* first = nullptr;
+  for (const Part& part : parts_) {
+    if (!part.of_owners) continue;
+    // A shard that is gone has given its slots away, perhaps after the others had answered.
+    if (part.dropped) return false;
+    if (first != nullptr && part.reply != *first) return false;
+    first = &part.reply;
+  }
+  return true;
+}
+
+bool Gathering::needs_another() const {
+  constexpr int kPolicyAttempts = 5;  // another client may be changing the policy just now
+  const auto is_refused = [](const Part& part) {  // its channel was lost after the owners
+    return part.reply.find(kAskAll) == 1 && part.reply.front() == '-';
+  };
+  return !agrees() || std::ranges::any_of(parts_, is_refused) ||
+         (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
+}
+
+/// The error that tells how the policies of the shards differ. Empty: they do not, or the command
+/// is another one.
+std::string Gathering::PolicyDifference() const {
+  if (command_ != "session.policy") return {};
+  const auto text = [](std::string_view element) {
+    element.remove_prefix(element.front() == ':' ? 1 : element.find('\n') + 1);
+    return element.substr(0, element.size() - 2);
+  };
+  const std::vector<const Part*> answers = Answers();
+  for (const Part* const part : answers) {
+    const std::vector<std::string_view> first = ElementsOf(answers.front()->reply);
+    const std::vector<std::string_view> its = ElementsOf(part->reply);
+    for (size_t i = 1; i < std::min(first.size(), its.size()); i += 2) {
+      if (first[i] == its[i]) continue;
+      std::string error;
+      AppendFormat(error,
+                   "-PARTIAL {} is {} in shard {} and {} in shard {}, because a change has not "
+                   "reached all shards: SET it again\r\n",
+                   text(first[i - 1]), text(first[i]), answers.front()->shard, text(its[i]),
+                   part->shard);
+      return error;
+    }
+  }
+  return {};
+}
+
+std::vector<const Gathering::Part*> Gathering::Answers() const {
+  std::vector<const Part*> answers;
+  for (const Part& part : parts_)
+    if (!part.of_owners && !part.dropped) answers.push_back(&part);
+  return answers;
+}
+
+void Gathering::End(size_t /*part*/) { ++ended_; }
+
+void Gathering::Drop(size_t part) {
+  parts_[part].dropped = true;
+  ++ended_;
+}
+
+std::string Gathering::Reply() const {
+  const std::vector<const Part*> answers = Answers();
+  if (answers.empty()) return "-CLUSTERDOWN No shard has answered\r\n";
+  const bool fails = std::any_of(answers.begin(), answers.end(),
+                                 [](const Part* part) { return part->reply.front() == '-'; });
+  if (fails) return Errors();
+  if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
+  const std::string& first = answers.front()->reply;
+  if (command_ == "mget") return InOrder();
+  if (command_ == "session.stats" || command_ == "script|exists" || command_ == "waitaof")
+    return Pairs();
+  if (command_ == "session.policy") {
+    const std::string difference = PolicyDifference();
+    return difference.empty() ? first : difference;
+  }
+  if (command_ == "session.list") return Newest();
+  switch (first.front()) {
+    case ':':
+      return Sum(command_ == "wait");
+    case '*':
+    case '~':
+      return Join(command_ == "session.namespaces");
+    default:
+      break;
+  }
+  // Of several answers any one will do, if it is one.
+  for (size_t i = 0; i < answers.size(); ++i) {
+    const std::string& reply = answers[(i + draw_) % answers.size()]->reply;
+    if (!IsNull(reply)) return reply;
+  }
+  return first;
+}
+
+std::string Gathering::Errors() const {
+  const std::vector<const Part*> answers = Answers();
+  const auto fails = [](const Part* part) { return part->reply.front() == '-'; };
+  const Part& failed = **std::find_if(answers.begin(), answers.end(), fails);
+  if (std::all_of(answers.begin(), answers.end(), fails)) return failed.reply;
+  // SCRIPT KILL finds its script in one shard.
+  if (command_ == "script|kill")
+    for (const Part* const part : answers)
+      if (!fails(part)) return part->reply;
+  return "-PARTIAL Some shards have answered, but shard " + std::to_string(failed.shard) +
+         " has said: " + failed.reply.substr(1);
+}
+
+std::string Gathering::Sum(bool least) const {
+  int64_t sum = least ? INT64_MAX : before_;
+  for (const Part* const part : Answers())
+    sum = least ? std::min(sum, NumberOf(part->reply)) : sum + NumberOf(part->reply);
+  std::string reply;
+  AppendFormat(reply, ":{}\r\n", sum);
+  return reply;
+}
+
+std::string Gathering::Join(bool sorted_once) const {
+  std::vector<std::string_view> all;
+  for (const Part* const part : Answers())
+    for (const std::string_view element : ElementsOf(part->reply)) all.push_back(element);
+  if (sorted_once) {
+    const auto text = [](std::string_view element) {
+      return element.substr(element.find('\n') + 1);
+    };
+    std::sort(all.begin(), all.end(),
+              [&](std::string_view a, std::string_view b) { return text(a) < text(b); });
+    all.erase(std::unique(all.begin(), all.end()), all.end());
+  }
+  return ArrayOf(all);
+}
+
+/// The values of all keys, in the order in which the client has named them.
+std::string Gathering::InOrder() const {
+  std::vector<std::string_view> all;
+  for (const Part& part : parts_) {
+    const std::vector<std::string_view> elements = ElementsOf(part.reply);
+    for (size_t i = 0; i < part.keys.size() && i < elements.size(); ++i) {
+      if (all.size() <= part.keys[i]) all.resize(part.keys[i] + 1);
+      all[part.keys[i]] = elements[i];
+    }
+  }
+  return ArrayOf(all);
+}
+
+// The cursor of a list of several shards has "shard:cursor" for each that has more, with commas
+// between them.
+std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, std::string_view command,
+                                                  Args words) {
+  std::vector<std::string_view> its(words.words().begin(), words.words().end());
+  for (size_t i = 3; i + 1 < its.size() && command == "session.list"; i += 2) {
+    if (!words.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
+    const std::string name = std::to_string(shard) + ":";
+    std::string_view rest = its[i + 1];
+    its[i + 1] = kNothingMore;
+    while (!rest.empty()) {
+      const std::string_view part = rest.substr(0, rest.find(','));
+      if (part.starts_with(name)) its[i + 1] = part.substr(name.size());
+      rest.remove_prefix(std::min(part.size() + 1, rest.size()));
+    }
+  }
+  return its;
+}
+
+/// A user's sessions, last seen first.
+std::string Gathering::Newest() const {
+  struct Listed {
+    int64_t seen;
+    std::string_view session;
+  };
+  std::vector<Listed> all;
+  std::string cursor;
+  for (const Part* const part : Answers()) {
+    const std::vector<std::string_view> page = ElementsOf(part->reply);
+    for (const std::string_view session : ElementsOf(page.back())) {
+      const std::vector<std::string_view> items = ElementsOf(session);
+      int64_t seen = 0;
+      for (size_t i = 0; i + 1 < items.size(); i += 2)
+        if (items[i].ends_with("\nseen\r\n")) seen = NumberOf(items[i + 1]);
+      all.push_back({seen, session});
+    }
+    std::string_view its = page.front().substr(page.front().find('\n') + 1);
+    its.remove_suffix(2);
+    if (its == "0") continue;
+    if (!cursor.empty()) cursor += ',';
+    AppendFormat(cursor, "{}:{}", part->shard, its);
+  }
+  std::stable_sort(all.begin(), all.end(),
+                   [](const Listed& a, const Listed& b) { return a.seen > b.seen; });
+  std::vector<std::string_view> sessions;
+  sessions.reserve(all.size());
+  for (const Listed& listed : all) sessions.push_back(listed.session);
+  if (cursor.empty()) cursor = "0";
+  std::string reply;
+  AppendFormat(reply, "*2\r\n${}\r\n{}\r\n", cursor.size(), cursor);
+  return reply + ArrayOf(sessions);
+}
+
+/// Adds up the numbers that stand at the same place. Other elements are the same in all replies.
+std::string Gathering::Pairs() const {
+  const std::vector<const Part*> answers = Answers();
+  std::vector<std::vector<std::string_view>> replies;
+  replies.reserve(answers.size());
+  for (const Part* const part : answers) replies.push_back(ElementsOf(part->reply));
+  const std::string& first = answers.front()->reply;
+  std::string reply = first.substr(0, first.find('\n') + 1);
+  const bool least = command_ != "session.stats";  // what not all shards have does not count
+  for (size_t i = 0; i < replies.front().size(); ++i) {
+    if (replies.front()[i].front() != ':') {
+      reply += replies.front()[i];
+      continue;
+    }
+    int64_t sum = least ? INT64_MAX : 0;
+    for (const std::vector<std::string_view>& each : replies) {
+      const int64_t number = i < each.size() ? NumberOf(each[i]) : 0;
+      sum = least ? std::min(sum, number) : sum + number;
+    }
+    AppendFormat(reply, ":{}\r\n", sum);
+  }
+  return reply;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,427 @@
+#include "redis_compat/forwarding/primary_channel.h"
+
+#include <fmt/format.h>
+
+#include <initializer_list>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/acl/user.h"
+#include "redis_compat/forwarding/client_route.h"
+#include "redis_compat/forwarding/forwarding.h"
+#include "redis_compat/migrate/command_text.h"
+#include "store/base/format.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kUncertainReply =
+    "-UNCERTAIN The primary was lost: the command may or may not have been executed\r\n";
+constexpr std::string_view kNoPrimaryReply =
+    "-CLUSTERDOWN No primary was found within 5 seconds: the command was not executed\r\n";
+
+// A stream that lasted for less has not ended the wait for a primary.
+constexpr int64_t kSteadyUs = 1'000'000;
+
+std::string CeilingOf(const ClientState& client) {
+  return client.rights == nullptr ? "" : client.rights->AsCeiling();
+}
+
+}  // namespace
+
+bool PrimaryChannel::differs() const {
+  return differs_ || told_rights_ != connection_.client.rights;
+}
+
+void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
+  if (differs()) [[unlikely]]
+    TellChanges();
+  requests_.Writer(forwarding_.turn().pool()).append(bytes);
+  Add(request);
+}
+
+void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
+  if (differs()) TellChanges();
+  const std::vector<std::vector<std::string>>& queued = connection_.client.queued;
+  std::string& out = requests_.Writer(forwarding_.turn().pool());
+  out.append("MULTI\r\n");
+  for (const std::vector<std::string>& words : queued) {
+    AppendFormat(out, "*{}\r\n", words.size());
+    for (const std::string& word : words) AppendWord(out, word);
+  }
+  out.append("EXEC\r\n");
+  request.hidden = static_cast<uint32_t>(queued.size()) + 1;  // OK, and QUEUED for each command
+  request.watched = std::exchange(watches_, false);
+  Add(request);
+}
+
+void PrimaryChannel::Add(ForwardedRequests::Request request) {
+  has_written_ = has_written_ || !request.repeatable;
+  if (request.ticket == 0 && request.part == 0) request.ticket = route_.TakeTicket(*this);
+  requests_.Add(request);
+  connection_.forwarded_bytes += requests_.back().bytes;
+  if (!std::exchange(flushing_, true)) forwarding_.NeedsFlush(*this);
+}
+
+void PrimaryChannel::NoteWatch(std::string_view command) {
+  if (command == "watch") watches_ = true;
+  if (command == "unwatch") watches_ = false;
+}
+
+void PrimaryChannel::BeforeHere(const Command* command) {
+  differs_ = true;
+  if (!watches_ || command == nullptr) return;
+  const std::string_view name = command->full_name;
+  const bool ends_watches =
+      connection_.client.in_multi ? name == "exec" || name == "discard" : name == "unwatch";
+  if (!ends_watches && name != "reset") return;
+  watches_ = false;
+  Tell({"UNWATCH"});
+}
+
+/// Sends a command whose reply is only for this channel.
+void PrimaryChannel::Tell(std::initializer_list<std::string_view> words) {
+  AppendCommand(requests_.Writer(forwarding_.turn().pool()), words);
+  Add({.silent = true, .repeatable = true});
+}
+
+/// Tells the primary what has changed about the client.
+void PrimaryChannel::TellChanges() {
+  differs_ = false;
+  if (stream_ == nullptr) return;  // the greeting will tell
+  const ClientState& client = connection_.client;
+  if (std::exchange(told_.protocol, client.protocol) != client.protocol)
+    Tell({"HELLO", client.protocol == 3 ? "3" : "2"});
+  if (std::exchange(told_rights_, client.rights) != client.rights || told_.user != client.user) {
+    told_.user = client.user;
+    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.user, CeilingOf(client)});
+  }
+  if (std::exchange(told_.db, client.db) != client.db) {
+    const fmt::format_int digits(client.db);
+    Tell({"SELECT", std::string_view(digits.data(), digits.size())});
+  }
+  if (told_.name != client.name) {
+    told_.name = client.name;
+    Tell({"CLIENT", "SETNAME", client.name});
+  }
+  if (std::exchange(told_.no_touch, client.no_touch) != client.no_touch)
+    Tell({"CLIENT", "NO-TOUCH", client.no_touch ? "ON" : "OFF"});
+  if (std::exchange(told_.no_evict, client.no_evict) != client.no_evict)
+    Tell({"CLIENT", "NO-EVICT", client.no_evict ? "ON" : "OFF"});
+}
+
+bool PrimaryChannel::Open() {
+  ClientState& client = connection_.client;
+  has_written_ = has_written_ || client.written != 0;
+  forwarding_.TakeOwnWrites(client, shard_, last_write_);
+  const bool long_name = client.name.size() > ClientGreeting::kNameBytesMax;
+  told_ = {.db = client.db,
+           .protocol = client.protocol,
+           .no_touch = client.no_touch,
+           .no_evict = client.no_evict,
+           .has_written = has_written_,
+           .address = client.address,
+           .name = long_name ? std::string() : client.name,
+           .user = client.user,
+           .last_write = last_write_,
+           .ceiling = CeilingOf(client)};
+  told_rights_ = client.rights;
+  stream_ = forwarding_.OpenChannel(shard_, told_);
+  if (stream_ == nullptr) return false;
+  differs_ = long_name;
+  changes_ = forwarding_.changes(shard_);
+  opened_us_ = forwarding_.NowUs();
+  stream_->SetEvents(this);
+  stream_->StartReading();
+  return true;
+}
+
+/// Hands requests on whose slots belong to other shards, or whose shard is not there any more.
+/// Returns whether any are left.
+bool PrimaryChannel::Reroute() {
+  const SlotRouter& router = forwarding_.router();
+  const bool is_gone = !router.Has(shard_);
+  if (stream_ != nullptr || requests_.any_sent()) return true;
+  if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
+  route_.GiveTickets(*this);
+  requests_.TakeAll(forwarding_.turn().pool(), [&](std::string_view bytes, auto request) {
+    if (is_gone && request.part != 0 && request.slot < 0)
+      return route_.gathering()->Drop(request.part - 1);
+    ShardId owner = is_gone ? router.keyless() : shard_;
+    if (request.slot >= 0) owner = router.OwnerOf(static_cast<uint32_t>(request.slot));
+    const bool goes = owner != shard_ && owner != kNoShard && request.fate == Fate::kSend;
+    (goes ? route_.To(owner) : *this).Forward(bytes, request);
+  });
+  AnswerLost();
+  if (idle()) Report();  // the last part may have been dropped
+  return !idle();
+}
+
+void PrimaryChannel::Flush() {
+  flushing_ = false;
+  if (waiting_ || requests_.unsent().empty()) return;
+  if (stream_ == nullptr && !Reroute()) return;
+  if (stream_ == nullptr && !Open()) return Wait();
+  Write();
+}
+
+bool PrimaryChannel::Reopen() {
+  if (!Reroute()) {
+    waiting_ = false;
+    waits_since_us_ = 0;
+    return true;
+  }
+  if (!Open()) return false;
+  waiting_ = false;
+  Write();
+  return true;
+}
+
+void PrimaryChannel::Write() {
+  if (late_) return;
+  while (stream_->Unwritten() == 0 && !requests_.unsent().empty()) {
+    const size_t taken = stream_->TryWrite(requests_.unsent());
+    requests_.Sent(taken);
+    const std::string_view piece = requests_.unsent().substr(0, kPieceBytes);
+    if (piece.empty()) return;
+    requests_.Sent(piece.size());
+    stream_->Write(std::string(piece), 0);
+  }
+}
+
+void PrimaryChannel::Wait() {
+  if (std::exchange(waiting_, true)) return;
+  const int64_t now_us = forwarding_.NowUs();
+  if (waits_since_us_ == 0 || now_us - opened_us_ > kSteadyUs) waits_since_us_ = now_us;
+  forwarding_.AwaitPrimary(*this);
+}
+
+int64_t PrimaryChannel::WaitedUs() const { return forwarding_.NowUs() - waits_since_us_; }
+
+void PrimaryChannel::GiveUp() {
+  waiting_ = false;
+  waits_since_us_ = 0;
+  for (AnswerLost(); !requests_.empty(); AnswerLost()) {
+    ++forwarding_.counters().refused;
+    Answer(forwarding_.has_cluster() ? std::string(kNoPrimaryReply)
+                                     : fmt::format("-{}\r\n", Forwarding::kNoClusterError));
+  }
+  if (std::exchange(watches_, false)) connection_.client.watch_dirty = true;
+  Report();
+}
+
+void PrimaryChannel::PrimaryChanged() {
+  if (stream_ == nullptr) return;
+  if (requests_.any_sent())
+    late_ = true;
+  else
+    Lose(true);
+}
+
+bool PrimaryChannel::EndIfIdle() {
+  if (!idle() || held_up_) return false;
+  if (watches_) connection_.client.watch_dirty = true;
+  HandBackWrites();
+  return true;
+}
+
+void PrimaryChannel::HandBackWrites() {
+  ClientState& client = connection_.client;
+  if (std::exchange(has_written_, false)) client.written = forwarding_.newest();
+  if (std::exchange(last_write_.loss, WriteLoss::kNone) != WriteLoss::kNone)
+    client.loss = WriteLoss::kUntold;
+}
+
+void PrimaryChannel::AddLoss(WriteLoss loss) {
+  if (loss <= last_write_.loss) return;
+  last_write_ = {.loss = loss};
+  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
+}
+
+void PrimaryChannel::ForgetToldLoss() {
+  if (last_write_.loss != WriteLoss::kTold) return;
+  last_write_ = {};
+  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
+}
+
+std::span<char> PrimaryChannel::ReadSpace() { return forwarding_.space(); }
+
+void PrimaryChannel::Received(size_t size_bytes) {
+  if (connection_.queue == Connection::Queue::kClosed) return;
+  std::string_view bytes(forwarding_.space().data(), size_bytes);
+  while (!bytes.empty()) {
+    const char sign = scanner_.unfinished() ? '\0' : bytes.front();
+    if (sign == kWriteMark || !mark_.empty()) {
+      if (!TakeMark(bytes)) return EndStrange();
+      continue;
+    }
+    if (sign == kFarewell || sign == kRepliesLost) return Lose(sign == kFarewell);
+    const ReplyScanner::Step step = scanner_.Next(bytes);
+    const bool is_end = step.status == ReplyScanner::Status::kEnd;
+    const bool is_push = scanner_.is_push();
+    if (step.status == ReplyScanner::Status::kError || (requests_.empty() && !is_push))
+      return EndStrange();
+    if (is_push || (hidden_ == requests_.front().hidden && !requests_.front().silent))
+      Show(bytes.substr(0, step.consumed), is_end);
+    bytes.remove_prefix(step.consumed);
+    if (is_end && !is_push) EndReply();
+  }
+  if (late_ && !requests_.any_sent()) return Lose(true);  // all its replies have come
+  Report();
+}
+
+/// Takes what `bytes` have of a kWriteMark. Returns false if that is malformed.
+bool PrimaryChannel::TakeMark(std::string_view& bytes) {
+  const std::string_view piece = bytes.substr(0, 1 + LastWrite::kBytes - mark_.size());
+  bytes.remove_prefix(piece.size());
+  if (mark_.size() + piece.size() <= LastWrite::kBytes) {
+    mark_ += piece;
+    return true;
+  }
+  const std::string_view whole = mark_.empty() ? piece : std::string_view(mark_ += piece);
+  const std::optional<LastWrite> read = LastWrite::Of(whole.substr(1));
+  mark_.clear();
+  if (!read) return false;
+  last_write_ = *read;
+  // The reply of a former primary may come after this node has taken over.
+  if (late_) forwarding_.JudgeLate(shard_, last_write_);
+  return true;
+}
+
+void PrimaryChannel::EndStrange() {
+  Log(LogLevel::kWarning, "The primary has answered client {} with something strange. Closed.",
+      connection_.client.address);
+  EndClient();
+}
+
+/// Appends a piece of a reply or push to the client's output. If the client also gets messages from
+/// this node, it gets the reply as a whole, so that no message comes in its middle.
+void PrimaryChannel::Show(std::string_view piece, bool is_end) {
+  if (!scanner_.is_push()) {
+    const ForwardedRequests::Request& request = requests_.front();
+    if (request.part != 0) return route_.gathering()->Append(request.part - 1, piece);
+    if (std::string* const early = route_.Early(request.ticket)) {
+      early->append(piece);
+      return;
+    }
+  }
+  const ClientState& client = connection_.client;
+  std::string& out = connection_.output.Writer(forwarding_.turn().pool());
+  const bool whole = client.subscribed() || client.monitor;
+  if (whole && !(is_end && partial_.empty())) [[unlikely]] {
+    partial_.append(piece);
+    if (is_end) out.append(std::exchange(partial_, {}));
+    return;
+  }
+  out.append(piece);
+  is_torn_ = !is_end;
+}
+
+/// Called at the end of each reply.
+void PrimaryChannel::EndReply() {
+  waits_since_us_ = 0;
+  const ForwardedRequests::Request& request = requests_.front();
+  if (hidden_ < request.hidden) {
+    ++hidden_;
+    return;
+  }
+  hidden_ = 0;
+  if (request.db >= 0 && scanner_.has_elements())
+    connection_.client.db = told_.db = static_cast<uint32_t>(request.db);
+  EndRequest();
+  AnswerLost();
+}
+
+/// Removes the oldest request, whose reply is complete.
+void PrimaryChannel::EndRequest() {
+  const ForwardedRequests::Request request = requests_.front();
+  requests_.Pop(forwarding_.turn().pool());
+  if (request.part != 0)
+    route_.gathering()->End(request.part - 1);
+  else
+    route_.EndTicket(request.ticket);
+}
+
+/// Answers the oldest request, in place of the primary.
+void PrimaryChannel::Answer(std::string_view reply) {
+  const ForwardedRequests::Request& request = requests_.front();
+  if (request.part != 0) {
+    route_.gathering()->Forget(request.part - 1);
+    route_.gathering()->Append(request.part - 1, reply);
+  } else if (!request.silent) {
+    std::string* const early = route_.Early(request.ticket);
+    (early != nullptr ? *early : connection_.output.Writer(forwarding_.turn().pool())) += reply;
+  }
+  EndRequest();
+}
+
+/// Answers the oldest requests as long as they cannot be sent again.
+void PrimaryChannel::AnswerLost() {
+  while (!requests_.empty() && requests_.front().fate != Fate::kSend) {
+    if (requests_.front().fate == Fate::kUncertain) {
+      ++forwarding_.counters().uncertain;
+      Answer(kUncertainReply);
+    } else {
+      Answer(connection_.client.protocol == 3 ? "_\r\n" : "*-1\r\n");
+    }
+  }
+}
+
+/// Called when the primary has closed the channel by itself, as for CLIENT KILL or for a limit.
+void PrimaryChannel::Ended() {
+  if (late_) return Lose(false);
+  EndClient();
+}
+
+void PrimaryChannel::EndClient() {
+  stream_.reset();
+  requests_.Clear(forwarding_.turn().pool());
+  forwarding_.turn().CloseAfterReply(connection_);
+  Report();
+}
+
+/// Called when the stream is lost, or must not be used any more.
+///   none_executed  whether the primary has executed none of the requests that it has not answered
+void PrimaryChannel::Lose(bool none_executed) {
+  // Until Written is called, the stream counts at least one byte as unwritten.
+  if (const size_t unwritten = stream_->Unwritten(); unwritten > 1) requests_.Unsend(unwritten - 1);
+  stream_.reset();
+  scanner_ = {};
+  hidden_ = 0;
+  partial_.clear();
+  mark_.clear();
+  late_ = false;
+  if (connection_.queue == Connection::Queue::kClosed) return;
+  if (std::exchange(is_torn_, false)) return forwarding_.turn().Close(connection_);
+  if (!idle()) route_.Restart(requests_.front());
+  if (watches_) connection_.client.watch_dirty = true;
+  requests_.Lose(none_executed);
+  AnswerLost();
+  watches_ = watches_ && !idle();  // WATCH itself may be sent again
+  if (!idle() && changes_ == forwarding_.changes(shard_))
+    Wait();
+  else if (!idle() && !std::exchange(flushing_, true))
+    forwarding_.NeedsFlush(*this);
+  Report();
+}
+
+bool PrimaryChannel::ReadOn() {
+  if (connection_.PendingBytes() + route_.early_bytes() >= Turn::kOutputEnough / 2) return false;
+  held_up_ = false;
+  if (stream_ != nullptr) stream_->StartReading();
+  return true;
+}
+
+/// Called after replies were added to the client's output, or requests removed.
+void PrimaryChannel::Report() {
+  const size_t pending = connection_.PendingBytes() + route_.early_bytes();
+  if (stream_ != nullptr && !held_up_ && pending >= Turn::kOutputEnough) {
+    held_up_ = true;
+    stream_->StopReading();
+    forwarding_.AwaitClient(*this);
+  }
+  route_.Report();
+}
+
+}  // namespace cloakroom

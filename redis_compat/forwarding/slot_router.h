@@ -1,0 +1,87 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/registry.h"
+#include "store/base/position.h"
+#include "store/cluster/ring/slot_map.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+/// Knows the owner of each slot, and where a command belongs.
+class SlotRouter {
+ public:
+  /// Learns the newest topology. `self` is this node.
+  ///   returns  whether slots have other owners than before
+  bool Learn(const Topology& newest, NodeId self);
+
+  /// Whether there are several shards. If not, all commands belong to the one.
+  [[nodiscard]] bool has_many() const { return shards_.size() > 1; }
+  [[nodiscard]] const std::vector<ShardId>& shards() const { return shards_; }
+  [[nodiscard]] bool Has(ShardId shard) const {
+    return std::find(shards_.begin(), shards_.end(), shard) != shards_.end();
+  }
+  /// Whether the shard owns any slots.
+  [[nodiscard]] bool HasSlots(ShardId shard) const { return with_slots_.contains(shard); }
+  [[nodiscard]] bool HasAllSlots(ShardId shard) const {
+    return with_slots_.size() == 1 && HasSlots(shard);
+  }
+  /// The shard of which this node has a copy; kNoShard: none.
+  [[nodiscard]] ShardId own() const { return own_; }
+  /// The own shard. If there is none, the first.
+  [[nodiscard]] ShardId home() const { return own_ != kNoShard ? own_ : shards_.front(); }
+  /// Where commands go that concern no key: home(), unless that shard has no slots. Such a command
+  /// may make a session.
+  [[nodiscard]] ShardId keyless() const { return keyless_; }
+  /// kNoShard: the slot has no owner.
+  [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {
+    return owners_.OwnerOf(static_cast<uint16_t>(slot));
+  }
+  /// See OwnersNumber.
+  [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
+  /// How often slots have got other owners. 0: no topology is known.
+  [[nodiscard]] uint64_t moves() const { return moves_; }
+
+  struct Route {
+    enum class Kind : uint8_t {
+      kSlot,     // all keys are in `slot`
+      kHome,     // it has no key, and any shard can answer it
+      kSplit,    // its keys are in several slots, and it can be split
+      kAll,      // all shards answer it together
+      kCrossed,  // its keys are in several slots, and it cannot be split
+    };
+    Kind kind = Kind::kHome;
+    uint32_t slot = 0;
+  };
+  /// Decides about a command that needs the data.
+  ///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
+  [[nodiscard]] Route Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const;
+
+  /// A part of a command that is split: its words, and which of the keys it has.
+  struct Part {
+    uint32_t slot = 0;
+    std::vector<std::string_view> words;
+    std::vector<size_t> keys;  // counted from 0, in the order of the whole command
+  };
+  /// Splits a command whose route is kSplit. Each part has the keys of one slot.
+  [[nodiscard]] static std::vector<Part> Split(const CommandSpec& spec, Args words);
+
+ private:
+  SlotMap owners_;
+  std::vector<ShardId> shards_ = {0};
+  std::set<ShardId> with_slots_ = {0};
+  ShardId own_ = kNoShard;
+  ShardId keyless_ = 0;
+  uint64_t owners_number_ = 0;
+  uint64_t moves_ = 0;
+  std::set<std::string, std::less<>> scattered_;  // namespaces: see kScatteredSetting
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,181 @@
+#include "redis_compat/jobs/dump_saves.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string_view>
+#include <utility>
+
+#include "redis_compat/command/versions.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+
+DumpJob::Options DumpOptions(const Settings& settings) {
+  return {.redis_version = kRedisVersion,
+          .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis};
+}
+
+DumpSaves::DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard,
+                     Persistence* persistence, std::function<void()> ended)
+    : env_(env),
+      settings_(settings),
+      shard_(shard),
+      persistence_(persistence),
+      ended_(std::move(ended)) {
+  NoteImages();
+}
+
+std::string DumpSaves::Path() const {
+  return settings_.persistence.directory + "/" + settings_.dump_file;
+}
+
+Result<void> DumpSaves::CheckName() const {
+  constexpr std::string_view kStateFileNames[] = {"clock",      "cloakroom.lock",   "login.key",
+                                                  "replaced",   "cluster.users",    "topology.0",
+                                                  "topology.1", "replication.state"};
+  const std::string& name = settings_.dump_file;
+  const bool is_own = std::find(std::begin(kStateFileNames), std::end(kStateFileNames), name) !=
+                          std::end(kStateFileNames) ||
+                      Persistence::IsOwnName(name);
+  if (!is_own) return {};
+  return Fail(Code::kInvalid, "dbfilename cannot be '{}': the server itself uses such names", name);
+}
+
+Result<uint64_t> DumpSaves::Begin() {
+  if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
+  const PersistenceStatus status = persistence_->status();
+  if (stage_ != Stage::kNone || status.saving_backup) return Fail(Code::kSaving, "");
+  TRY_VOID(CheckName());
+  NoteImages();
+  if (status.saving)
+    stage_ = Stage::kWaiting;  // that image lacks the newest changes
+  else
+    TRY_VOID(BeginImage());
+  began_us_ = env_.clock.MonotonicUs();
+  return ++job_;
+}
+
+Result<bool> DumpSaves::Schedule() {
+  const Result<uint64_t> begun = Begin();
+  if (!begun && begun.error().code != Code::kSaving) return tl::unexpected(begun.error());
+  scheduled_ = !begun;
+  return begun.has_value();
+}
+
+Result<void> DumpSaves::BeginImage() {
+  TRY(image_job_, persistence_->BeginImage());
+  stage_ = Stage::kImage;
+  return {};
+}
+
+// A job that ended before the newest one has the newest one's result. That file is newer than the
+// job's own.
+std::optional<Result<void>> DumpSaves::JobResult(uint64_t job) const {
+  if (job == job_ && stage_ != Stage::kNone) return std::nullopt;
+  return result_;
+}
+
+void DumpSaves::NoteImages() {
+  if (persistence_ == nullptr) return;
+  const TimeMs image_ms = persistence_->status().last_save_ms;
+  if (std::exchange(image_ms_, image_ms) == image_ms || stage_ != Stage::kNone || dump_failed_)
+    return;
+  saved_ms_ = image_ms;
+  took_ms_ = -1;
+}
+
+/// Whether an image that nobody has asked for is followed by a dump file.
+bool DumpSaves::Renews() const {
+  if (dump_failed_) return true;
+  if (settings_.persistence.save_rules.empty() || settings_.dump_file.empty() ||
+      env_.disk == nullptr)
+    return false;
+  const Result<DumpHead> head = ReadDumpHead(*env_.disk, Path());
+  return head && head->is_own && CheckName();
+}
+
+void DumpSaves::JobEnded() {
+  if (stage_ == Stage::kImage) {
+    const std::optional<Result<void>> image = persistence_->JobResult(image_job_);
+    if (image && *image && !settings_.dump_file.empty() && env_.disk != nullptr)
+      BeginDump();
+    else if (image)
+      End(*image);
+  } else if (stage_ == Stage::kNone && persistence_->status().last_save_ms != image_ms_ &&
+             Renews()) {
+    ++job_;
+    began_us_ = env_.clock.MonotonicUs();
+    BeginDump();
+  }
+  NoteImages();
+}
+
+void DumpSaves::BeginDump() {
+  stage_ = Stage::kDump;
+  saver_ =
+      std::make_unique<DumpSaver>(*env_.disk, Path(), [this] { env_.scheduler.RequestTurn(); });
+  dump_ = std::make_unique<DumpJob>(shard_, persistence_, DumpOptions(settings_));
+  env_.scheduler.RequestTurn();
+}
+
+bool DumpSaves::Step() {
+  if (stage_ == Stage::kDump) return StepDump();
+  if (stage_ == Stage::kWaiting) {
+    const Result<void> begun = BeginImage();
+    if (!begun && begun.error().code != Code::kSaving) End(begun);
+  } else if (stage_ == Stage::kNone && std::exchange(scheduled_, false)) {
+    if (const Result<bool> begun = Schedule(); !begun)
+      Log(LogLevel::kWarning, "The scheduled save did not begin: {}", begun.error().message);
+  }
+  return false;
+}
+
+bool DumpSaves::StepDump() {
+  if (saver_->result()) {
+    End(*saver_->result());
+    return scheduled_;
+  }
+  const Result<bool> more = dump_->Step();
+  if (!more) {
+    End(tl::unexpected(more.error()));
+    return scheduled_;
+  }
+  if (!saver_->ready()) return *more;
+  std::string piece = dump_->Take();
+  if (piece.empty()) return *more;
+  saver_->Write(std::move(piece), dump_->done());
+  return true;
+}
+
+void DumpSaves::End(Result<void> result) {
+  took_ms_ = (env_.clock.MonotonicUs() - began_us_) / 1000;
+  if (stage_ == Stage::kDump) {
+    dump_failed_ = !result;
+    if (result)
+      Log(LogLevel::kNotice, "Dump file {}: {} bytes", Path(), saver_->size_bytes());
+    else
+      Log(LogLevel::kWarning, "The dump file {} could not be saved: {}", Path(),
+          result.error().message);
+  }
+  NoteImages();
+  if (result) saved_ms_ = env_.clock.WallMs();
+  result_ = std::move(result);
+  stage_ = Stage::kNone;
+  dump_.reset();
+  saver_.reset();
+  ended_();
+}
+
+void DumpSaves::Describe(PersistenceStatus& status) const {
+  const bool follows_images = stage_ == Stage::kNone && !dump_failed_;
+  if (!follows_images || status.last_save_ms == image_ms_) status.last_save_ms = saved_ms_;
+  if (took_ms_ >= 0) status.last_took_ms = took_ms_;
+  if (dump_failed_) status.last_save_good = false;
+  if (scheduled_) status.save_scheduled = true;
+  if (stage_ == Stage::kNone) return;
+  status.saving = true;
+  status.save_took_ms = (env_.clock.MonotonicUs() - began_us_) / 1000;
+  status.save_memory_bytes += BufferBytes();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,80 @@
+#include "redis_compat/jobs/dump_transfers.h"
+
+#include <fmt/format.h>
+
+#include "redis_compat/jobs/dump_saves.h"
+#include "store/base/log.h"
+#include "store/env/process_id.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kDumpUnsentBytes = size_t{64} << 10;  // with more, a client gets no next piece
+
+}  // namespace
+
+void DumpTransfers::Add(Connection& connection) {
+  Log(LogLevel::kNotice, "Client {} asks for a dump file", connection.client.address);
+  waiting_.push_back(&connection);
+}
+
+void DumpTransfers::Remove(const Connection& connection) {
+  if (idle()) return;
+  if (waiting_.front() == &connection) {
+    dump_.reset();
+    mark_.clear();
+  }
+  std::erase(waiting_, &connection);
+}
+
+bool DumpTransfers::Step() {
+  if (idle()) return false;
+  Connection& connection = *waiting_.front();
+  if (connection.queue == Connection::Queue::kClosed ||
+      connection.queue == Connection::Queue::kClosing) {
+    Remove(connection);
+    return !idle();
+  }
+  if (dump_ == nullptr) {
+    dump_ = std::make_unique<DumpJob>(shard_, persistence_, DumpOptions(settings_));
+    took_ms_ = shard_.steady();
+  }
+  const Result<bool> more = dump_->Step();
+  if (!more) {
+    GiveUp(connection, more.error().message);
+    return !idle();
+  }
+  if (connection.PendingBytes() > kDumpUnsentBytes) {
+    // Images wait for the file, so a client must not hold it up for ever.
+    if (shard_.steady() - took_ms_ <= TimeMs{settings_.replication_timeout_s} * 1000) return *more;
+    GiveUp(connection, "given up, for the client has read nothing for repl-timeout");
+    return !idle();
+  }
+  took_ms_ = shard_.steady();
+  const std::string piece = dump_->Take();
+  if (piece.empty()) return *more;
+  if (mark_.empty()) {
+    mark_ = DrawProcessId(env_.random);
+    turn_.Push(connection, fmt::format("$EOF:{}\r\n", mark_));
+  }
+  turn_.Push(connection, piece);
+  if (!dump_->done()) return true;
+  turn_.Push(connection, mark_);
+  turn_.CloseAfterReply(connection);
+  Remove(connection);
+  return !idle();
+}
+
+/// Once the file has begun, only the missing mark at its end can tell the client of the failure.
+void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
+  Log(LogLevel::kWarning, "The dump file for client {} was {}", connection.client.address, reason);
+  if (mark_.empty()) {
+    turn_.Push(connection, fmt::format("-ERR The dump file was {}\r\n", reason));
+    turn_.CloseAfterReply(connection);
+  } else {
+    turn_.Close(connection);
+  }
+  Remove(connection);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/config/settings.h"
+#include "store/persistence/dump_job.h"
+#include "store/persistence/persistence.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// SYNC: sends dump files to clients such as `redis-cli --rdb`, one client after the other. A file
+/// goes from the keyspace to the socket as fast as its client reads it. Its size is not known
+/// before its end, so it stands between two random marks. The connection is closed behind it.
+class DumpTransfers {
+ public:
+  /// `persistence` is nullptr if the server has none.
+  DumpTransfers(const ServerEnv& env, const Settings& settings, Shard& shard,
+                const Persistence* persistence, Turn& turn)
+      : env_(env), settings_(settings), shard_(shard), persistence_(persistence), turn_(turn) {}
+
+  void Add(Connection& connection);
+  /// Called before a connection is destroyed.
+  void Remove(const Connection& connection);
+
+  [[nodiscard]] bool idle() const { return waiting_.empty(); }
+  /// Takes a slice of the first client's file. Returns whether there is more to do now.
+  bool Step();
+  [[nodiscard]] size_t BufferBytes() const { return dump_ == nullptr ? 0 : dump_->MemoryBytes(); }
+
+ private:
+  void GiveUp(Connection& connection, std::string_view reason);
+
+  ServerEnv env_;
+  const Settings& settings_;
+  Shard& shard_;
+  const Persistence* const persistence_;
+  Turn& turn_;
+  std::deque<Connection*> waiting_;
+  std::unique_ptr<DumpJob> dump_;  // for the first of them
+  std::string mark_;               // empty: nothing of that file was sent
+  TimeMs took_ms_ = 0;             // when its client last had room for more, in steady time
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/command/server_control.h"
+#include "store/env/process.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/replication.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Measures the memory of the process. The tables know their own size. Measure finds out what the
+/// rest uses and tells the shard, because maxmemory limits both together.
+class MemoryMeter {
+ public:
+  /// `persistence` and `replication` are nullptr if the server has none. `dump_bytes` returns the
+  /// memory of the dump files that are being written.
+  MemoryMeter(const Process& process, Shard& shard, Turn& turn, const Persistence* persistence,
+              const Replication* replication, std::function<size_t()> dump_bytes);
+
+  /// Measures, and notes the peak. Called ten times a second. The first call also notes how much
+  /// the server uses when it has just started. Takes some 10 us.
+  void Measure();
+  /// Measures, and returns all figures of INFO memory. Takes some 50 us.
+  [[nodiscard]] MemoryMetrics Read();
+
+ private:
+  [[nodiscard]] size_t ReplicaBytes() const;
+
+  const Process& process_;
+  Shard& shard_;
+  Turn& turn_;
+  const Persistence* const persistence_;
+  const Replication* const replication_;
+  const std::function<size_t()> dump_bytes_;
+  uint64_t io_buffer_bytes_ = 0;  // see MemoryMetrics::io_buffers
+  uint64_t peak_bytes_ = 0;
+  std::optional<uint64_t> startup_bytes_;
+};
+
+}  // namespace cloakroom

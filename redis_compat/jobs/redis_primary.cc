@@ -1,0 +1,67 @@
+#include "redis_compat/jobs/redis_primary.h"
+
+#include <string_view>
+#include <utility>
+
+#include "redis_compat/clients/server_tls.h"
+
+namespace cloakroom {
+namespace {
+
+ShardTarget::Options TargetOptions(Replication& replication, const Settings& settings) {
+  ShardTarget::Options options{.refuse_unsupported = !settings.import_skips_other_types};
+  options.save_state = [&replication] {
+    return replication.KeepState("it is a Redis with a history of its own");
+  };
+  options.is_saving = [&replication] { return replication.diverged().busy(); };
+  return options;
+}
+
+FollowerLink::Options LinkOptions(const Replication& replication, const Settings& settings) {
+  FollowerLink::Options options{.primary = replication.link()->primary(), .follower = {}};
+  options.follower.user = settings.primary_user;
+  options.follower.password = settings.primary_password;
+  options.follower.listening_port = replication.options().port;
+  options.follower.announce_ip = replication.options().host;
+  options.follower.refuse_unsupported = !settings.import_skips_other_types;
+  options.follower.timeout_ms = TimeMs{settings.replication_timeout_s} * 1000;
+  return options;
+}
+
+}  // namespace
+
+RedisPrimary::RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispatcher,
+                           Replication& replication, const Settings& settings)
+    : target_(shard, dispatcher, TargetOptions(replication, settings)),
+      link_(env.clock, env.scheduler, env.tls != nullptr ? env.tls->to_primary() : env.network,
+            target_, LinkOptions(replication, settings), FollowerLink::Events{}) {
+  target_.OnPublish(
+      [&dispatcher](std::string_view channel, std::string_view message, bool sharded) {
+        dispatcher.pubsub().Publish(channel, message, sharded);
+      });
+  link_.Start();
+}
+
+TimeMs RedisPrimary::LagMs() const {
+  const FollowerLink::Status redis = link_.status();
+  return (redis.up ? redis.heard_s : redis.down_s) * 1000;
+}
+
+void RedisPrimary::Describe(ReplicationStatus& status) const {
+  using Link = ReplicationStatus::Link;
+  const FollowerLink::Status redis = link_.status();
+  status.link = redis.up           ? Link::kConnected
+                : redis.syncing    ? Link::kSync
+                : redis.connecting ? Link::kConnecting
+                : redis.stopped    ? Link::kConnect
+                                   : Link::kHandshake;
+  status.heard_s = redis.heard_s;
+  status.down_s = redis.up ? -1 : redis.down_s;
+  status.sync_bytes = redis.sync_read_bytes;
+  status.primary_newest = redis.offset;
+  status.redis_offset = redis.offset;
+  status.error = redis.error;
+  status.stopped = redis.stopped;
+}
+
+}  // namespace cloakroom

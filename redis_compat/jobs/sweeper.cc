@@ -1,0 +1,65 @@
+#include "redis_compat/jobs/sweeper.h"
+
+#include <algorithm>
+
+namespace cloakroom {
+
+Sweeper::Sweeper(Clock& clock, Scheduler& scheduler, Shard& shard, LoopMeter& meter,
+                 const UpkeepSlices& slices)
+    : clock_(clock),
+      shard_(shard),
+      meter_(meter),
+      slices_(slices),
+      timer_(scheduler.MakeTimer([this, &scheduler] {
+        timer_due_ms_ = 0;
+        scheduler.RequestTurn();
+      })) {}
+
+void Sweeper::Run(bool served) {
+  const TimeMs now = shard_.now();
+  if (now == swept_ms_ && !more_) {
+    if (served)
+      SweepSoon();
+    else if (timer_due_ms_ == 0)  // the timer fired before the shard's clock had come so far
+      ArmForDue(now);
+    return;
+  }
+  swept_ms_ = now;
+  SweepSlice(served);
+  if (!more_) ArmForDue(now);
+}
+
+void Sweeper::Skip() {
+  more_ = false;
+  swept_ms_ = 0;
+}
+
+// A turn that served requests gives the sweep a quarter of the time that it took. So the sweep
+// keeps up with a busy server, and costs clients little that ask now and then.
+void Sweeper::SweepSlice(bool served) {
+  const int64_t began_us = clock_.MonotonicUs();
+  const int64_t limit_us = slices_.LimitUs(began_us, served, kShare);
+  int64_t now_us = began_us;
+  for (size_t steps = 0; steps < kStepsMax; ++steps) {
+    more_ = !shard_.Sweep(kStepUnits);
+    now_us = clock_.MonotonicUs();
+    if (!more_ || now_us - began_us >= limit_us) break;
+  }
+  meter_.AddSweep(began_us, now_us, more_);
+}
+
+// Only ever brings the timer forward. To start it anew in each turn would cost more than to wake
+// once too often.
+void Sweeper::Arm(TimeMs delay_ms) {
+  const TimeMs due = shard_.steady() + delay_ms;
+  if (timer_due_ms_ != 0 && timer_due_ms_ <= due) return;
+  timer_due_ms_ = due;
+  timer_->Start(delay_ms);
+}
+
+void Sweeper::ArmForDue(TimeMs now) {
+  const TimeMs due = shard_.keys().NextDue();
+  if (due != kNoDeadline && !shard_.time_held()) Arm(std::max<TimeMs>(due - now, 1));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,230 @@
+// The rows of CLUSTER, READONLY and READWRITE, and what CLUSTER tells of keys.
+
+#include "redis_compat/modules/cluster/cluster.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "redis_compat/acl/accounts.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/help_reply.h"
+#include "store/base/hash.h"
+
+namespace cloakroom {
+namespace {
+
+/// CLUSTER KEYSLOT key -> its slot.
+Result<void> KeySlot(CommandContext&, Args args, Reply& reply) {
+  return reply.Integer(SlotOf(args[2]));
+}
+
+/// CLUSTER COUNTKEYSINSLOT slot -> how many keys of this database are in the slot.
+Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const int64_t slot, args.Integer(2));
+  if (slot < 0 || slot >= int64_t{kSlotCount}) return Fail(Code::kOutOfRange, "Invalid slot");
+  return reply.Integer(ctx.keys.SlotSize(ctx.db(), static_cast<uint32_t>(slot)));
+}
+
+constexpr std::string_view kListAll[][2] = {{"keys", "*"}, {"scan", "0"}};
+
+/// The commands that list keys and that the client may run. Empty: it may do everything.
+///   errors  kVerbatim  NOPERM, if there is none
+Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx) {
+  std::vector<const Command*> allowed;
+  const ClientState& client = ctx.client;
+  if (client.rights == nullptr) return allowed;
+  Accounts& accounts = ctx.server.accounts();
+  for (const auto& words : kListAll) {
+    const Command* const command = ctx.dispatcher.registry().ResolveOriginal(Args(words));
+    if (command != nullptr && !accounts.Check(*client.rights, *command, Args(words)))
+      allowed.push_back(command);
+  }
+  if (!allowed.empty()) return allowed;
+  accounts.LogDenial(client, DenialReason::kCommand, "scan", client.user,
+                     client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return Fail(Code::kVerbatim,
+              "NOPERM this user has no permissions to list keys, which needs the right to run the "
+              "'scan' or 'keys' command");
+}
+
+/// CLUSTER GETKEYSINSLOT slot count -> up to `count` of these keys.
+Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const int64_t slot, args.Integer(2));
+  TRY(const int64_t count, args.Integer(3));
+  if (slot < 0 || slot >= int64_t{kSlotCount} || count < 0)
+    return Fail(Code::kOutOfRange, "Invalid slot or number of keys");
+  TRY(const std::vector<const Command*> listing, ListingCommandsOf(ctx));
+  const auto is_listed = [&](std::string_view key) {
+    return listing.empty() || std::ranges::any_of(listing, [&](const Command* command) {
+             return MayListKey(*ctx.client.rights, *command, Args(kListAll[0]), key);
+           });
+  };
+  const size_t place = reply.DeferArray();
+  int64_t found = 0;
+  uint64_t cursor = 0;
+  do {
+    cursor = ctx.keys.ScanSlot(ctx.db(), static_cast<uint32_t>(slot), cursor, ctx.now,
+                               [&](const Entry& entry) {
+                                 if (found == count || !is_listed(entry.key())) return;
+                                 static_cast<void>(reply.Bulk(entry.key()));
+                                 ++found;
+                               });
+  } while (cursor != 0 && found < count);
+  reply.SettleArray(place, static_cast<size_t>(found));
+  return {};
+}
+
+/// Runs a handler that needs a cluster. Without one it fails, and cluster-aware clients then treat
+/// this node as a single server.
+template <Handler kHandler>
+Result<void> InCluster(CommandContext& ctx, Args args, Reply& reply) {
+  if (ctx.server.cluster() == nullptr)
+    return Fail(Code::kUnavailable, "This instance has cluster support disabled");
+  return kHandler(ctx, args, reply);
+}
+
+Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(
+      reply, "CLUSTER",
+      {{"ABANDON <shard>", "Removes a shard whose nodes and data are gone for good."},
+       {"COUNTKEYSINSLOT <slot>", "How many keys of the slot are here."},
+       {"CREATE", "Founds a cluster with this node."},
+       {"FAILOVER [TO <node-id>]", "Makes this replica the primary, or the named one."},
+       {"FORGET <node-id>", "Removes another node. If it is alive, others take over its tasks."},
+       {"GETKEYSINSLOT <slot> <count>", "Keys of the slot that are here."},
+       {"INFO", "The state of the cluster as name:value."},
+       {"KEYSLOT <key>", "The slot of a key."},
+       {"LINKS", "The connections to other nodes."},
+       {"MEET <ip> <port> [<cluster-port>]", "Has this empty node join the cluster of that one."},
+       {"MYID", "The id of this node."},
+       {"NODES", "A line for each node."},
+       {"REPLICAS <node-id>", "The replicas of a node."},
+       {"REWEIGH <shard> <weight>", "Gives the shard more or fewer slots. 0: none."},
+       {"SET <REPLICAS|SHARDS> <count>", "How many replicas a shard has, and how many shards."},
+       {"SET MOVES <YES|NO>", "Whether slots may move between shards."},
+       {"SHARDS", "The shards with their slots and nodes."},
+       {"SLOTS", "Which nodes have which slots."},
+       {"STATUS", "The state of the cluster in JSON, with warnings."}});
+}
+
+constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading;
+
+// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, std::string_view since,
+                          std::string_view summary, std::string_view syntax, Handler handler) {
+  return {name, arity, flags, {}, "", "cluster", since, summary, syntax, handler};
+}
+
+const CommandSpec kClusterSubcommands[] = {
+    Row("abandon", 3, kChange | kNoScript | kNoMulti, "7.0.0",
+        "Removes a shard whose nodes and data are gone for good.", "shard",
+        InCluster<ClusterAbandon>),
+    Row("addslots", -3, kChange, "3.0.0", "Gives slots to this node.", "slot [slot ...]",
+        InCluster<ClusterUnneeded>),
+    Row("addslotsrange", -4, kChange, "7.0.0", "Gives ranges of slots to this node.",
+        "start-slot end-slot [start-slot end-slot ...]", InCluster<ClusterUnneeded>),
+    Row("bumpepoch", 2, kChange, "3.0.0", "Raises the epoch.", "", InCluster<ClusterUnneeded>),
+    Row("count-failure-reports", 3, kAdmin | kStale, "3.0.0",
+        "Counts who reports a node as failed.", "node-id", InCluster<ClusterUnneeded>),
+    Row("countkeysinslot", 3, kStale, "3.0.0", "Counts the keys of a slot.", "slot",
+        CountKeysInSlot),
+    Row("create", 2, kChange | kNoScript | kNoMulti, "7.0.0", "Founds a cluster with this node.",
+        "", InCluster<ClusterCreate>),
+    Row("delslots", -3, kChange, "3.0.0", "Takes slots from this node.", "slot [slot ...]",
+        InCluster<ClusterUnneeded>),
+    Row("delslotsrange", -4, kChange, "7.0.0", "Takes ranges of slots from this node.",
+        "start-slot end-slot [start-slot end-slot ...]", InCluster<ClusterUnneeded>),
+    Row("epochs", 2, kStale, "7.0.0", "Tells a number that changes when any shard fails over.", "",
+        InCluster<ClusterEpochs>),
+    Row("failover", -2, kChange, "3.0.0", "Makes a replica the primary.",
+        "[FORCE | TAKEOVER | TO node-id]", InCluster<ClusterFailover>),
+    Row("flushslots", 2, kChange, "3.0.0", "Takes all slots from this node.", "",
+        InCluster<ClusterUnneeded>),
+    Row("forget", 3, kChange, "3.0.0", "Removes a node.", "node-id", InCluster<ClusterForget>),
+    Row("getkeysinslot", 4, kStale, "3.0.0", "Lists keys of a slot.", "slot count", GetKeysInSlot),
+    Row("help", 2, kLoading | kStale, "5.0.0", "Lists the subcommands of CLUSTER.", "",
+        InCluster<ClusterHelp>),
+    Row("info", 2, kStale, "3.0.0", "Tells the state of the cluster.", "", InCluster<ClusterInfo>),
+    Row("keyslot", 3, kStale, "3.0.0", "Tells the slot of a key.", "key", KeySlot),
+    Row("links", 2, kStale, "7.0.0", "Lists the links to other nodes.", "",
+        InCluster<ClusterLinks>),
+    Row("meet", -4, kChange, "3.0.0", "Introduces another node.", "ip port [cluster-bus-port]",
+        InCluster<ClusterMeet>),
+    Row("myid", 2, kStale, "3.0.0", "Tells the id of this node.", "", InCluster<ClusterMyId>),
+    Row("nodes", 2, kStale, "3.0.0", "Lists the nodes.", "", InCluster<ClusterNodes>),
+    Row("owners", 2, kStale, "7.0.0",
+        "Tells a number that names the owners of all slots, as this node knows them.", "",
+        InCluster<ClusterOwners>),
+    Row("recover", 2, kChange | kNoScript | kNoMulti, "7.0.0",
+        "Founds a new cluster with this node and its data, after the old one was lost.", "",
+        InCluster<ClusterRecover>),
+    Row("replicas", 3, kAdmin | kStale, "5.0.0", "Lists the replicas of a node.", "node-id",
+        InCluster<ClusterReplicas>),
+    Row("replicate", 3, kChange, "3.0.0", "Makes this node a replica of another.", "node-id",
+        InCluster<ClusterUnneeded>),
+    Row("reset", -2, kAdmin | kNoScript | kStale, "3.0.0", "Makes this node forget the cluster.",
+        "[HARD | SOFT]", InCluster<ClusterUnneeded>),
+    Row("reweigh", 4, kChange | kNoScript | kNoMulti, "7.0.0",
+        "Changes how many slots a shard gets.", "shard weight", InCluster<ClusterReweigh>),
+    Row("saveconfig", 2, kChange, "3.0.0", "Writes the state of the cluster to disk.", "",
+        InCluster<ClusterUnneeded>),
+    Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes the rules for all shards.",
+        "<REPLICAS count | SHARDS count | MOVES <YES | NO>>", InCluster<ClusterSet>),
+    Row("set-config-epoch", 3, kChange, "3.0.0", "Sets the epoch of a new node.", "config-epoch",
+        InCluster<ClusterUnneeded>),
+    Row("setslot", -4, kChange, "3.0.0", "Sets what becomes of a slot.",
+        "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
+        InCluster<ClusterUnneeded>),
+    Row("shards", 2, kStale, "7.0.0", "Lists the shards and their slots.", "",
+        InCluster<ClusterShards>),
+    Row("slaves", 3, kAdmin | kStale, "3.0.0", "Lists the replicas of a node.", "node-id",
+        InCluster<ClusterReplicas>),
+    Row("slots", 2, kStale, "3.0.0", "Lists which nodes have which slots.", "",
+        InCluster<ClusterSlots>),
+    Row("status", 2, kLoading | kStale, "7.0.0",
+        "Tells the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
+};
+
+const CommandSpec kCluster[] = {
+    {"cluster",
+     -2,
+     0,
+     {},
+     "",
+     "cluster",
+     "3.0.0",
+     "Asks about slots and nodes.",
+     "",
+     nullptr,
+     kClusterSubcommands},
+    {"readonly",
+     1,
+     kLoading | kStale | kFast,
+     {},
+     "connection",
+     "cluster",
+     "3.0.0",
+     "Lets replicas answer the reads of this connection.",
+     "",
+     InCluster<ReadOnly>},
+    {"readwrite",
+     1,
+     kLoading | kStale | kFast,
+     {},
+     "connection",
+     "cluster",
+     "3.0.0",
+     "Has the primary answer the reads of this connection again.",
+     "",
+     InCluster<ReadWrite>},
+};
+
+}  // namespace
+
+void RegisterCluster(Registry& registry) { registry.Add(kCluster); }
+
+}  // namespace cloakroom

@@ -1,0 +1,30 @@
+#pragma once
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/await_job.h"
+
+namespace cloakroom {
+
+/// Begins a job of the cluster, and answers OK when it has succeeded. In a transaction or a script
+/// no command can wait, so there OK means that the job has begun.
+///   begin  checks the request, and returns the number of the job as a Result<uint64_t>. What it
+///          checks may be different when the job has ended, so it is called only once
+template <typename Begin>
+Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
+  if (ctx.client.in_exec) {
+    TRY_VOID(begin());
+    return reply.Ok();
+  }
+  const ClusterControl& cluster = *ctx.server.cluster();
+  TRY(const bool done,
+      AwaitJob(ctx, begin, [&cluster](uint64_t job) { return cluster.OutcomeOf(job); }));
+  if (done) return reply.Ok();
+  constexpr TimeMs kLookAgainMs = 20;
+  ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);
+  return {};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,242 @@
+// CLUSTER SLOTS, SHARDS, NODES, REPLICAS, INFO, MYID and LINKS, in the forms of Redis 7.0. The
+// ports in them are those for cluster-aware clients.
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/cluster/cluster.h"
+#include "redis_compat/modules/cluster/cluster_view.h"
+#include "store/base/format.h"
+#include "store/base/hash.h"
+
+namespace cloakroom {
+namespace {
+
+const TopologyShard& ShardWith(const Topology& topology, ShardId id) {
+  return *std::find_if(topology.shards.begin(), topology.shards.end(),
+                       [id](const TopologyShard& shard) { return shard.id == id; });
+}
+
+/// The nodes that clients may ask for the keys of a shard, its primary first. While a failover has
+/// yet to appoint the next primary, a copy in step comes first: clients expect an owner of each
+/// slot, and ask again when it redirects them.
+std::vector<NodeId> ServersOf(const ClusterView& view, const TopologyShard& shard) {
+  std::vector<NodeId> servers;
+  if (shard.primary != kNoNode) servers.push_back(shard.primary);
+  for (const ShardCopy& copy : shard.copies)
+    if (copy.node != shard.primary && copy.in_step && view.IsOnline(copy.node))
+      servers.push_back(copy.node);
+  return servers;
+}
+
+/// A node of a shard, as CLUSTER SHARDS shows it.
+void WriteShardNode(const ClusterView& view, const TopologyNode& node, bool is_primary,
+                    bool in_step, Reply& reply) {
+  reply.Map(7);
+  reply.Pair("id", NodeIdText(node.id));
+  reply.Bulk("port");
+  reply.Integer(view.ClientPortOf(node));
+  reply.Pair("ip", node.host);
+  reply.Pair("endpoint", node.host);
+  reply.Pair("role", is_primary ? "master" : "replica");
+  reply.Bulk("replication-offset");
+  reply.Integer(static_cast<int64_t>(view.NewestOf(node.id)));
+  reply.Pair("health", !view.IsOnline(node.id) ? "fail" : in_step ? "online" : "loading");
+}
+
+void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& reply) {
+  reply.Map(2);
+  reply.Bulk("slots");
+  const auto is_its = [&shard](const SlotRange& range) { return range.shard == shard.id; };
+  const std::span<const SlotRange> slots = view.slots();
+  reply.Array(2 * static_cast<size_t>(std::count_if(slots.begin(), slots.end(), is_its)));
+  for (const SlotRange& range : slots) {
+    if (!is_its(range)) continue;
+    reply.Integer(range.first);
+    reply.Integer(range.last);
+  }
+  reply.Bulk("nodes");
+  reply.Array(shard.copies.size());
+  for (const bool of_primary : {true, false})
+    for (const ShardCopy& copy : shard.copies)
+      if ((copy.node == shard.primary) == of_primary)
+        WriteShardNode(view, *view.topology().Find(copy.node), of_primary, copy.in_step, reply);
+}
+
+/// The line of a node in CLUSTER NODES, without its end.
+std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs wall) {
+  const TopologyShard* const shard = view.ShardOf(node.id);
+  const bool is_replica = shard != nullptr && shard->primary != node.id;
+  const TimeMs silent_ms = view.SilentMs(node.id);
+  const bool is_online = view.IsOnline(node.id);
+  const bool is_self = node.id == view.control().self();
+  const TimeMs heard_ms = is_self || silent_ms < 0 ? 0 : wall - silent_ms;
+  std::string line = NodeIdText(node.id);
+  AppendFormat(line, " {}:{}@{} {}{}{} {} {} {} {} {}", node.host, view.ClientPortOf(node),
+               node.link_port, is_self ? "myself," : "", is_replica ? "slave" : "master",
+               is_online       ? ""
+               : silent_ms < 0 ? ",fail?"
+                               : ",fail",
+               is_replica && shard->primary != kNoNode ? NodeIdText(shard->primary) : "-",
+               is_online ? 0 : heard_ms, heard_ms, shard != nullptr ? EpochNumber(shard->epoch) : 0,
+               is_online ? "connected" : "disconnected");
+  for (const SlotRange& range : view.slots()) {
+    if (ShardWith(view.topology(), range.shard).primary != node.id) continue;
+    AppendFormat(line, " {}", range.first);
+    if (range.last != range.first) AppendFormat(line, "-{}", range.last);
+  }
+  return line;
+}
+
+}  // namespace
+
+Result<void> ClusterSlots(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ClusterView view(ctx);
+  const size_t place = reply.DeferArray();
+  size_t ranges = 0;
+  for (const SlotRange& range : view.slots()) {
+    const std::vector<NodeId> servers = ServersOf(view, ShardWith(view.topology(), range.shard));
+    if (servers.empty()) continue;
+    ++ranges;
+    reply.Array(2 + servers.size());
+    reply.Integer(range.first);
+    reply.Integer(range.last);
+    for (const NodeId id : servers) {
+      const TopologyNode& node = *view.topology().Find(id);
+      reply.Array(4);
+      reply.Bulk(node.host);
+      reply.Integer(view.ClientPortOf(node));
+      reply.Bulk(NodeIdText(id));
+      reply.Map(0);  // further addresses of the node
+    }
+  }
+  reply.SettleArray(place, ranges);
+  return {};
+}
+
+Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ClusterView view(ctx);
+  const Topology& topology = view.topology();
+  std::vector<const TopologyNode*> others;  // Redis shows each as a shard without slots
+  for (const TopologyNode& node : topology.nodes)
+    if (view.ShardOf(node.id) == nullptr) others.push_back(&node);
+  reply.Array(topology.shards.size() + others.size());
+  for (const TopologyShard& shard : topology.shards) WriteShard(view, shard, reply);
+  for (const TopologyNode* const node : others) {
+    reply.Map(2);
+    reply.Bulk("slots");
+    reply.Array(0);
+    reply.Bulk("nodes");
+    reply.Array(1);
+    WriteShardNode(view, *node, true, true, reply);
+  }
+  return {};
+}
+
+Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ClusterView view(ctx);
+  std::string text;
+  for (const TopologyNode& node : view.topology().nodes)
+    text += NodeLine(view, node, ctx.ToWall(ctx.now)) + "\n";
+  return reply.Verbatim(text);
+}
+
+Result<void> ClusterReplicas(CommandContext& ctx, Args args, Reply& reply) {
+  const ClusterView view(ctx);
+  TRY(const NodeId primary, view.Named(args[2]));
+  const TopologyShard* const shard = view.ShardOf(primary);
+  if (shard != nullptr && shard->primary != primary)
+    return Fail(Code::kInvalid, "The specified node is not a master");
+  std::vector<std::string> lines;
+  for (const TopologyNode& node : view.topology().nodes)
+    if (node.id != primary && shard != nullptr && view.ShardOf(node.id) == shard)
+      lines.push_back(NodeLine(view, node, ctx.ToWall(ctx.now)));
+  reply.Array(lines.size());
+  for (const std::string& line : lines) reply.Bulk(line);
+  return {};
+}
+
+Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ClusterView view(ctx);
+  const Topology& topology = view.topology();
+  uint32_t assigned = 0;
+  uint32_t served = 0;
+  for (const SlotRange& range : view.slots()) {
+    const uint32_t count = range.last - range.first + 1U;
+    assigned += count;
+    if (view.IsServed(ShardWith(topology, range.shard))) served += count;
+  }
+  uint64_t newest_epoch = 0;
+  for (const TopologyShard& shard : topology.shards)
+    newest_epoch = std::max<uint64_t>(newest_epoch, EpochNumber(shard.epoch));
+  const TopologyShard* const own = view.ShardOf(view.control().self());
+  std::string text;
+  const auto line = [&text](std::string_view name, const auto& value) {
+    AppendFormat(text, "{}:{}\r\n", name, value);
+  };
+  line("cluster_state", served == kSlotCount ? "ok" : "fail");
+  line("cluster_slots_assigned", assigned);
+  line("cluster_slots_ok", served);
+  line("cluster_slots_pfail", 0);
+  line("cluster_slots_fail", assigned - served);
+  line("cluster_known_nodes", topology.nodes.size());
+  line("cluster_size", topology.shards.size());
+  line("cluster_current_epoch", newest_epoch);
+  line("cluster_my_epoch", own != nullptr ? EpochNumber(own->epoch) : 0);
+  // Clients compare these lines with those of Redis.
+  if (topology.shards.size() > 1) {
+    const ClusterControl::Moves moves = view.control().moves();
+    line("cluster_slots_to_move", moves.slots);
+    line("cluster_move_bytes_left", moves.bytes);
+    line("cluster_move_bytes_per_second", moves.bytes_per_second);
+    line("cluster_move_seconds_left", moves.seconds);
+  }
+  line("cluster_stats_messages_sent", 0);  // messages are not counted
+  line("cluster_stats_messages_received", 0);
+  line("total_cluster_links_buffer_limit_exceeded", 0);
+  return reply.Verbatim(text);
+}
+
+Result<void> ClusterMyId(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  return reply.Bulk(NodeIdText(ctx.server.cluster()->self()));
+}
+
+/// A new shard does not change the answer, because it has lost nothing.
+Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  std::string epochs;
+  const ClusterView view(ctx);
+  for (const TopologyShard& shard : view.topology().shards)
+    if (EpochNumber(shard.epoch) > 1) AppendFormat(epochs, "{} ", shard.epoch);
+  return reply.Bulk(fmt::format("{:016x}", HashBytes(epochs, 0)));
+}
+
+Result<void> ClusterOwners(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const Topology* const known = ctx.server.cluster()->topology();
+  return reply.Bulk(known == nullptr ? "" : fmt::format("{:016x}", OwnersNumber(*known)));
+}
+
+Result<void> ClusterLinks(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const size_t place = reply.DeferArray();
+  size_t links = 0;
+  ctx.server.cluster()->ForEachLink([&](const ClusterControl::Link& link) {
+    ++links;
+    reply.Map(6);
+    reply.Pair("direction", link.incoming ? "from" : "to");
+    reply.Pair("node", NodeIdText(link.node));
+    reply.Bulk("create-time");
+    reply.Integer(link.created_ms);
+    reply.Pair("events", link.queued_bytes > 0 ? "rw" : "r");
+    reply.Bulk("send-buffer-allocated");
+    reply.Integer(static_cast<int64_t>(link.queued_bytes));
+    reply.Bulk("send-buffer-used");
+    reply.Integer(static_cast<int64_t>(link.queued_bytes));
+  });
+  reply.SettleArray(place, links);
+  return {};
+}
+
+}  // namespace cloakroom

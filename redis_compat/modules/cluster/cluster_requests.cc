@@ -1,0 +1,122 @@
+// CLUSTER CREATE, RECOVER, MEET, FORGET and FAILOVER, what Redis has besides, READONLY and
+// READWRITE.
+
+#include <string_view>
+
+#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/cluster/cluster.h"
+#include "redis_compat/modules/cluster/cluster_job.h"
+#include "redis_compat/modules/cluster/cluster_view.h"
+#include "redis_compat/modules/help_reply.h"
+#include "store/base/host_name.h"
+
+namespace cloakroom {
+namespace {
+
+/// The node that CLUSTER MEET names, by its address for other nodes.
+Result<PeerAddress> ReadMember(Args args) {
+  int64_t port = 0;
+  if (!ParseInteger(args[3], port))
+    return Fail(Code::kInvalid, "Invalid TCP base port specified: {}", args[3]);
+  const auto is_port = [](int64_t number) { return number > 0 && number <= UINT16_MAX; };
+  int64_t link_port = is_port(port) ? port + kClusterPortDistance : 0;
+  if (args.size() == 5 && !ParseInteger(args[4], link_port))
+    return Fail(Code::kInvalid, "Invalid TCP bus port specified: {}", args[4]);
+  if (!is_port(port) || !is_port(link_port) || !HostNameFault(args[2]).empty())
+    return Fail(Code::kInvalid, "Invalid node address specified: {}:{}", args[2], args[3]);
+  return PeerAddress{std::string(args[2]), static_cast<uint16_t>(link_port)};
+}
+
+struct UnneededSubcommand {
+  std::string_view name;
+  std::string_view instead;
+};
+
+constexpr std::string_view kSlotsInstead =
+    "CLUSTER CREATE assigns all slots, and CLUSTER SLOTS tells which node has which";
+constexpr std::string_view kEpochInstead = "CLUSTER FAILOVER raises the epoch";
+
+constexpr UnneededSubcommand kUnneeded[] = {
+    {"addslots", kSlotsInstead},
+    {"addslotsrange", kSlotsInstead},
+    {"bumpepoch", kEpochInstead},
+    {"count-failure-reports", "CLUSTER STATUS tells how long each node has been silent"},
+    {"delslots", kSlotsInstead},
+    {"delslotsrange", kSlotsInstead},
+    {"flushslots", kSlotsInstead},
+    {"replicate", "a node becomes a replica when CLUSTER MEET adds it to the cluster"},
+    {"reset", "use CLUSTER FORGET on another node, and start this one with an empty directory"},
+    {"saveconfig", "each change of the cluster is on disk before it counts; see CLUSTER STATUS"},
+    {"set-config-epoch", kEpochInstead},
+    {"setslot", kSlotsInstead},
+};
+
+}  // namespace
+
+Result<void> ClusterCreate(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster()->Create(); });
+}
+
+Result<void> ClusterRecover(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster()->Recover(); });
+}
+
+Result<void> ClusterMeet(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() > 5) return SubcommandSyntaxError("CLUSTER", args[1]);
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+    TRY(const PeerAddress member, ReadMember(args));
+    return ctx.server.cluster()->Join(member);
+  });
+}
+
+Result<void> ClusterForget(CommandContext& ctx, Args args, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+    const ClusterView view(ctx);
+    TRY(const NodeId node, view.Named(args[2]));
+    if (node == view.control().self())
+      return Fail(Code::kInvalid, "I tried hard but I can't forget myself...");
+    return ctx.server.cluster()->Remove(node);
+  });
+}
+
+Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() == 3 && (args.Is(2, "FORCE") || args.Is(2, "TAKEOVER")))
+    return Fail(Code::kUnavailable,
+                "CLUSTER FAILOVER {} is not available, because it could lose confirmed writes. If "
+                "the primary is dead, the voters appoint the next one without a command",
+                args[2]);
+  const bool names_node = args.size() == 4 && args.Is(2, "TO");
+  if (args.size() != 2 && !names_node) return Fail(Code::kInvalid, "syntax error");
+  return RunClusterJob(ctx, reply, [&ctx, args, names_node]() -> Result<uint64_t> {
+    const ClusterView view(ctx);
+    NodeId next = view.control().self();
+    if (names_node) {
+      TRY(next, view.Named(args[3]));
+    }
+    const TopologyShard* const shard = view.ShardOf(next);
+    const bool is_replica = shard != nullptr && shard->primary != next;
+    if (!is_replica && names_node) return Fail(Code::kInvalid, "Node {} is not a replica", args[3]);
+    if (!is_replica) return Fail(Code::kInvalid, "You should send CLUSTER FAILOVER to a replica");
+    return ctx.server.cluster()->Failover(next);
+  });
+}
+
+Result<void> ClusterUnneeded(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  for (const UnneededSubcommand& row : kUnneeded)
+    if (row.name == ctx.command.spec->name)
+      return Fail(Code::kUnavailable, "CLUSTER {} is not available: {}", args[1], row.instead);
+  return Fail(Code::kUnavailable, "CLUSTER {} is not available", args[1]);
+}
+
+Result<void> ReadOnly(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  ctx.client.reads_here = true;
+  return reply.Ok();
+}
+
+Result<void> ReadWrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  ctx.client.reads_here = false;
+  return reply.Ok();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,84 @@
+// CLUSTER ABANDON, REWEIGH and SET: how the slots are shared between shards.
+
+#include <charconv>
+#include <cmath>
+#include <string_view>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/cluster/cluster.h"
+#include "redis_compat/modules/cluster/cluster_job.h"
+#include "store/base/format.h"
+
+namespace cloakroom {
+namespace {
+
+struct ClusterSetting {
+  std::string_view word;
+  std::string_view name;  // in the topology
+  int64_t max;            // of a number; 0: yes or no
+};
+
+constexpr ClusterSetting kClusterSettings[] = {
+    {"REPLICAS", "cluster-replicas", 10},
+    {"SHARDS", "cluster-shards", kSlotCount},
+    {"MOVES", kMovesSetting, 0},
+};
+
+Result<ShardId> ReadShard(std::string_view text) {
+  int64_t shard = 0;
+  if (ParseInteger(text, shard) && shard >= 0 && shard < int64_t{kNoShard})
+    return static_cast<ShardId>(shard);
+  return Fail(Code::kInvalid, "Invalid shard {}", text);
+}
+
+/// Reads a weight such as 1, 0.5 or 2.
+Result<Weight> ReadWeight(std::string_view text) {
+  constexpr double kMax = static_cast<double>(kWeightMax) / kWeightOne;
+  double weight = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), weight);
+  if (error != std::errc() || end != text.data() + text.size() || !(weight >= 0 && weight <= kMax))
+    return Fail(Code::kInvalid, "Invalid weight {}, must be 0 to {}", text, kMax);
+  if (weight > 0 && weight < 1.0 / kWeightOne)
+    return Fail(Code::kInvalid, "Invalid weight {}, must be 0 or at least {}", text,
+                1.0 / kWeightOne);
+  return static_cast<Weight>(std::lround(weight * kWeightOne));
+}
+
+}  // namespace
+
+Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+    TRY(const ShardId shard, ReadShard(args[2]));
+    return ctx.server.cluster()->Abandon(shard);
+  });
+}
+
+Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+    TRY(const ShardId shard, ReadShard(args[2]));
+    TRY(const Weight weight, ReadWeight(args[3]));
+    return ctx.server.cluster()->Reweigh(shard, weight);
+  });
+}
+
+Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+    for (const ClusterSetting& setting : kClusterSettings) {
+      if (!args.Is(2, setting.word)) continue;
+      int64_t number = 0;
+      const bool is_number = ParseInteger(args[3], number) && number >= 0 && number <= setting.max;
+      if (setting.max > 0 && !is_number)
+        return Fail(Code::kInvalid, "Invalid value {}, must be 0 to {}", args[3], setting.max);
+      if (setting.max == 0 && !args.Is(3, "YES") && !args.Is(3, "NO"))
+        return Fail(Code::kInvalid, "Invalid value {}, must be yes or no", args[3]);
+      const std::string value = setting.max > 0    ? std::to_string(number)
+                                : args.Is(3, "NO") ? "no"
+                                                   : "yes";
+      return ctx.server.cluster()->Set(setting.name, value);
+    }
+    return Fail(Code::kInvalid, "Unknown setting {}, must be REPLICAS, SHARDS or MOVES", args[2]);
+  });
+}
+
+}  // namespace cloakroom

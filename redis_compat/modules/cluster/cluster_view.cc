@@ -1,0 +1,93 @@
+#include "redis_compat/modules/cluster/cluster_view.h"
+
+#include <optional>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/server_control.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kQuotedIdMax = 128;  // how much of a wrong id an error quotes
+
+/// The value of an option that is a port. 0: it is not set.
+uint16_t PortOption(const ServerControl& server, std::string_view name) {
+  int64_t port = 0;
+  const bool is_port = ParseInteger(server.ConfigGet(name).value_or("0"), port) && port > 0;
+  return is_port && port <= UINT16_MAX ? static_cast<uint16_t>(port) : 0;
+}
+
+/// This node before it belongs to a cluster, which knows its address.
+TopologyNode LoneNode(const ServerControl& server, NodeId id) {
+  TopologyNode node;
+  node.id = id;
+  const uint16_t clear = PortOption(server, "port");
+  const uint16_t tls = PortOption(server, "tls-port");
+  node.port = clear != 0 ? clear : tls;
+  const uint16_t base = server.ConfigGet("tls-cluster") == "yes" ? tls : node.port;
+  node.cluster_client_port = PortOption(server, "cluster-client-port");
+  if (node.cluster_client_port == 0 && base != 0)
+    node.cluster_client_port = static_cast<uint16_t>(base + kClusterClientDistance);
+  node.link_port = PortOption(server, "cluster-port");
+  if (node.link_port == 0) node.link_port = static_cast<uint16_t>(base + kClusterPortDistance);
+  return node;
+}
+
+}  // namespace
+
+ClusterView::ClusterView(CommandContext& ctx)
+    : control_(*ctx.server.cluster()),
+      has_tls_(ctx.client.has_tls),
+      newest_(ctx.server.replication_status().newest),
+      topology_(control_.topology()) {
+  if (topology_ == nullptr) {
+    alone_.nodes.push_back(LoneNode(ctx.server, control_.self()));
+    topology_ = &alone_;
+  }
+  for (const SlotRange& range : topology_->slots) {
+    const bool goes_on = !slots_.empty() && slots_.back().shard == range.shard &&
+                         slots_.back().last + 1 == range.first;
+    if (goes_on)
+      slots_.back().last = range.last;
+    else
+      slots_.push_back(range);
+  }
+}
+
+TimeMs ClusterView::SilentMs(NodeId node) const {
+  return node == control_.self() ? 0 : control_.HeardOf(node).silent_ms;
+}
+
+bool ClusterView::IsOnline(NodeId node) const {
+  const TimeMs silent_ms = SilentMs(node);
+  return silent_ms >= 0 && silent_ms <= kSilentMsMax;
+}
+
+uint64_t ClusterView::NewestOf(NodeId node) const {
+  return node == control_.self() ? newest_ : control_.HeardOf(node).newest;
+}
+
+const TopologyShard* ClusterView::ShardOf(NodeId node) const {
+  const TopologyShard* first = nullptr;
+  for (const TopologyShard& shard : topology_->shards) {
+    if (shard.primary == node) return &shard;
+    for (const ShardCopy& copy : shard.copies)
+      if (copy.node == node && first == nullptr) first = &shard;
+  }
+  return first;
+}
+
+bool ClusterView::IsServed(const TopologyShard& shard) const {
+  if (shard.primary == control_.self()) return control_.serves();
+  return shard.primary != kNoNode && IsOnline(shard.primary);
+}
+
+Result<NodeId> ClusterView::Named(std::string_view id) const {
+  const std::optional<NodeId> node = ParseNodeId(id);
+  if (!node || topology_->Find(*node) == nullptr)
+    return Fail(Code::kInvalid, "Unknown node {}", id.substr(0, kQuotedIdMax));
+  return *node;
+}
+
+}  // namespace cloakroom

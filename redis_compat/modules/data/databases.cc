@@ -1,0 +1,106 @@
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/database_index.h"
+#include "redis_compat/modules/long_command.h"
+
+namespace cloakroom {
+namespace {
+
+/// DBSIZE -> the number of keys in this database.
+Result<void> DbSize(CommandContext& ctx, Args, Reply& reply) {
+  return reply.Integer(static_cast<int64_t>(ctx.keys.OwnSize(ctx.db())));
+}
+
+/// SWAPDB index1 index2 -> OK. All clients see the other database at once.
+Result<void> SwapDb(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const int64_t db, ParseInt32(args, 1, "invalid first DB index"));
+  TRY(const int64_t db2, ParseInt32(args, 2, "invalid second DB index"));
+  TRY_VOID(CheckDatabase(ctx, db));
+  TRY_VOID(CheckDatabase(ctx, db2));
+  const ClusterControl* const cluster = ctx.server.cluster();
+  if (cluster != nullptr && cluster->topology() != nullptr &&
+      cluster->topology()->shards.size() > 1)
+    return Fail(Code::kUnavailable, "SWAPDB is not allowed in a cluster of several shards");
+  if (db != db2) ctx.batch.SwapDb(static_cast<uint32_t>(db), static_cast<uint32_t>(db2));
+  return reply.Ok();
+}
+
+/// Parses [ASYNC | SYNC]. The keys disappear at once in both modes. With SYNC, their memory is
+/// freed before the reply, which makes all clients wait.
+Result<void> ParseFlushMode(CommandContext& ctx, Args args) {
+  if (args.size() == 1) return {};
+  const bool sync = args.Is(1, "SYNC");
+  if (args.size() > 2 || (!sync && !args.Is(1, "ASYNC")))
+    return Fail(Code::kInvalid, "syntax error");
+  ctx.free_at_once = sync;
+  return {};
+}
+
+/// FLUSHDB [ASYNC | SYNC] -> OK.
+Result<void> FlushDb(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(ParseFlushMode(ctx, args));
+  if (ctx.free_at_once && AwaitsLongLease(ctx, ctx.keys.Size(ctx.db()))) return {};
+  ctx.batch.FlushDb(ctx.db());
+  return reply.Ok();
+}
+
+/// FLUSHALL [ASYNC | SYNC] -> OK. Ends all sessions, too.
+Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(ParseFlushMode(ctx, args));
+  uint64_t keys = 0;
+  for (uint32_t db = 0; db < ctx.keys.databases(); ++db) keys += ctx.keys.Size(db);
+  if (ctx.free_at_once && AwaitsLongLease(ctx, keys)) return {};
+  ctx.batch.FlushAll();
+  return reply.Ok();
+}
+
+// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+const CommandSpec kDatabases[] = {
+    {"dbsize",
+     1,
+     kReadonly | kFast | kAsksAllShards,
+     {},
+     "keyspace",
+     "server",
+     "1.0.0",
+     "Counts the keys of the database",
+     "",
+     DbSize},
+    {"flushall",
+     -1,
+     kWrite | kAsksAllShards,
+     {},
+     "keyspace dangerous",
+     "server",
+     "1.0.0",
+     "Deletes every key of every database, and ends every session",
+     "[ASYNC | SYNC]",
+     FlushAll},
+    {"flushdb",
+     -1,
+     kWrite | kAsksAllShards,
+     {},
+     "keyspace dangerous",
+     "server",
+     "1.0.0",
+     "Deletes every key of the database",
+     "[ASYNC | SYNC]",
+     FlushDb},
+    {"swapdb",
+     3,
+     kWrite | kFast,
+     {},
+     "keyspace dangerous",
+     "server",
+     "4.0.0",
+     "Exchanges two databases",
+     "index1 index2",
+     SwapDb},
+};
+
+}  // namespace
+
+void RegisterDatabases(Registry& registry) { registry.Add(kDatabases); }
+
+}  // namespace cloakroom

@@ -1,0 +1,184 @@
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/all_modules.h"
+#include "store/keyspace/hash_value.h"
+#include "store/rdb/rdb_dump.h"
+#include "store/types/distinct.h"
+#include "store/types/key.h"
+
+namespace cloakroom {
+namespace {
+
+/// DUMP key -> the value as a payload for RESTORE of this server or a Redis; nil if there is none.
+Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
+  const Entry* entry = ctx.Plain(ctx.FindForRead(ctx.Ref(args[1])));
+  if (entry == nullptr) return reply.Null();
+  std::string payload;
+  const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};
+  const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
+  AppendDump(payload, *entry, times,
+             is_timed && ctx.server.ConfigGet("rdb-dialect") == "valkey" ? RdbDialect::kValkey
+                                                                         : RdbDialect::kRedis);
+  return reply.Bulk(payload);
+}
+
+struct RestoreOptions {
+  bool replace = false;
+  bool absolute = false;
+  std::optional<int64_t> idle_s;
+  std::optional<int64_t> frequency;
+};
+
+Result<RestoreOptions> ParseRestoreOptions(Args args) {
+  RestoreOptions options;
+  for (size_t i = 4; i < args.size(); ++i) {
+    const bool more = i + 1 < args.size();
+    if (args.Is(i, "REPLACE")) {
+      options.replace = true;
+    } else if (args.Is(i, "ABSTTL")) {
+      options.absolute = true;
+    } else if (args.Is(i, "IDLETIME") && more && !options.frequency) {
+      TRY(options.idle_s, args.Integer(++i));
+      if (*options.idle_s < 0) return Fail(Code::kInvalid, "Invalid IDLETIME value, must be >= 0");
+    } else if (args.Is(i, "FREQ") && more && !options.idle_s) {
+      TRY(options.frequency, args.Integer(++i));
+      if (*options.frequency < 0 || *options.frequency > AccessClock::kCounterMax)
+        return Fail(Code::kInvalid, "Invalid FREQ value, must be >= 0 and <= 255");
+    } else {
+      return Fail(Code::kInvalid, "syntax error");
+    }
+  }
+  return options;
+}
+
+/// Collects the value of a payload.
+class RestoredValue final : public RdbSink {
+ public:
+  Result<void> Begin(const RdbKey& key) override {
+    kind_ = key.kind;
+    return {};
+  }
+  Result<void> Part(std::span<const std::string_view> words) override {
+    words_.insert(words_.end(), words.begin(), words.end());
+    return {};
+  }
+  Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
+                                 TimeMs deadline) override {
+    deadlines_.emplace_back(words_.size(), deadline);
+    words_.emplace_back(field);
+    words_.emplace_back(value);
+    return {};
+  }
+  Result<void> End() override { return {}; }
+  Result<void> Other(const RdbKey&, std::string_view type) override {
+    return Fail(Code::kUnavailable, "values of type {} are not supported", type);
+  }
+
+  /// Whether a field or member occurs twice. No server writes such payloads.
+  [[nodiscard]] bool HasRepeats(uint64_t seed) const {
+    if (kind_ == RdbKind::kString) return false;
+    const size_t stride = kind_ == RdbKind::kHash ? 2 : 1;
+    Distinct seen(seed);
+    seen.Reserve(words_.size() / stride);
+    for (size_t i = 0; i < words_.size(); i += stride)
+      if (!seen.Insert(words_[i])) return true;
+    return false;
+  }
+
+  /// Replaces the entry at `found` by the value.
+  void Store(const LocatedKey& found, TimeMs deadline, CommandContext& ctx) const {
+    WriteBatch& batch = ctx.batch;
+    if (kind_ == RdbKind::kString) return batch.PutString(found.db, found.key, words_[0], deadline);
+    if (found.entry != nullptr) batch.Delete(found.db, found.key);
+    const std::vector<std::string_view> views(words_.begin(), words_.end());
+    if (kind_ == RdbKind::kHash)
+      batch.HashSet(found.db, found.key, views);
+    else
+      batch.SetAdd(found.db, found.key, views);
+    if (deadline != kNoDeadline) batch.SetDeadline(found.db, found.key, deadline);
+    std::vector<FieldDeadline> fields;
+    fields.reserve(deadlines_.size());
+    for (const auto& [word, wall] : deadlines_)
+      fields.push_back({words_[word], StorableDeadline(ctx.FromWall(wall))});
+    batch.HashSetDeadlines(found.db, found.key, fields);
+  }
+
+ private:
+  RdbKind kind_ = RdbKind::kString;
+  std::vector<std::string> words_;
+  std::vector<std::pair<size_t, TimeMs>> deadlines_;  // of fields, by their place in words_
+};
+
+/// Parses the payload, args[3]. Checks its checksum first, so that damage and a wrong format have
+/// different errors.
+Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& key) {
+  if (!DumpIsIntact(args[3]))
+    return Fail(Code::kInvalid, "DUMP payload version or checksum are wrong");
+  ++ctx.lookups.payloads_read;
+  RestoredValue value;
+  auto read = ReadDump(args[3], value);
+  if (!read && read.error().code != Code::kInvalid) return tl::unexpected(std::move(read).error());
+  if (!read || value.HasRepeats(key.position.hash)) return Fail(Code::kInvalid, "Bad data format");
+  return value;
+}
+
+/// The access clock that the options ask for, or nullopt if the eviction policy uses another kind.
+std::optional<uint32_t> ClockOf(const CommandContext& ctx, const RestoreOptions& options) {
+  if (ctx.access.counts_uses() && options.frequency)
+    return AccessClock::Counted(static_cast<uint32_t>(*options.frequency), ctx.now);
+  if (!ctx.access.counts_uses() && options.idle_s)
+    return AccessClock::Idle(*options.idle_s, ctx.now);
+  return std::nullopt;
+}
+
+/// RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] -> OK.
+Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const RestoreOptions options, ParseRestoreOptions(args));
+  const KeyRef key = ctx.Ref(args[1]);
+  const LocatedKey found{ctx.db(), key, ctx.FindForWrite(key)};
+  if (found.entry != nullptr && !options.replace)
+    return Fail(Code::kVerbatim, "BUSYKEY Target key name already exists.");
+  TRY(int64_t deadline, args.Integer(2));
+  if (deadline < 0) return Fail(Code::kInvalid, "Invalid TTL value, must be >= 0");
+  TRY(const RestoredValue value, ReadPayload(ctx, args, key));
+
+  const bool lasts = deadline == 0;
+  if (options.absolute) deadline = ctx.FromWall(deadline);
+  // A time span that overflows deletes the key. In Redis it wraps to the distant past.
+  const bool wraps =
+      !lasts && !options.absolute && __builtin_add_overflow(deadline, ctx.now, &deadline);
+  if (!lasts && (wraps || deadline <= ctx.now)) {
+    if (found.entry != nullptr) {
+      ctx.batch.Delete(found.db, found.key);
+      ctx.Notify(EventClass::kGeneric, "del", key.bytes);
+    }
+    return reply.Ok();
+  }
+  value.Store(found, lasts ? kNoDeadline : StorableDeadline(deadline), ctx);
+  ctx.restored_clock = ClockOf(ctx, options);
+  ctx.Notify(EventClass::kNew, "new", key.bytes);
+  ctx.Notify(EventClass::kGeneric, "restore", key.bytes);
+  return reply.Ok();
+}
+
+// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+const CommandSpec kDump[] = {
+    {"dump", 2, kReadonly, kFirstKey, "keyspace", "generic", "2.6.0",
+     "Returns a value in the form that RESTORE takes", "key", Dump},
+    {"restore", -4, kWrite | kDenyOom, kFirstKey, "keyspace dangerous", "generic", "2.6.0",
+     "Creates a key from a reply of DUMP",
+     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Restore},
+};
+
+}  // namespace
+
+void RegisterDump(Registry& registry) { registry.Add(kDump); }
+
+}  // namespace cloakroom

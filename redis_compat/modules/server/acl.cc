@@ -1,0 +1,319 @@
+// ACL: the commands about users and their rights.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "redis_compat/acl/account_file.h"
+#include "redis_compat/acl/accounts.h"
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
+#include "redis_compat/modules/help_reply.h"
+
+namespace cloakroom {
+namespace {
+
+/// Changes the users as `plan` says. In a cluster the client waits until that is agreed on.
+///   plan     returns the changes. It is called again if another node was faster
+///   returns  whether the change is made. If not, the handler runs again
+template <typename Plan>
+Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
+  const auto begin = [&]() -> Result<uint64_t> {
+    TRY(const AclUsers changes, plan());
+    return ctx.server.ChangeUsers(changes, ctx.client);
+  };
+  Result<bool> done = AwaitJob(ctx, begin, [&ctx](uint64_t job) {
+    return job == 0 ? std::optional(Result<void>()) : ctx.server.UsersChanged(job);
+  });
+  if (done ? *done : done.error().code != Code::kVersionConflict) return done;
+  constexpr TimeMs kLookAgainMs = 20;
+  ctx.waits = true;
+  ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);
+  return false;
+}
+
+/// ACL SETUSER name [rule ...] -> OK. A wrong rule changes nothing.
+Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
+  const auto plan = [&]() -> Result<AclUsers> {
+    TRY_VOID(CheckUserName(args[2]));
+    const RuleContext context{ctx.dispatcher.registry(),
+                              ctx.server.ConfigGet("acl-pubsub-default") == "allchannels"};
+    const AclUser* const old = ctx.server.accounts().Find(args[2]);
+    AclUser user = old != nullptr ? *old : NewUser(context);
+    std::string refused;
+    if (Result<void> applied = ApplyRules(args.From(3), context, user, refused); !applied) {
+      if (refused.empty()) return tl::unexpected(std::move(applied).error());
+      if (const size_t mark = refused.find_first_of("<>"); mark != refused.npos)
+        refused.replace(mark + 1, refused.npos, kRedacted);  // a password may follow
+      return Fail(Code::kInvalid, "Error in ACL SETUSER modifier '{}': {}", refused,
+                  applied.error().message);
+    }
+    return AclUsers{{std::string(args[2]), std::make_shared<const AclUser>(std::move(user))}};
+  };
+  TRY(const bool done, ChangeUsers(ctx, plan));
+  return done ? reply.Ok() : Result<void>();
+}
+
+/// ACL DELUSER name [name ...] -> how many were removed.
+Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
+  const auto plan = [&]() -> Result<AclUsers> {
+    AclUsers changes;
+    for (const std::string_view name : args.From(2)) {
+      if (name == kDefaultUser) return Fail(Code::kInvalid, "The 'default' user cannot be removed");
+      if (ctx.server.accounts().Find(name) != nullptr) changes.emplace(name, nullptr);
+    }
+    ctx.client.awaited_count = static_cast<int64_t>(changes.size());
+    return changes;
+  };
+  TRY(const bool done, ChangeUsers(ctx, plan));
+  return done ? reply.Integer(ctx.client.awaited_count) : Result<void>();
+}
+
+/// ACL LOAD -> OK. A wrong line changes nothing. As in Redis 7, the clients of all users but the
+/// default one must log in again.
+Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const auto plan = [&ctx] {
+    Result<AclUsers> changes = ctx.server.ReadUserFile();
+    if (!changes && changes.error().code == Code::kInvalid)
+      changes.error().message +=
+          " WARNING: ACL errors detected, no change to the previously active ACL rules was "
+          "performed";
+    return changes;
+  };
+  TRY(const bool done, ChangeUsers(ctx, plan));
+  if (!done) return {};
+  for (const auto& [name, user] : ctx.server.accounts().users()) {
+    ClientFilter filter;
+    filter.user = name;
+    if (name != kDefaultUser) ctx.server.KillClients(filter, ctx.client);
+  }
+  return reply.Ok();
+}
+
+/// ACL SAVE -> OK.
+Result<void> AclSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  TRY_VOID(ctx.server.WriteUserFile());
+  return reply.Ok();
+}
+
+/// How many pairs WriteSelector writes. Redis has no namespaces, so they are told only if a rule
+/// names them.
+size_t PairsOfSelector(const Selector& selector) {
+  return selector.NamespaceRules().empty() ? 3 : 4;
+}
+
+void WriteSelector(const Selector& selector, Reply& reply) {
+  reply.Pair("commands", selector.CommandRules());
+  reply.Pair("keys", selector.KeyRules());
+  reply.Pair("channels", selector.ChannelRules());
+  if (const std::string rules = selector.NamespaceRules(); !rules.empty())
+    reply.Pair("namespaces", rules);
+}
+
+/// ACL GETUSER name -> flags, passwords, the rights and the selectors; nil if there is no such
+/// user.
+Result<void> AclGetUser(CommandContext& ctx, Args args, Reply& reply) {
+  const AclUser* const user = ctx.server.accounts().Find(args[2]);
+  if (user == nullptr) return reply.Null();
+  reply.Map(3 + PairsOfSelector(user->selectors.front()));
+  reply.Bulk("flags");
+  const std::vector<std::string_view> flags = user->Flags();
+  reply.Set(flags.size());
+  for (const std::string_view flag : flags) reply.Bulk(flag);
+  reply.Bulk("passwords");
+  reply.Array(user->passwords.hashes.size());
+  for (const std::string& hash : user->passwords.hashes) reply.Bulk(hash);
+  WriteSelector(user->selectors.front(), reply);
+  reply.Bulk("selectors");
+  reply.Array(user->selectors.size() - 1);
+  for (const Selector& selector : std::span(user->selectors).subspan(1)) {
+    reply.Map(PairsOfSelector(selector));
+    WriteSelector(selector, reply);
+  }
+  return {};
+}
+
+/// ACL LIST -> a line of rules for each user.
+Result<void> AclList(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const AclUsers& users = ctx.server.accounts().users();
+  reply.Array(users.size());
+  for (const auto& [name, user] : users) reply.Bulk(UserLine(name, *user));
+  return {};
+}
+
+/// ACL USERS -> their names.
+Result<void> AclUserNames(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const AclUsers& users = ctx.server.accounts().users();
+  reply.Array(users.size());
+  for (const auto& [name, user] : users) reply.Bulk(name);
+  return {};
+}
+
+/// ACL WHOAMI -> the client's user.
+Result<void> AclWhoAmI(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  return reply.Bulk(ctx.client.user);
+}
+
+/// ACL CAT [category] -> all categories, or the commands of one.
+Result<void> AclCat(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
+  std::vector<std::string_view> names;
+  ForEachWord(kCategoryNames, [&](std::string_view category) {
+    if (args.size() == 2 || EqualsIgnoreCase(category, args[2])) names.push_back(category);
+  });
+  if (names.empty()) return Fail(Code::kInvalid, "Unknown category '{}'", args[2].substr(0, 128));
+  if (args.size() == 3) {
+    const std::string_view category = names[0];
+    names.clear();
+    for (const auto& command : ctx.dispatcher.registry().commands()) {
+      if (IsInCategory(*command, category)) names.emplace_back(command->full_name);
+      for (const auto& sub : command->subcommands)
+        if (IsInCategory(*sub, category)) names.emplace_back(sub->full_name);
+    }
+  }
+  reply.Array(names.size());
+  for (const std::string_view name : names) reply.Bulk(name);
+  return {};
+}
+
+/// ACL GENPASS [bits] -> random hex digits.
+Result<void> AclGenPass(CommandContext& ctx, Args args, Reply& reply) {
+  constexpr int64_t kBitsMax = 4096;
+  if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
+  TRY(const int64_t bits, args.size() == 3 ? args.Integer(2) : 256);
+  if (bits <= 0 || bits > kBitsMax)
+    return Fail(Code::kOutOfRange,
+                "ACL GENPASS argument must be the number of bits for the output password, a "
+                "positive number up to {}",
+                kBitsMax);
+  std::string password(static_cast<size_t>(bits + 3) / 4, '\0');
+  ctx.random.Fill(password.data(), password.size());
+  for (char& c : password) c = "0123456789abcdef"[c & 15];
+  return reply.Bulk(password);
+}
+
+/// ACL LOG [count | RESET] -> the latest refusals.
+Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
+  DenialLog& log = ctx.server.accounts().log();
+  if (args.size() == 3 && args.Is(2, "RESET")) {
+    log.Clear();
+    return reply.Ok();
+  }
+  TRY(const int64_t wanted, args.size() == 3 ? args.Integer(2) : 10);
+  const size_t count =
+      std::min(static_cast<size_t>(std::max<int64_t>(wanted, 0)), log.items().size());
+  reply.Array(count);
+  for (size_t i = 0; i < count; ++i) {
+    const DenialLog::Item& item = log.items()[i];
+    reply.Map(7);
+    reply.NamedInteger("count", static_cast<int64_t>(item.count));
+    reply.Pair("reason", ReasonName(item.reason));
+    reply.Pair("context", item.context);
+    reply.Pair("object", item.object);
+    reply.Pair("username", item.user);
+    reply.Bulk("age-seconds");
+    reply.Double(static_cast<double>(ctx.dispatcher.shard().steady() - item.at_ms) / 1000);
+    reply.Pair("client-info", item.client);
+  }
+  return {};
+}
+
+/// ACL DRYRUN name command [arg ...] -> OK, or why the user may not run it.
+Result<void> AclDryRun(CommandContext& ctx, Args args, Reply& reply) {
+  Accounts& accounts = ctx.server.accounts();
+  const AclUser* const user = accounts.Find(args[2]);
+  if (user == nullptr) return Fail(Code::kInvalid, "User '{}' not found", args[2]);
+  const Args words(args.From(3));
+  const Command* const command = ctx.dispatcher.registry().Resolve(words);
+  if (command == nullptr) return Fail(Code::kInvalid, "Command '{}' not found", words[0]);
+  if (!ArityFits(command->spec->arity, words.size()))
+    return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command->full_name);
+  const std::optional<Denial> denial = accounts.Check(*user, *command, words);
+  if (!denial) return reply.Ok();
+  return reply.Bulk(fmt::format("This user has no permissions to {} the '{}' {}",
+                                denial->reason == DenialReason::kCommand ? "run" : "access",
+                                DeniedObject(*denial, *command, words),
+                                ReasonName(denial->reason)));
+}
+
+Result<void> AclHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(
+      reply, "ACL",
+      {{"CAT [<category>]", "List the categories, or the commands of one."},
+       {"DELUSER <username> [<username> ...]", "Remove users, and close their connections."},
+       {"DRYRUN <username> <command> [<arg> ...]", "Tell whether the user may run the command."},
+       {"GENPASS [<bits>]", "Draw a password, of 256 bits by default."},
+       {"GETUSER <username>", "Show the rights of a user."},
+       {"LIST", "Show all users as rules."},
+       {"LOAD", "Replace the users by those of the aclfile."},
+       {"LOG [<count> | RESET]", "Show the latest refusals, or forget them."},
+       {"SAVE", "Write the users to the aclfile."},
+       {"SETUSER <username> [<rule> ...]", "Create or change a user."},
+       {"USERS", "List the names of all users."},
+       {"WHOAMI", "Show the user of this connection."}});
+}
+
+/// Hides the words from `kFrom` on, which may be passwords or tokens.
+template <size_t kFrom>
+void RedactAclWords(std::span<std::string> words) {
+  for (size_t i = kFrom; i < words.size(); ++i) words[i] = kRedacted;
+}
+
+constexpr CommandSpec AclRow(std::string_view name, int arity, uint32_t flags,
+                             std::string_view summary, std::string_view syntax, Handler handler,
+                             void (*redact)(std::span<std::string>) = nullptr) {
+  CommandSpec row{name,
+                  arity,
+                  flags | kAnytime,
+                  kNoKeys,
+                  "",
+                  "server",
+                  name == "dryrun" ? "7.0.0" : "6.0.0",
+                  summary,
+                  syntax,
+                  handler};
+  row.redact = redact;
+  return row;
+}
+
+constexpr uint32_t kOfAdmin = kAdmin | kNoScript;
+
+constexpr CommandSpec kAclCommands[] = {
+    AclRow("cat", -2, kNoScript, "Lists the categories, or the commands of one", "[category]",
+           AclCat),
+    AclRow("deluser", -3, kOfAdmin, "Removes users, and closes their connections",
+           "username [username ...]", AclDelUser),
+    AclRow("dryrun", -4, kOfAdmin, "Tells whether a user may run a command",
+           "username command [arg [arg ...]]", AclDryRun, RedactAclWords<4>),
+    AclRow("genpass", -2, kNoScript, "Draws a password", "[bits]", AclGenPass),
+    AclRow("getuser", 3, kOfAdmin, "Shows the rights of a user", "username", AclGetUser),
+    AclRow("help", 2, 0, "Lists the subcommands", "", AclHelp),
+    AclRow("list", 2, kOfAdmin, "Shows all users as rules", "", AclList),
+    AclRow("load", 2, kOfAdmin, "Replaces the users by those of the aclfile", "", AclLoad),
+    AclRow("log", -2, kOfAdmin, "Shows the latest refusals", "[count | RESET]", AclLog),
+    AclRow("save", 2, kOfAdmin, "Writes the users to the aclfile", "", AclSave),
+    AclRow("setuser", -3, kOfAdmin, "Creates or changes a user", "username [rule [rule ...]]",
+           AclSetUser, RedactAclWords<2>),
+    AclRow("users", 2, kOfAdmin, "Lists the names of all users", "", AclUserNames),
+    AclRow("whoami", 2, kNoScript, "Shows the user of the connection", "", AclWhoAmI),
+};
+
+constexpr CommandSpec kAcl[] = {
+    {"acl", -2, 0, kNoKeys, "", "server", "6.0.0", "Manages users and their rights", "", nullptr,
+     kAclCommands},
+};
+
+}  // namespace
+
+void RegisterAcl(Registry& registry) { registry.Add(kAcl); }
+
+}  // namespace cloakroom

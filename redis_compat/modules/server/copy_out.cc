@@ -1,0 +1,200 @@
+// COPYOUT, which copies the state to a Redis and keeps that up to date.
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/help_reply.h"
+#include "redis_compat/modules/server/copy_state.h"
+
+namespace cloakroom {
+namespace {
+
+/// COPYOUT START url [REPLACE] -> OK when the copy has begun.
+Result<void> CopyOutStart(CommandContext& ctx, Args args, Reply& reply) {
+  const bool replace = args.size() == 4 && args.Is(3, "REPLACE");
+  if (args.size() > 4 || (args.size() == 4 && !replace))
+    return Fail(Code::kInvalid, "syntax error");
+  uint64_t& job = ctx.client.awaited_job;
+  if (job == 0) {
+    TRY(job, ctx.server.CopyOut(args[2], replace));
+  }
+  const CopyStatus status = ctx.server.copy_status();
+  if (status.job == job && status.state == CopyStatus::State::kConnecting) {
+    ctx.waits = true;
+    return {};
+  }
+  const bool failed = status.job == job && status.state == CopyStatus::State::kFailed;
+  job = 0;
+  if (failed) return Fail(Code::kUnavailable, "{}: {}", status.target, status.error);
+  return reply.Ok();
+}
+
+/// COPYOUT STOP [NOW] -> OK when all changes so far have arrived.
+Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
+  const bool now = args.size() == 3 && args.Is(2, "NOW");
+  if (args.size() > 3 || (args.size() == 3 && !now)) return Fail(Code::kInvalid, "syntax error");
+  uint64_t& job = ctx.client.awaited_job;
+  if (job == 0) {
+    const CopyStatus before = ctx.server.copy_status();
+    if (!before.active()) return Fail(Code::kInvalid, "nothing is being copied out");
+    job = before.job;
+    ctx.server.StopCopyOut(now);
+  }
+  const CopyStatus status = ctx.server.copy_status();
+  if (status.job == job && status.active()) {
+    ctx.waits = true;
+    return {};
+  }
+  const bool lacks = !now && status.job == job && !status.error.empty();
+  job = 0;
+  if (lacks)
+    return Fail(Code::kUnavailable, "it has ended, but {} lacks what changed last: {}",
+                status.target, status.error);
+  return reply.Ok();
+}
+
+/// COPYOUT WAIT -> OK when the full copy is done and changes follow it.
+Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const CopyStatus status = ctx.server.copy_status();
+  if (!status.active())
+    return Fail(Code::kUnavailable, "nothing is being copied out{}{}",
+                status.error.empty() ? "" : ": ", status.error);
+  if (status.state == CopyStatus::State::kFollowing) return reply.Ok();
+  ctx.waits = true;
+  return {};
+}
+
+/// COPYOUT STATUS -> a map.
+Result<void> CopyOutStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const CopyStatus status = ctx.server.copy_status();
+  reply.Map(8);
+  reply.Pair("state", CopyStateWord(status.state));
+  reply.Pair("target", status.target);
+  const auto number = [&reply](std::string_view name, uint64_t value) {
+    reply.Bulk(name);
+    reply.Integer(static_cast<int64_t>(value));
+  };
+  number("sent", status.sent);
+  number("total", status.total);
+  number("waiting", status.waiting);
+  number("lag-ms", static_cast<uint64_t>(status.lag_ms));
+  number("copies", status.copies);
+  return reply.Pair("error", status.error);
+}
+
+Result<void> CopyOutHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(reply, "COPYOUT",
+                   {{"START <url> [REPLACE]",
+                     "Copies all keys and sessions into the Redis at redis://..., and follows."},
+                    {"STATUS", "How far that is."},
+                    {"STOP [NOW]", "Ends it, once all that has changed by now has arrived."},
+                    {"WAIT", "Answers when the copy has everything, and follows."}});
+}
+
+void RedactUrl(std::span<std::string> words) {
+  for (std::string& word : words.subspan(2)) word = kRedacted;
+}
+
+constexpr uint32_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
+
+// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
+// subcommands, find_keys, redact.
+const CommandSpec kCopyOutSubcommands[] = {
+    {"start",
+     -3,
+     kCopyAdmin | kNoAsyncLoading,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Copies all data to a Redis, and keeps the copy up to date",
+     "url [REPLACE]",
+     CopyOutStart,
+     {},
+     nullptr,
+     RedactUrl},
+    {"status",
+     2,
+     kAdmin | kLoading | kStale,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Shows the progress of the copy",
+     "",
+     CopyOutStatus},
+    {"stop",
+     -2,
+     kCopyAdmin | kLoading | kStale,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Stops copying when the Redis has all changes",
+     "[NOW]",
+     CopyOutStop},
+    {"wait",
+     2,
+     kCopyAdmin,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Replies when the copy is complete",
+     "",
+     CopyOutWait},
+    {"help",
+     2,
+     kLoading | kStale,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Lists the subcommands",
+     "",
+     CopyOutHelp},
+};
+
+const CommandSpec kCopyOut[] = {
+    {"copyout",
+     -2,
+     0,
+     {},
+     "",
+     "server",
+     "7.0.0",
+     "Copies all data to a Redis",
+     "",
+     nullptr,
+     kCopyOutSubcommands},
+};
+
+}  // namespace
+
+std::string_view CopyStateWord(CopyStatus::State state) {
+  using State = CopyStatus::State;
+  switch (state) {
+    case State::kNone:
+      return "none";
+    case State::kConnecting:
+      return "connecting";
+    case State::kCopying:
+      return "copying";
+    case State::kFollowing:
+      return "following";
+    case State::kPaused:
+      return "paused";
+    case State::kStopping:
+      return "stopping";
+    case State::kStopped:
+      return "stopped";
+    case State::kFailed:
+      return "failed";
+  }
+  return "unknown";
+}
+
+void RegisterCopyOut(Registry& registry) { registry.Add(kCopyOut); }
+
+}  // namespace cloakroom

@@ -1,0 +1,85 @@
+// INFO sessions: the figures of each namespace.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "redis_compat/acl/permission.h"
+#include "redis_compat/command/command_facts.h"
+#include "redis_compat/modules/server/info.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+// There can be any number of namespaces, so only the first ones are listed.
+constexpr size_t kListedMax = 100;
+
+// The first words of INFO's other fields, which are followed by "_". Fields of redis-server are
+// among them.
+constexpr std::string_view kFirstWords =
+    "acl active allocator aof arch async atomicvar backup blocked cgroup client clients cloakroom "
+    "cluster cmdstat config configured connected copy current db dump errorstat eventloop evicted "
+    "executable expire expired gcc hz image instantaneous io keyspace last latency latest lazyfree "
+    "lazyfreed loading log lru master maxclients maxmemory mem migrate min module monotonic "
+    "multiplexing namespaces number os pack packed process pubsub pubsubshard rdb redis rejected "
+    "repl replica replication reply role rss run second sentinel server slave slowest sync tcp "
+    "total tracking unexpected upkeep uptime used";
+
+constexpr std::string_view kWholeNames =
+    "executable hz loading maxclients maxmemory module os role";
+constexpr std::string_view kNumbered = "db slave";
+
+bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
+
+/// Whether another field has this name, or can have it in another state: "role", "db0",
+/// "used_memory".
+bool MayBeField(std::string_view name) {
+  const auto end = std::find_if_not(name.begin(), name.end(), IsLowerCase);
+  const std::string_view word = name.substr(0, static_cast<size_t>(end - name.begin()));
+  if (end == name.end()) return HasWord(kWholeNames, word);
+  if (*end == '_') return HasWord(kFirstWords, word);
+  return HasWord(kNumbered, word) &&
+         std::all_of(end, name.end(), [](char c) { return c >= '0' && c <= '9'; });
+}
+
+/// The field name for a namespace. Applications choose the name of a namespace, so a byte that
+/// could end the field name or the line is escaped as in a URL. If the name could be that of
+/// another field, its first byte is escaped, too.
+std::string FieldNameOf(std::string_view name) {
+  std::string out;
+  for (size_t i = 0; i < name.size(); ++i) {
+    const char c = name[i];
+    const bool plain = c > ' ' && c <= '~' && c != '%' && c != ':' && c != '#';
+    if (plain && (i > 0 || !MayBeField(name)))
+      out += c;
+    else
+      AppendFormat(out, "%{:02X}", static_cast<unsigned char>(c));
+  }
+  return out;
+}
+
+}  // namespace
+
+void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const std::vector<SessionSpace::CountedNamespace> listed = space.CountByName(ctx.now, kListedMax);
+  info.Section("Sessions");
+  if (space.NamespaceCount() > listed.size())
+    info.Field("namespaces_left_out", space.NamespaceCount() - listed.size());
+  for (const auto& [ns, counts] : listed) {
+    if (ctx.client.rights != nullptr && !MayWatchNamespace(*ctx.client.rights, ns->name)) continue;
+    const SessionCounters& counters = ns->counters;
+    std::string figures =
+        fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,
+                    counts.anonymous, counters.created, counters.expired, counters.revoked);
+    if (const SessionQuota quota = space.PartOf(space.PolicyOf(ns).quota); quota.any())
+      AppendFormat(figures, ",evicted={},refused={},bytes={},max_sessions={},max_memory={}",
+                   counters.evicted, counters.refused, counts.bytes, quota.sessions, quota.bytes);
+    info.Field(FieldNameOf(ns->name), figures);
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,224 @@
+// LATENCY and INFO latencystats: what has held the server up, and how long commands take.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/latency.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/help_reply.h"
+#include "redis_compat/modules/server/command.h"
+#include "redis_compat/modules/server/info.h"
+#include "store/base/format.h"
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+using Series = LatencyEvents::Series;
+
+const Series* FindSeries(CommandContext& ctx, std::string_view event) {
+  const auto& all = ctx.dispatcher.latency_events().all();
+  const auto found = all.find(event);
+  return found == all.end() ? nullptr : &found->second;
+}
+
+/// LATENCY LATEST -> for each event its name, the time and duration of its newest sample, and its
+/// longest duration.
+Result<void> LatencyLatest(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const auto& all = ctx.dispatcher.latency_events().all();
+  TRY_VOID(reply.Array(all.size()));
+  for (const auto& [event, series] : all) {
+    TRY_VOID(reply.Array(4));
+    TRY_VOID(reply.Bulk(event));
+    TRY_VOID(reply.Integer(series.samples.back().unix_seconds));
+    TRY_VOID(reply.Integer(series.samples.back().duration_ms));
+    TRY_VOID(reply.Integer(series.longest_ms));
+  }
+  return {};
+}
+
+/// LATENCY HISTORY event -> pairs of a time and a duration, oldest first.
+Result<void> LatencyHistory(CommandContext& ctx, Args args, Reply& reply) {
+  const Series* const series = FindSeries(ctx, args[2]);
+  if (series == nullptr) return reply.Array(0);
+  TRY_VOID(reply.Array(series->samples.size()));
+  for (const LatencyEvents::Sample& sample : series->samples) {
+    TRY_VOID(reply.Array(2));
+    TRY_VOID(reply.Integer(sample.unix_seconds));
+    TRY_VOID(reply.Integer(sample.duration_ms));
+  }
+  return {};
+}
+
+/// LATENCY RESET [event ...] -> how many events were forgotten.
+Result<void> LatencyReset(CommandContext& ctx, Args args, Reply& reply) {
+  LatencyEvents& events = ctx.dispatcher.latency_events();
+  size_t count = args.size() == 2 ? events.Reset() : 0;
+  for (const std::string_view event : args.From(2)) count += events.Reset(event);
+  return reply.Integer(static_cast<int64_t>(count));
+}
+
+/// LATENCY GRAPH event -> a bar for each sample.
+Result<void> LatencyGraph(CommandContext& ctx, Args args, Reply& reply) {
+  constexpr int64_t kBarMax = 50;
+  const Series* const series = FindSeries(ctx, args[2]);
+  if (series == nullptr)
+    return Fail(Code::kInvalid, "No samples available for event '{}'", args[2]);
+  const auto [low, high] = std::minmax_element(
+      series->samples.begin(), series->samples.end(),
+      [](const auto& one, const auto& other) { return one.duration_ms < other.duration_ms; });
+  std::string text = fmt::format("{} - high {} ms, low {} ms (all time high {} ms)\n", args[2],
+                                 high->duration_ms, low->duration_ms, series->longest_ms);
+  const int64_t now_s = ctx.dispatcher.shard().wall() / 1000;
+  for (const LatencyEvents::Sample& sample : series->samples) {
+    const int64_t bar = std::max<int64_t>(sample.duration_ms * kBarMax / high->duration_ms, 1);
+    AppendFormat(text, "{:>7} s ago {:>7} ms {}\n", now_s - sample.unix_seconds, sample.duration_ms,
+                 std::string(static_cast<size_t>(bar), '#'));
+  }
+  return reply.Verbatim(text);
+}
+
+std::string_view AdviceOn(std::string_view event) {
+  if (event == "command")
+    return "SLOWLOG GET names the commands. KEYS, scripts and commands on whole large values take "
+           "as long as their data is large.";
+  if (event == "fast-command")
+    return "These commands do little work. Either their values are very large, or the machine has "
+           "held the process up: look for swapping, and for a limit on its processor time.";
+  if (event == "expire-cycle")
+    return "Expired keys are freed in short slices. A long one means a very large value, or that "
+           "the machine has held the process up.";
+  return "Images, dump files and housekeeping work in short slices. A long one means a very large "
+         "value, a slow disk, or that the machine has held the process up.";
+}
+
+/// LATENCY DOCTOR -> a report for a person.
+Result<void> LatencyDoctor(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const LatencyEvents& events = ctx.dispatcher.latency_events();
+  if (events.all().empty())
+    return reply.Verbatim(events.enabled()
+                              ? "Nothing has taken as long as latency-monitor-threshold.\n"
+                              : "Latency monitoring is disabled. CONFIG SET "
+                                "latency-monitor-threshold <milliseconds> enables it.\n");
+  std::string text;
+  for (const auto& [event, series] : events.all()) {
+    int64_t sum_ms = 0;
+    for (const LatencyEvents::Sample& sample : series.samples) sum_ms += sample.duration_ms;
+    const auto count = static_cast<int64_t>(series.samples.size());
+    AppendFormat(text, "{}: {} latency spikes of {} ms on average. The longest took {} ms.\n  {}\n",
+                 event, count, sum_ms / count, series.longest_ms, AdviceOn(event));
+  }
+  return reply.Verbatim(text);
+}
+
+/// Adds `command` and its subcommands, as far as they were called.
+void AddCalled(const Command& command, std::vector<const Command*>& called) {
+  if (command.stats.calls > 0) called.push_back(&command);
+  for (const auto& sub : command.subcommands) AddCalled(*sub, called);
+}
+
+std::vector<const Command*> AllCalled(const Registry& registry) {
+  std::vector<const Command*> called;
+  for (const auto& command : registry.commands()) AddCalled(*command, called);
+  return called;
+}
+
+/// LATENCY HISTOGRAM [command ...] -> for each command that was called, how many of its calls took
+/// at most 1, 2, 4, ... microseconds.
+Result<void> LatencyHistogram(CommandContext& ctx, Args args, Reply& reply) {
+  const Registry& registry = ctx.dispatcher.registry();
+  std::vector<const Command*> called;
+  if (args.size() == 2) called = AllCalled(registry);
+  for (const std::string_view name : args.From(2))
+    if (const Command* command = FindByFullName(registry, name)) AddCalled(*command, called);
+  TRY_VOID(reply.Map(called.size()));
+  for (const Command* command : called) {
+    std::map<uint64_t, uint64_t> calls_within;
+    for (const auto& step : ctx.dispatcher.latency_histograms().StepsOf(*command))
+      calls_within[std::bit_ceil(static_cast<uint64_t>(step.within_us))] = step.calls;
+    TRY_VOID(reply.Bulk(command->full_name));
+    TRY_VOID(reply.Map(2));
+    TRY_VOID(reply.NamedInteger("calls", static_cast<int64_t>(command->stats.calls)));
+    TRY_VOID(reply.Bulk("histogram_usec"));
+    TRY_VOID(reply.Map(calls_within.size()));
+    for (const auto& [within_us, calls] : calls_within) {
+      TRY_VOID(reply.Integer(static_cast<int64_t>(within_us)));
+      TRY_VOID(reply.Integer(static_cast<int64_t>(calls)));
+    }
+  }
+  return {};
+}
+
+Result<void> LatencyHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(reply, "LATENCY",
+                   {{"DOCTOR", "Explains the events."},
+                    {"GRAPH <event>", "Draws the samples of an event."},
+                    {"HISTOGRAM [<command> ...]", "How long the calls of commands took."},
+                    {"HISTORY <event>", "The samples of an event."},
+                    {"LATEST", "The newest sample of each event."},
+                    {"RESET [<event> ...]", "Forgets those events, or all."}});
+}
+
+constexpr CommandSpec LatencyRow(std::string_view name, int arity, std::string_view summary,
+                                 std::string_view syntax, Handler handler) {
+  return {.name = name,
+          .arity = arity,
+          .flags = name == "help" ? kAnytime : kAnytime | kAdmin | kNoScript,
+          .keys = {},
+          .categories = "",
+          .group = "server",
+          .since = name == "histogram" ? "7.0.0" : "2.8.13",
+          .summary = summary,
+          .syntax = syntax,
+          .handler = handler};
+}
+
+constexpr CommandSpec kLatencyCommands[] = {
+    LatencyRow("doctor", 2, "Explains the latency events", "", LatencyDoctor),
+    LatencyRow("graph", 3, "Draws the samples of an event", "event", LatencyGraph),
+    LatencyRow("histogram", -2, "Returns how long the calls of commands took", "[command ...]",
+               LatencyHistogram),
+    LatencyRow("history", 3, "Returns the samples of an event", "event", LatencyHistory),
+    LatencyRow("latest", 2, "Returns the newest sample of each event", "", LatencyLatest),
+    LatencyRow("reset", -2, "Forgets events", "[event ...]", LatencyReset),
+    LatencyRow("help", 2, "Lists the subcommands", "", LatencyHelp),
+};
+
+constexpr CommandSpec kLatency[] = {
+    {"latency", -2, 0, kNoKeys, "", "server", "2.8.13", "Shows what has held the server up", "",
+     nullptr, kLatencyCommands},
+};
+
+}  // namespace
+
+void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+  info.Section("Latencystats");
+  const std::string option = ctx.server.ConfigGet("latency-tracking-info-percentiles").value_or("");
+  for (const Command* command : AllCalled(ctx.dispatcher.registry())) {
+    const auto steps = ctx.dispatcher.latency_histograms().StepsOf(*command);
+    std::string line;
+    ForEachWord(option, [&](std::string_view word) {
+      long double percent = 0;
+      if (!ParseLongDouble(word, percent) || percent < 0 || percent > 100) return;
+      const auto calls = static_cast<uint64_t>(std::llround(percent * command->stats.calls / 100));
+      const auto step = std::find_if(steps.begin(), steps.end() - 1,
+                                     [calls](const auto& each) { return each.calls >= calls; });
+      AppendFormat(line, "{}p{}={}.000", line.empty() ? "" : ",", word, step->within_us);
+    });
+    if (!line.empty()) info.Field("latency_percentiles_usec_" + command->full_name, line);
+  }
+}
+
+void RegisterLatency(Registry& registry) { registry.Add(kLatency); }
+
+}  // namespace cloakroom

@@ -1,0 +1,159 @@
+#include "redis_compat/modules/server/memory_doctor.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "redis_compat/modules/server/info.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kMiB = uint64_t{1} << 20;
+constexpr uint64_t kTooLittle = 5 * kMiB;   // with less used memory, ratios mean nothing
+constexpr double kPeakRatio = 1.5;          // peak to used memory
+constexpr double kWasteRatio = 1.25;        // memory held to memory needed
+constexpr uint64_t kWasteMin = 10 * kMiB;   // smaller waste does not matter
+constexpr uint64_t kClientMax = 200 << 10;  // mean for each client
+constexpr uint64_t kManyUnpacked = 10'000;
+constexpr double kNearLimit = 0.9;
+constexpr double kOverLimit = 1.01;      // eviction keeps memory near the limit
+constexpr double kManyTombstones = 0.1;  // part of maxmemory
+constexpr double kSlabFillMin = 0.8;     // compacting keeps it above 0.9, but takes time
+// Part of the control group's limit that maxmemory should take.
+constexpr double kCgroupHeadroom = 0.75;
+
+/// Whether `held` exceeds `wanted` by so much that it matters.
+bool Wastes(uint64_t held, uint64_t wanted) {
+  return Ratio(held, wanted) > kWasteRatio && held - wanted > kWasteMin;
+}
+
+void CheckPeak(const MemoryFigures& figures, std::string& findings) {
+  const MemoryMetrics& process = figures.process;
+  if (Ratio(process.peak, process.used + figures.packing.saved_bytes()) <= kPeakRatio) return;
+  findings += fmt::format(
+      " * Peak: {} were in use once, {} are now. If far more is resident, the peak "
+      "has left it; MEMORY PURGE gives back what is free.\n\n",
+      HumanBytes(process.peak), HumanBytes(process.used));
+}
+
+void CheckFragmentation(const MemoryFigures& figures, std::string& findings) {
+  const MemoryMetrics& process = figures.process;
+  if (Wastes(process.allocator_active, process.allocator_allocated))
+    findings += fmt::format(
+        " * Allocator fragmentation: {} of pages hold {}. Large values of changing sizes do that; "
+        "small ones are compacted.\n\n",
+        HumanBytes(process.allocator_active), HumanBytes(process.allocator_allocated));
+  if (Wastes(process.allocator_resident, process.allocator_active))
+    findings += fmt::format(
+        " * Free pages: the allocator holds {} and needs {}. They go back within seconds; MEMORY "
+        "PURGE returns them now.\n\n",
+        HumanBytes(process.allocator_resident), HumanBytes(process.allocator_active));
+  if (Wastes(process.resident, process.allocator_resident))
+    findings += fmt::format(
+        " * Process overhead: {} are resident, the allocator holds {}. Transparent huge pages or "
+        "memory outside the allocator may be the reason.\n\n",
+        HumanBytes(process.resident), HumanBytes(process.allocator_resident));
+  const uint64_t slabs = figures.slab_bytes();
+  const uint64_t used = figures.slab_used_bytes();
+  if (slabs - std::min(slabs, used) > kWasteMin && Ratio(used, slabs) < kSlabFillMin)
+    findings += fmt::format(
+        " * Sparse slabs: {} of pages hold {} of entries, as after many deletes. They are being "
+        "compacted in slices; look again in a while.\n\n",
+        HumanBytes(slabs), HumanBytes(used));
+  if (figures.freeing > kWasteMin)
+    findings += fmt::format(
+        " * Freeing: {} belong to what was deleted or flushed, and come back in slices.\n\n",
+        HumanBytes(figures.freeing));
+}
+
+void CheckClients(const MemoryFigures& figures, const ServerMetrics& metrics,
+                  std::string& findings) {
+  const uint64_t clients = std::max<uint64_t>(1, metrics.connected_clients);
+  if (figures.process.clients / clients <= kClientMax) return;
+  findings += fmt::format(
+      " * Client buffers: {} clients hold {}. Some may not read their replies: look at tot-mem in "
+      "CLIENT LIST, and consider maxmemory-clients or client-output-buffer-limit.\n\n",
+      clients, HumanBytes(figures.process.clients));
+}
+
+void CheckPacking(const IdleCompressor::Figures& packing, std::string& findings) {
+  if (!packing.incompressible.empty()) {
+    std::vector<std::string> names;
+    names.reserve(packing.incompressible.size());
+    for (const std::string& name : packing.incompressible)
+      names.push_back(name.empty() ? "those without a common prefix" : fmt::format("{:?}", name));
+    findings += fmt::format(
+        " * Packing does not pay for some idle values, which do not shrink by a fifth: {}. "
+        "Encrypted, signed and compressed values are like that. They are left alone.\n\n",
+        fmt::join(names, ", "));
+  }
+  if (packing.overhead_bytes > packing.saved_bytes() && packing.entries > 0)
+    findings += fmt::format(
+        " * Packing does not pay: it saves {}, and its dictionaries and buffers take {}. Unless "
+        "more values will come, set pack-after to 0.\n\n",
+        HumanBytes(packing.saved_bytes()), HumanBytes(packing.overhead_bytes));
+  if (packing.expanded_for_good >= kManyUnpacked &&
+      packing.expanded_for_good > packing.compressed / 2)
+    findings += fmt::format(
+        " * Packing comes too early: of {} values that were packed, {} came back into use. A "
+        "longer pack-after saves that work.\n\n",
+        packing.compressed, packing.expanded_for_good);
+}
+
+void CheckLimits(const MemoryFigures& figures, std::string& findings) {
+  const MemoryMetrics& process = figures.process;
+  const uint64_t counted = process.used - std::min(process.used, figures.uncounted());
+  if (figures.replica && figures.limit > 0 && Ratio(counted, figures.limit) > kOverLimit)
+    findings += fmt::format(
+        " * Beyond a limit that is not in force: {} are in use, and maxmemory is {}. A replica "
+        "holds all that its primary sends. Once promoted it will refuse writes or evict entries, "
+        "as maxmemory-policy says.\n\n",
+        HumanBytes(counted), HumanBytes(figures.limit));
+  else if (figures.limit > 0 && Ratio(counted, figures.limit) > kOverLimit)
+    findings += fmt::format(
+        " * Over the limit: {} are in use, and maxmemory is {}. Writes that take memory are "
+        "refused, or entries evicted, as maxmemory-policy says.\n\n",
+        HumanBytes(counted), HumanBytes(figures.limit));
+  else if (figures.limit > 0 && Ratio(counted, figures.limit) > kNearLimit)
+    findings += fmt::format(
+        " * Near the limit: {} of maxmemory's {} are in use. Soon writes will be refused, or "
+        "entries evicted, as maxmemory-policy says.\n\n",
+        HumanBytes(counted), HumanBytes(figures.limit));
+  if (figures.limit > 0 && Ratio(figures.tombstones, figures.limit) > kManyTombstones)
+    findings += fmt::format(
+        " * Tombstones: {} are about what ended sessions have left, so that nobody puts their "
+        "tokens "
+        "again. They go by themselves; a shorter tombstone of the policy keeps fewer.\n\n",
+        HumanBytes(figures.tombstones));
+  const uint64_t roof = process.cgroup_limit;
+  if (roof == 0) return;
+  if (figures.limit == 0 || Ratio(figures.limit, roof) > kCgroupHeadroom)
+    findings += fmt::format(
+        " * Control group: the kernel ends the process at {}, and maxmemory is {}. Set maxmemory "
+        "to at most {}: fragmentation needs room too.\n\n",
+        HumanBytes(roof), figures.limit == 0 ? "not set" : HumanBytes(figures.limit),
+        HumanBytes(static_cast<uint64_t>(kCgroupHeadroom * static_cast<double>(roof))));
+}
+
+}  // namespace
+
+std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& metrics) {
+  std::string findings;
+  CheckLimits(figures, findings);
+  CheckPacking(figures.packing, findings);
+  if (figures.process.used < kTooLittle) {
+    if (findings.empty())
+      return "Less than 5 MB are in use: too little to judge memory by. Ask again when there is "
+             "data.\n";
+  } else {
+    CheckPeak(figures, findings);
+    CheckFragmentation(figures, findings);
+    CheckClients(figures, metrics, findings);
+  }
+  if (findings.empty()) return "Nothing seems wrong with memory.\n";
+  return "This was found about memory:\n\n" + findings;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,215 @@
+// The commands that subscribe and unsubscribe, PUBLISH, SPUBLISH and PUBSUB. Confirmations are
+// messages, not replies. So each name gets one, and CLIENT REPLY does not suppress them.
+
+#include "redis_compat/command/pubsub.h"
+
+#include "redis_compat/acl/permission.h"
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/help_reply.h"
+
+namespace cloakroom {
+namespace {
+
+Result<void> SubscribeTo(CommandContext& ctx, Args args, Topic topic) {
+  for (const std::string_view name : args.From(1))
+    ctx.dispatcher.pubsub().Subscribe(ctx.client, topic, name);
+  return {};
+}
+
+Result<void> UnsubscribeFrom(CommandContext& ctx, Args args, Topic topic) {
+  PubSub& pubsub = ctx.dispatcher.pubsub();
+  if (args.size() == 1) pubsub.UnsubscribeAll(ctx.client, topic);
+  for (const std::string_view name : args.From(1)) pubsub.Unsubscribe(ctx.client, topic, name);
+  return {};
+}
+
+/// SUBSCRIBE channel [channel ...] -> a confirmation for each.
+Result<void> Subscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  return SubscribeTo(ctx, args, Topic::kChannel);
+}
+
+/// PSUBSCRIBE pattern [pattern ...] -> a confirmation for each.
+Result<void> PSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  return SubscribeTo(ctx, args, Topic::kPattern);
+}
+
+/// SSUBSCRIBE shardchannel [shardchannel ...] -> a confirmation for each.
+Result<void> SSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  if (ctx.client.in_exec)
+    return Fail(Code::kInvalid, "SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+  return SubscribeTo(ctx, args, Topic::kShard);
+}
+
+/// UNSUBSCRIBE [channel [channel ...]] -> a confirmation for each; without names, for all.
+Result<void> Unsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  return UnsubscribeFrom(ctx, args, Topic::kChannel);
+}
+
+/// PUNSUBSCRIBE [pattern [pattern ...]] -> a confirmation for each; without names, for all.
+Result<void> PUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  return UnsubscribeFrom(ctx, args, Topic::kPattern);
+}
+
+/// SUNSUBSCRIBE [shardchannel [shardchannel ...]] -> a confirmation for each; without names, for
+/// all.
+Result<void> SUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  return UnsubscribeFrom(ctx, args, Topic::kShard);
+}
+
+/// Outside transactions and scripts, the sender's node asks all shards to publish.
+void PublishElsewhere(CommandContext& ctx, Args args, bool sharded) {
+  ClusterControl* const cluster = ctx.server.cluster();
+  if (ctx.client.in_exec && cluster != nullptr) cluster->Publish(args[1], args[2], sharded);
+}
+
+/// PUBLISH channel message -> the number of receivers.
+Result<void> Publish(CommandContext& ctx, Args args, Reply& reply) {
+  PublishElsewhere(ctx, args, false);
+  return reply.Integer(
+      static_cast<int64_t>(ctx.dispatcher.pubsub().Publish(args[1], args[2], false)));
+}
+
+/// SPUBLISH shardchannel message -> the number of receivers.
+Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
+  PublishElsewhere(ctx, args, true);
+  return reply.Integer(
+      static_cast<int64_t>(ctx.dispatcher.pubsub().Publish(args[1], args[2], true)));
+}
+
+Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
+  if (args.size() > 3) return SubcommandSyntaxError("PUBSUB", args[1]);
+  size_t count = 0;
+  const size_t place = reply.DeferArray();
+  ctx.dispatcher.pubsub().ForEach(topic, [&](std::string_view name) {
+    if (args.size() == 3 && !GlobMatch(args[2], name, false)) return;
+    if (ctx.client.rights != nullptr && !MayListChannel(*ctx.client.rights, name)) return;
+    static_cast<void>(reply.Bulk(name));
+    ++count;
+  });
+  reply.SettleArray(place, count);
+  return {};
+}
+
+Result<void> CountSubscribers(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
+  TRY_VOID(reply.Array((args.size() - 2) * 2));
+  for (const std::string_view name : args.From(2)) {
+    TRY_VOID(reply.Bulk(name));
+    TRY_VOID(
+        reply.Integer(static_cast<int64_t>(ctx.dispatcher.pubsub().SubscribersOf(topic, name))));
+  }
+  return {};
+}
+
+/// PUBSUB CHANNELS [pattern] -> the channels with subscribers.
+Result<void> PubSubChannels(CommandContext& ctx, Args args, Reply& reply) {
+  return ListChannels(ctx, args, Topic::kChannel, reply);
+}
+
+/// PUBSUB SHARDCHANNELS [pattern] -> the sharded channels with subscribers.
+Result<void> PubSubShardChannels(CommandContext& ctx, Args args, Reply& reply) {
+  return ListChannels(ctx, args, Topic::kShard, reply);
+}
+
+/// PUBSUB NUMSUB [channel ...] -> each channel and the number of its subscribers.
+Result<void> PubSubNumSub(CommandContext& ctx, Args args, Reply& reply) {
+  return CountSubscribers(ctx, args, Topic::kChannel, reply);
+}
+
+/// PUBSUB SHARDNUMSUB [shardchannel ...] -> each sharded channel and the number of its subscribers.
+Result<void> PubSubShardNumSub(CommandContext& ctx, Args args, Reply& reply) {
+  return CountSubscribers(ctx, args, Topic::kShard, reply);
+}
+
+/// PUBSUB NUMPAT -> the number of patterns with subscribers.
+Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  return reply.Integer(static_cast<int64_t>(ctx.dispatcher.pubsub().Count(Topic::kPattern)));
+}
+
+Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(reply, "PUBSUB",
+                   {{"CHANNELS [<pattern>]", "Lists the channels that have subscribers."},
+                    {"NUMPAT", "Counts the patterns that have subscribers."},
+                    {"NUMSUB [<channel> ...]", "Counts the subscribers of channels."},
+                    {"SHARDCHANNELS [<pattern>]", "Lists the shard channels with subscribers."},
+                    {"SHARDNUMSUB [<shardchannel> ...]", "Counts those of shard channels."}});
+}
+
+constexpr KeyRange kAllWords{1, -1, 1};
+constexpr uint32_t kPubsubAnytime = kPubsub | kLoading | kStale;
+constexpr uint32_t kSubscriber = kPubsubAnytime | kNoScript | kForSubscribers;
+constexpr uint32_t kPublisher = kPubsubAnytime | kFast | kMayReplicate | kAsksAllShards;
+
+constexpr CommandSpec PubsubRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+                                std::string_view since, std::string_view summary,
+                                std::string_view syntax, Handler handler) {
+  return {.name = name,
+          .arity = arity,
+          .flags = flags,
+          .keys = keys,
+          .categories = "",
+          .group = "pubsub",
+          .since = since,
+          .summary = summary,
+          .syntax = syntax,
+          .handler = handler};
+}
+
+constexpr CommandSpec kPubsubCommands[] = {
+    PubsubRow("channels", -2, kPubsubAnytime, kNoKeys, "2.8.0",
+              "Lists the channels that have subscribers", "[pattern]", PubSubChannels),
+    PubsubRow("numsub", -2, kPubsubAnytime, kNoKeys, "2.8.0", "Counts the subscribers of channels",
+              "[channel [channel ...]]", PubSubNumSub),
+    PubsubRow("numpat", 2, kPubsubAnytime, kNoKeys, "2.8.0",
+              "Counts the patterns that have subscribers", "", PubSubNumPat),
+    PubsubRow("shardchannels", -2, kPubsubAnytime, kNoKeys, "7.0.0",
+              "Lists the shard channels that have subscribers", "[pattern]", PubSubShardChannels),
+    PubsubRow("shardnumsub", -2, kPubsubAnytime, kNoKeys, "7.0.0",
+              "Counts the subscribers of shard channels", "[shardchannel [shardchannel ...]]",
+              PubSubShardNumSub),
+    PubsubRow("help", 2, kLoading | kStale, kNoKeys, "6.2.0", "Lists the subcommands", "",
+              PubSubHelp),
+};
+
+// A sharded channel has a slot like a key, so that clients can route by it.
+constexpr CommandSpec kPubSubCommands[] = {
+    PubsubRow("subscribe", -2, kSubscriber, kNoKeys, "2.0.0", "Subscribes to channels",
+              "channel [channel ...]", Subscribe),
+    PubsubRow("psubscribe", -2, kSubscriber, kNoKeys, "2.0.0",
+              "Subscribes to all channels that match patterns", "pattern [pattern ...]",
+              PSubscribe),
+    PubsubRow("ssubscribe", -2, kSubscriber, kAllWords, "7.0.0", "Subscribes to shard channels",
+              "shardchannel [shardchannel ...]", SSubscribe),
+    PubsubRow("unsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from channels",
+              "[channel [channel ...]]", Unsubscribe),
+    PubsubRow("punsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from patterns",
+              "[pattern [pattern ...]]", PUnsubscribe),
+    PubsubRow("sunsubscribe", -1, kSubscriber, kAllWords, "7.0.0",
+              "Unsubscribes from shard channels", "[shardchannel [shardchannel ...]]",
+              SUnsubscribe),
+    PubsubRow("publish", 3, kPublisher, kNoKeys, "2.0.0",
+              "Sends a message to the subscribers of a channel", "channel message", Publish),
+    PubsubRow("spublish", 3, kPublisher, KeyRange{1, 1, 1}, "7.0.0",
+              "Sends a message to the subscribers of a shard channel", "shardchannel message",
+              SPublish),
+    {.name = "pubsub",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .categories = "",
+     .group = "pubsub",
+     .since = "2.8.0",
+     .summary = "Lists channels and counts subscribers",
+     .syntax = "",
+     .handler = nullptr,
+     .subcommands = kPubsubCommands},
+};
+
+}  // namespace
+
+void RegisterPubSub(Registry& registry) { registry.Add(kPubSubCommands); }
+
+}  // namespace cloakroom

@@ -1,0 +1,333 @@
+// REPLICAOF, FAILOVER, ROLE, WAIT, WAITAOF and REPLICATE.
+
+#include <algorithm>
+#include <optional>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "store/base/host_name.h"
+
+namespace cloakroom {
+namespace {
+
+using Link = ReplicationStatus::Link;
+
+Result<void> SetPrimary(CommandContext& ctx, std::string_view host, uint16_t port) {
+  return ctx.dispatcher.ChangeRole(ctx.client, [&] { return ctx.server.ReplicaOf(host, port); });
+}
+
+/// REPLICAOF host port | NO ONE -> OK
+Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
+  const ReplicationStatus before = ctx.server.replication_status();
+  // If a failover has left it unclear which node is the primary, REPLICAOF decides it. This node is
+  // a replica then.
+  const bool fails_over = before.failover != FailoverState::kNone;
+  if (fails_over && !before.is_replica)
+    return Fail(Code::kInvalid, "REPLICAOF not allowed while failing over.");
+  if (args.Is(1, "NO") && args.Is(2, "ONE")) {
+    if (before.is_replica) TRY_VOID(SetPrimary(ctx, "", 0));
+    return reply.Ok();
+  }
+  TRY(const int64_t port, args.Integer(2, "Invalid master port"));
+  if (port <= 0 || port > 65535) return Fail(Code::kInvalid, "Invalid master port");
+  if (const std::string_view fault = HostNameFault(args[1]); !fault.empty())
+    return Fail(Code::kInvalid, "Invalid master host: {}", fault);
+  if (before.is_replica && !before.stopped && !fails_over && before.primary_host == args[1] &&
+      before.primary_port == port)
+    return reply.Simple("OK Already connected to specified master");
+  TRY_VOID(SetPrimary(ctx, args[1], static_cast<uint16_t>(port)));
+  return reply.Ok();
+}
+
+Result<FailoverRequest> ParseFailover(Args args) {
+  FailoverRequest request;
+  for (size_t at = 1; at < args.size(); ++at) {
+    if (args.Is(at, "TIMEOUT") && at + 1 < args.size() && request.timeout_ms == 0) {
+      TRY(request.timeout_ms, args.Integer(++at));
+      if (request.timeout_ms <= 0)
+        return Fail(Code::kInvalid, "FAILOVER timeout must be greater than 0");
+    } else if (args.Is(at, "TO") && at + 2 < args.size() && !request.target) {
+      TRY(const int64_t port, args.Integer(at + 2));
+      const bool is_port = port > 0 && port <= UINT16_MAX;  // no replica has another port
+      request.target = {std::string(args[at + 1]), static_cast<uint16_t>(is_port ? port : 0)};
+      at += 2;
+    } else if (args.Is(at, "FORCE") && !request.forced) {
+      request.forced = true;
+    } else {
+      return Fail(Code::kInvalid, "syntax error");
+    }
+  }
+  return request;
+}
+
+/// Why no replica can take over for this request. Empty: one can.
+std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRequest& request) {
+  bool is_replica = false;
+  bool is_online = false;
+  std::string_view turned_away;
+  for (const ReplicationStatus::Replica& replica : status.replicas) {
+    if (request.target && *request.target != PeerAddress{replica.host, replica.port}) continue;
+    is_replica = true;
+    is_online = is_online || replica.online;
+    if (!replica.can_take_over || (!replica.online && request.target)) continue;
+    turned_away = replica.turns_away;
+    if (turned_away.empty()) return {};
+  }
+  if (!turned_away.empty())
+    return "FAILOVER is not possible, because this server could not log in to the new primary: " +
+           std::string(turned_away);
+  if (!is_replica) return "FAILOVER target HOST and PORT is not a replica.";
+  if (request.target && !is_online) return "FAILOVER target replica is not online.";
+  return "FAILOVER needs a replica whose build knows how to take over: upgrade it first";
+}
+
+/// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, at once
+Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
+  if (ctx.server.cluster() != nullptr)
+    return Fail(
+        Code::kUnavailable,
+        "FAILOVER is not possible in a cluster: CLUSTER FAILOVER makes a replica the primary");
+  if (args.size() == 2 && args.Is(1, "ABORT")) {
+    if (ctx.server.replication_status().failover == FailoverState::kNone)
+      return Fail(Code::kInvalid, "No failover in progress.");
+    TRY_VOID(ctx.dispatcher.ChangeRole(ctx.client, [&ctx] { return ctx.server.AbortFailover(); }));
+    return reply.Ok();
+  }
+  TRY(const FailoverRequest request, ParseFailover(args));
+  const ReplicationStatus status = ctx.server.replication_status();
+  if (status.failover != FailoverState::kNone)
+    return Fail(Code::kInvalid, "FAILOVER already in progress.");
+  if (status.is_replica)
+    return Fail(Code::kInvalid, "FAILOVER is not valid when server is a replica.");
+  if (status.replicas.empty()) return Fail(Code::kInvalid, "FAILOVER requires connected replicas.");
+  if (request.forced && (request.timeout_ms == 0 || !request.target))
+    return Fail(Code::kInvalid,
+                "FAILOVER with force option requires both a timeout and target HOST and IP.");
+  if (const std::string reason = WhyNobodyTakesOver(status, request); !reason.empty())
+    return Fail(Code::kInvalid, "{}", reason);
+  ctx.server.BeginFailover(request);
+  return reply.Ok();
+}
+
+std::string_view LinkWord(Link link) {
+  switch (link) {
+    case Link::kConnect:
+      return "connect";
+    case Link::kConnecting:
+      return "connecting";
+    case Link::kHandshake:
+      return "handshake";
+    case Link::kSync:
+      return "sync";
+    case Link::kConnected:
+      return "connected";
+  }
+  return "unknown";
+}
+
+/// ROLE -> master, offset, its replicas; or slave, host, port, state, offset
+Result<void> Role(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ReplicationStatus status = ctx.server.replication_status();
+  if (status.is_replica) {
+    reply.Array(5);
+    reply.Bulk("slave");
+    reply.Bulk(status.primary_host);
+    reply.Integer(status.primary_port);
+    reply.Bulk(LinkWord(status.link));
+    const bool knows = status.link == Link::kConnected;
+    return reply.Integer(knows ? static_cast<int64_t>(status.newest) : -1);
+  }
+  reply.Array(3);
+  reply.Bulk("master");
+  reply.Integer(static_cast<int64_t>(status.newest));
+  const auto online = [](const ReplicationStatus::Replica& replica) { return replica.online; };
+  reply.Array(
+      static_cast<size_t>(std::count_if(status.replicas.begin(), status.replicas.end(), online)));
+  for (const ReplicationStatus::Replica& replica : status.replicas) {
+    if (!replica.online) continue;
+    reply.Array(3);
+    reply.Bulk(replica.host);
+    reply.Bulk(std::to_string(replica.port));
+    reply.Bulk(std::to_string(replica.applied));
+  }
+  return {};
+}
+
+/// Whether the client must wait: the condition `enough` is not met, and its time is not over. A
+/// timeout of 0 ms means no limit. Inside EXEC no command waits.
+bool WaitsOn(CommandContext& ctx, bool enough, int64_t timeout_ms) {
+  if (enough || ctx.client.in_exec) {
+    ctx.client.wait_until_ms.reset();
+    return false;
+  }
+  std::optional<TimeMs>& until = ctx.client.wait_until_ms;
+  const TimeMs steady = ctx.dispatcher.shard().steady();
+  if (!until) until = timeout_ms == 0 ? kNoDeadline : steady + timeout_ms;
+  if (*until != kNoDeadline && steady >= *until) {
+    until.reset();
+    return false;
+  }
+  ctx.waits = true;
+  ctx.server.ResumeWaitingAt(*until);
+  return true;
+}
+
+Result<int64_t> Timeout(Args args, size_t at) {
+  TRY(const int64_t timeout_ms, args.Integer(at, "timeout is not an integer or out of range"));
+  if (timeout_ms < 0) return Fail(Code::kInvalid, "timeout is negative");
+  return timeout_ms;
+}
+
+Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
+  if (!ctx.server.replication_status().is_replica) return {};
+  return Fail(Code::kInvalid,
+              "{} cannot be used with replica instances. Please also note that since Redis 4.0 if "
+              "a replica is configured to be writable (which is not the default) writes to "
+              "replicas are just local and are not propagated.",
+              name);
+}
+
+/// Finds what the client's WAIT is about. Returns false if a failover has lost that.
+bool HasWrites(const CommandContext& ctx) {
+  ClientState& client = ctx.client;
+  if (client.LossNow() != WriteLoss::kNone) {
+    client.loss = WriteLoss::kTold;
+    client.written = 0;
+    return false;
+  }
+  if (client.also_writes_here && !client.waits)
+    client.written = ctx.dispatcher.shard().last_change();
+  return true;
+}
+
+/// WAIT numreplicas timeout -> how many replicas have applied this client's last write
+Result<void> Wait(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(RefuseOnReplica(ctx, "WAIT"));
+  TRY(const int64_t wanted, args.Integer(1));
+  TRY(const int64_t timeout_ms, Timeout(args, 2));
+  if (!HasWrites(ctx)) return reply.Integer(0);
+  const auto count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, false));
+  if (WaitsOn(ctx, count >= wanted, timeout_ms)) return {};
+  return reply.Integer(count);
+}
+
+/// WAITAOF numlocal numreplicas timeout -> 1 if the last write is on our disk, on how many
+/// replicas' disks
+Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(RefuseOnReplica(ctx, "WAITAOF"));
+  TRY(const int64_t local_wanted, args.Integer(1));
+  TRY(const int64_t wanted, args.Integer(2));
+  TRY(const int64_t timeout_ms, Timeout(args, 3));
+  if (local_wanted < 0 || local_wanted > 1)
+    return Fail(Code::kInvalid, "value is out of range, must be between 0 and 1");
+  Shard& shard = ctx.dispatcher.shard();
+  if (local_wanted > 0 && !shard.has_journal())
+    return Fail(Code::kInvalid,
+                "WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+  int64_t local = 0;
+  int64_t count = 0;
+  if (HasWrites(ctx)) {
+    shard.NeedDisk(ctx.client.written);
+    local = shard.has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written ? 1 : 0;
+    count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, true));
+    if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
+  }
+  reply.Array(2);
+  reply.Integer(local);
+  return reply.Integer(count);
+}
+
+/// REPLICATE version -> the connection switches to the protocol of store/replication/protocol/PROTOCOL.md
+Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  TRY(const int64_t version, args.Integer(1));
+  if (version < 1) return Fail(Code::kInvalid, "version {} of replication does not exist", version);
+  if (ctx.client.in_exec)
+    return Fail(Code::kInvalid, "REPLICATE is not allowed inside a transaction");
+  ctx.client.becomes_replica = true;
+  return {};
+}
+
+constexpr uint32_t kReplicationAdmin = kAdmin | kNoScript;
+
+}  // namespace
+
+void RegisterReplication(Registry& registry) {
+  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  static const CommandSpec kReplication[] = {
+      {"replicaof",
+       3,
+       kReplicationAdmin | kStale | kNoAsyncLoading | kLoading,
+       {},
+       "",
+       "server",
+       "5.0.0",
+       "Makes this server a replica of another, or a primary",
+       "host port",
+       ReplicaOf},
+      {"slaveof",
+       3,
+       kReplicationAdmin | kStale | kNoAsyncLoading | kLoading,
+       {},
+       "",
+       "server",
+       "1.0.0",
+       "The older name of REPLICAOF",
+       "host port",
+       ReplicaOf},
+      {"failover",
+       -1,
+       kReplicationAdmin | kStale,
+       {},
+       "",
+       "server",
+       "6.2.0",
+       "Makes a replica the primary, once it has all data",
+       "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
+       Failover},
+      {"role",
+       1,
+       kNoScript | kLoading | kStale | kFast,
+       {},
+       "admin dangerous",
+       "server",
+       "2.8.12",
+       "Returns the role of this server and its offset",
+       "",
+       Role},
+      {"wait",
+       3,
+       kNoScript | kPrimaryOnly | kAsksAllShards,
+       {},
+       "slow connection",
+       "generic",
+       "3.0.0",
+       "Waits until replicas have applied what this client wrote",
+       "numreplicas timeout",
+       Wait},
+      {"waitaof",
+       4,
+       kNoScript | kPrimaryOnly | kAsksAllShards,
+       {},
+       "slow connection",
+       "generic",
+       "7.2.0",
+       "Waits until what this client wrote is on disk, here and on replicas",
+       "numlocal numreplicas timeout",
+       WaitAof},
+      {"replicate",
+       2,
+       kReplicationAdmin | kNoMulti,
+       {},
+       "",
+       "server",
+       "7.0.0",
+       "Makes this connection that of a replica",
+       "version",
+       Replicate},
+  };
+  registry.Add(kReplication);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,189 @@
+// EVAL, EVALSHA, their _RO variants, and SCRIPT. command/script_runner.h and script/ run the
+// scripts.
+
+#include <algorithm>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/help_reply.h"
+#include "redis_compat/script/script_engine.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kKeysBegin = 3;  // after the name, the script and the number of keys
+
+Result<size_t> ScriptKeyCount(Args args) {
+  TRY(const int64_t count, args.Integer(2));
+  if (count > static_cast<int64_t>(args.size() - kKeysBegin))
+    return Fail(Code::kInvalid, "Number of keys can't be greater than number of args");
+  if (count < 0) return Fail(Code::kInvalid, "Number of keys can't be negative");
+  return static_cast<size_t>(count);
+}
+
+bool FindScriptKeys(Args args, std::vector<size_t>& keys) {
+  const Result<size_t> count = ScriptKeyCount(args);
+  for (size_t i = 0; count && i < *count; ++i) keys.push_back(kKeysBegin + i);
+  return true;  // with a wrong number, there are no keys
+}
+
+Error NoSuchScript() { return {Code::kVerbatim, "NOSCRIPT No matching script. Please use EVAL."}; }
+
+Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, size_t keys,
+                       bool reads_only, Reply& reply) {
+  return ctx.dispatcher.RunScript(ctx,
+                                  {.script = script,
+                                   .keys = args.From(kKeysBegin).first(keys),
+                                   .arguments = args.From(kKeysBegin + keys),
+                                   .reads_only = reads_only},
+                                  reply);
+}
+
+Result<void> EvalText(CommandContext& ctx, Args args, bool reads_only, Reply& reply) {
+  TRY(const size_t keys, ScriptKeyCount(args));
+  TRY(const Script* const script, ctx.dispatcher.scripts().Load(args[1], false));
+  return RunScript(ctx, args, *script, keys, reads_only, reply);
+}
+
+Result<void> EvalHash(CommandContext& ctx, Args args, bool reads_only, Reply& reply) {
+  const Script* const script = ctx.dispatcher.scripts().Find(args[1]);
+  if (script == nullptr && args[1].size() != ScriptEngine::kShaBytes)
+    return tl::unexpected(NoSuchScript());
+  TRY(const size_t keys, ScriptKeyCount(args));
+  if (script == nullptr) return tl::unexpected(NoSuchScript());
+  return RunScript(ctx, args, *script, keys, reads_only, reply);
+}
+
+/// EVAL script numkeys [key ...] [arg ...] -> what the script returns.
+Result<void> Eval(CommandContext& ctx, Args args, Reply& reply) {
+  return EvalText(ctx, args, false, reply);
+}
+/// EVAL_RO script numkeys [key ...] [arg ...] -> what the script returns. It must not write.
+Result<void> EvalReadOnly(CommandContext& ctx, Args args, Reply& reply) {
+  return EvalText(ctx, args, true, reply);
+}
+/// EVALSHA sha1 numkeys [key ...] [arg ...] -> what the script with this SHA-1 returns.
+Result<void> EvalSha(CommandContext& ctx, Args args, Reply& reply) {
+  return EvalHash(ctx, args, false, reply);
+}
+Result<void> EvalShaReadOnly(CommandContext& ctx, Args args, Reply& reply) {
+  return EvalHash(ctx, args, true, reply);
+}
+
+/// SCRIPT LOAD script -> its SHA-1.
+Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const Script* const script, ctx.dispatcher.scripts().Load(args[2], true));
+  return reply.Bulk(script->sha);
+}
+
+/// SCRIPT EXISTS sha1 [sha1 ...] -> 1 or 0 for each.
+Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(reply.Array(args.size() - 2));
+  const ScriptEngine& scripts = ctx.dispatcher.scripts();
+  for (const std::string_view sha : args.From(2))
+    TRY_VOID(reply.Integer(scripts.Find(sha) != nullptr ? 1 : 0));
+  return {};
+}
+
+/// SCRIPT FLUSH [ASYNC | SYNC] -> OK. Frees the scripts at once in both modes, because they are
+/// small.
+Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() > 3 || (args.size() == 3 && !args.Is(2, "ASYNC") && !args.Is(2, "SYNC")))
+    return Fail(Code::kInvalid, "SCRIPT FLUSH only support SYNC|ASYNC option");
+  ctx.dispatcher.scripts().Flush();
+  return reply.Ok();
+}
+
+/// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
+Result<void> ScriptKill(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  TRY_VOID(ctx.dispatcher.KillScript());
+  return reply.Ok();
+}
+
+/// SCRIPT DEBUG YES | SYNC | NO -> OK for NO. There is no debugger.
+Result<void> ScriptDebug(CommandContext& /*ctx*/, Args args, Reply& reply) {
+  if (args.Is(2, "NO")) return reply.Ok();
+  if (args.Is(2, "YES") || args.Is(2, "SYNC"))
+    return Fail(Code::kInvalid, "SCRIPT DEBUG: there is no debugger for scripts here");
+  return Fail(Code::kInvalid, "Use SCRIPT DEBUG YES/SYNC/NO");
+}
+
+Result<void> ScriptHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  return ReplyHelp(reply, "SCRIPT",
+                   {{"DEBUG NO", "Scripts are not debugged."},
+                    {"EXISTS <sha1> [<sha1> ...]", "1 for each script that EVALSHA finds, else 0."},
+                    {"FLUSH [ASYNC|SYNC]", "Forgets all scripts."},
+                    {"KILL", "Ends the script that runs for long, if it has changed nothing."},
+                    {"LOAD <script>", "Keeps a script for EVALSHA without running it."}});
+}
+
+constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint32_t flags,
+                                std::string_view summary, std::string_view syntax,
+                                Handler handler) {
+  return {.name = name,
+          .arity = arity,
+          .flags = flags,
+          .keys = {},
+          .categories = "scripting",
+          .group = "scripting",
+          .since = "2.6.0",
+          .summary = summary,
+          .syntax = syntax,
+          .handler = handler};
+}
+
+constexpr CommandSpec kScript[] = {
+    ScriptRow("load", 3, kNoScript | kStale | kPrimaryOnly | kAsksAllShards,
+              "Keeps a script for EVALSHA", "script", ScriptLoad),
+    ScriptRow("debug", 3, kNoScript, "Accepts only NO, because there is no debugger",
+              "<YES | SYNC | NO>", ScriptDebug),
+    ScriptRow("exists", -3, kNoScript | kPrimaryOnly | kAsksAllShards,
+              "Tells which scripts are cached", "sha1 [sha1 ...]", ScriptExists),
+    ScriptRow("flush", -2, kNoScript | kPrimaryOnly | kAsksAllShards, "Forgets all scripts",
+              "[ASYNC | SYNC]", ScriptFlush),
+    ScriptRow("kill", 2, kNoScript | kAllowBusy | kPrimaryOnly | kAsksAllShards,
+              "Ends a slow script that has changed nothing", "", ScriptKill),
+    ScriptRow("help", 2, kLoading | kStale, "Lists the subcommands", "", ScriptHelp),
+};
+
+constexpr CommandSpec Runner(std::string_view name, std::string_view since, uint32_t flags,
+                             std::string_view summary, std::string_view syntax, Handler handler) {
+  CommandSpec row = ScriptRow(
+      name, -3,
+      flags | kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys | kRunsScripts,
+      summary, syntax, handler);
+  row.since = since;
+  row.find_keys = FindScriptKeys;
+  return row;
+}
+
+constexpr std::string_view kEvalSyntax = "script numkeys [key ...] [arg ...]";
+constexpr std::string_view kShaSyntax = "sha1 numkeys [key ...] [arg ...]";
+
+constexpr CommandSpec kScripting[] = {
+    Runner("eval", "2.6.0", kMayReplicate, "Runs a Lua script", kEvalSyntax, Eval),
+    Runner("evalsha", "2.6.0", kMayReplicate, "Runs a Lua script by its SHA-1", kShaSyntax,
+           EvalSha),
+    Runner("eval_ro", "7.0.0", kReadonly, "Runs a Lua script that only reads", kEvalSyntax,
+           EvalReadOnly),
+    Runner("evalsha_ro", "7.0.0", kReadonly, "Runs a Lua script that only reads, by its SHA-1",
+           kShaSyntax, EvalShaReadOnly),
+    {.name = "script",
+     .arity = -2,
+     .flags = 0,
+     .keys = {},
+     .categories = "",
+     .group = "scripting",
+     .since = "2.6.0",
+     .summary = "Manages the cached scripts",
+     .syntax = "",
+     .handler = nullptr,
+     .subcommands = kScript},
+};
+
+}  // namespace
+
+void RegisterScripting(Registry& registry) { registry.Add(kScripting); }
+
+}  // namespace cloakroom

@@ -1,0 +1,159 @@
+// TIME, MONITOR and SHUTDOWN, and the rows of INFO, CONFIG and SLOWLOG.
+
+#include "redis_compat/modules/server/server.h"
+
+#include <string>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
+
+namespace cloakroom {
+namespace {
+
+/// TIME -> unix seconds, and the microseconds within the second.
+Result<void> Time(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  constexpr int64_t kSecondUs = 1'000'000;
+  const int64_t wall_us = ctx.dispatcher.WallUs();
+  static_cast<void>(reply.Array(2));
+  static_cast<void>(reply.BulkInteger(wall_us / kSecondUs));
+  return reply.BulkInteger(wall_us % kSecondUs);
+}
+
+/// MONITOR -> OK, then a line for each command of any client.
+Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  if (ctx.client.in_exec)
+    return Fail(Code::kInvalid, "MONITOR isn't allowed for DENY BLOCKING client");
+  if (ctx.client.monitor) return {};  // one OK is enough
+  ctx.server.StartMonitor(ctx.client);
+  return reply.Ok();
+}
+
+/// Saves an image before SHUTDOWN if there is a log. The log must be on disk before the image, so
+/// clients are served until the image is safe. Returns whether the server may stop.
+Result<bool> SaveBehindLog(CommandContext& ctx, bool force) {
+  const PersistenceStatus status = ctx.server.persistence_status();
+  if (ctx.client.awaited_job == 0 && (status.saving || status.saving_backup)) {
+    ctx.waits = true;  // that image lacks the newest changes
+    return false;
+  }
+  Result<bool> saved = AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(SaveOf::kImage); });
+  if (saved) return saved;
+  if (force) return true;
+  return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
+}
+
+/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT] -> no reply, as the connection ends; OK for
+/// ABORT.
+Result<void> Shutdown(CommandContext& ctx, Args args, Reply& reply) {
+  bool save = false;
+  bool no_save = false;
+  bool now = false;
+  bool force = false;
+  bool abort = false;
+  for (size_t i = 1; i < args.size(); ++i) {
+    if (args.Is(i, "NOSAVE"))
+      no_save = true;
+    else if (args.Is(i, "SAVE"))
+      save = true;
+    else if (args.Is(i, "NOW"))
+      now = true;
+    else if (args.Is(i, "FORCE"))
+      force = true;
+    else if (args.Is(i, "ABORT"))
+      abort = true;
+    else
+      return Fail(Code::kInvalid, "syntax error");
+  }
+  if ((abort && (save || no_save || now || force)) || (save && no_save))
+    return Fail(Code::kInvalid, "syntax error");
+  if (abort) {
+    TRY_VOID(ctx.server.AbortShutdown());
+    return reply.Ok();
+  }
+  if (ctx.dispatcher.busy() && !no_save) return Fail(Code::kBusy, "");
+  if (save && ctx.server.persistence_status().log) {
+    TRY(const bool stops, SaveBehindLog(ctx, force));
+    if (!stops) return {};
+    return ctx.server.Shutdown(ShutdownSave::kNo, force);
+  }
+  return ctx.server.Shutdown(save      ? ShutdownSave::kYes
+                             : no_save ? ShutdownSave::kNo
+                                       : ShutdownSave::kAsConfigured,
+                             force);
+}
+
+}  // namespace
+
+void RegisterServer(Registry& registry) {
+  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  static const CommandSpec kServer[] = {
+      {"time",
+       1,
+       kAnytime | kFast,
+       {},
+       "",
+       "server",
+       "2.6.0",
+       "Returns the server's time",
+       "",
+       Time},
+      {"monitor",
+       1,
+       kAnytime | kNoScript | kAdmin,
+       {},
+       "",
+       "server",
+       "1.0.0",
+       "Shows the commands of all clients as they run",
+       "",
+       Monitor},
+      {"shutdown",
+       -1,
+       kAnytime | kNoScript | kAdmin | kNoMulti | kAllowBusy,
+       {},
+       "",
+       "server",
+       "1.0.0",
+       "Shuts the server down",
+       "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+       Shutdown},
+      {"info",
+       -1,
+       kAnytime,
+       {},
+       "dangerous",
+       "server",
+       "1.0.0",
+       "Returns facts and statistics about the server",
+       "[section [section ...]]",
+       Info},
+      {"config",
+       -2,
+       0,
+       {},
+       "",
+       "server",
+       "2.0.0",
+       "Reads and sets options",
+       "",
+       nullptr,
+       ConfigSubcommands()},
+      {"slowlog",
+       -2,
+       0,
+       {},
+       "",
+       "server",
+       "2.2.12",
+       "Shows the slow commands",
+       "",
+       nullptr,
+       SlowLogSubcommands()},
+  };
+  registry.Add(kServer);
+}
+
+}  // namespace cloakroom

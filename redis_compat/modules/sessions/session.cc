@@ -1,0 +1,128 @@
+// The table of the SESSION.* family. The handlers are in session_make.cc, session_use.cc and
+// session_list.cc. They call the functions of store/types.
+
+#include "redis_compat/command/registry.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "store/types/token.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kGrow = kWrite | kDenyOom | kFast;
+constexpr uint32_t kShrink = kWrite | kFast;
+constexpr uint32_t kEnd = kShrink | kEndsSessions;
+
+// Clients that route by slot take tokens and users for keys. A minted token has the slot of its
+// user.
+constexpr KeyRange kTokens = {1, -1, 1};
+constexpr KeyRange kSecond = {2, 2, 1};
+
+constexpr CommandSpec SessionRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+                                 std::string_view summary, std::string_view syntax,
+                                 Handler handler) {
+  CommandSpec row{};
+  row.name = name;
+  row.arity = arity;
+  row.flags = flags;
+  row.keys = keys;
+  // No login needs the commands that concern all sessions of a namespace.
+  row.categories =
+      name == "session.scan" || name == "session.revokeall" ? "session dangerous" : "session";
+  row.group = "session";
+  row.since = "0.1.0";
+  row.summary = summary;
+  row.syntax = syntax;
+  row.handler = handler;
+  row.redact = RedactSession;
+  if (keys.first != 0) row.flags |= kSessionKeys;
+  return row;
+}
+
+/// A row whose first key is a token.
+constexpr CommandSpec TokenRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+                               std::string_view summary, std::string_view syntax, Handler handler) {
+  CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler);
+  row.token_key = KeyOfToken;
+  return row;
+}
+
+bool FindDestroyed(Args args, std::vector<size_t>& keys) {
+  const size_t end = DestroyedEnd(args);
+  for (size_t i = 1; i < end; ++i) keys.push_back(i);
+  return true;
+}
+
+constexpr CommandSpec DestroyRow() {
+  CommandSpec row = TokenRow(
+      "session.destroy", -2, kEnd | kUserSessions | kMovableKeys | kSplitsKeys, kTokens,
+      "Logs out: ends the sessions of these tokens", "token [token ...] [NS ns]", SessionDestroy);
+  row.find_keys = FindDestroyed;
+  return row;
+}
+
+constexpr CommandSpec kSession[] = {
+    SessionRow("session.create", -3, kGrow | kUserSessions, kSecond,
+               "Logs a user in: creates a session and returns its token",
+               "ns user [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
+               "[MAX n <EVICT | REJECT>] [META n name value [name value ...]] "
+               "[FIELDS n field value [field value ...]]",
+               SessionCreate),
+    SessionRow("session.anon", -2, kGrow, kNoKeys,
+               "Creates a session for a visitor who is not logged in",
+               "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
+               "[FIELDS n field value [field value ...]]",
+               SessionAnon),
+    TokenRow("session.put", -4, kGrow, kSecond,
+             "Creates or replaces a session under an id of the application's own",
+             "ns token user [NX | XX] [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
+             "[IFVER version] [META n name value [name value ...]] "
+             "[FIELDS n field value [field value ...]]",
+             SessionPut),
+    TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
+             "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
+             "[MAXAUTHAGE seconds] [NS ns]",
+             SessionGet),
+    TokenRow("session.set", -2, kShrink, kFirstKey,
+             "Sets and deletes fields of a session, and sets its meta",
+             "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
+             "[DEL n field [field ...]] [META n name value [name value ...]] "
+             "[FIELDS n field value [field value ...]] [NS ns]",
+             SessionSet),
+    TokenRow("session.incr", -4, kGrow, kFirstKey, "Adds to an integer field of a session",
+             "token field increment [NS ns]", SessionIncr),
+    TokenRow("session.touch", -2, kShrink, kFirstKey,
+             "Keeps a session alive, and returns the milliseconds that are left",
+             "token [IDLE seconds] [NS ns]", SessionTouch),
+    TokenRow("session.rotate", -2, kGrow | kEndsSessions | kUserSessions, kFirstKey,
+             "Gives a session a new token",
+             "token [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
+             "[MAX n <EVICT | REJECT>] [NS ns]",
+             SessionRotate),
+    DestroyRow(),
+    SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
+               "Lists a user's sessions, last seen first, without their tokens",
+               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList),
+    SessionRow("session.scan", -2, kReadonly | kHasCursor, kNoKeys,
+               "Lists the sessions of a namespace, some at each call",
+               "ns [CURSOR cursor] [COUNT count]", SessionScan),
+    SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
+               "Ends a user's sessions, all or by handle, and counts them",
+               "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke),
+    SessionRow("session.revokeall", 2, kEnd | kAsksAllShards, kNoKeys,
+               "Ends all sessions of a namespace", "ns", SessionRevokeAll),
+    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards, kNoKeys,
+               "Shows or sets the rules of a namespace", "ns [SET name value [name value ...]]",
+               SessionPolicyCommand),
+    SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
+               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces),
+    SessionRow("session.stats", -1, kReadonly | kAsksAllShards, kNoKeys,
+               "Counts the sessions of one namespace, or of all", "[ns]", SessionStats),
+};
+
+}  // namespace
+
+void RegisterSession(Registry& registry) { registry.Add(kSession); }
+
+}  // namespace cloakroom

@@ -1,0 +1,372 @@
+#include "redis_compat/modules/sessions/session_args.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "store/sessions/session_space.h"
+#include "store/types/token.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kNamespaceBytesMax = 255;
+constexpr size_t kUserBytesMax = 1024;
+
+/// The words after an option.
+enum class Form : uint8_t { kFlag, kNumber, kWord, kCap, kNames, kPairs };
+
+struct OptionRow {
+  std::string_view word;
+  SessionOption option;
+  Form form;
+  // For kNumber: the range, its unit in errors, and the factor to the store's unit.
+  int64_t min = 0;
+  int64_t max = 0;
+  std::string_view unit = {};
+  int64_t scale = 1;
+  int64_t SessionOptions::*number = nullptr;
+  WordSpan SessionOptions::*words = nullptr;
+  std::string_view SessionOptions::*text = nullptr;
+};
+
+constexpr int64_t kAny = std::numeric_limits<int64_t>::max();
+constexpr int64_t kSpanMax = kSpanMsMax / kSecondMs;
+
+constexpr OptionRow NumberRow(std::string_view word, SessionOption option, int64_t min, int64_t max,
+                              std::string_view unit, int64_t scale,
+                              int64_t SessionOptions::*number) {
+  return {word, option, Form::kNumber, min, max, unit, scale, number, nullptr, nullptr};
+}
+constexpr OptionRow WordsRow(std::string_view word, SessionOption option, Form form,
+                             WordSpan SessionOptions::*words) {
+  return {word, option, form, 0, 0, {}, 1, nullptr, words, nullptr};
+}
+constexpr OptionRow TextRow(std::string_view word, SessionOption option,
+                            std::string_view SessionOptions::*text) {
+  return {word, option, Form::kWord, 0, 0, {}, 1, nullptr, nullptr, text};
+}
+
+using O = SessionOptions;
+constexpr std::array kRows = {
+    NumberRow("IDLE", kOptIdle, 1, kSpanMax, " seconds", kSecondMs, &O::idle_ms),
+    NumberRow("ABS", kOptAbs, 1, kSpanMax, " seconds", kSecondMs, &O::abs_ms),
+    NumberRow("AUTHAT", kOptAuthAt, 0, kDeadlineMax, " unix milliseconds", 1, &O::auth_at),
+    NumberRow("GRACE", kOptGrace, 0, kGraceMsMax, " milliseconds", 1, &O::grace_ms),
+    NumberRow("MAXAUTHAGE", kOptMaxAuthAge, 0, kSpanMax, " seconds", kSecondMs,
+              &O::max_auth_age_ms),
+    NumberRow("IFVER", kOptIfVer, 0, kAny, "", 1, &O::if_version),
+    NumberRow("SINCE", kOptSince, 0, kAny, "", 1, &O::since),
+    NumberRow("IFNEWER", kOptIfNewer, 0, kAny, "", 1, &O::if_newer),
+    OptionRow{"MAX", kOptMax, Form::kCap},
+    OptionRow{"COUNT", kOptCount, Form::kNumber, 1, kAny},
+    WordsRow("META", kOptMeta, Form::kPairs, &O::meta),
+    WordsRow("FIELDS", kOptFields, Form::kPairs, &O::fields),
+    WordsRow("FIELDS", kOptNames, Form::kNames, &O::fields),
+    WordsRow("DEL", kOptDel, Form::kNames, &O::deleted),
+    WordsRow("UNCHANGED", kOptUnchanged, Form::kNames, &O::unchanged),
+    WordsRow("HANDLE", kOptHandle, Form::kNames, &O::handles),
+    TextRow("USER", kOptUser, &O::user),
+    TextRow("CURSOR", kOptCursor, &O::cursor),
+    TextRow("CURRENT", kOptCurrent, &O::token),
+    TextRow("EXCEPT", kOptExcept, &O::token),
+    TextRow("NS", kOptNs, &O::ns),
+    OptionRow{"NX", kOptNx, Form::kFlag},
+    OptionRow{"XX", kOptXx, Form::kFlag},
+    OptionRow{"NODATA", kOptNoData, Form::kFlag},
+    OptionRow{"NOTOUCH", kOptNoTouch, Form::kFlag},
+    OptionRow{"REAUTH", kOptReauth, Form::kFlag},
+    OptionRow{"ALL", kOptAll, Form::kFlag},
+};
+
+/// Options that exclude each other.
+struct Exclusion {
+  SessionOption a;
+  SessionOption b;
+  std::string_view message;
+};
+constexpr std::array kExclusions = {
+    Exclusion{kOptNx, kOptXx, "NX and XX exclude each other"},
+    Exclusion{kOptNames, kOptNoData, "FIELDS and NODATA exclude each other"},
+    Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE exclude each other"},
+    Exclusion{kOptNx, kOptIfVer, "NX and IFVER exclude each other"},
+    Exclusion{kOptAll, kOptHandle, "ALL and HANDLE exclude each other"},
+};
+
+Result<int64_t> ReadNumber(Args args, size_t i, std::string_view word, int64_t min, int64_t max,
+                           std::string_view unit) {
+  if (i >= args.size()) return Fail(Code::kInvalid, "{} needs a value", word);
+  int64_t number = 0;
+  const bool is_number = ParseInteger(args[i], number);
+  if (is_number && number >= min && number <= max) return number;
+  const std::string range = max == kAny ? fmt::format("must be {} or more", min)
+                                        : fmt::format("must be {} to {}{}", min, max, unit);
+  if (!is_number)
+    return Fail(Code::kInvalid, "{} is not an integer or out of range, {}", word, range);
+  return Fail(Code::kOutOfRange, "{} {}, {}", word, number, range);
+}
+
+Result<SessionCap> ReadCap(Args args, size_t i) {
+  TRY(const int64_t max, ReadNumber(args, i, "MAX", 0, kCapMax, ""));
+  SessionCap cap;
+  cap.max = static_cast<uint32_t>(max);
+  if (i + 1 < args.size() && args.Is(i + 1, "EVICT"))
+    cap.on_limit = OnLimit::kEvict;
+  else if (i + 1 < args.size() && args.Is(i + 1, "REJECT"))
+    cap.on_limit = OnLimit::kReject;
+  else
+    return Fail(Code::kInvalid, "MAX {} needs EVICT or REJECT", max);
+  return cap;
+}
+
+/// Parses a count n, and then n names, or n pairs of a name and a value.
+Result<WordSpan> ReadWords(Args args, size_t i, const OptionRow& row) {
+  TRY(const int64_t count, ReadNumber(args, i, row.word, 0, kAny, ""));
+  const WordSpan came = args.From(i + 1);
+  const uint64_t wanted = static_cast<uint64_t>(count) * (row.form == Form::kPairs ? 2 : 1);
+  if (wanted > came.size())
+    return Fail(Code::kInvalid, "{} {} needs {} word{} behind it, {} came", row.word, count, wanted,
+                wanted == 1 ? "" : "s", came.size());
+  return came.first(wanted);
+}
+
+/// The error for args[i], which is no option of `taken`. The count of the option before it may be
+/// too small.
+///   counted  index of that option if it has a count, or 0
+tl::unexpected<Error> UnknownOption(Args args, size_t i, uint32_t taken, size_t counted) {
+  if (counted != 0)
+    return Fail(Code::kInvalid,
+                "unknown option '{}' after {} {}, which takes {} of the {} words that came",
+                Shown(args[i]), args[counted], args[counted + 1], i - counted - 2,
+                args.size() - counted - 2);
+  std::string known;
+  for (const OptionRow& row : kRows)
+    if ((taken & row.option) != 0) known.append(known.empty() ? "" : ", ").append(row.word);
+  return Fail(Code::kInvalid, "unknown option '{}', must be one of: {}", Shown(args[i]), known);
+}
+
+/// The end of the tokens of SESSION.DESTROY: before the last two words if they are NS and a name.
+template <typename Word>
+size_t TokensEnd(std::span<Word> words) {
+  constexpr size_t kWordsMin = 4;  // with at least one token
+  const bool has_ns = words.size() >= kWordsMin && EqualsIgnoreCase(words[words.size() - 2], "NS");
+  return words.size() - (has_ns ? 2 : 0);
+}
+
+/// Parses the words after args[i], which is an option. Returns their number.
+Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOptions& out) {
+  switch (row.form) {
+    case Form::kFlag:
+      return 0;
+    case Form::kNumber: {
+      TRY(const int64_t number, ReadNumber(args, i + 1, row.word, row.min, row.max, row.unit));
+      if (row.option == kOptCount)
+        out.count = static_cast<size_t>(std::min<int64_t>(number, SessionOptions::kCountMax));
+      else
+        out.*row.number = number * row.scale;
+      return 1;
+    }
+    case Form::kWord:
+      if (i + 1 >= args.size()) return Fail(Code::kInvalid, "{} needs a value", row.word);
+      out.*row.text = args[i + 1];
+      return 1;
+    case Form::kCap: {
+      TRY(out.cap, ReadCap(args, i + 1));
+      return 2;
+    }
+    case Form::kNames:
+    case Form::kPairs: {
+      TRY(out.*row.words, ReadWords(args, i + 1, row));
+      return 1 + (out.*row.words).size();
+    }
+  }
+  return 0;
+}
+
+/// Which words of a command may be shown. Numbers and flags always may.
+struct ShownWords {
+  std::string_view command;
+  std::string_view first;   // a letter for each word before the options: kOpen, or hidden
+  uint32_t options = 0;     // options with words that may be shown
+  bool has_secrets = true;  // false: all other words may be shown
+};
+constexpr char kOpen = 'o';
+constexpr uint32_t kData = kOptMeta | kOptFields;
+constexpr uint32_t kOptTokens = kOptCurrent | kOptExcept;
+constexpr ShownWords kShown[] = {
+    {"CREATE", "oo", kData},
+    {"ANON", "o", kData},
+    {"PUT", "o-o", kData},
+    {"GET", "-", kOptNames | kOptNs},
+    {"SET", "-", kData | kOptDel | kOptUnchanged | kOptNs},
+    {"INCR", "---", kOptNs},
+    {"TOUCH", "-", kOptNs},
+    {"ROTATE", "-", kOptUser | kOptNs},
+    {"DESTROY", "", kOptNs},  // the tokens before it are hidden
+    {"LIST", "oo", kOptCursor},
+    {"SCAN", "o", kOptCursor},
+    {"REVOKE", "oo", kOptHandle},
+    {"REVOKEALL", "o"},
+    {"POLICY", "", 0, false},
+    {"STATS", "o"},
+};
+
+static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
+/// Replaces a hidden word, and any word that may be a misplaced token.
+void Redact(std::string& word, bool open) {
+  if (!open || word.size() >= kTokenBytesMin) word = kRedacted;
+}
+
+/// Redacts the option at the beginning of `words`. Returns the number of its words. Words that do
+/// not have the right form are hidden.
+size_t RedactOption(std::span<std::string> words, uint32_t shown) {
+  const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
+    const bool tells_words = each.words != nullptr || each.text != nullptr;
+    return EqualsIgnoreCase(words[0], each.word) &&
+           (!tells_words || ((shown | kOptTokens) & each.option) != 0);
+  });
+  if (row == kRows.end()) {  // the meaning of the following words is not known
+    for (std::string& word : words) Redact(word, false);
+    return words.size();
+  }
+  if (row->form == Form::kFlag || words.size() == 1) return 1;
+  if (row->form == Form::kWord) {
+    Redact(words[1], (kOptTokens & row->option) == 0);
+    return 2;
+  }
+  int64_t number = 0;
+  const bool is_number = ParseInteger(words[1], number);
+  Redact(words[1], is_number);
+  if (row->form == Form::kNumber) return 2;
+  if (row->form == Form::kCap) {
+    if (words.size() > 2)
+      Redact(words[2], EqualsIgnoreCase(words[2], "EVICT") || EqualsIgnoreCase(words[2], "REJECT"));
+    return std::min<size_t>(words.size(), 3);
+  }
+  // If the count is wrong, the meaning of the words is not known.
+  const size_t left = words.size() - 2;
+  const size_t parts = row->form == Form::kPairs ? 2 : 1;
+  const bool fits = is_number && number >= 0 && static_cast<uint64_t>(number) <= left / parts;
+  const size_t count = fits ? static_cast<size_t>(number) * parts : left;
+  const bool open = fits && row->option == kOptHandle;
+  for (size_t i = 0; i < count; ++i) Redact(words[2 + i], open);
+  return 2 + count;
+}
+
+}  // namespace
+
+std::string_view Shown(std::string_view word) {
+  return word.size() >= kTokenBytesMin ? kRedacted : word;
+}
+
+Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t taken) {
+  SessionOptions out;
+  size_t counted = 0;
+  for (size_t i = from; i < args.size(); ++i) {
+    const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
+      return (taken & each.option) != 0 && args.Is(i, each.word);
+    });
+    if (row == kRows.end()) return UnknownOption(args, i, taken, counted);
+    if (out.has(row->option)) return Fail(Code::kInvalid, "{} is given twice", row->word);
+    out.given |= row->option;
+    TRY(const size_t words, ReadOption(args, i, *row, out));
+    counted = row->form == Form::kNames || row->form == Form::kPairs ? i : 0;
+    i += words;
+  }
+  for (const Exclusion& each : kExclusions)
+    if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
+  if (out.has(kOptSince) != out.has(kOptUnchanged))
+    return Fail(Code::kInvalid, "SINCE and UNCHANGED need each other");
+  if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
+  if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
+  return out;
+}
+
+Result<void> CheckNamespace(std::string_view ns) {
+  if (ns.empty()) return Fail(Code::kInvalid, "ns must not be empty");
+  if (ns.size() > kNamespaceBytesMax)
+    return Fail(Code::kOutOfRange, "ns has {} bytes, must be 1 to {}", ns.size(),
+                kNamespaceBytesMax);
+  return {};
+}
+
+Result<void> CheckUser(std::string_view user) {
+  if (user.empty()) return Fail(Code::kInvalid, "user must not be empty");
+  if (user.size() > kUserBytesMax)
+    return Fail(Code::kOutOfRange, "user has {} bytes, must be 1 to {}", user.size(),
+                kUserBytesMax);
+  return {};
+}
+
+size_t DestroyedEnd(Args args) { return TokensEnd(args.words()); }
+
+void RedactSession(std::span<std::string> words) {
+  if (words.empty()) return;
+  const std::string_view name = std::string_view(words[0]).substr(words[0].find('.') + 1);
+  const auto* const known =
+      std::find_if(std::begin(kShown), std::end(kShown),
+                   [name](const ShownWords& each) { return EqualsIgnoreCase(each.command, name); });
+  const ShownWords shown = known == std::end(kShown) ? ShownWords{} : *known;
+  std::span<std::string> rest = words.subspan(1);
+  if (EqualsIgnoreCase(name, "DESTROY")) {
+    const size_t tokens = TokensEnd(words) - 1;
+    for (std::string& token : rest.first(tokens)) Redact(token, false);
+    rest = rest.subspan(tokens);
+  }
+  for (const char kind : shown.first) {
+    if (rest.empty()) return;
+    Redact(rest[0], kind == kOpen);
+    rest = rest.subspan(1);
+  }
+  if (!shown.has_secrets)
+    for (std::string& word : rest) Redact(word, true);
+  else
+    while (!rest.empty()) rest = rest.subspan(RedactOption(rest, shown.options));
+}
+
+Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply) {
+  if (error.code == Code::kNoSession && !ctx.batch.empty()) return reply.Error(error);
+  return tl::unexpected<Error>(error);
+}
+
+bool MayWrite(const CommandContext& ctx) {
+  const Shard& shard = ctx.dispatcher.shard();
+  return ctx.server.paused() == PauseMode::kOff && shard.CanAccept(0) && !shard.following() &&
+         !shard.lacks_replicas();
+}
+
+void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
+  if (policy.ack == PolicyAck::kServer) [[likely]]
+    return;
+  if (policy.ack == PolicyAck::kReplicas) {
+    if (ctx.awaited == nullptr || ctx.awaited->ack_replicas < policy.ack_replicas)
+      ctx.awaited = &policy;
+    return;
+  }
+  const Shard& shard = ctx.dispatcher.shard();
+  if (!shard.has_journal()) return;  // the server has warned about that at its start
+  const auto level = static_cast<AckLevel>(static_cast<uint8_t>(policy.ack) - 1);
+  ctx.ack = std::max(ctx.ack.value_or(level), level);
+}
+
+void WaitAsPolicySays(CommandContext& ctx, std::string_view ns) {
+  const SessionSpace& space = ctx.keys.sessions();
+  WaitAsPolicySays(ctx, space.PolicyOf(space.FindNamespace(ns)));
+}
+
+void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token) {
+  const SessionSpace& space = ctx.keys.sessions();
+  if (!space.HasAcks()) [[likely]]
+    return;
+  const SessionSpace::Found found = space.Find(token.key, ctx.now);
+  if (found.entry != nullptr) WaitAsPolicySays(ctx, space.PolicyOf(&space.NamespaceOf(found.view)));
+  // The session has ended, and its namespace is not known. Replicas may not have its end yet, if an
+  // earlier reply has failed to wait for them.
+  else if (found.state == SessionSpace::TokenState::kEnded)
+    WaitAsPolicySays(ctx, space.MostReplicas());
+}
+
+}  // namespace cloakroom

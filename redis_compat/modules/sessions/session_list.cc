@@ -1,0 +1,256 @@
+// SESSION.LIST, SCAN, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "redis_compat/acl/permission.h"
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_map.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "store/types/policy.h"
+#include "store/types/token.h"
+#include "store/types/user.h"
+
+namespace cloakroom {
+namespace {
+
+/// Whether a command that needs memory must be refused. Inside EXEC it must not, because EXEC has
+/// made room before.
+bool MemoryIsFull(const CommandContext& ctx) {
+  return !ctx.client.in_exec && ctx.dispatcher.shard().evictor().IsStuck();
+}
+
+/// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
+Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
+  constexpr uint32_t kFirstBuild = 3;  // see kNodeBuild
+  const ClusterControl* const cluster = ctx.server.cluster();
+  if (cluster == nullptr || cluster->topology() == nullptr) return {};
+  for (const TopologyNode& node : cluster->topology()->nodes)
+    if (node.build < kFirstBuild)
+      return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
+                  node.host);
+  return {};
+}
+
+/// Writes a session of a list. The token is never shown.
+void WriteListed(const CommandContext& ctx, const SessionView& session, const SessionHandle& handle,
+                 TimeMs deadline, const FieldNames& names, bool with_user, bool current,
+                 Reply& reply) {
+  reply.Map(with_user ? 9 : 8);
+  if (with_user) reply.Pair("user", session.user);
+  WriteHandle(handle, reply);
+  reply.NamedInteger("created", ctx.ToWall(session.created));
+  reply.NamedInteger("seen", ctx.ToWall(session.seen));
+  reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
+  reply.NamedInteger("deadline", ctx.ToWall(deadline));
+  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
+  reply.Bulk("meta");
+  WriteMeta(session, names, reply);
+  reply.NamedInteger("current", current ? 1 : 0);
+}
+
+}  // namespace
+
+/// SESSION.LIST ns user [CURSOR c] [COUNT n] [CURRENT token] -> cursor, sessions.
+Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 3, kOptCursor | kOptCount | kOptCurrent));
+  const SessionSpace& space = ctx.keys.sessions();
+  NamedSession current;
+  if (options.has(kOptCurrent))
+    current =
+        FindNamedSession(space, args[1], args[2], options.token, MayWrite(ctx), ctx.now, ctx.batch);
+  TRY(SessionPage page,
+      ListSessions(space, args[1], args[2], options.cursor, options.count, ctx.now));
+  if (current.ended)
+    std::erase_if(page.sessions, [&](const auto& each) { return each.key == *current.ended; });
+  reply.Array(2);
+  reply.Bulk(page.cursor);
+  reply.Array(page.sessions.size());
+  for (const SessionSpace::LiveSession& each : page.sessions) {
+    const SessionView view = space.View(*each.entry);
+    WriteListed(ctx, view, each.handle, each.entry->deadline(), *space.NamespaceOf(view).names,
+                false, current.live && *current.live == each.key, reply);
+  }
+  return {};
+}
+
+/// SESSION.SCAN ns [CURSOR c] [COUNT n] -> cursor, sessions.
+Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
+  int64_t cursor = 0;
+  if (!ParseInteger(options.cursor, cursor) || cursor < 0)
+    return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
+  const SessionSpace& space = ctx.keys.sessions();
+  const Namespace* const ns = space.FindNamespace(args[1]);
+  struct Listed {
+    const Entry* entry;
+    SessionView view;
+  };
+  std::vector<Listed> found;
+  auto next = static_cast<uint64_t>(cursor);
+  if (ns == nullptr) {
+    next = ctx.client.cluster_aware ? 0 : space.AfterOwnRun(next);
+  } else {
+    // A namespace may have few of all sessions, so a call looks at a limited number of them.
+    constexpr size_t kPlacesPerResult = 10;
+    constexpr size_t kPlacesMax = 10'000;
+    size_t places = std::min(options.count * kPlacesPerResult, kPlacesMax);
+    const auto take = [&](const Entry& entry, const SessionView& view) {
+      if (view.ns == ns->id) found.push_back({&entry, view});
+    };
+    uint64_t before = 0;
+    do {
+      before = next;
+      next = ctx.client.cluster_aware ? space.Scan(next, ctx.now, take)
+                                      : space.ScanOwnRun(next, ctx.now, take);
+    } while (next != 0 && next != before && --places > 0 && found.size() < options.count);
+  }
+  reply.Array(2);
+  reply.BulkInteger(static_cast<int64_t>(next));
+  reply.Array(found.size());
+  for (const Listed& each : found)
+    WriteListed(ctx, each.view, each.view.handle(), each.entry->deadline(), *ns->names, true, false,
+                reply);
+  return {};
+}
+
+/// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token] -> how many ended.
+Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept));
+  if (!options.has(kOptAll) && !options.has(kOptHandle))
+    return Fail(Code::kInvalid, "ALL or HANDLE is needed");
+  const SessionSpace& space = ctx.keys.sessions();
+  // The command frees memory by ending sessions, so its row has no kDenyOom. But to revoke an
+  // unknown user only adds a mark, and users can have any number of names.
+  if (options.has(kOptAll) && MemoryIsFull(ctx) && !IsKnownUser(space, args[1], args[2], ctx.now))
+    return Fail(Code::kNoMemory, "");
+  NamedSession except;
+  if (options.has(kOptExcept))
+    except = FindNamedSession(space, args[1], args[2], options.token, true, ctx.now, ctx.batch);
+  WaitAsPolicySays(ctx, args[1]);
+  const size_t ended =
+      options.has(kOptAll)
+          ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch)
+          : RevokeHandles(space, args[1], args[2], options.handles, except, ctx.now, ctx.batch);
+  return reply.Integer(static_cast<int64_t>(ended));
+}
+
+/// SESSION.REVOKEALL ns -> how many ended.
+Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  WaitAsPolicySays(ctx, args[1]);
+  const uint64_t ended = RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch);
+  return reply.Integer(static_cast<int64_t>(ended));
+}
+
+/// SESSION.POLICY ns [SET name value ...] -> the policy.
+Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  const SessionSpace& space = ctx.keys.sessions();
+  SessionPolicy policy = space.PolicyOf(space.FindNamespace(args[1]));
+  if (args.size() > 2) {
+    if (!args.Is(2, "SET"))
+      return Fail(Code::kInvalid, "unknown option '{}', must be SET", Shown(args[2]));
+    if (args.size() == 3) return Fail(Code::kInvalid, "SET needs a name and a value");
+    // A namespace is never freed, and there can be any number of names. The policy of an existing
+    // namespace needs no more memory than before, and a shorter tombstone time may free some.
+    if (space.FindNamespace(args[1]) == nullptr && MemoryIsFull(ctx))
+      return Fail(Code::kNoMemory, "");
+    std::vector<std::string_view> items;
+    for (size_t i = 3; i < args.size(); i += 2) {
+      const std::string_view name = Shown(args[i]);
+      if (i + 1 == args.size() && i > 4 && args.Is(i - 2, "ACK"))
+        return Fail(Code::kInvalid, "the value of ack is one argument: '{} {}'", Shown(args[i - 1]),
+                    name);
+      if (i + 1 == args.size()) return Fail(Code::kInvalid, "{} needs a value", name);
+      for (size_t before = 3; before < i; before += 2)
+        if (EqualsIgnoreCase(args[before], args[i]))
+          return Fail(Code::kInvalid, "{} is given twice", name);
+      items.push_back(name);
+      items.push_back(args[i + 1]);
+    }
+    const SessionQuota old_quota = policy.quota;
+    TRY_VOID(SetPolicyItems(policy, items));
+    if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
+    if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
+    const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
+    if (of_log && !ctx.dispatcher.shard().has_journal())
+      return Fail(
+          Code::kUnavailable,
+          "ack can only be 'server' or 'replicas N' while appendonly is no: there is no log "
+          "to wait for");
+    Add(ctx.batch, SessionPolicyOp{args[1], policy});
+  }
+  const std::vector<PolicyItem> items = ListPolicy(policy);
+  reply.Map(items.size());
+  for (const PolicyItem& item : items) {
+    reply.Bulk(item.name);
+    if (const auto* number = std::get_if<int64_t>(&item.value))
+      reply.Integer(*number);
+    else
+      reply.Bulk(std::get<std::string>(item.value));
+  }
+  return {};
+}
+
+/// SESSION.NAMESPACES -> the namespaces with sessions or a policy, by name.
+Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  std::vector<SessionSpace::CountedNamespace> all =
+      ctx.keys.sessions().CountByName(ctx.now, SIZE_MAX);
+  std::erase_if(all, [](const auto& each) { return each.counts.live == 0 && !each.ns->policy; });
+  if (const AclUser* const rights = ctx.client.rights.get())
+    std::erase_if(all, [&](const auto& each) {
+      return !MayUseNamespace(*rights, ctx.command, each.ns->name);
+    });
+  reply.Array(all.size());
+  for (const SessionSpace::CountedNamespace& each : all) reply.Bulk(each.ns->name);
+  return {};
+}
+
+/// SESSION.STATS [ns] -> live, anonymous, bytes; and since this process started created, destroyed,
+/// expired, evicted, revoked, reuse and refused.
+Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
+  if (args.size() > 2)
+    return Fail(Code::kInvalid, "unknown option '{}', a namespace is all it takes", Shown(args[2]));
+  const SessionSpace& space = ctx.keys.sessions();
+  const Namespace* ns = nullptr;
+  SessionSpace::Counts counts;
+  SessionCounters counters;
+  if (args.size() == 2) {
+    TRY_VOID(CheckNamespace(args[1]));
+    ns = space.FindNamespace(args[1]);
+  }
+  if (args.size() == 1 || ns != nullptr) {
+    counts = space.OwnCountsOf(ns, ctx.now);
+    counters = space.CountersOf(ns);
+  }
+  const std::pair<std::string_view, uint64_t> rows[] = {{"live", counts.live},
+                                                        {"anonymous", counts.anonymous},
+                                                        {"bytes", counts.bytes},
+                                                        {"created", counters.created},
+                                                        {"destroyed", counters.destroyed},
+                                                        {"expired", counters.expired},
+                                                        {"evicted", counters.evicted},
+                                                        {"revoked", counters.revoked},
+                                                        {"reuse", counters.reuse},
+                                                        {"refused", counters.refused}};
+  reply.Map(std::size(rows));
+  for (const auto& [name, value] : rows) {
+    reply.Bulk(name);
+    reply.Integer(static_cast<int64_t>(value));
+  }
+  return {};
+}
+
+}  // namespace cloakroom

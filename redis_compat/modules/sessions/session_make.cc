@@ -1,0 +1,160 @@
+// SESSION.CREATE, ANON, PUT and ROTATE: commands that create sessions, or new tokens.
+
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_map.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_shards.h"
+#include "store/types/session.h"
+#include "store/types/token.h"
+#include "store/types/undelivered.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kTokenBytesMax = 1024;
+
+/// The time that AUTHAT gives.
+std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
+  if (!options.has(kOptAuthAt)) return std::nullopt;
+  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.dispatcher.shard().largest_ahead());
+}
+
+SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
+                         const SessionOptions& options) {
+  SessionRequest request;
+  request.ns = ns;
+  request.user = user;
+  request.idle_ms = options.get(kOptIdle, options.idle_ms);
+  request.abs_ms = options.get(kOptAbs, options.abs_ms);
+  request.auth_at = AuthTimeOf(ctx, options);
+  request.cap = options.get(kOptMax, options.cap);
+  request.meta = options.get(kOptMeta, options.meta);
+  request.fields = options.get(kOptFields, options.fields);
+  return request;
+}
+
+constexpr UndeliveredToken kMade = {.verb = &EndUndeliveredSession,
+                                    .outcome = "The session was made and ends again, for",
+                                    .token = {}};
+constexpr UndeliveredToken kRotated = {
+    .verb = &NoteUndeliveredRotation,
+    .outcome = "The session has a new token, which the same ROTATE gives for a minute, but",
+    .token = {}};
+// Used if another node becomes the primary. It has another login key, and cannot compute the token.
+constexpr UndeliveredToken kLost = {
+    .verb = &EndUndeliveredSession, .outcome = "The session has ended, for", .token = {}};
+constexpr UndeliveredToken kLoggedIn = {kRotated.verb, kRotated.outcome, {}, &kLost};
+
+/// Writes a new token and its session.
+///   undelivered  what to do about the token if replicas do not acknowledge it in time
+Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
+                         UndeliveredToken undelivered, Reply& reply) {
+  if (ctx.awaited != nullptr) [[unlikely]] {
+    undelivered.token = KeyOfToken(minted.token);
+    ctx.dispatcher.SetNewToken(undelivered);
+  }
+  reply.Map(6);
+  reply.Pair("token", minted.token);
+  WriteHandle(minted.handle, reply);
+  reply.NamedInteger("version", minted.version);
+  reply.NamedInteger("deadline", ctx.ToWall(minted.deadline));
+  reply.NamedInteger("abs", ctx.ToWall(minted.abs));
+  reply.Bulk("evicted");
+  reply.Array(minted.evicted.size());
+  for (const SessionHandle& handle : minted.evicted) reply.Bulk(HandleText(handle));
+  return {};
+}
+
+}  // namespace
+
+/// SESSION.CREATE ns user [options] -> token, handle, version, deadline, abs, evicted.
+Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 3,
+                          kOptIdle | kOptAbs | kOptAuthAt | kOptMax | kOptMeta | kOptFields));
+  OtherShards others(ctx, options);
+  TRY(MintedSession minted,
+      CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
+                    ctx.random, ctx.batch));
+  TRY(const bool agree, others.AgreeToCreate(args[1], args[2]));
+  if (!agree) return {};
+  others.AddEvicted(minted);
+  WaitAsPolicySays(ctx, args[1]);
+  return WriteMinted(ctx, minted, kMade, reply);
+}
+
+/// SESSION.ANON ns [options] -> the same fields as SESSION.CREATE.
+Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 2, kOptIdle | kOptAbs | kOptMeta | kOptFields));
+  TRY(const MintedSession minted,
+      CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], {}, options), ctx.now, ctx.random,
+                    ctx.batch));
+  WaitAsPolicySays(ctx, args[1]);
+  return WriteMinted(ctx, minted, kMade, reply);
+}
+
+/// SESSION.PUT ns token user|"" [options] -> version, deadline; nil if NX or XX prevents it.
+Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  if (args[2].size() < kForeignTokenCharsMin || args[2].size() > kTokenBytesMax)
+    return Fail(Code::kOutOfRange, "token has {} characters, must be {} to {}", args[2].size(),
+                kForeignTokenCharsMin, kTokenBytesMax);
+  if (!args[3].empty()) TRY_VOID(CheckUser(args[3]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(
+          args, 4,
+          kOptNx | kOptXx | kOptIdle | kOptAbs | kOptAuthAt | kOptIfVer | kOptMeta | kOptFields));
+  PutCondition condition;
+  condition.only_new = options.has(kOptNx);
+  condition.only_existing = options.has(kOptXx);
+  condition.version = options.get(kOptIfVer, options.if_version);
+  OtherShards others(ctx, options);
+  const auto put = PutSession(ctx.keys.sessions(), TokenAt(ctx, args, 2),
+                              RequestOf(ctx, args[1], args[3], options), condition, ctx.now,
+                              ctx.random, ctx.batch);
+  if (!put) return Refuse(ctx, put.error(), reply);
+  if (!put->done) return reply.Null();
+  TRY(const bool agree, others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
+  if (!agree) return {};
+  WaitAsPolicySays(ctx, args[1]);
+  reply.Map(2);
+  reply.NamedInteger("version", put->version);
+  reply.Bulk("deadline");
+  return reply.Integer(ctx.ToWall(put->deadline));
+}
+
+/// SESSION.ROTATE token [options] -> the same fields as SESSION.CREATE.
+Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 2,
+                          kOptUser | kOptReauth | kOptAuthAt | kOptGrace | kOptMax | kOptNs));
+  RotateRequest request;
+  request.user = options.get(kOptUser, options.user);
+  request.reauth = options.has(kOptReauth);
+  request.auth_at = AuthTimeOf(ctx, options);
+  request.grace_ms = options.get(kOptGrace, options.grace_ms);
+  request.cap = options.get(kOptMax, options.cap);
+  request.login_key = ctx.dispatcher.login_key();
+  OtherShards others(ctx, options);
+  others.FindEarlierLogin(args[1]);
+  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
+  if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
+    if (ctx.waits) return {};
+    if (!*far) return tl::unexpected(far->error());
+    return WriteMinted(ctx, **far, kLoggedIn, reply);
+  }
+  auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
+  if (!rotated) return Refuse(ctx, rotated.error(), reply);
+  TRY(const bool agree, others.AgreeToRotate(token));
+  if (!agree) return {};
+  others.AddEvicted(*rotated);
+  WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
+  return WriteMinted(ctx, *rotated, request.IsLogin() ? kLoggedIn : kRotated, reply);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,48 @@
+// What a client with limited rights may do with tokens and quotas.
+
+#include <utility>
+
+#include "redis_compat/acl/accounts.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/sessions/session_args.h"
+
+namespace cloakroom {
+
+bool CheckMayUse(const CommandContext& ctx, std::string_view ns) {
+  const ClientState& client = ctx.client;
+  if (client.rights == nullptr || MayUseNamespace(*client.rights, ctx.command, ns)) return true;
+  ctx.server.accounts().LogDenial(client, DenialReason::kNamespace, ns, client.user,
+                                  client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return false;
+}
+
+void ConfineToken(const CommandContext& ctx, ShownToken& token) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionSpace::Found found = space.Find(token.key, ctx.now);
+  if (found.entry != nullptr && !CheckMayUse(ctx, space.NamespaceOf(found.view).name))
+    token.ns = kNoNamespace;
+  // Only the shard of the session knows its namespace. It is told for which ones the use counts.
+  const AclUser& rights = *ctx.client.rights;
+  if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
+  const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
+  if (ctx.client.awaited_job != 0 || ctx.dispatcher.shard().following()) return;
+  for (const auto& [ns, counts] : space.CountByName(ctx.now, SIZE_MAX))
+    if ((only_ns.empty() || only_ns == ns->name) && MayUseNamespace(rights, ctx.command, ns->name))
+      space.NoteReuseElsewhere(*found.elsewhere, ns->name);
+}
+
+Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
+  if (ctx.client.rights == nullptr) return {};
+  constexpr std::string_view kWords[] = {"config", "set", "maxmemory", "0"};
+  const Args args(kWords);
+  const Command* const command = ctx.dispatcher.registry().ResolveOriginal(args);
+  Accounts& accounts = ctx.server.accounts();
+  if (command != nullptr && !accounts.Check(*ctx.client.rights, *command, args)) return {};
+  accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.user,
+                     ctx.client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return Fail(Code::kVerbatim,
+              "NOPERM this user has no permissions to change a quota, which needs the right to "
+              "run the 'config|set' command");
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "store/base/result.h"
+#include "store/cluster/logins/user_checks.h"
+#include "store/types/session.h"
+
+namespace cloakroom {
+
+class ClusterControl;
+
+/// The part that other shards of a cluster have in a command that gives a user a session. It lives
+/// for one run of the handler. Without other shards it agrees to everything.
+///
+/// The functions AgreeTo... are called when the command has filled its batch. If other shards must
+/// be asked first, they clear the batch and return false. The client then waits, and the handler
+/// runs again. Their errors are those of UserChecks::Check.
+class OtherShards {
+ public:
+  OtherShards(CommandContext& ctx, const SessionOptions& options);
+  ~OtherShards() {
+    if (checks_ != nullptr && !ctx_.waits) checks_->End(ctx_.client.id);
+  }
+  OtherShards(const OtherShards&) = delete;
+  OtherShards& operator=(const OtherShards&) = delete;
+
+  [[nodiscard]] Result<bool> AgreeToCreate(std::string_view ns, std::string_view user) {
+    return checks_ == nullptr ? true : Agree(ns, user, std::nullopt);
+  }
+  [[nodiscard]] Result<bool> AgreeToPut(std::string_view ns, const ShownToken& token,
+                                        std::string_view user);
+  [[nodiscard]] Result<bool> AgreeToRotate(const ShownToken& token);
+  /// Adds the sessions that were evicted with the help of other shards.
+  void AddEvicted(MintedSession& minted);
+
+  /// Has the client get the outcome of the login that it repeats with `token`, if there was one.
+  void FindEarlierLogin(std::string_view token);
+  /// Logs a visitor in whose user belongs to another shard, if that is so. The client waits for it.
+  ///   returns  no value: RotateSession can do it here, or must refuse it
+  [[nodiscard]] std::optional<Result<MintedSession>> LogInFar(const ShownToken& token,
+                                                              const RotateRequest& request);
+
+ private:
+  [[nodiscard]] Result<bool> Agree(std::string_view ns, std::string_view user,
+                                   std::optional<SessionHandle> self);
+  [[nodiscard]] Result<bool> AnnounceScattered(std::string_view ns);
+  [[nodiscard]] bool IsScattered(std::string_view ns) const;
+  [[nodiscard]] bool Wait();
+
+  CommandContext& ctx_;
+  const SessionOptions& options_;
+  ClusterControl* const cluster_;  // nullptr: there is no cluster
+  UserChecks* const checks_;       // nullptr: no other shard can be asked
+  bool goes_far_ = false;          // the user's shard will get the session, and check AUTHAT then
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,48 @@
+#include "store/cluster/failover/attendance.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cloakroom {
+
+bool Attendance::Learn(const Topology& newest) {
+  const std::optional<uint64_t> before = std::exchange(version_, newest.version);
+  if (before == newest.version) return false;
+  bool has_joined = false;
+  const int64_t now_us = clock_.BootUs();
+  std::erase_if(nodes_, [&newest](const auto& each) { return !newest.Find(each.first); });
+  for (const TopologyNode& node : newest.nodes) {
+    if (!nodes_.try_emplace(node.id, Entry{.listed_us = now_us}).second || !before) continue;
+    if (!expects_more()) settled_us_ = joined_us_;
+    joined_us_ = now_us;
+    has_joined = true;
+    for (const TopologyNode& other : newest.nodes)
+      if (const auto known = nodes_.find(other.id); known != nodes_.end() && other.id != node.id &&
+                                                    other.link_address() == node.link_address())
+        known->second.ousted_us = now_us;
+  }
+  return has_joined;
+}
+
+bool Attendance::expects_more() const {
+  return joined_us_ && clock_.BootUs() - *joined_us_ < kJoinsMs * 1000;
+}
+
+std::optional<TimeMs> Attendance::SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const {
+  const auto known = nodes_.find(node);
+  if (known == nodes_.end()) return heard_ms;
+  const Entry& entry = known->second;
+  const int64_t now_us = clock_.BootUs();
+  const int64_t since_us = heard_ms ? now_us - *heard_ms * 1000 : entry.listed_us;
+  const TimeMs silent_ms = (now_us - since_us) / 1000;
+  const std::optional<int64_t> joined_us = expects_more() ? settled_us_ : joined_us_;
+  if (std::max(entry.ousted_us, joined_us) >= since_us) return std::max(silent_ms, kLostMs);
+  return heard_ms || silent_ms >= kAliveMs ? std::optional(silent_ms) : std::nullopt;
+}
+
+bool Attendance::IsInDoubt(NodeId node, std::optional<TimeMs> heard_ms) const {
+  const std::optional<TimeMs> silent_ms = SilentMs(node, heard_ms);
+  return expects_more() && IsAlive(silent_ms) && clock_.BootUs() - *silent_ms * 1000 < joined_us_;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,173 @@
+// How a ClusterMember changes the topology.
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "store/base/log.h"
+#include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/failover/membership.h"
+#include "store/cluster/failover/placement.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/failover/votes.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kCalmTickMs = 100;
+constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
+constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a copy that can take over
+constexpr TimeMs kHandOverAgainMs = 5000;
+
+/// The entry of a shard, or nullptr.
+TopologyShard* ShardIn(Topology& topology, ShardId id) {
+  for (TopologyShard& shard : topology.shards)
+    if (shard.id == id) return &shard;
+  return nullptr;
+}
+
+}  // namespace
+
+void ClusterMember::Tick() {
+  // After a long command, what was received meanwhile comes first. Otherwise the copies would seem
+  // to be late.
+  const int64_t now_us = env_.clock.BootUs();
+  const bool was_held_up = now_us - std::exchange(ticked_us_, now_us) > kHeldUpMs * 1000;
+  if (was_held_up && !std::exchange(tick_waits_, true)) {
+    if (copies_) copies_->ExcuseNew();
+    return tick_->Start(1);
+  }
+  tick_waits_ = false;
+  // The copy waits for a turn in which it learns that it does not serve any more.
+  if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) host_->Wake();
+  if (role_is_due_ && !host_->IsBusy()) Direct();
+  const Topology* const newest = topology();
+  if (newest != nullptr && attendance_.Learn(*newest) && HasNode(newest->voters, node())) {
+    // Plans wait until all have been heard since the join. Every node answers this at once.
+    for (const TopologyNode& other : newest->nodes)
+      if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
+  }
+  if (newest != nullptr && !proposing_ && !events_.may_be_second()) {
+    Topology next = *newest;
+    bool changes = HasNode(next.voters, node()) && succession_->Step(next);
+    if (led_epoch_ != 0 && ChangeCopies(next)) changes = true;
+    if (ChangeMembers(next)) changes = true;
+    if (events_.change(next)) changes = true;
+    if (changes) Propose(std::move(next));
+  }
+  if (newest != nullptr) FindDetours(*newest);
+  if (IsCalm()) return tick_->StartRound(kCalmTickMs);
+  tick_->Start(Succession::kTickMs);
+}
+
+/// Whether nothing is to be expected within the next moment.
+bool ClusterMember::IsCalm() {
+  const Topology* const newest = topology();
+  if (newest == nullptr || newest->shards.empty() || leaving_ != Leaving::kNo) return false;
+  const bool votes = HasNode(newest->voters, node());  // only voters replace a primary
+  return std::all_of(newest->shards.begin(), newest->shards.end(), [&](const auto& shard) {
+    return shard.primary != kNoNode &&
+           (!votes || leases_.QuietMs(shard.id) < Lease::kHoldMs - kCalmTickMs);
+  });
+}
+
+void ClusterMember::Propose(Topology next) {
+  proposing_ = true;
+  const uint64_t version = next.version;
+  const Result<void> begun =
+      register_->Replace(version, std::move(next), [this](TopologyRegister::Outcome outcome) {
+        proposing_ = false;
+        // A later attempt does no harm if this one is chosen after all.
+        if (outcome != TopologyRegister::Outcome::kOk && leaving_ == Leaving::kProposed)
+          leaving_ = Leaving::kWaits;
+        tick_->Start(0);
+      });
+  if (begun) return;
+  proposing_ = false;
+  if (leaving_ == Leaving::kProposed) leaving_ = Leaving::kWaits;
+  Log(LogLevel::kWarning, "The topology cannot be changed: {}", begun.error().message);
+}
+
+/// The changes that only the primary may make.
+bool ClusterMember::ChangeCopies(Topology& next) {
+  TopologyShard* const shard = ShardIn(next, shard_);
+  if (shard == nullptr || shard->epoch != led_epoch_) return false;
+  const uint64_t newest = host_->newest().sequence;
+  copies_->Wrote(newest);
+  if (host_->IsBusy()) {  // nothing is sent to the copies until the command has ended
+    copies_->Excuse();
+    return false;
+  }
+  if (leaving_ == Leaving::kProposed) return false;
+  if (leaving_ == Leaving::kWaits) return Leave(next, *shard);
+  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
+  const std::vector<NodeId> released = ReleasedCopies(next, *shard, silent_ms);
+  const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
+  const bool wishes = (hands_over_ || HasNode(released, node())) && !HeirsOf(next, *shard).empty();
+  const int64_t now_us = env_.clock.BootUs();
+  if ((is_asked || wishes) && now_us >= leaving_until_us_ && events_.wind_down()) {
+    Log(LogLevel::kNotice, "Commands wait until a copy has everything and can take over");
+    leaving_ = Leaving::kWaits;
+    leaving_until_us_ = now_us + kHandOverMs * 1000;
+    return Leave(next, *shard);
+  }
+  const bool added = AddCopies(next, *shard, newest, silent_ms);
+  std::vector<NodeId> delayed;
+  for (const ShardCopy& copy : shard->copies)
+    if (next.Find(copy.node)->delayed) delayed.push_back(copy.node);
+  return copies_->Change(next.version + 1, *shard, released, delayed) || added;
+}
+
+/// Begins the next epoch if a copy has everything. If that takes too long, this node goes on.
+bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
+  const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
+  for (const NodeId heir : is_asked ? std::vector{shard.wanted} : HeirsOf(next, shard)) {
+    if (!host_->HasAnswered() || !copies_->Has(heir, host_->newest().sequence)) continue;
+    ++shard.epoch;
+    shard.primary = kNoNode;
+    shard.run = 0;
+    shard.wanted = heir;
+    leaving_ = Leaving::kProposed;
+    return true;
+  }
+  const int64_t now_us = env_.clock.BootUs();
+  if (now_us < leaving_until_us_) return false;
+  Log(LogLevel::kWarning, "No copy had everything within {} ms, so this node goes on", kHandOverMs);
+  leaving_ = Leaving::kNo;
+  leaving_until_us_ = now_us + kHandOverAgainMs * 1000;
+  hands_over_ = false;
+  host_->Wake();
+  return std::exchange(shard.wanted, kNoNode) != kNoNode;
+}
+
+bool ClusterMember::ChangeMembers(Topology& next) {
+  TopologyNode self = options_.self;
+  self.id = node();
+  self.build = kNodeBuild;
+  const bool is_member = next.Find(self.id) != nullptr;
+  // Until then this node would grant no lease, and the primary would lose its own.
+  const bool may_vote = env_.clock.BootUs() - started_us_ >= LeaseVoter::kGrantMs * 1000;
+  const bool joins = !is_member && !was_member_ && joins_ && may_vote;
+  if (is_member) self.leaves = next.Find(self.id)->leaves;
+  const bool entered = (is_member || joins) && EnterNode(next, self);
+  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
+  plan_.expects_more = attendance_.expects_more();
+  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, silent_ms)) {
+    const bool places = led_epoch_ != 0 && !AllKnowPlacement(next);
+    return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
+  }
+  // With a node that has just died, there would seem to be enough for a further shard.
+  if (std::ranges::any_of(next.nodes, [this](const TopologyNode& other) {
+        return other.id != node() && attendance_.IsInDoubt(other.id, SilentMs(other.id));
+      }))
+    return entered;
+  const bool planned = PlanShards(next, silent_ms, plan_);
+  const bool removed = RemoveLeftNodes(next);
+  return MendVoters(next, self.id, silent_ms) || entered || planned || removed;
+}
+
+std::optional<TimeMs> ClusterMember::AbsentMs(NodeId id) const {
+  return id == node() ? 0 : attendance_.SilentMs(id, SilentMs(id));
+}
+
+}  // namespace cloakroom

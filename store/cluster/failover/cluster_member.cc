@@ -1,0 +1,397 @@
+#include "store/cluster/failover/cluster_member.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "store/base/hash.h"
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kPatienceMs = 3000;  // after that a change is thought over again
+constexpr TimeMs kAskLongAgainMs = 20;
+// How long the other copies are awaited if this one has been with no primary since its start. Its
+// files may have lost records in a way that it cannot notice.
+constexpr TimeMs kRestartedMs = 2000;
+constexpr TimeMs kUnfitMs = 10'000;  // how long a copy that could not lead gives way to others
+// How far a recovery raises the epoch. Nobody else can have got there meanwhile.
+constexpr uint64_t kRecoveredEpochs = 1'000'000;
+
+}  // namespace
+
+ClusterMember::ClusterMember(const Env& env, Options options, Events events)
+    : env_(env),
+      started_us_(env.clock.BootUs()),
+      options_(std::move(options)),
+      boot_(HashBytes(env.clock.BootId(),
+                      InjectBug(Bug::kTrustsCopiedDirectory) ? 0 : options_.directory_stamp)),
+      events_(std::move(events)),
+      leases_(env.clock),
+      tick_(env.scheduler.MakeTimer([this] { Tick(); })),
+      to_itself_timer_(env.scheduler.MakeTimer([this] {
+        for (const ShardMessage& message : std::exchange(to_itself_, {})) Take(node(), {}, message);
+      })) {}
+ClusterMember::~ClusterMember() = default;
+
+Result<std::unique_ptr<ClusterMember>> ClusterMember::Start(const Env& env, Options options,
+                                                            Events events) {
+  std::unique_ptr<ClusterMember> self(
+      new ClusterMember(env, std::move(options), std::move(events)));
+  TRY_VOID(self->StartRegister());
+  return self;
+}
+
+Result<void> ClusterMember::StartRegister() {
+  TRY(register_,
+      TopologyRegister::Start(
+          env_.clock, env_.scheduler, env_.disk, env_.random,
+          {.directory = options_.directory, .seeds = {}, .patience_ms = kPatienceMs, .boot = boot_},
+          {.send = events_.send,
+           .changed = [this] { Changed(); },
+           .heard = [this](const PeerAddress& from,
+                           const NodeMessage& message) { Heard(from, message); },
+           .failed = events_.failed}));
+  lease_ = std::make_unique<Lease>(
+      env_.clock, env_.scheduler, run(),
+      Lease::Events{.send = [this](NodeId to, const ShardMessage& message) { Send(to, message); },
+                    .refresh = [this] { register_->Refresh(); },
+                    .gained =
+                        [this](ShardId /*shard*/) {
+                          if (host_ != nullptr) host_->Wake();
+                        }});
+  succession_ = std::make_unique<Succession>(
+      env_.clock, leases_, node(),
+      [this](NodeId to, const ShardMessage& message) { Send(to, message); });
+  tick_->Start(0);
+  return {};
+}
+
+void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
+  host_ = &host;
+  const Topology* const heard = register_->newest_heard();
+  const TopologyShard* const has = heard == nullptr ? nullptr : heard->ShardWith(node());
+  TakeShard(has != nullptr ? has->id : ShardOfEpoch(host.newest().epoch), state_is_whole);
+  if (topology() != nullptr) Direct();
+}
+
+/// From now on this node has a copy of `shard`.
+///   lives_on  whether the copy has every record that it has confirmed since the machine was
+///   started
+void ClusterMember::TakeShard(ShardId shard, bool lives_on) {
+  shard_ = shard;
+  const std::optional<CopyMark> known = register_->CopyOf(shard);
+  mark_ = known.value_or(CopyMark{.shard = shard});
+  // The copy may have followed an epoch for which nobody has sealed it.
+  mark_.sealed_epoch = std::max(mark_.sealed_epoch, PositionHere().epoch);
+  lives_on = lives_on && known && known->boot == boot_;
+  if (!lives_on || mark_.life == 0) mark_.life = DrawId(env_.random);
+  mark_.boot = boot_;
+  new_life_ = 0;
+  KeepMark();
+}
+
+/// The newest record of the copy. The state may still be that of another shard, of which this node
+/// had a copy before.
+ShardHost::Position ClusterMember::PositionHere() const {
+  const ShardHost::Position newest = host_->newest();
+  return ShardOfEpoch(newest.epoch) == shard_ ? newest : ShardHost::Position();
+}
+
+void ClusterMember::Suspend() {
+  host_ = nullptr;
+  followed_epoch_ = 0;
+  role_is_due_ = false;
+}
+
+void ClusterMember::Join(std::vector<PeerAddress> seeds) {
+  joins_ = true;
+  register_->SetSeeds(std::move(seeds));
+}
+
+void ClusterMember::KeepMark() {
+  register_->KeepCopy(mark_, [this, life = mark_.life] { kept_life_ = life; });
+}
+
+/// A cluster with this node as its only one, and the state that it has. The shard keeps the id that
+/// its records have in their epochs.
+Topology ClusterMember::Alone(uint64_t epoch) const {
+  Topology first;
+  TopologyNode self = options_.self;
+  self.id = node();
+  self.build = kNodeBuild;
+  first.nodes = {std::move(self)};
+  first.settings = options_.settings;
+  first.shards = {{.id = ShardOfEpoch(epoch),
+                   .epoch = epoch,
+                   .primary = node(),
+                   .run = run(),
+                   .copies = {{.node = node(), .life = mark_.life, .in_step = true}}}};
+  first.slots = {{.first = 0, .last = kSlotCount - 1, .shard = ShardOfEpoch(epoch)}};
+  return first;
+}
+
+Result<void> ClusterMember::Found() {
+  if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
+  Topology first = Alone(std::max<uint64_t>(host_->newest().epoch, 1) + 1);
+  if (const auto origin = DecodeTopology(std::string(host_->origin())))
+    for (const auto& setting : (*origin)->topology.settings)
+      if (setting.first.starts_with(kUserSetting)) first.settings.insert(setting);
+  return register_->Found(std::move(first));
+}
+
+Result<void> ClusterMember::Recover() {
+  if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
+  uint64_t epoch = std::max(mark_.sealed_epoch, host_->newest().epoch);
+  const Topology* const heard = register_->newest_heard();
+  if (const TopologyShard* const shard = heard == nullptr ? nullptr : heard->FindShard(shard_))
+    epoch = std::max(epoch, shard->epoch);
+  Topology first = Alone(epoch + kRecoveredEpochs);
+  if (heard != nullptr) first.settings.insert(heard->settings.begin(), heard->settings.end());
+  return register_->FoundAgain(std::move(first));
+}
+
+std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {
+  const auto heard = heard_us_.find(node);
+  if (heard == heard_us_.end()) return std::nullopt;
+  return (env_.clock.BootUs() - heard->second) / 1000;
+}
+
+/// Whether the primary has sent this node anything just now.
+bool ClusterMember::HearsPrimary(ShardId id) const {
+  const Topology* const newest = topology();
+  const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
+  return shard != nullptr && SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs;
+}
+
+/// Looks for a way to each primary that cannot be reached directly.
+void ClusterMember::FindDetours(const Topology& newest) {
+  std::erase_if(detours_, [&newest](const auto& each) { return !newest.FindShard(each.first); });
+  for (const TopologyShard& shard : newest.shards) {
+    std::unique_ptr<DetourFinder>& finder = detours_[shard.id];
+    if (finder == nullptr)
+      finder = std::make_unique<DetourFinder>(
+          env_.clock, node(), [this](NodeId to, const ShardMessage& message) { Send(to, message); },
+          [this, id = shard.id](NodeId via) {
+            if (const TopologyNode* const found = topology()->Find(via))
+              events_.detour(id, found->link_address());
+          });
+    finder->Step(newest, shard, SilentMs(shard.primary));
+    if (HearsPrimary(shard.id)) events_.direct(shard.id);
+  }
+}
+
+// Messages
+
+void ClusterMember::Send(NodeId to, const ShardMessage& message) {
+  if (to == node()) {
+    to_itself_.push_back(message);
+    return to_itself_timer_->Start(0);
+  }
+  const Topology* const newest = topology();
+  const TopologyNode* const peer = newest == nullptr ? nullptr : newest->Find(to);
+  if (peer != nullptr) Answer(to, peer->link_address(), message);
+}
+
+void ClusterMember::Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
+  const Topology* const newest = topology();
+  if (const TopologyNode* const peer = newest == nullptr ? nullptr : newest->Find(to))
+    register_->Post(to, peer->link_address(), kind, payload);
+}
+
+void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMessage& message) {
+  if (to == node()) return Send(to, message);
+  register_->Post(to, address, message.kind, EncodeShardPayload(message));
+}
+
+void ClusterMember::Heard(const PeerAddress& from, const NodeMessage& message) {
+  heard_us_[message.from] = env_.clock.BootUs();
+  if (message.kind > NodeMessageKind::kSealed) return events_.heard(from, message);
+  if (message.kind < NodeMessageKind::kLease) return;
+  const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
+  if (!read) {
+    return Log(LogLevel::kWarning, "Node {:016x} has sent {}", message.from, read.error().message);
+  }
+  Take(message.from, from, *read);
+}
+
+void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMessage& message) {
+  switch (message.kind) {
+    case NodeMessageKind::kLease:
+      if (const Topology* const heard = register_->newest_heard())
+        Answer(from, address, leases_.Answer(message, *heard));
+      return;
+    case NodeMessageKind::kGranted:
+      return lease_->Answered(from, message);
+    case NodeMessageKind::kEnded:
+      return leases_.Ended(message);
+    case NodeMessageKind::kAskQuiet: {
+      ShardMessage answer = message;
+      answer.kind = NodeMessageKind::kQuiet;
+      for (ShardEntry& entry : answer.shards) {
+        entry.span_ms = leases_.QuietMs(entry.id);
+        entry.yes = HearsPrimary(entry.id);
+      }
+      return Answer(from, address, answer);
+    }
+    case NodeMessageKind::kQuiet:
+      succession_->HeardQuiet(from, message);
+      for (const ShardEntry& entry : message.shards)
+        if (const auto finder = detours_.find(entry.id);
+            finder != detours_.end() && entry.yes && !HearsPrimary(entry.id))
+          finder->second->HeardFrom(from);
+      return tick_->Start(0);
+    case NodeMessageKind::kSeal:
+      for (const ShardEntry& entry : message.shards)
+        if (entry.id == shard_) OnSeal(from, address, entry);
+      return;
+    case NodeMessageKind::kSealed:
+      succession_->HeardSealed(from, message);
+      return tick_->Start(0);
+    default:
+      return;
+  }
+}
+
+// The role of this node's copy
+
+void ClusterMember::Changed() {
+  const Topology& newest = *topology();
+  was_member_ = was_member_ || newest.Find(node()) != nullptr;
+  leases_.Learned(newest);
+  lease_->Learned(newest);
+  Direct();
+  const TopologyShard* const shard = newest.FindShard(shard_);
+  if (copies_ && shard != nullptr && shard->epoch == led_epoch_)
+    copies_->Learned(newest.version, *shard);
+  tick_->Start(0);
+  events_.changed();
+}
+
+/// Has the copy do what the newest topology says.
+void ClusterMember::Direct() {
+  const Topology& newest = *topology();
+  if (host_ == nullptr) return;
+  role_is_due_ = host_->IsBusy();
+  if (role_is_due_) return;
+  const TopologyShard* const shard = newest.ShardWith(node());
+  const bool goes_on = shard != nullptr && shard->id == shard_ && shard->epoch <= led_epoch_;
+  if (led_epoch_ != 0 && !goes_on) StopLeading();
+  if (led_epoch_ != 0) return;
+  if (shard == nullptr) return Rest();
+  if (shard->id != shard_) {
+    Rest();
+    TakeShard(shard->id, false);
+  }
+  const bool is_sealed = shard->epoch < mark_.sealed_epoch && !InjectBug(Bug::kIgnoresSeal);
+  // A process that has restarted since it was appointed may have lost what it had reported.
+  const bool is_run = shard->run == run() || InjectBug(Bug::kServesAfterRestart);
+  if (shard->primary == node()) {
+    if (!is_run || is_sealed || shard->epoch == ended_epoch_) return Rest();
+    followed_epoch_ = 0;
+    if (!host_->Lead(shard->epoch)) {
+      ended_epoch_ = shard->epoch;
+      unfit_until_us_ = env_.clock.BootUs() + kUnfitMs * 1000;
+      return;
+    }
+    led_epoch_ = shard->epoch;
+    copies_ = std::make_unique<CopiesInStep>(env_.clock, *shard, PositionHere().sequence);
+    Log(LogLevel::kNotice, "This node leads shard {} from epoch {} on", shard_,
+        EpochNumber(led_epoch_));
+    return lease_->Begin(shard_, led_epoch_);
+  }
+  if (is_sealed || shard->primary == kNoNode) return Rest();
+  const PeerAddress address = newest.Find(shard->primary)->link_address();
+  if (followed_epoch_ == shard->epoch && followed_ == address) return;
+  followed_epoch_ = shard->epoch;
+  followed_ = address;
+  host_->Follow(shard->primary, address, shard->epoch);
+}
+
+void ClusterMember::Rest() {
+  if (std::exchange(followed_epoch_, 0) != 0 && host_ != nullptr) host_->Rest();
+}
+
+void ClusterMember::StopLeading() {
+  Log(LogLevel::kWarning, "This node does not lead shard {} any more: epoch {} has ended", shard_,
+      EpochNumber(led_epoch_));
+  ended_epoch_ = std::exchange(led_epoch_, 0);
+  hands_over_ = false;
+  leaving_ = Leaving::kNo;
+  copies_.reset();
+  host_->Rest();
+  lease_->End(shard_);
+}
+
+void ClusterMember::OnSeal(NodeId from, const PeerAddress& address, const ShardEntry& asked) {
+  if (host_ == nullptr || host_->IsBusy()) return;  // the voter asks again
+  if (asked.epoch < mark_.sealed_epoch || asked.epoch == led_epoch_) return;
+  const Topology* const newest = topology();
+  const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(shard_);
+  const bool decided = shard != nullptr && (shard->epoch > asked.epoch ||
+                                            (shard->epoch == asked.epoch && shard->primary != 0));
+  if (decided) return;
+  if (led_epoch_ != 0) StopLeading();
+  Rest();
+  // The position is read after the copy has stopped. What it confirmed later would be missed.
+  const ShardHost::Position position = PositionHere();
+  const bool is_fit = host_->CanWrite() && env_.clock.BootUs() >= unfit_until_us_;
+  ShardMessage answer{.kind = NodeMessageKind::kSealed, .run = run()};
+  answer.shards.push_back({.id = shard_,
+                           .epoch = asked.epoch,
+                           .span_ms = host_->WasCurrent() ? 0 : kRestartedMs,
+                           .yes = ended_epoch_ + 1 == asked.epoch || !is_fit,
+                           .life = mark_.life,
+                           .last_epoch = position.epoch,
+                           .last_sequence = position.sequence});
+  mark_.sealed_epoch = asked.epoch;
+  if (InjectBug(Bug::kForgetsSeal)) return Answer(from, address, answer);
+  register_->KeepCopy(mark_, [=, this] { Answer(from, address, answer); });
+}
+
+bool ClusterMember::BeginNewLife() {
+  if (InjectBug(Bug::kKeepsLifeOverSync)) return true;
+  if (new_life_ == 0) {
+    new_life_ = mark_.life = DrawId(env_.random);
+    KeepMark();
+  }
+  if (kept_life_ != new_life_) return false;
+  new_life_ = 0;
+  return true;
+}
+
+// The primary
+
+bool ClusterMember::MayServeFor(TimeMs busy_ms) {
+  if (led_epoch_ == 0 || lease_->SparedFor(shard_, busy_ms)) return true;
+  const int64_t now_us = env_.clock.BootUs();
+  if (now_us - asked_long_us_ < kAskLongAgainMs * 1000) return false;
+  asked_long_us_ = now_us;
+  lease_->Stretch(busy_ms);
+  return false;
+}
+
+std::optional<uint64_t> ClusterMember::Promised() {
+  return copies_ ? copies_->Promised() : std::nullopt;
+}
+
+void ClusterMember::Await(uint64_t sequence) {
+  if (copies_) copies_->SetAwaited(sequence);
+}
+
+void ClusterMember::Confirmed(NodeId node, uint64_t life, uint64_t sequence) {
+  if (!copies_) return;
+  copies_->Confirmed(node, life, sequence);
+  if (leaving_ == Leaving::kWaits || copies_->IsJoinDue()) tick_->Start(0);
+}
+
+void ClusterMember::HandOver() {
+  if (hands_over_ || led_epoch_ == 0) return;
+  hands_over_ = true;
+  if (leaving_ == Leaving::kNo) leaving_until_us_ = 0;  // a former attempt may have failed
+  tick_->Start(0);
+}
+
+}  // namespace cloakroom

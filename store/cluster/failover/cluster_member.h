@@ -1,0 +1,242 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+#include "store/cluster/failover/attendance.h"
+#include "store/cluster/failover/copies_in_step.h"
+#include "store/cluster/failover/detour_finder.h"
+#include "store/cluster/failover/lease.h"
+#include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/shard_host.h"
+#include "store/cluster/failover/shard_message.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/failover/succession.h"
+#include "store/cluster/topology/topology_register.h"
+#include "store/env/clock.h"
+#include "store/env/disk.h"
+#include "store/env/network.h"
+#include "store/env/random.h"
+#include "store/env/scheduler.h"
+
+namespace cloakroom {
+
+/// This node's part in a cluster: it votes, replaces primaries that are gone, and tells its own
+/// copy of the shard whether to lead or to follow. It has no sockets. The owner carries the
+/// messages.
+class ClusterMember {
+ public:
+  struct Options {
+    std::string directory;  // see TopologyRegister::Options
+    TopologyNode self{};    // how others reach this node; id and build are set here
+    /// The settings with which Found founds a cluster.
+    std::map<std::string, std::string> settings{};
+    /// Is another number after the directory was copied, or put back from a copy.
+    uint64_t directory_stamp = 0;
+  };
+  struct Events {
+    std::function<void(const PeerAddress& to, std::string message)> send;
+    /// The topology is another one.
+    std::function<void()> changed;
+    /// The primary of `shard` cannot be reached from here, but from the node at `via`. Called again
+    /// and again.
+    std::function<void(ShardId shard, const PeerAddress& via)> detour =
+        [](ShardId /*shard*/, const PeerAddress& /*via*/) {};
+    /// The primary of `shard` is heard here. Called again and again.
+    std::function<void(ShardId shard)> direct = [](ShardId /*shard*/) {};
+    /// Another node has sent a message that is not for this object.
+    std::function<void(const PeerAddress& from, const NodeMessage& message)> heard =
+        [](const PeerAddress& /*from*/, const NodeMessage& /*message*/) {};
+    /// Changes `next`, a copy of the newest topology, as people have asked for. Called again and
+    /// again, until it returns that nothing is to change.
+    std::function<bool(Topology& next)> change = [](Topology& /*next*/) { return false; };
+    /// This primary is about to hand over. Called again and again, until it returns that nothing
+    /// is under way which only this node could finish.
+    std::function<bool()> wind_down = [] { return true; };
+    /// Whether another process may be this node. This one then changes nothing.
+    std::function<bool()> may_be_second = [] { return false; };
+    /// The disk has failed to sync. The process must stop at once.
+    std::function<void(const Error& error)> failed;
+  };
+  struct Env {
+    Clock& clock;
+    Scheduler& scheduler;
+    Disk& disk;
+    Random& random;
+  };
+
+  /// Starts with what the last process has left on the disk. The node votes from now on, while its
+  /// copy of the shard may still be loading. Blocks.
+  ///   errors  those of TopologyRegister::Start
+  [[nodiscard]] static Result<std::unique_ptr<ClusterMember>> Start(const Env& env, Options options,
+                                                                    Events events);
+  ~ClusterMember();
+
+  [[nodiscard]] NodeId node() const { return register_->node(); }
+  [[nodiscard]] uint64_t run() const { return register_->run(); }
+  /// Whether this node belongs to a cluster, or has belonged to one.
+  [[nodiscard]] bool has_cluster() const { return register_->has_cluster(); }
+  /// See TopologyRegister::newest.
+  [[nodiscard]] const Topology* topology() const { return register_->newest(); }
+  /// See TopologyRegister::newest_heard.
+  [[nodiscard]] const Topology* newest_heard() const { return register_->newest_heard(); }
+  /// For how long nothing was heard of a node. No value: it was never heard.
+  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
+  /// The silence by which nodes are placed: see Attendance::SilentMs. That of this node is 0.
+  [[nodiscard]] std::optional<TimeMs> AbsentMs(NodeId node) const;
+
+  /// Has Events::change called soon.
+  void Consider() { tick_->Start(0); }
+  /// Sends a message to another node. It may be lost.
+  void Post(NodeId to, NodeMessageKind kind, std::string_view payload);
+  [[nodiscard]] bool is_delayed() const { return options_.self.delayed; }
+  /// Changes how others reach this node. The other nodes are told.
+  void SetSelf(const TopologyNode& self) { options_.self = self; }
+
+  /// Directs this node's copy of the shard from now on.
+  ///   state_is_whole  whether the loaded state has every record that the copy has confirmed since
+  ///                   the machine was started
+  void Begin(ShardHost& host, bool state_is_whole);
+
+  /// The copy loads its state again, and has no role until Begin is called again.
+  void Suspend();
+
+  /// Founds a cluster with this node as its only one, and the state that it has.
+  ///   precondition  Begin was called
+  ///   errors        kUnavailable  this node belongs to a cluster already
+  [[nodiscard]] Result<void> Found();
+  /// Founds another cluster with this node and its data, because the old one is lost for good. The
+  /// caller has made sure of that.
+  ///   precondition  Begin was called
+  ///   errors        see TopologyRegister::FoundAgain
+  [[nodiscard]] Result<void> Recover();
+  /// Joins the cluster of the nodes at `seeds`. Later calls replace the addresses. A node that
+  /// belongs to a cluster asks them for news, in case all others have moved.
+  void Join(std::vector<PeerAddress> seeds);
+  /// Takes a message. `from` is where an answer can be sent.
+  ///   errors  see TopologyRegister::Receive
+  Result<void> Receive(const PeerAddress& from, std::string_view message) {
+    return register_->Receive(from, message);
+  }
+
+  // The shard.
+
+  /// The shard whose copy this node has, or had last. kNoShard: it has had none.
+  [[nodiscard]] ShardId shard() const { return shard_; }
+  /// The epoch in which this process is the primary. 0: it is not.
+  [[nodiscard]] uint64_t led_epoch() const { return led_epoch_; }
+  /// Whether this process may execute commands on the shard's data now. Reads the clock: ask before
+  /// each group of commands.
+  [[nodiscard]] bool Serves() const { return MayAnswer() && leaving_ == Leaving::kNo; }
+  /// Whether the answers to commands that were executed may leave now. Reads the clock.
+  [[nodiscard]] bool MayAnswer() const { return led_epoch_ != 0 && lease_->Holds(shard_); }
+  /// Whether a command that takes `busy_ms` may begin. If not, asks the voters for a lease that
+  /// lasts, and the caller asks again soon. A node that is not the primary needs none.
+  [[nodiscard]] bool MayServeFor(TimeMs busy_ms);
+  /// Whether the lease has ended because this process stood still, or during a long command, and
+  /// the voters may renew it in a moment. Until then nothing may be executed or answered, but the
+  /// role stays.
+  [[nodiscard]] bool RenewsLease() const {
+    return led_epoch_ != 0 && leaving_ == Leaving::kNo && lease_->IsRenewable(shard_);
+  }
+  /// Whether this process is the primary, with or without a lease at this moment.
+  [[nodiscard]] bool leads() const { return led_epoch_ != 0; }
+  /// Up to which record all copies in step have confirmed everything. An answer that promises a
+  /// replica waits for it. No value: there is no such copy besides the primary.
+  [[nodiscard]] std::optional<uint64_t> Promised();
+  /// An answer waits until record `sequence` is promised.
+  void Await(uint64_t sequence);
+  /// A copy has confirmed all records up to `sequence`, in its present `life`.
+  void Confirmed(NodeId node, uint64_t life, uint64_t sequence);
+
+  /// The life of this node's copy. Acknowledgements tell it to the primary.
+  [[nodiscard]] uint64_t life() const { return mark_.life; }
+  /// Called before this copy gives up records that it has confirmed.
+  ///   returns  whether the new life is on disk, and the records may go. If not, call it again
+  [[nodiscard]] bool BeginNewLife();
+
+  /// Hands the primary's role to any copy in step, because this node cannot go on. Until a
+  /// copy has every record, the shard does not serve. If that takes too long, it goes on here.
+  void HandOver();
+
+ private:
+  ClusterMember(const Env& env, Options options, Events events);
+  [[nodiscard]] Result<void> StartRegister();
+
+  void Heard(const PeerAddress& from, const NodeMessage& message);
+  void Take(NodeId from, const PeerAddress& address, const ShardMessage& message);
+  void Send(NodeId to, const ShardMessage& message);
+  void Answer(NodeId to, const PeerAddress& address, const ShardMessage& message);
+
+  [[nodiscard]] bool HearsPrimary(ShardId shard) const;
+  void FindDetours(const Topology& newest);
+
+  void Changed();
+  void Direct();
+  void TakeShard(ShardId shard, bool lives_on);
+  [[nodiscard]] ShardHost::Position PositionHere() const;
+  void Rest();
+  void StopLeading();
+  void OnSeal(NodeId from, const PeerAddress& address, const ShardEntry& asked);
+
+  void KeepMark();
+  [[nodiscard]] Topology Alone(uint64_t epoch) const;
+
+  void Tick();
+  [[nodiscard]] bool IsCalm();
+  void Propose(Topology next);
+  [[nodiscard]] bool ChangeCopies(Topology& next);
+  [[nodiscard]] bool Leave(const Topology& next, TopologyShard& shard);
+  [[nodiscard]] bool ChangeMembers(Topology& next);
+
+  const Env env_;
+  const int64_t started_us_;
+  ShardHost* host_ = nullptr;  // nullptr: the copy is loading
+  Options options_;
+  const uint64_t boot_;  // names this start of the machine, and this very directory
+  const Events events_;
+  std::unique_ptr<TopologyRegister> register_;
+  LeaseVoter leases_;
+  std::unique_ptr<Lease> lease_;
+  std::unique_ptr<Succession> succession_;
+  std::map<ShardId, std::unique_ptr<DetourFinder>> detours_;
+  std::unique_ptr<Timer> tick_;
+  std::unique_ptr<Timer> to_itself_timer_;
+  std::vector<ShardMessage> to_itself_;
+  std::map<NodeId, int64_t> heard_us_;
+  int64_t ticked_us_ = 0;    // when Tick was called last
+  bool tick_waits_ = false;  // the last one has waited for what had been received
+  bool proposing_ = false;
+  bool was_member_ = false;  // this node has been in the topology
+  bool joins_ = false;       // it shall be
+  Attendance attendance_{env_.clock};
+  PlanState plan_;
+
+  // This node's copy.
+  ShardId shard_ = kNoShard;
+  CopyMark mark_;
+  uint64_t kept_life_ = 0;       // the life that is on disk
+  uint64_t new_life_ = 0;        // drawn by BeginNewLife, which has not succeeded yet
+  uint64_t led_epoch_ = 0;       // 0: this process does not lead
+  uint64_t ended_epoch_ = 0;     // in which this process has stopped leading for good
+  uint64_t followed_epoch_ = 0;  // 0: this copy follows nobody
+  int64_t unfit_until_us_ = 0;   // this copy could not lead a moment ago
+  bool role_is_due_ = false;     // Direct could not act, because the copy was busy
+  int64_t asked_long_us_ = 0;    // when a long lease was asked for last
+  PeerAddress followed_;
+  std::unique_ptr<CopiesInStep> copies_;  // while this process leads
+  enum class Leaving : uint8_t { kNo, kWaits, kProposed };
+  Leaving leaving_ = Leaving::kNo;  // handing over
+  bool hands_over_ = false;         // HandOver was called
+  int64_t leaving_until_us_ = 0;    // when it gives up; then, when it may try again
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,101 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "store/base/time.h"
+#include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/shard_message.h"
+#include "store/cluster/topology/topology.h"
+#include "store/env/clock.h"
+#include "store/env/scheduler.h"
+
+namespace cloakroom {
+
+/// A primary's right to serve. It holds for a moment, and a majority of the voters must renew it
+/// again and again. So a primary that is cut off stops by itself before another one can begin.
+/// PROTOCOL.md has the rules.
+class Lease {
+ public:
+  static constexpr TimeMs kAskMs = 100;  // the time between two questions
+  /// How long a lease holds by the clock of the primary. Voters wait for LeaseVoter::kGrantMs,
+  /// because time services may run one clock 8 % fast and another one 8 % slow.
+  static constexpr TimeMs kHoldMs = 330;
+  /// How long after its end a lease may be renewed as if it had not ended.
+  static constexpr TimeMs kRenewMs = 500;
+
+  struct Events {
+    /// Sends a message to a voter. The voter may be this node.
+    std::function<void(NodeId voter, const ShardMessage& message)> send;
+    /// Voters have heard of a topology that this node does not know, and nobody has finished it.
+    std::function<void()> refresh;
+    /// A lease has been granted after a time without one.
+    std::function<void(ShardId shard)> gained;
+  };
+  /// `run` is this process's random number.
+  Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events);
+
+  /// Notes the newest topology.
+  void Learned(const Topology& newest);
+
+  /// Begins to ask for the lease of `shard`, whose primary this process is in `epoch`.
+  void Begin(ShardId shard, uint64_t epoch);
+  /// Gives the lease back for good. The caller must have stopped serving.
+  void End(ShardId shard);
+
+  /// Whether this process may serve `shard` now. Reads the clock.
+  [[nodiscard]] bool Holds(ShardId shard) const;
+
+  /// Asks the voters not to replace this primary while a command takes `busy_ms`. SparedFor tells
+  /// when they have agreed. The lease itself does not last longer, because a voter that restarts
+  /// waits for no more than kGrantMs. So it must be renewed after the command. The next question
+  /// asks for ordinary grants again.
+  void Stretch(TimeMs busy_ms);
+  /// Whether a majority replaces this primary of `shard` at the earliest in `busy_ms`.
+  [[nodiscard]] bool SparedFor(ShardId shard, TimeMs busy_ms) const;
+  /// Whether the lease has ended, and the voters may renew it nevertheless.
+  [[nodiscard]] bool IsRenewable(ShardId shard) const;
+
+  /// Takes a kGranted.
+  void Answered(NodeId voter, const ShardMessage& answer);
+
+ private:
+  struct Held {
+    uint64_t epoch = 0;
+    int64_t until_us = 0;
+    int64_t spared_until_us = 0;
+  };
+  /// One question to all voters. Only answers to the same question count together.
+  struct Round {
+    uint64_t number = 0;
+    int64_t began_us = 0;
+    TimeMs hold_ms = 0;
+    std::vector<NodeId> voters{};
+    std::map<ShardId, std::vector<NodeId>> granted{};
+  };
+
+  void Ask(TimeMs grant_ms);
+  [[nodiscard]] int64_t SparedUntil(uint64_t number) const;
+
+  Clock& clock_;
+  const uint64_t run_;
+  const Events events_;
+  std::unique_ptr<Timer> timer_;
+  std::map<ShardId, Held> shards_;
+
+  // From the newest topology.
+  uint64_t version_ = 0;
+  uint64_t list_ = 0;
+  std::vector<NodeId> voters_;
+  int64_t list_since_us_ = 0;
+
+  uint64_t round_ = 0;
+  std::array<Round, 4> rounds_;   // a distant voter may answer after the next question
+  uint64_t refused_version_ = 0;  // the newest version for whose sake a voter has refused
+};
+
+}  // namespace cloakroom

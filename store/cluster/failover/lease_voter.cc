@@ -1,0 +1,70 @@
+#include "store/cluster/failover/lease_voter.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+
+LeaseVoter::Grant& LeaseVoter::Of(ShardId shard) {
+  const auto [found, is_new] = grants_.try_emplace(shard);
+  if (is_new) {
+    found->second.quiet_since_us = started_us_;
+    if (!InjectBug(Bug::kForgetsGrants)) found->second.until_us = started_us_ + kGrantMs * 1000;
+  }
+  return found->second;
+}
+
+void LeaseVoter::Learned(const Topology& newest) {
+  // After a change of the voters, a primary without a lease has to wait before it asks for one.
+  const bool waits = std::exchange(known_list_, newest.list) != newest.list;
+  for (const TopologyShard& shard : newest.shards) {
+    Grant& grant = Of(shard.id);
+    if (grant.known_epoch == shard.epoch && grant.known_run == shard.run && !waits) continue;
+    grant.known_epoch = shard.epoch;
+    grant.known_run = shard.run;
+    grant.quiet_since_us = clock_.BootUs();
+  }
+}
+
+ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& heard) {
+  const int64_t now_us = clock_.BootUs();
+  ShardMessage answer{.kind = NodeMessageKind::kGranted,
+                      .run = request.run,
+                      .round = request.round,
+                      .version = heard.version};
+  for (const ShardEntry& asked : request.shards) {
+    ShardEntry& entry = answer.shards.emplace_back();
+    entry.id = asked.id;
+    entry.epoch = asked.epoch;
+    const TopologyShard* const shard = heard.FindShard(asked.id);
+    if (shard == nullptr || shard->epoch != asked.epoch) continue;
+    // Voters that were removed could keep a deposed primary alive.
+    if (heard.list != request.version && !InjectBug(Bug::kIgnoresList)) continue;
+    Grant& grant = Of(asked.id);
+    if (asked.epoch < grant.epoch && !InjectBug(Bug::kGrantsOldEpochs)) continue;
+    if (grant.run != request.run && now_us < grant.until_us && !InjectBug(Bug::kGrantsTwice))
+      continue;
+    const TimeMs span_ms = std::clamp(asked.span_ms, kGrantMs, kLongGrantMs);
+    grant.run = request.run;
+    grant.epoch = asked.epoch;
+    grant.until_us = now_us + span_ms * 1000;
+    grant.quiet_since_us = grant.until_us - kGrantMs * 1000;
+    entry.yes = true;
+  }
+  return answer;
+}
+
+void LeaseVoter::Ended(const ShardMessage& message) {
+  for (const ShardEntry& entry : message.shards) {
+    Grant& grant = Of(entry.id);
+    if (grant.run == message.run && grant.epoch == entry.epoch) grant.until_us = 0;
+  }
+}
+
+TimeMs LeaseVoter::QuietMs(ShardId shard) {
+  return std::max<int64_t>(0, clock_.BootUs() - Of(shard).quiet_since_us) / 1000;
+}
+
+}  // namespace cloakroom

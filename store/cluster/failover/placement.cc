@@ -1,0 +1,386 @@
+#include "store/cluster/failover/placement.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "store/base/hash.h"
+#include "store/base/log.h"
+#include "store/cluster/failover/membership.h"
+#include "store/cluster/failover/shard_plan.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kPlacementBuild = 4;
+constexpr size_t kLooksMax = 2048;  // pairs of a shard and a node that one call looks at
+constexpr size_t kHelpersMax = 8;   // nodes of third shards that are tried for an exchange
+
+/// What is wrong with the nodes of shards. Earlier parts outweigh later ones.
+enum Part : uint8_t {
+  kLacking,        // the square of the number of needed copies that a shard lacks
+  kComingLacking,  // the same of the shard that is about to be made
+  kZonePairs,      // pairs of needed copies in one zone
+  kMachinePairs,
+  kFurther,  // the same three of all copies that a shard takes
+  kFurtherZonePairs,
+  kFurtherMachinePairs,
+  kParts,
+};
+using Cost = std::array<int64_t, kParts>;
+
+Cost Sum(Cost a, const Cost& b, int64_t factor = 1) {
+  for (size_t part = 0; part < kParts; ++part) a[part] += factor * b[part];
+  return a;
+}
+/// The parts of `cost` before `end`.
+Cost Before(Part end, Cost cost) {
+  std::fill(cost.begin() + end, cost.end(), 0);
+  return cost;
+}
+bool IsGain(const Cost& change) { return change < Cost{}; }
+
+struct Group;
+
+/// A node that stays, is not lost, and can have a copy that counts.
+struct Member {
+  /// What is given up if it goes to another shard, the least first.
+  enum class Role : uint8_t { kFree, kBehind, kInStep, kPrimary };
+  TopologyNode* node = nullptr;
+  Place place{};
+  Group* group = nullptr;  // that it is meant for
+  Role role = Role::kFree;
+  bool is_alive = false;
+  bool may_move = false;
+};
+
+/// A shard that stays, with the nodes that are meant for it.
+struct Group {
+  ShardId id = kNoShard;
+  const TopologyShard* shard = nullptr;  // nullptr: it is about to be made
+  std::vector<Member*> members{};
+  Cost cost{};
+  size_t alive = 0;
+  bool is_served = true;
+  bool awaits = false;   // a member still has the copy of another shard
+  bool is_whole = true;  // all members are alive and in step
+};
+
+struct Move {
+  Member* member = nullptr;
+  Group* to = nullptr;
+};
+
+class Placer {
+ public:
+  Placer(Topology& next, SilenceOf silent_ms, const PlacementOptions& options)
+      : next_(next),
+        silent_ms_(silent_ms),
+        options_(options),
+        rules_(ShardRules::Of(next)),
+        is_modern_(!options.only_free && AllKnowPlacement(next)),
+        repairs_(is_modern_ && MayMoveSlots(next)) {
+    Gather();
+  }
+
+  Placing Step(size_t& turn) {
+    if (groups_.empty()) return Placing::kRests;
+    const size_t count = std::clamp<size_t>(kLooksMax / (members_.size() + 1), 1, groups_.size());
+    std::vector<Group*> chosen;
+    for (Group& group : groups_) {
+      const bool is_urgent = group.cost[kLacking] > 0 && chosen.size() < count;
+      if (group.is_served && (is_urgent || group.shard == nullptr)) chosen.push_back(&group);
+    }
+    for (size_t i = 0; i < count; ++i)
+      if (Group& group = groups_[(turn + i) % groups_.size()]; group.is_served)
+        chosen.push_back(&group);
+
+    std::optional<Move> move = BestMove(chosen, kFurther);
+    for (Group* const group : chosen)
+      if (!move && repairs_) move = BeginExchange(*group);
+    if (!move && options_.further_copies) move = BestMove(chosen, kParts);
+    if (move) return Make(*move);
+    if (PlaceDelayed() || (is_modern_ && MakeSpare())) return Placing::kMoved;
+    turn += count;
+    return Placing::kRests;
+  }
+
+ private:
+  [[nodiscard]] Group* GroupOf(ShardId id) {
+    const auto found = std::ranges::lower_bound(groups_, id, {}, &Group::id);
+    return found == groups_.end() || found->id != id ? nullptr : &*found;
+  }
+
+  void Gather() {
+    std::vector<std::pair<const TopologyShard*, const ShardCopy*>> copies(next_.nodes.size());
+    for (const TopologyShard& shard : next_.shards) {
+      for (const ShardCopy& copy : shard.copies)
+        copies[static_cast<size_t>(next_.Find(copy.node) - next_.nodes.data())] = {&shard, &copy};
+      if (shard.leaves) continue;
+      groups_.push_back({.id = shard.id, .shard = &shard, .is_served = shard.primary != kNoNode});
+    }
+    if (options_.coming != kNoShard) groups_.push_back({.id = options_.coming});
+    std::ranges::sort(groups_, {}, &Group::id);
+    members_.reserve(next_.nodes.size());
+    for (size_t i = 0; i < copies.size(); ++i)
+      Enter(next_.nodes[i], copies[i].first, copies[i].second);
+    for (Group& group : groups_) group.cost = CostOf(group, nullptr, nullptr);
+    for (Member& member : members_)
+      if (member.may_move && (member.group == nullptr || CanSpare(*member.group)))
+        spares_.push_back(&member);
+  }
+
+  /// `has` and `copy` are those of the node now, or nullptr.
+  void Enter(TopologyNode& node, const TopologyShard* has, const ShardCopy* copy) {
+    const std::optional<TimeMs> silent = silent_ms_(node.id);
+    Group* const group = GroupOf(node.shard == kNoShard && has != nullptr ? has->id : node.shard);
+    if (node.witness || node.leaves || (group == nullptr && has != nullptr)) return;
+    if (IsLost(silent)) {
+      if (group != nullptr) lost_.emplace_back(&node, group);
+      return;
+    }
+    if (node.delayed) return delayed_.push_back({&node, group});
+    Member& member = members_.emplace_back(
+        Member{.node = &node, .place = PlaceOf(node), .group = group, .is_alive = IsAlive(silent)});
+    if (has != nullptr) member.role = copy->in_step ? Member::Role::kInStep : Member::Role::kBehind;
+    member.may_move = member.is_alive && (group == nullptr || group->is_served);
+    if (options_.only_free && (has != nullptr || node.shard != kNoShard)) member.may_move = false;
+    if (has != nullptr && has->primary == node.id) {
+      member.role = Member::Role::kPrimary;
+      const std::vector<NodeId> heirs = HeirsOf(next_, *has);
+      if (heirs.empty() || next_.Find(heirs.front())->no_failover) member.may_move = false;
+    }
+    if (group == nullptr) return;
+    group->members.push_back(&member);
+    if (member.is_alive) ++group->alive;
+    if (has != nullptr && has != group->shard) group->awaits = true;
+    if (!member.is_alive || has == nullptr || has != group->shard || !copy->in_step)
+      group->is_whole = false;
+  }
+
+  /// Whether a group can give a node away and lose nothing that it needs.
+  [[nodiscard]] bool CanSpare(const Group& group) const {
+    return group.shard == nullptr || group.alive > rules_.copies();
+  }
+
+  /// The cost of a group without `out` and with `in`. Either may be nullptr. The members that count
+  /// are the ones that are furthest apart.
+  [[nodiscard]] Cost CostOf(const Group& group, const Member* out, const Member* in) {
+    rest_.clear();
+    for (const Member* const member : group.members)
+      if (member != out) rest_.push_back({.place = member->place});
+    if (in != nullptr) rest_.push_back({.place = in->place});
+    const auto lacking = [size = rest_.size()](size_t wanted) {
+      const auto count = static_cast<int64_t>(wanted - std::min(wanted, size));
+      return count * count;
+    };
+    const bool exists = group.shard != nullptr;
+    Cost cost{};
+    cost[exists ? kLacking : kComingLacking] = lacking(rules_.copies());
+    cost[kFurther] = lacking(rules_.copies_max());
+    for (size_t taken = 0; taken < rules_.copies_max() && !rest_.empty(); ++taken) {
+      const auto best = std::ranges::min_element(rest_, {}, &Candidate::shared);
+      const Candidate chosen = *best;
+      rest_.erase(best);
+      const bool is_needed = taken < rules_.copies();
+      cost[is_needed ? kZonePairs : kFurtherZonePairs] += chosen.shared.first;
+      cost[is_needed ? kMachinePairs : kFurtherMachinePairs] += chosen.shared.second;
+      for (Candidate& other : rest_) {
+        if (other.place.zone == chosen.place.zone) ++other.shared.first;
+        if (other.place.machine == chosen.place.machine) ++other.shared.second;
+      }
+    }
+    return cost;
+  }
+  /// How the cost changes if `group` loses `out` and gets `in`. Any of them may be nullptr.
+  [[nodiscard]] Cost ChangeOf(const Group* group, const Member* out, const Member* in) {
+    return group == nullptr ? Cost{} : Sum(CostOf(*group, out, in), group->cost, -1);
+  }
+
+  /// The move of a spare node to or from one of the `chosen` that lowers the parts before `end` the
+  /// most. Of equal ones, it is the one that gives up the least.
+  [[nodiscard]] std::optional<Move> BestMove(const std::vector<Group*>& chosen, Part end) {
+    std::optional<Move> best;
+    std::tuple<Cost, bool, Member::Role, Cost> best_rank;
+    const auto consider = [&](Member& member, const Cost& leaving, Group& to) {
+      if (member.group == &to || !to.is_served) return;
+      const Cost change = Sum(leaving, ChangeOf(&to, nullptr, &member));
+      const bool is_cheap = member.group == nullptr;
+      if (!IsGain(Before(repairs_ || is_cheap ? end : kZonePairs, change))) return;
+      if (member.role == Member::Role::kPrimary && !IsGain(Before(kFurther, change))) return;
+      const auto rank = std::tuple(Before(kFurther, change), Waits(member), member.role, change);
+      if (best && rank >= best_rank) return;
+      best = {&member, &to};
+      best_rank = rank;
+    };
+    for (Member* const member : spares_) {
+      const Cost leaving = ChangeOf(member->group, member, nullptr);
+      if (std::ranges::find(chosen, member->group) == chosen.end())
+        for (Group* const to : chosen) consider(*member, leaving, *to);
+      else
+        for (Group& to : groups_) consider(*member, leaving, to);
+    }
+    return best;
+  }
+
+  /// The first of two moves that lower the cost together: `group` takes a node of another group,
+  /// which gets one of `group` or a spare one for it. BestMove then finds the second.
+  [[nodiscard]] std::optional<Move> BeginExchange(Group& group) {
+    const bool exists = group.shard != nullptr;
+    const bool is_crowded = group.cost[kZonePairs] > 0;
+    if ((exists && !is_crowded) || !IsSound(group)) return std::nullopt;
+    const std::vector<Member*> helpers = HelpersOf(group);
+    std::vector<Member*> offers = helpers;
+    offers.insert(offers.end(), group.members.begin(), group.members.end());
+    std::optional<std::pair<Member*, Member*>> best;  // taken, given
+    std::tuple<Cost, bool, Member::Role> best_rank;
+    for (Member& taken : members_) {
+      Group* const other = taken.group;
+      if (other == nullptr || other == &group || !taken.may_move || !IsSound(*other)) continue;
+      const Cost taking = Before(kFurther, ChangeOf(&group, nullptr, &taken));
+      if (exists && !IsGain(taking)) continue;
+      for (Member* const given : offers) {
+        if (given->group == other || !given->may_move) continue;
+        const bool is_own = given->group == &group;
+        Cost change =
+            Sum(ChangeOf(other, &taken, given), is_own ? ChangeOf(&group, given, &taken) : taking);
+        change = Before(kFurther, change);
+        const bool is_risky = is_own && !CanSpare(group) && !CanSpare(*other);
+        const auto rank = std::tuple(change, is_risky, std::max(taken.role, given->role));
+        if (!IsGain(change) || (best && rank >= best_rank)) continue;
+        best = {&taken, given};
+        best_rank = rank;
+      }
+    }
+    if (!best) return std::nullopt;
+    const auto [taken, given] = *best;
+    if (given->group != &group || CanSpare(group)) return Move{given, taken->group};
+    if (CanSpare(*taken->group)) return Move{taken, &group};
+    if (!helpers.empty()) return Move{helpers.front(), &group};  // then it can spare one
+    // One shard must do without a copy for a while. It is the one that is at risk anyway.
+    return MayRisk(group) ? std::optional(Move{given, taken->group}) : std::nullopt;
+  }
+
+  [[nodiscard]] bool IsSound(const Group& group) const {
+    return group.is_served && group.alive == group.members.size() && group.alive >= rules_.copies();
+  }
+
+  /// Some spare nodes from outside of `group`, at different places, that nobody would miss.
+  [[nodiscard]] std::vector<Member*> HelpersOf(const Group& group) {
+    std::vector<Member*> helpers;
+    for (Member* const member : spares_) {
+      if (helpers.size() == kHelpersMax) break;
+      const bool is_new = std::ranges::none_of(helpers, [member](const Member* helper) {
+        return helper->place == member->place && helper->role <= member->role;
+      });
+      if (member->group != &group && is_new &&
+          Before(kFurther, ChangeOf(member->group, member, nullptr)) == Cost{})
+        helpers.push_back(member);
+    }
+    std::ranges::stable_sort(helpers, {}, &Member::role);
+    return helpers;
+  }
+
+  /// Whether nothing else is wrong or under way, so that `group` may lack a copy for a while.
+  [[nodiscard]] bool MayRisk(const Group& group) const {
+    const bool are_whole = std::ranges::all_of(
+        groups_, [this](const Group& each) { return each.is_whole && IsSound(each); });
+    const bool is_busy = std::ranges::any_of(next_.shards, [&group](const TopologyShard& shard) {
+      const ShardId to = shard.transfer.to;
+      return shard.leaves || to == group.id || (to != kNoShard && shard.id == group.id);
+    });
+    return are_whole && !is_busy && options_.further_copies &&
+           std::ranges::all_of(next_.voters, [this](NodeId id) { return IsAlive(silent_ms_(id)); });
+  }
+
+  /// Whether the member's shard relies on a node that has not arrived. Its primary would release
+  /// the member at once, since it waits only for nodes that can come.
+  [[nodiscard]] static bool Waits(const Member& member) {
+    return member.group != nullptr && member.group->shard != nullptr && member.group->awaits;
+  }
+
+  static Placing Make(const Move& move) {
+    if (Waits(*move.member)) return Placing::kWaits;
+    Log(LogLevel::kNotice, "Node {:016x} goes to shard {}", move.member->node->id, move.to->id);
+    move.member->node->shard = move.to->id;
+    return Placing::kMoved;
+  }
+
+  /// Gives a free delayed node to the shard with the fewest of them.
+  bool PlaceDelayed() {
+    for (const auto& [node, group] : delayed_) {
+      if (group != nullptr || !IsAlive(silent_ms_(node->id))) continue;
+      std::vector<size_t> counts(groups_.size());
+      for (const auto& [other, its_group] : delayed_)
+        if (its_group != nullptr) ++counts[static_cast<size_t>(its_group - groups_.data())];
+      if (options_.coming != kNoShard) counts.pop_back();
+      const auto fewest = std::ranges::min_element(counts);
+      if (fewest == counts.end()) return false;
+      node->shard = groups_[static_cast<size_t>(fewest - counts.begin())].id;
+      return true;
+    }
+    return false;
+  }
+
+  /// Takes a node out of a shard that does not need it: a lost one, or one too many.
+  bool MakeSpare() {
+    for (const auto& [node, group] : lost_) {
+      // While nobody can take over its vote, nobody has come in its place.
+      if (!group->is_whole || !IsSound(*group) || HasNode(next_.voters, node->id)) continue;
+      node->shard = kSpare;
+      return true;
+    }
+    for (const Group& group : groups_) {
+      if (!options_.further_copies || !group.is_whole || group.alive <= rules_.copies_max())
+        continue;
+      for (Member* const member : group.members) {
+        if (member->role == Member::Role::kPrimary || ChangeOf(&group, member, nullptr) != Cost{})
+          continue;
+        member->node->shard = kSpare;
+        return true;
+      }
+    }
+    return false;
+  }
+
+  struct Candidate {
+    Place place;
+    std::pair<int64_t, int64_t> shared{};  // with how many that count it shares zone, and machine
+  };
+
+  Topology& next_;
+  const SilenceOf silent_ms_;
+  const PlacementOptions options_;
+  const ShardRules rules_;
+  const bool is_modern_;  // whether all nodes know kSpare
+  const bool repairs_;    // whether nodes may change their shard only to be further apart
+  std::vector<Group> groups_;
+  std::vector<Member> members_;
+  std::vector<Member*> spares_;  // members that may move, and whose shard can do without one
+  std::vector<std::pair<TopologyNode*, Group*>> lost_;
+  std::vector<std::pair<TopologyNode*, Group*>> delayed_;
+  std::vector<Candidate> rest_;  // of CostOf, which so allocates nothing
+};
+
+}  // namespace
+
+Place PlaceOf(const TopologyNode& node) {
+  const uint64_t zone = HashBytes(node.zone, 0);
+  const uint64_t machine = HashBytes(node.link_host.empty() ? node.host : node.link_host, zone);
+  return {.zone = node.zone.empty() ? machine : zone, .machine = machine};
+}
+
+bool AllKnowPlacement(const Topology& topology) {
+  return std::ranges::all_of(
+      topology.nodes, [](const TopologyNode& node) { return node.build >= kPlacementBuild; });
+}
+
+Placing PlaceNodes(Topology& next, SilenceOf silent_ms, const PlacementOptions& options,
+                   size_t& turn) {
+  return Placer(next, silent_ms, options).Step(turn);
+}
+
+}  // namespace cloakroom

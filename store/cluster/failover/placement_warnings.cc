@@ -1,0 +1,159 @@
+#include "store/cluster/failover/placement_warnings.h"
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+
+#include "store/base/format.h"
+#include "store/cluster/failover/placement.h"
+#include "store/cluster/failover/shard_plan.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kApartMin = 3;  // places, so that none has most votes
+constexpr size_t kShardsNamedMax = 8;
+
+/// A machine or a zone.
+struct Domain {
+  std::string name;
+  size_t nodes = 0;  // that can have a copy
+  size_t votes = 0;
+  std::vector<ShardId> crowded{};  // shards with too many copies here
+};
+using Domains = std::map<uint64_t, Domain>;
+
+/// Looks at machines, or at zones.
+class Review {
+ public:
+  Review(const Topology& topology, SilenceOf silent_ms, bool of_zones)
+      : topology_(topology),
+        silent_ms_(silent_ms),
+        of_zones_(of_zones),
+        kind_(of_zones ? "zone" : "machine"),
+        copies_(ShardRules::Of(topology).copies()) {
+    for (const TopologyNode& node : topology.nodes) {
+      if (!Counts(node)) continue;
+      Domain& domain = domains_[KeyOf(node)];
+      domain.name = of_zones ? node.zone : node.link_address().host;
+      if (Serves(node)) ++domain.nodes;
+      if (HasNode(topology.voters, node.id)) ++domain.votes;
+    }
+    if (!AllKnowPlacement(topology))
+      hindrance_ = "That is mended when all nodes have this version, and older ones are forgotten";
+  }
+
+  void Warn(std::vector<std::string>& warnings) {
+    if (std::ranges::all_of(domains_, [this](const auto& each) {
+          return each.second.name.empty() || each.second.name == FirstName();
+        }))
+      return;
+    WarnOfVotes(warnings);
+    WarnOfCopies(warnings);
+  }
+
+ private:
+  [[nodiscard]] bool Counts(const TopologyNode& node) const {
+    return !node.leaves && !IsLost(silent_ms_(node.id));
+  }
+  [[nodiscard]] uint64_t KeyOf(const TopologyNode& node) const {
+    return of_zones_ ? PlaceOf(node).zone : PlaceOf(node).machine;
+  }
+  [[nodiscard]] std::string_view FirstName() const {
+    for (const auto& [key, domain] : domains_)
+      if (!domain.name.empty()) return domain.name;
+    return {};
+  }
+
+  void WarnOfVotes(std::vector<std::string>& warnings) const {
+    const size_t voters = topology_.voters.size();
+    const bool can_spread = domains_.size() >= kApartMin;
+    if (voters == 1 || (can_spread && hindrance_.empty())) return;
+    for (const auto& [key, domain] : domains_) {
+      if (2 * domain.votes <= voters || domain.name.empty()) continue;
+      std::string& text = warnings.emplace_back();
+      AppendFormat(text, "The {} {} has {} of {} votes, so the cluster stops if it fails. ", kind_,
+                   domain.name, domain.votes, voters);
+      if (can_spread)
+        text += hindrance_;
+      else
+        AppendFormat(text, "Add a node or a witness {} a third {}", of_zones_ ? "in" : "on", kind_);
+    }
+  }
+
+  /// A machine should have one copy of a shard, and a zone not all of them.
+  void WarnOfCopies(std::vector<std::string>& warnings) {
+    const size_t apart = of_zones_ ? std::min<size_t>(copies_, 2) : copies_;
+    size_t shards = 0;
+    for (const TopologyShard& shard : topology_.shards) {
+      if (shard.leaves) continue;
+      ++shards;
+      std::map<uint64_t, size_t> counts;
+      for (const ShardCopy& copy : shard.copies)
+        if (const TopologyNode& node = *topology_.Find(copy.node); Serves(node) && Counts(node))
+          ++counts[KeyOf(node)];
+      for (const auto& [key, count] : counts)
+        if (count > 1 && counts.size() < apart) domains_[key].crowded.push_back(shard.id);
+    }
+    size_t usable = 0;  // nodes, if no shard has two in one domain
+    for (const auto& [key, domain] : domains_) usable += std::min(domain.nodes, shards);
+    const bool can_spread = usable >= shards * apart;
+    if (hindrance_.empty() && !MayMoveSlots(topology_))
+      hindrance_ = "That is mended after `cluster rebalance`";
+    if (can_spread && hindrance_.empty()) return;
+    for (const auto& [key, domain] : domains_) {
+      if (domain.crowded.empty() || domain.name.empty()) continue;
+      std::string& text = warnings.emplace_back();
+      AppendFormat(text, "The {} {} has {} copies of shard", kind_, domain.name,
+                   of_zones_ || copies_ == 2 ? "all" : "several");
+      for (size_t i = 0; i < std::min(domain.crowded.size(), kShardsNamedMax); ++i)
+        AppendFormat(text, "{} {}", i == 0 ? "" : ",", domain.crowded[i]);
+      if (domain.crowded.size() > kShardsNamedMax) text += " and others";
+      text += ", which would be lost together. ";
+      if (can_spread)
+        text += hindrance_;
+      else
+        AppendFormat(text, "Add nodes {} another {}", of_zones_ ? "in" : "on", kind_);
+    }
+  }
+
+  const Topology& topology_;
+  const SilenceOf silent_ms_;
+  const bool of_zones_;
+  const std::string_view kind_;
+  const size_t copies_;
+  Domains domains_;
+  std::string_view hindrance_;  // why the cluster does not do what it could
+};
+
+/// People drain a shard in order to stop its nodes.
+void WarnOfDrained(const Topology& topology, SilenceOf silent_ms,
+                   std::vector<std::string>& warnings) {
+  std::vector<NodeId> drained;
+  for (const TopologyShard& shard : topology.shards)
+    for (const ShardCopy& copy : shard.copies)
+      if (shard.weight == 0) drained.push_back(copy.node);
+  if (!IsMajority(drained, topology.voters)) return;
+  const auto others = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
+    return !node.leaves && !IsSilent(silent_ms(node.id)) && !HasNode(drained, node.id);
+  });
+  const bool can_move = static_cast<size_t>(others) >= std::min<size_t>(topology.voters.size(), 2);
+  const bool all_vote = std::ranges::none_of(topology.voters, [&](NodeId voter) {
+    return IsSilent(silent_ms(voter)) && !IsLost(silent_ms(voter));
+  });
+  if (can_move && all_vote && AllKnowPlacement(topology)) return;
+  warnings.emplace_back(
+      "The nodes of drained shards have most votes, so the cluster stops if they all do. Keep "
+      "them running until other nodes, or a witness, have taken the votes");
+}
+
+}  // namespace
+
+std::vector<std::string> PlacementWarnings(const Topology& topology, SilenceOf silent_ms) {
+  std::vector<std::string> warnings;
+  for (const bool of_zones : {false, true}) Review(topology, silent_ms, of_zones).Warn(warnings);
+  WarnOfDrained(topology, silent_ms, warnings);
+  return warnings;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "store/cluster/failover/attendance.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+/// Tells people of copies and votes that would be lost together, and that the cluster cannot move
+/// apart by itself. Says nothing of machines if there is only one, nor of zones if there is only
+/// one: then nobody expects to survive its loss.
+[[nodiscard]] std::vector<std::string> PlacementWarnings(const Topology& topology,
+                                                         SilenceOf silent_ms);
+
+}  // namespace cloakroom

@@ -1,0 +1,68 @@
+#include "store/cluster/failover/shard_message.h"
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kEntryBytesMin = 22;         // with its size
+constexpr TimeMs kSpanMsMax = 1'000'000'000;  // a longer one is damage
+
+void AppendEntry(std::string& out, const ShardEntry& entry) {
+  std::string part;
+  AppendVarint(part, entry.id);
+  AppendVarint(part, entry.epoch);
+  AppendVarint(part, static_cast<uint64_t>(entry.span_ms));
+  AppendInt(part, static_cast<uint8_t>(entry.yes));
+  AppendInt(part, entry.life);
+  AppendVarint(part, entry.last_epoch);
+  AppendInt(part, entry.last_sequence);
+  AppendSized(out, part);
+}
+
+ShardEntry ReadEntry(std::string_view part, ByteReader& all) {
+  ByteReader in(part);
+  ShardEntry entry;
+  const uint64_t id = in.Varint();
+  entry.epoch = in.Varint();
+  const uint64_t span_ms = in.Varint();
+  entry.yes = in.Int<uint8_t>() != 0;
+  entry.life = in.Int<uint64_t>();
+  entry.last_epoch = in.Varint();
+  entry.last_sequence = in.Int<uint64_t>();
+  if (!in.ok() || id >= kNoShard || entry.epoch == 0 || span_ms > uint64_t{kSpanMsMax}) all.Fail();
+  entry.id = static_cast<ShardId>(id);
+  entry.span_ms = static_cast<TimeMs>(span_ms);
+  return entry;
+}
+
+}  // namespace
+
+std::string EncodeShardPayload(const ShardMessage& message) {
+  std::string out;
+  AppendInt(out, message.run);
+  AppendVarint(out, message.round);
+  AppendVarint(out, message.version);
+  AppendVarint(out, message.shards.size());
+  for (const ShardEntry& entry : message.shards) AppendEntry(out, entry);
+  return out;
+}
+
+// A newer build may send more at the end of an entry, or of the payload.
+Result<ShardMessage> DecodeShardPayload(NodeMessageKind kind, std::string_view payload) {
+  ByteReader in(payload);
+  ShardMessage message{.kind = kind};
+  message.run = in.Int<uint64_t>();
+  message.round = in.Varint();
+  message.version = in.Varint();
+  const uint64_t count = in.Varint();
+  if (count > in.left() / kEntryBytesMin) in.Fail();
+  for (uint64_t i = 0; in.ok() && i < count; ++i)
+    message.shards.push_back(ReadEntry(in.Sized(), in));
+  if (!in.ok())
+    return Fail(Code::kDamaged, "a message of kind {} that is not of its form",
+                static_cast<int>(kind));
+  return message;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,226 @@
+#include "store/cluster/failover/shard_plan.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "store/base/log.h"
+#include "store/base/number.h"
+#include "store/cluster/failover/placement.h"
+
+namespace cloakroom {
+namespace {
+
+/// How many shards the cluster has had. Each id is used once.
+constexpr std::string_view kMadeSetting = "shards-made";
+
+size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwise) {
+  const auto found = topology.settings.find(std::string(name));
+  int64_t number = 0;
+  if (found == topology.settings.end() || !ParseInteger(found->second, number) || number < 0)
+    return otherwise;
+  return static_cast<size_t>(number);
+}
+
+/// Whether a node could not read a topology with several shards.
+bool HasOldNode(const Topology& topology) {
+  return std::any_of(topology.nodes.begin(), topology.nodes.end(),
+                     [](const TopologyNode& node) { return node.build < 1; });
+}
+
+size_t Staying(const Topology& topology) {
+  return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
+}
+
+/// Whether the rules allow one shard more than those that stay, and enough nodes are alive for it.
+bool HasNodesForAnother(const Topology& topology, SilenceOf silent_ms) {
+  const ShardRules rules = ShardRules::Of(topology);
+  const size_t shards = Staying(topology);
+  if (HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max)) return false;
+  const auto nodes = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
+    return Serves(node) && IsAlive(silent_ms(node.id));
+  });
+  return static_cast<size_t>(nodes) >= (shards + 1) * rules.copies();
+}
+
+/// How many copies of a shard are on nodes that stay there and are not lost.
+size_t NodesOf(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms) {
+  return static_cast<size_t>(std::ranges::count_if(shard.copies, [&](const ShardCopy& copy) {
+    const TopologyNode& node = *topology.Find(copy.node);
+    const bool is_meant = node.shard == kNoShard || node.shard == shard.id;
+    return Serves(node) && is_meant && !IsLost(silent_ms(node.id));
+  }));
+}
+
+/// Whether a shard has slots, or is about to get some.
+bool IsUsed(const Topology& topology, ShardId shard) {
+  return HasSlots(topology, shard) ||
+         std::ranges::any_of(topology.shards,
+                             [shard](const auto& other) { return other.transfer.to == shard; });
+}
+
+/// Has a shard without slots leave that would wait in vain for a primary.
+bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
+  for (TopologyShard& shard : next.shards) {
+    if (shard.leaves || shard.primary != kNoNode || HasSlots(next, shard.id)) continue;
+    const bool is_vain = std::ranges::any_of(shard.copies, [&](const ShardCopy& copy) {
+      const std::optional<TimeMs> silent = silent_ms(copy.node);
+      if (next.Find(copy.node)->leaves) return !IsAlive(silent);
+      return shard.epoch == FirstEpochOf(shard.id) && IsLost(silent);  // it never had one
+    });
+    if (is_vain) return shard.leaves = true;
+  }
+  return false;
+}
+
+/// Lets a leaving shard stay if nodes have come for it, or if no other can take its slots. An empty
+/// shard gets slots only with all its copies, and it may be waiting for the nodes of the leaving
+/// one. Then the empty shards leave.
+bool Reprieve(Topology& next, SilenceOf silent_ms) {
+  if (Staying(next) == next.shards.size()) return false;
+  if (AllKnowPlacement(next) && HasNodesForAnother(next, silent_ms))
+    for (TopologyShard& shard : next.shards)
+      if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
+  const size_t copies = ShardRules::Of(next).copies();
+  const bool is_stuck = std::ranges::none_of(next.shards, [&](const TopologyShard& shard) {
+    return !shard.leaves && (IsUsed(next, shard.id) || NodesOf(next, shard, silent_ms) >= copies);
+  });
+  if (!is_stuck) return false;
+  for (TopologyShard& shard : next.shards) shard.leaves = !HasSlots(next, shard.id);
+  return true;
+}
+
+/// Has shards leave until there are enough nodes for the others.
+bool Shrink(Topology& next, SilenceOf silent_ms) {
+  const ShardRules rules = ShardRules::Of(next);
+  // A death alone ends no shard. But a node that leaves cannot wait for a lost one to replace it.
+  const bool is_asked = std::ranges::any_of(next.nodes, [&next](const TopologyNode& node) {
+    return node.leaves && !node.delayed && next.ShardWith(node.id) != nullptr;
+  });
+  const auto nodes = std::ranges::count_if(next.nodes, [&](const TopologyNode& node) {
+    if (!Serves(node)) return false;
+    return !IsLost(silent_ms(node.id)) || (!is_asked && next.ShardWith(node.id) != nullptr);
+  });
+  size_t allowed = std::max<size_t>(static_cast<size_t>(nodes) / rules.copies(), 1);
+  if (rules.shards_max != 0) allowed = std::min(allowed, rules.shards_max);
+  const size_t staying = Staying(next);
+  for (size_t left = staying; left > allowed; --left) {
+    const auto takers = std::ranges::count_if(
+        next.shards, [](const TopologyShard& shard) { return !shard.leaves && shard.weight > 0; });
+    const auto rank_of = [&](const TopologyShard& shard) {
+      const bool is_last_taker = takers == 1 && shard.weight > 0;
+      const bool is_dead = shard.primary == kNoNode && HasSlots(next, shard.id) &&
+                           std::ranges::all_of(shard.copies, [&](const ShardCopy& copy) {
+                             return IsSilent(silent_ms(copy.node));
+                           });
+      return std::tuple(shard.leaves, is_last_taker, is_dead, NodesOf(next, shard, silent_ms),
+                        shard.weight > 0, kNoShard - shard.id);
+    };
+    std::ranges::min_element(next.shards, {}, rank_of)->leaves = true;
+  }
+  return staying > allowed;
+}
+
+/// Removes a shard that has handed over all its slots.
+bool RemoveEmpty(Topology& next) {
+  const auto empty = std::ranges::find_if(next.shards, [&next](const TopologyShard& shard) {
+    return shard.leaves && !IsUsed(next, shard.id);
+  });
+  if (empty == next.shards.end()) return false;
+  Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", empty->id);
+  next.shards.erase(empty);
+  return true;
+}
+
+/// Frees the nodes that are meant for a shard which neither exists nor is `coming`, and those that
+/// have become spares.
+bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
+  bool changes = false;
+  for (TopologyNode& node : next.nodes) {
+    if (node.shard == kNoShard || next.FindShard(node.shard) != nullptr) continue;
+    if (node.shard == coming && Serves(node) && !IsSilent(silent_ms(node.id))) continue;
+    if (node.shard == kSpare && next.ShardWith(node.id) != nullptr) continue;
+    node.shard = kNoShard;
+    changes = true;
+  }
+  return changes;
+}
+
+/// Makes the shard `id`, once the nodes that are meant for it are free.
+bool Found(Topology& next, ShardId id, SilenceOf silent_ms) {
+  TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
+  for (const TopologyNode& node : next.nodes) {
+    if (node.shard != id) continue;
+    if (next.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) return false;
+    shard.copies.push_back({.node = node.id});
+  }
+  if (shard.copies.size() < ShardRules::Of(next).copies()) return false;
+  Log(LogLevel::kNotice, "Shard {} is made, with {} copies", id, shard.copies.size());
+  next.settings[std::string(kMadeSetting)] = std::to_string(id + 1);
+  next.shards.push_back(std::move(shard));
+  return true;
+}
+
+/// Whether a node that is left over should get a copy. In a cluster of several shards, one that has
+/// just joined may be the first of a new shard.
+bool WantsFurtherCopies(const Topology& next, SilenceOf silent_ms, const PlanState& state) {
+  return !(state.expects_more && next.shards.size() > 1) && !HasNodesForAnother(next, silent_ms);
+}
+
+}  // namespace
+
+ShardRules ShardRules::Of(const Topology& topology) {
+  ShardRules rules;
+  rules.replicas = std::min(NumberIn(topology, kReplicasSetting, 1), kReplicasMax);
+  rules.shards_max = NumberIn(topology, kShardsSetting, 1);
+  return rules;
+}
+
+bool ShardRules::HasHadMany(const Topology& topology) {
+  return NumberIn(topology, kMadeSetting, 0) > 0;
+}
+
+std::map<std::string, std::string> ShardRules::SettingsOf(size_t replicas, size_t shards_max) {
+  return {{std::string(kReplicasSetting), std::to_string(replicas)},
+          {std::string(kShardsSetting), std::to_string(shards_max)}};
+}
+
+bool HasSlots(const Topology& topology, ShardId shard) {
+  return std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
+}
+
+bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms) {
+  return GiveUpEmpty(next, silent_ms) || Reprieve(next, silent_ms) || Shrink(next, silent_ms);
+}
+
+bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
+  if (next.shards.empty()) return false;
+  if (ChooseLeavingShards(next, silent_ms)) {
+    Log(LogLevel::kNotice, "{} of {} shards stay, and any others hand over their slots",
+        Staying(next), next.shards.size());
+    return true;
+  }
+  const bool has_removed = RemoveEmpty(next);
+  const auto id = static_cast<ShardId>(
+      std::max<size_t>(NumberIn(next, kMadeSetting, 0), next.shards.back().id + size_t{1}));
+  const bool grows = Staying(next) == next.shards.size() && HasNodesForAnother(next, silent_ms);
+  const ShardId coming = grows ? id : kNoShard;
+  if (FreeNodes(next, coming, silent_ms) || has_removed) return true;
+  const Placing placing = PlaceNodes(
+      next, silent_ms,
+      {.coming = coming, .further_copies = WantsFurtherCopies(next, silent_ms, state)}, state.turn);
+  if (placing != Placing::kRests) return placing == Placing::kMoved;
+  const bool are_served = std::ranges::count(next.shards, kNoNode, &TopologyShard::primary) == 0;
+  return grows && are_served && Found(next, id, silent_ms);
+}
+
+bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state) {
+  const PlacementOptions options{.further_copies = WantsFurtherCopies(next, silent_ms, state),
+                                 .only_free = true};
+  return PlaceNodes(next, silent_ms, options, state.turn) == Placing::kMoved;
+}
+
+}  // namespace cloakroom

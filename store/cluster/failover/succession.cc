@@ -1,0 +1,208 @@
+#include "store/cluster/failover/succession.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kAskAgainUs = 30'000;
+constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may still answer
+// If several voters acted at the same moment, they would refuse each other. So each waits longer
+// than the one before it in the list.
+constexpr TimeMs kRankMs = 30;
+
+/// How many voters act before `self`. The last primary is probably gone, so it is the last one.
+TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
+  if (self == primary) return static_cast<TimeMs>(topology.voters.size()) - 1;
+  TimeMs rank = 0;
+  for (const NodeId voter : topology.voters) {
+    if (voter == self) break;
+    if (voter != primary) ++rank;
+  }
+  return rank;
+}
+
+}  // namespace
+
+bool Succession::Step(Topology& next) {
+  bool changes = false;
+  for (TopologyShard& shard : next.shards) {
+    Shard& state = shards_[shard.id];
+    if (shard.primary != kNoNode) {
+      state.former = shard.primary;
+      state.epoch = 0;
+      if (!IsGone(next, shard)) continue;
+      Log(LogLevel::kWarning, "Shard {}: nothing was heard of its primary {:016x} for {} ms",
+          shard.id, shard.primary, leases_.QuietMs(shard.id));
+      ++shard.epoch;
+      shard.primary = kNoNode;
+      shard.run = 0;
+      state.quiet.clear();
+    } else {
+      if (state.epoch != shard.epoch) {
+        state.epoch = shard.epoch;
+        state.since_us = clock_.BootUs();
+        state.sealed_us = 0;
+        state.reports.clear();
+      }
+      Seal(state, shard);
+      const TimeMs waited_ms = (clock_.BootUs() - state.since_us) / 1000;
+      if (waited_ms < RankOf(next, self_, state.former) * kRankMs || !Appoint(next, shard))
+        continue;
+    }
+    changes = true;
+  }
+  return changes;
+}
+
+/// Whether a majority of the voters has not heard of the shard's primary for long. Asks them if
+/// this node has not.
+bool Succession::IsGone(const Topology& topology, const TopologyShard& shard) {
+  Shard& state = shards_[shard.id];
+  const TimeMs rank_ms = RankOf(topology, self_, shard.primary) * kRankMs;
+  if (leases_.QuietMs(shard.id) <= kQuietMs + rank_ms) {
+    state.quiet.clear();
+    return false;
+  }
+  if (IsMajority(state.quiet, topology.voters)) return true;
+  const int64_t now_us = clock_.BootUs();
+  if (now_us - state.asked_us < kAskAgainUs) return false;
+  state.asked_us = now_us;
+  state.quiet.clear();
+  ShardMessage question{.kind = NodeMessageKind::kAskQuiet};
+  question.shards.push_back({.id = shard.id, .epoch = shard.epoch});
+  for (const NodeId voter : topology.voters) send_(voter, question);
+  return false;
+}
+
+void Succession::HeardQuiet(NodeId voter, const ShardMessage& answer) {
+  for (const ShardEntry& entry : answer.shards) {
+    Shard& state = shards_[entry.id];
+    if (entry.span_ms > kQuietMs && !HasNode(state.quiet, voter)) state.quiet.push_back(voter);
+  }
+}
+
+/// Asks the copies that have not answered yet to take no records of earlier epochs.
+void Succession::Seal(Shard& state, const TopologyShard& shard) {
+  const int64_t now_us = clock_.BootUs();
+  if (state.sealed_us != 0 && now_us - state.sealed_us < kAskAgainUs) return;
+  state.sealed_us = now_us;
+  ShardMessage question{.kind = NodeMessageKind::kSeal};
+  question.shards.push_back({.id = shard.id, .epoch = shard.epoch});
+  for (const ShardCopy& copy : shard.copies)
+    if (!state.reports.contains(copy.node)) send_(copy.node, question);
+}
+
+void Succession::HeardSealed(NodeId node, const ShardMessage& answer) {
+  for (const ShardEntry& entry : answer.shards) {
+    Shard& state = shards_[entry.id];
+    if (state.epoch != entry.epoch) continue;
+    state.reports[node] = {.run = answer.run,
+                           .life = entry.life,
+                           .last_epoch = entry.last_epoch,
+                           .last_sequence = entry.last_sequence,
+                           .doubt_ms = InjectBug(Bug::kHurriesAfterRestart) ? 0 : entry.span_ms,
+                           .led = entry.yes};
+  }
+}
+
+/// Names the next primary, if enough copies have answered.
+bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
+  Shard& state = shards_[shard.id];
+  const auto report_of = [&state](const ShardCopy& copy) -> const Report* {
+    const auto found = state.reports.find(copy.node);
+    return found == state.reports.end() ? nullptr : &found->second;
+  };
+  // Of equally advanced copies, one that is not delayed becomes the primary: the one that somebody
+  // has asked for, or else one that was not the primary before. That one may have handed its role
+  // over. Then comes one that does not avoid failover.
+  const auto avoids = [&](const ShardCopy& copy) {
+    const TopologyNode* const node = topology.Find(copy.node);
+    return node != nullptr && node->no_failover && copy.node != shard.wanted;
+  };
+  const auto rank_of = [&](const ShardCopy& copy) {
+    const Report& report = *report_of(copy);
+    const TopologyNode* const node = topology.Find(copy.node);
+    const bool is_delayed = node != nullptr && node->delayed;
+    return std::tuple(report.last_epoch, report.last_sequence, !is_delayed,
+                      copy.node == shard.wanted, !report.led, !avoids(copy));
+  };
+  // A copy in step that has kept its life has every promised record.
+  bool sure = false;
+  bool lacks_in_step = false;
+  TimeMs others_ms = INT32_MAX;  // how long those are awaited
+  ShardCopy* best_in_step = nullptr;
+  ShardCopy* best = nullptr;
+  for (ShardCopy& copy : shard.copies) {
+    const Report* const report = report_of(copy);
+    if (report == nullptr) {
+      lacks_in_step = lacks_in_step || copy.in_step;
+      continue;
+    }
+    if (best == nullptr || rank_of(*best) < rank_of(copy)) best = &copy;
+    if (!copy.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
+    if (report->life == copy.life || InjectBug(Bug::kCountsLostLog)) {
+      sure = true;
+      others_ms = std::min(others_ms, std::max(report->doubt_ms, kOthersMs));
+    }
+    if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(copy)) best_in_step = &copy;
+  }
+  if (best == nullptr) return false;
+  // If only a copy that avoids failover has the newest records, it brings them to this one.
+  NodeId heir = kNoNode;
+  if (sure) {
+    const bool waited = clock_.BootUs() - state.since_us >= others_ms * 1000;
+    if (lacks_in_step && !waited) return false;
+    // The copy that somebody has asked for is alive, so it gets more time.
+    const auto wanted = state.reports.find(shard.wanted);
+    bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
+    // So does one that can stand in for a copy that avoids failover.
+    for (const ShardCopy& copy : shard.copies) {
+      if (!avoids(*best_in_step) || !copy.in_step || avoids(copy)) continue;
+      const Report* const report = report_of(copy);
+      if (report == nullptr && copy.node != state.former) waits = true;
+      if (report != nullptr && report->life == copy.life && !report->led) heir = copy.node;
+    }
+    waits = waits && heir == kNoNode;
+    if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
+    best = best_in_step;
+  } else {
+    // Any copy may have records that were promised and that others have lost. One that was struck
+    // out cannot have any if the best one has what there was at that moment. People end the wait
+    // for a node that is gone by having it forgotten.
+    const Report& most = *report_of(*best);
+    const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
+    for (const ShardCopy& copy : shard.copies) {
+      const bool needed =
+          copy.out_epoch == 0 || std::tuple(copy.out_epoch, copy.out_sequence) >
+                                     std::tuple(most.last_epoch, most.last_sequence);
+      const TopologyNode* const node = topology.Find(copy.node);
+      const bool is_forgotten = is_late && node != nullptr && node->leaves;
+      if (report_of(copy) == nullptr && needed && !is_forgotten) return false;
+    }
+  }
+  const Report& chosen = *report_of(*best);
+  for (ShardCopy& copy : shard.copies) {
+    const bool stays = copy.in_step && sure && report_of(copy) != nullptr;
+    if (&copy == best || !copy.in_step || stays || InjectBug(Bug::kKeepsSilentInStep)) continue;
+    copy.in_step = false;
+    copy.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
+    copy.out_sequence = chosen.last_sequence;
+  }
+  shard.primary = best->node;
+  shard.run = chosen.run;
+  shard.wanted = heir;
+  best->life = chosen.life;
+  best->in_step = true;
+  best->out_epoch = best->out_sequence = 0;
+  Log(LogLevel::kNotice, "Shard {}: node {:016x} becomes the primary of epoch {} after record {}",
+      shard.id, shard.primary, EpochNumber(shard.epoch), chosen.last_sequence);
+  return true;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "store/base/time.h"
+#include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/shard_message.h"
+#include "store/cluster/topology/topology.h"
+#include "store/env/clock.h"
+
+namespace cloakroom {
+
+/// A voter's part in replacing a primary that is gone. Every voter may do each step, and goes on
+/// where another one has stopped:
+///
+///   1. No voter has granted a lease for kQuietMs, and a majority confirms it.
+///   2. The epoch rises by one, and names no primary.
+///   3. All copies are sealed: they take no more records of earlier epochs, and say what they have.
+///   4. The most advanced copy in step becomes the primary.
+///
+/// PROTOCOL.md has the rules, and why they are as they are.
+class Succession {
+ public:
+  static constexpr TimeMs kQuietMs = 500;
+  /// How long the copies in step are awaited once one of them is known to be complete.
+  static constexpr TimeMs kOthersMs = 50;
+
+  /// Sends a message to a node, which may be this one.
+  using Send = std::function<void(NodeId to, const ShardMessage& message)>;
+
+  Succession(Clock& clock, LeaseVoter& leases, NodeId self, Send send)
+      : clock_(clock), leases_(leases), self_(self), send_(std::move(send)) {}
+
+  /// Does what is due, and changes `next`, a copy of the newest topology, where a shard needs
+  /// another epoch or primary. Called every kTickMs on a voter.
+  ///   returns  whether `next` has changed, and the caller must propose it
+  [[nodiscard]] bool Step(Topology& next);
+  static constexpr TimeMs kTickMs = 10;
+
+  /// Takes a kQuiet.
+  void HeardQuiet(NodeId voter, const ShardMessage& answer);
+  /// Takes a kSealed.
+  void HeardSealed(NodeId node, const ShardMessage& answer);
+
+ private:
+  struct Report {
+    uint64_t run = 0;
+    uint64_t life = 0;
+    uint64_t last_epoch = 0;
+    uint64_t last_sequence = 0;
+    TimeMs doubt_ms = 0;  // how long the others in step are awaited if it alone is complete
+    bool led = false;     // it was the primary of the epoch before
+  };
+  struct Shard {
+    // While there is a primary.
+    std::vector<NodeId> quiet{};  // voters that have confirmed it
+    int64_t asked_us = 0;
+    NodeId former = kNoNode;  // the last primary
+    // While there is none.
+    uint64_t epoch = 0;  // that of the reports
+    int64_t since_us = 0;
+    int64_t sealed_us = 0;  // when the copies were asked last
+    std::map<NodeId, Report> reports{};
+  };
+
+  [[nodiscard]] bool IsGone(const Topology& topology, const TopologyShard& shard);
+  [[nodiscard]] bool Appoint(const Topology& topology, TopologyShard& shard);
+  void Seal(Shard& state, const TopologyShard& shard);
+
+  Clock& clock_;
+  LeaseVoter& leases_;
+  const NodeId self_;
+  const Send send_;
+  std::map<ShardId, Shard> shards_;
+};
+
+}  // namespace cloakroom

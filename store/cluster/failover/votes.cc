@@ -1,0 +1,196 @@
+#include "store/cluster/failover/votes.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "store/cluster/failover/placement.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kSurelyAliveMs = 300;
+constexpr size_t kVotersWanted = 3;
+constexpr size_t kVotersOfMany = 5;  // in a cluster of several shards
+
+/// What nodes can have in common, so that they may fail together.
+enum Tie : uint8_t { kZone, kMachine, kShard, kTies };
+
+struct Seat {
+  const TopologyNode* node = nullptr;
+  std::optional<TimeMs> silent_ms{};
+  std::array<uint64_t, kTies> ties{};
+  bool is_drained = false;
+};
+using Seats = std::vector<const Seat*>;
+
+/// What is wrong with a list of voters. Earlier flaws outweigh later ones.
+enum Flaw : uint8_t {
+  kLeaving,
+  kAlone,
+  kLost,
+  kUnheard,
+  kDrainedMajority,
+  kMajority,  // one for each tie
+  kMiscount = kMajority + static_cast<int>(kTies),
+  kDrained,
+  kPairs,  // one for each tie
+  kAloneAndReplica = kPairs + static_cast<int>(kTies),
+  kFlaws,
+};
+using Flaws = std::array<size_t, kFlaws>;
+
+/// Whether people may stop all nodes of the shard, or soon will.
+bool IsDrained(const TopologyShard& shard) { return shard.weight == 0 || shard.leaves; }
+
+class Election {
+ public:
+  Election(const Topology& topology, NodeId self, SilenceOf silent_ms)
+      : self_(self),
+        wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted),
+        spreads_(AllKnowPlacement(topology)) {
+    for (const TopologyNode& node : topology.nodes) {
+      const Place place = PlaceOf(node);
+      all_.push_back({&node, silent_ms(node.id), {place.zone, place.machine, node.id}});
+    }
+    const auto first = std::ranges::find_if(
+        topology.shards, [this](const auto& shard) { return !spreads_ || !IsDrained(shard); });
+    if (first != topology.shards.end()) leader_ = first->primary;
+    for (const TopologyShard& shard : topology.shards) {
+      if (topology.shards.size() == 1) break;  // without its only shard, a cluster has no use
+      for (const ShardCopy& copy : shard.copies) {
+        Seat& seat = all_[static_cast<size_t>(topology.Find(copy.node) - topology.nodes.data())];
+        seat.ties[kShard] = shard.copies.front().node;
+        seat.is_drained = IsDrained(shard);
+      }
+    }
+    for (const Seat& seat : all_) {
+      if (HasNode(topology.voters, seat.node->id))
+        voters_.push_back(&seat);
+      else if (!seat.node->leaves && IsAlive(seat.silent_ms))
+        others_.push_back(&seat);
+    }
+  }
+
+  /// Better voters, which differ as little as possible: those that take over may just have died.
+  [[nodiscard]] std::optional<std::vector<NodeId>> Step() {
+    best_flaws_ = FlawsOf(voters_);
+    // A voter that is silent may only be restarting.
+    const bool must = best_flaws_[kLeaving] > 0 || best_flaws_[kLost] > 0;
+    if (best_flaws_[kUnheard] > 0 && !must) return std::nullopt;
+    std::stable_partition(voters_.begin(), voters_.end(),
+                          [this](const Seat* at) { return at->node->id != self_; });
+    TrySwaps();
+    if (best_.empty()) TryOtherCounts();
+    if (best_.empty()) return std::nullopt;
+    std::vector<NodeId> ids;
+    for (const Seat* const seat : best_) ids.push_back(seat->node->id);
+    std::ranges::sort(ids);
+    return ids;
+  }
+
+ private:
+  [[nodiscard]] Flaws FlawsOf(const Seats& seats) const {
+    Flaws flaws{};
+    const size_t count = seats.size();
+    flaws[kAlone] = count == 1 ? 1 : 0;
+    flaws[kMiscount] = std::max(count, wanted_) - std::min(count, wanted_);
+    // Of two nodes only one votes. If that is the primary, the other one can die without harm.
+    flaws[kAloneAndReplica] = count == 1 && seats.front()->node->id != leader_ ? 1 : 0;
+    for (size_t i = 0; i < count; ++i) {
+      const Seat& seat = *seats[i];
+      if (seat.node->leaves) ++flaws[kLeaving];
+      if (!IsAlive(seat.silent_ms)) ++flaws[IsLost(seat.silent_ms) ? kLost : kUnheard];
+      if (!spreads_) continue;
+      if (seat.is_drained) ++flaws[kDrained];
+      for (size_t tie = 0; tie < kTies; ++tie) {
+        size_t others = 0;
+        for (size_t j = 0; j < i; ++j)
+          if (seats[j]->ties[tie] == seat.ties[tie]) ++others;
+        flaws[kPairs + tie] += others;
+        if (2 * (others + 1) > count) flaws[kMajority + tie] = 1;
+      }
+    }
+    flaws[kDrainedMajority] = 2 * flaws[kDrained] > count ? 1 : 0;
+    return flaws;
+  }
+
+  void Try(const Seats& seats) {
+    const Flaws flaws = FlawsOf(seats);
+    // If most of the new voters were silent, nobody could go on from this change.
+    if (flaws >= best_flaws_ || 2 * (flaws[kLost] + flaws[kUnheard]) >= seats.size()) return;
+    if (seats.size() == 1 && seats.front()->silent_ms >= kSurelyAliveMs) return;
+    if (seats.size() == 1 && voters_.size() > 1 && seats.front()->node->id != self_) return;
+    best_ = seats;
+    best_flaws_ = flaws;
+  }
+
+  void TrySwaps() {
+    for (size_t i = 0; i < voters_.size(); ++i) {
+      Seats seats = voters_;
+      for (const Seat* const other : others_) {
+        seats[i] = other;
+        Try(seats);
+      }
+    }
+  }
+
+  /// Two voters more, or two fewer. An even number bears no more losses than the odd one below it.
+  void TryOtherCounts() {
+    for (size_t i = 0; i < voters_.size() && voters_.size() > 2; ++i) {
+      for (size_t j = 0; j < i; ++j) {
+        Seats seats = voters_;
+        std::erase(seats, voters_[i]);
+        std::erase(seats, voters_[j]);
+        Try(seats);
+      }
+    }
+    if (voters_.size() + 2 > wanted_ || others_.size() < 2) return;
+    Seats seats = voters_;
+    for (int added = 0; added < 2; ++added) {
+      std::optional<std::pair<Flaws, const Seat*>> best;
+      seats.push_back(nullptr);
+      for (const Seat* const other : others_) {
+        if (other == seats[seats.size() - 2]) continue;
+        seats.back() = other;
+        if (const Flaws flaws = FlawsOf(seats); !best || flaws < best->first) best = {flaws, other};
+      }
+      if (!best) return;
+      seats.back() = best->second;
+    }
+    Try(seats);
+  }
+
+  const NodeId self_;
+  const size_t wanted_;
+  const bool spreads_;
+  NodeId leader_ = kNoNode;  // the primary of the first shard that is needed
+  std::vector<Seat> all_;
+  Seats voters_;
+  Seats others_;  // that could vote
+  Seats best_;
+  Flaws best_flaws_{};
+};
+
+}  // namespace
+
+bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
+  const auto alive = [&](NodeId node) { return node == self || IsAlive(silent_ms(node)); };
+  const auto stays = [&](NodeId node) { return alive(node) && !topology.Find(node)->leaves; };
+  auto first = std::find_if(topology.voters.begin(), topology.voters.end(), stays);
+  if (first == topology.voters.end())
+    first = std::find_if(topology.voters.begin(), topology.voters.end(), alive);
+  return first != topology.voters.end() && *first == self && topology.IsSettled();
+}
+
+bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
+  const auto silence = [&](NodeId node) { return node == self ? 0 : silent_ms(node); };
+  std::optional<std::vector<NodeId>> better = Election(next, self, silence).Step();
+  if (!better) return false;
+  next.voters = *std::move(better);
+  return true;
+}
+
+}  // namespace cloakroom

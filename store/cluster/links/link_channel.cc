@@ -1,0 +1,163 @@
+#include "store/cluster/links/link_channel.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/cluster/links/stream_multiplexer.h"
+
+namespace cloakroom {
+
+/// While it exists, the channel may tell events. If one of them has closed the channel, it is
+/// deleted at the end.
+class LinkChannel::FromLoop {
+ public:
+  explicit FromLoop(LinkChannel& channel) : channel_(channel) {
+    CHECK(!std::exchange(channel_.from_loop_, true));
+  }
+  ~FromLoop() {
+    channel_.from_loop_ = false;
+    if (channel_.closed_) delete &channel_;
+  }
+  FromLoop(const FromLoop&) = delete;
+  FromLoop& operator=(const FromLoop&) = delete;
+
+ private:
+  LinkChannel& channel_;
+};
+
+void LinkChannel::Step() {
+  const FromLoop from_loop(*this);
+  if (broken_) return;
+  if (!waiting_.empty()) waiting_.erase(0, HandOut(waiting_));
+  if (closed_) return;
+  // There was no space for all. The next poll asks for it again.
+  if (reading_ && !waiting_.empty()) multiplexer_.Later(*this);
+  TellEnd();
+  if (!closed_ && !broken_ && writing_) WriteOn();
+}
+
+// Reading.
+
+void LinkChannel::StartReading() {
+  reading_ = true;
+  const bool has_news = !waiting_.empty() || peer_ != Peer::kOpen || multiplexer_.broken_;
+  if (has_news) multiplexer_.Later(*this);
+}
+
+bool LinkChannel::Expect(size_t size_bytes) {
+  if (size_bytes > expected_bytes_) return false;
+  expected_bytes_ -= size_bytes;
+  return true;
+}
+
+void LinkChannel::Take(std::string_view bytes) {
+  const FromLoop from_loop(*this);
+  if (waiting_.empty()) bytes.remove_prefix(HandOut(bytes));
+  if (closed_ || bytes.empty()) return;
+  waiting_.append(bytes);
+  if (reading_) multiplexer_.Later(*this);
+}
+
+/// Gives the user as much of `bytes` as it wants. Returns how much that is.
+size_t LinkChannel::HandOut(std::string_view bytes) {
+  size_t taken = 0;
+  while (taken < bytes.size() && reading_ && !closed_) {
+    const std::span<char> space = events_->ReadSpace();
+    if (space.empty() || closed_) break;
+    const size_t size_bytes = bytes.substr(taken).copy(space.data(), space.size());
+    taken += size_bytes;
+    events_->Received(size_bytes);
+  }
+  if (!closed_) ReturnCredit(taken);
+  return taken;
+}
+
+/// The peer may send more, because `size_bytes` were read. It learns that once for many bytes.
+void LinkChannel::ReturnCredit(size_t size_bytes) {
+  unreturned_bytes_ += size_bytes;
+  if (unreturned_bytes_ < kWindowBytes / 2 || peer_ != Peer::kOpen) return;
+  std::array<char, sizeof(uint32_t)> credit{};
+  StoreInt(credit.data(), static_cast<uint32_t>(unreturned_bytes_));
+  multiplexer_.Put(ChannelFrameKind::kCredit, number_, {credit.data(), credit.size()});
+  expected_bytes_ += std::exchange(unreturned_bytes_, 0);
+}
+
+// Writing.
+
+/// Hands the carrier as much of `bytes` as it and the peer have room for. Returns how much that is.
+size_t LinkChannel::Put(std::string_view bytes) {
+  if (peer_ != Peer::kOpen || multiplexer_.broken_) return 0;
+  size_t taken = 0;
+  while (taken < bytes.size() && credit_bytes_ > 0 && multiplexer_.HasRoom()) {
+    const std::string_view part =
+        bytes.substr(taken, std::min(credit_bytes_, kChannelDataBytesMax));
+    multiplexer_.Put(ChannelFrameKind::kData, number_, part);
+    credit_bytes_ -= part.size();
+    taken += part.size();
+  }
+  return taken;
+}
+
+size_t LinkChannel::TryWrite(std::string_view bytes) { return writing_ ? 0 : Put(bytes); }
+
+/// The multiplexer calls Step right after the present turn.
+void LinkChannel::Write(std::string bytes, size_t from) {
+  CHECK(!writing_ && from < bytes.size());
+  if (broken_) return;
+  writing_ = true;
+  write_ = std::move(bytes);
+  written_bytes_ = from;
+  multiplexer_.Later(*this);
+}
+
+size_t LinkChannel::Unwritten() const { return writing_ ? write_.size() - written_bytes_ : 0; }
+
+/// Goes on with the present Write, or tells its end.
+void LinkChannel::WriteOn() {
+  written_bytes_ += Put(std::string_view(write_).substr(written_bytes_));
+  if (written_bytes_ < write_.size()) {
+    if (credit_bytes_ > 0) multiplexer_.AwaitRoom(*this);  // without credit it waits for the peer
+    return;
+  }
+  std::string().swap(write_);
+  written_bytes_ = 0;
+  writing_ = false;
+  if (events_ != nullptr) events_->Written();
+}
+
+void LinkChannel::AddCredit(size_t size_bytes) {
+  credit_bytes_ += size_bytes;
+  if (writing_) Step();
+}
+
+// The end.
+
+void LinkChannel::PeerClosed(Peer how) {
+  peer_ = how;
+  Step();
+}
+
+/// Tells that the peer has closed the channel, or that the channel is broken.
+void LinkChannel::TellEnd() {
+  if (events_ == nullptr) return;
+  const bool all_read = reading_ && waiting_.empty();
+  if (peer_ == Peer::kEnded && all_read && !std::exchange(end_told_, true)) events_->Ended();
+  if (closed_) return;
+  const bool cut = peer_ == Peer::kCut && all_read;
+  const bool unheard = peer_ != Peer::kOpen && writing_;
+  if (!cut && !unheard && !multiplexer_.broken_) return;
+  broken_ = true;
+  events_->Broken();  // it asks Unwritten() what has not left
+}
+
+void LinkChannel::Close() {
+  closed_ = true;
+  const bool in_event = from_loop_;
+  multiplexer_.Forget(*this, !writing_);
+  if (!in_event) delete this;
+}
+
+}  // namespace cloakroom

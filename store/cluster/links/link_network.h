@@ -1,0 +1,31 @@
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "store/cluster/links/node_links.h"
+#include "store/env/network.h"
+
+namespace cloakroom {
+
+/// Lets the replication code connect to other nodes as if by a plain network. It cannot listen,
+/// because NodeLinks hands out the replicas that connect.
+class LinkNetwork final : public Network {
+ public:
+  explicit LinkNetwork(NodeLinks& links) : links_(links) {}
+
+  [[nodiscard]] Result<ListenerPtr> Listen(
+      const ListenAddress& /*address*/,
+      std::function<void(StreamPtr stream)> /*accepted*/) override {
+    return Fail(Code::kUnavailable, "connections between nodes are accepted at the cluster port");
+  }
+  [[nodiscard]] ConnectingPtr Connect(const PeerAddress& peer,
+                                      std::function<void(Result<StreamPtr>)> done) override {
+    return links_.Open(peer, kNoNode, LinkUse::kReplication, std::move(done));
+  }
+
+ private:
+  NodeLinks& links_;
+};
+
+}  // namespace cloakroom

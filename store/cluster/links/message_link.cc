@@ -1,0 +1,125 @@
+#include "store/cluster/links/message_link.h"
+
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kMessageHeadBytes = 5;
+constexpr size_t kMessageKindAt = 4;
+constexpr size_t kRestBytesKept = size_t{64} << 10;
+
+constexpr int64_t kStuckUs = 1'000'000;    // no byte has left, though some wait
+constexpr int64_t kAskUs = 1'000'000;      // nothing was heard: a Ping is sent
+constexpr int64_t kSilentUs = 3'000'000;   // nothing was heard: the peer is gone
+constexpr int64_t kUnusedUs = 60'000'000;  // no message: the connection is closed
+
+}  // namespace
+
+MessageLink::MessageLink(Clock& clock, NodeConnection connection, bool outgoing,
+                         std::span<char> space, MessageLinkEvents& events)
+    : clock_(clock),
+      peer_(connection.peer),
+      process_(std::move(connection.process)),
+      outgoing_(outgoing),
+      made_ms_(clock.WallMs()),
+      made_us_(clock.MonotonicUs()),
+      stream_(std::move(connection.stream)),
+      space_(space),
+      events_(events),
+      used_us_(made_us_),
+      progress_us_(made_us_) {
+  stream_->SetEvents(this);
+  stream_->StartReading();
+}
+
+// Sending.
+
+void MessageLink::Append(Kind kind, std::string_view payload) {
+  AppendInt(out_, static_cast<uint32_t>(payload.size()));
+  AppendInt(out_, static_cast<uint8_t>(kind));
+  out_.append(payload);
+}
+
+void MessageLink::Add(std::string_view message) {
+  CHECK(message.size() <= kMessageBytesMax);
+  Append(Kind::kMessage, message);
+  used_us_ = clock_.MonotonicUs();
+  if (unanswered_us_ == 0) unanswered_us_ = used_us_;
+}
+
+void MessageLink::Flush() {
+  stream_->Send(out_);
+  if (out_.capacity() > kRestBytesKept) std::string().swap(out_);
+  progress_us_ = clock_.MonotonicUs();
+  unwritten_bytes_ = stream_->Unwritten();
+}
+
+/// Answers to a Ping may have been added since the last Flush.
+void MessageLink::Written() {
+  if (!out_.empty()) Flush();
+  if (ready()) events_.Ready(*this);
+}
+
+// Receiving.
+
+void MessageLink::Received(size_t size_bytes) {
+  if (process_->is_displaced) return events_.Lost(*this, "another process has the id of its node");
+  process_->heard_us = clock_.MonotonicUs();
+  unanswered_us_ = 0;
+  asked_ = false;
+  std::string_view bytes(space_.data(), size_bytes);
+  const bool continues = !rest_.empty();
+  if (continues) bytes = rest_.append(bytes);
+  while (bytes.size() >= kMessageHeadBytes) {
+    const size_t payload_bytes = LoadInt<uint32_t>(bytes.data());
+    if (payload_bytes > kMessageBytesMax)
+      return events_.Lost(*this, "the peer has sent a message that is too long");
+    if (bytes.size() - kMessageHeadBytes < payload_bytes) break;
+    const auto kind = static_cast<Kind>(bytes[kMessageKindAt]);
+    const std::string_view payload = bytes.substr(kMessageHeadBytes, payload_bytes);
+    bytes.remove_prefix(kMessageHeadBytes + payload_bytes);
+    Take(kind, payload);
+  }
+  if (continues)
+    rest_.erase(0, rest_.size() - bytes.size());
+  else
+    rest_ = bytes;
+  if (rest_.empty() && rest_.capacity() > kRestBytesKept) std::string().swap(rest_);
+}
+
+/// Passes over kinds that only a newer build knows.
+void MessageLink::Take(Kind kind, std::string_view payload) {
+  if (kind == Kind::kMessage) {
+    used_us_ = clock_.MonotonicUs();
+    events_.Received(payload);
+  } else if (kind == Kind::kPing) {
+    Append(Kind::kPong, {});
+    if (ready()) Flush();
+  }
+}
+
+// Upkeep.
+
+std::string_view MessageLink::FindFault() {
+  const int64_t now_us = clock_.MonotonicUs();
+  const size_t unwritten_bytes = stream_->Unwritten();
+  if (unwritten_bytes == 0 || unwritten_bytes < unwritten_bytes_) progress_us_ = now_us;
+  unwritten_bytes_ = unwritten_bytes;
+  if (now_us - progress_us_ > kStuckUs) return "the peer takes no more bytes";
+  if (unanswered_us_ == 0) return {};
+  const int64_t silent_us = now_us - unanswered_us_;
+  if (silent_us > kSilentUs) return "the peer does not answer";
+  if (silent_us > kAskUs && ready() && !std::exchange(asked_, true)) {
+    Append(Kind::kPing, {});
+    Flush();
+  }
+  return {};
+}
+
+bool MessageLink::unused() const { return clock_.MonotonicUs() - used_us_ > kUnusedUs; }
+
+}  // namespace cloakroom

@@ -1,0 +1,98 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "store/base/time.h"
+#include "store/cluster/links/link_handshake.h"
+#include "store/env/clock.h"
+#include "store/env/network.h"
+
+namespace cloakroom {
+
+class MessageLink;
+
+/// The events of a MessageLink, called from the loop.
+class MessageLinkEvents {
+ public:
+  virtual ~MessageLinkEvents() = default;
+
+  virtual void Received(std::string_view message) = 0;
+  /// `link` is ready again.
+  virtual void Ready(MessageLink& link) = 0;
+  /// `link` has ended, and does nothing more. Destroys it.
+  ///   reason  for the log; empty: the peer has closed it in order
+  virtual void Lost(MessageLink& link, std::string_view reason) = 0;
+};
+
+/// One connection for messages, in both directions. PROTOCOL.md describes the frames.
+class MessageLink final : private StreamEvents {
+ public:
+  static constexpr size_t kMessageBytesMax = size_t{2} << 20;
+
+  /// `space` is where bytes are received. Others may use it too, because nothing stays there.
+  MessageLink(Clock& clock, NodeConnection connection, bool outgoing, std::span<char> space,
+              MessageLinkEvents& events);
+  MessageLink(const MessageLink&) = delete;
+  MessageLink& operator=(const MessageLink&) = delete;
+
+  /// Whether everything that was sent has left.
+  [[nodiscard]] bool ready() const { return stream_->Unwritten() == 0; }
+  /// Adds a message to what Flush sends.
+  ///   message  at most kMessageBytesMax
+  void Add(std::string_view message);
+  /// Precondition: ready()
+  void Flush();
+
+  /// Asks a silent peer for a sign of life. Returns why the connection must be given up. Empty: it
+  /// need not. Call it about four times a second.
+  [[nodiscard]] std::string_view FindFault();
+  /// Whether it has carried no message for long.
+  [[nodiscard]] bool unused() const;
+
+  [[nodiscard]] NodeId peer() const { return peer_; }
+  [[nodiscard]] bool outgoing() const { return outgoing_; }  // made by this node
+  [[nodiscard]] TimeMs made_ms() const { return made_ms_; }  // by the wall clock
+  [[nodiscard]] int64_t age_us() const { return clock_.MonotonicUs() - made_us_; }
+  [[nodiscard]] size_t queued_bytes() const { return out_.size() + stream_->Unwritten(); }
+
+ private:
+  /// The numbers are part of the protocol: never reuse one.
+  enum class Kind : uint8_t { kMessage = 1, kPing = 2, kPong = 3 };
+
+  // StreamEvents
+  [[nodiscard]] std::span<char> ReadSpace() override { return space_; }
+  void Received(size_t size_bytes) override;
+  void Ended() override { events_.Lost(*this, {}); }
+  void Broken() override { events_.Lost(*this, "the connection broke"); }
+  void Written() override;
+
+  void Append(Kind kind, std::string_view payload);
+  void Take(Kind kind, std::string_view payload);
+
+  Clock& clock_;
+  const NodeId peer_;
+  const std::shared_ptr<NodeProcess> process_;
+  const bool outgoing_;
+  const TimeMs made_ms_;
+  const int64_t made_us_;
+  StreamPtr stream_;
+  std::span<char> space_;
+  MessageLinkEvents& events_;
+  std::string out_;
+  std::string rest_;  // the beginning of an unfinished frame
+
+  // By the monotonic clock
+  int64_t used_us_;  // when the last message was sent or received
+  int64_t unanswered_us_ =
+      0;                 // when the peer was first sent something since it was heard; 0: never
+  int64_t progress_us_;  // when bytes have last left
+  size_t unwritten_bytes_ = 0;  // at that time
+  bool asked_ = false;          // a Ping was sent since the peer was heard
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,120 @@
+#include "store/cluster/links/message_peer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/cluster/links/link_address.h"
+
+namespace cloakroom {
+namespace {
+
+// The time from one attempt to connect to the next one.
+constexpr TimeMs kRetryFirstMs = 50;
+constexpr TimeMs kRetryMs = 1000;
+constexpr TimeMs kRetryPauseMs = 20;  // after an attempt that has taken longer than that
+constexpr int kDoublingsMax = 5;
+
+constexpr int64_t kLastingUs = 1'000'000;  // a connection of this age has succeeded
+constexpr size_t kWaitingMax = 10'000;     // messages
+
+}  // namespace
+
+MessagePeer::MessagePeer(Shared& shared, PeerAddress address)
+    : shared_(shared),
+      address_(std::move(address)),
+      name_("The connection to node " + AddressText(address_)),
+      retry_(shared.env.scheduler.MakeTimer([this] {
+        pauses_ = false;
+        Work();
+      })) {}
+
+void MessagePeer::Send(std::string message) {
+  waiting_bytes_ += message.size();
+  waiting_.push_back({shared_.clock.MonotonicUs(), std::move(message)});
+  Work();
+}
+
+void MessagePeer::DropOld() {
+  const int64_t oldest_us = shared_.clock.MonotonicUs() - kWaitMs * 1000;
+  while (!waiting_.empty() && (waiting_bytes_ > kWaitingBytesMax || waiting_.size() > kWaitingMax ||
+                               waiting_.front().since_us < oldest_us)) {
+    waiting_bytes_ -= waiting_.front().message.size();
+    waiting_.pop_front();
+  }
+}
+
+/// Sends what waits, or does what is needed for that.
+void MessagePeer::Work() {
+  DropOld();
+  if (waiting_.empty()) return;
+  if (links_.empty()) return Connect();
+  MessageLink& link = *links_.back();
+  if (!link.ready()) return;  // the event Ready follows
+  for (const Waiting& each : waiting_) link.Add(each.message);
+  waiting_.clear();
+  waiting_bytes_ = 0;
+  link.Flush();
+}
+
+void MessagePeer::Connect() {
+  if (pauses_ || handshake_ != nullptr) return;
+  began_us_ = shared_.clock.MonotonicUs();
+  handshake_ = std::make_unique<LinkHandshake>(
+      shared_.env, shared_.self,
+      LinkHandshake::Target{.address = address_, .use = LinkUse::kMessages},
+      [this](Result<NodeConnection> made) { Connected(std::move(made)); });
+}
+
+void MessagePeer::Connected(Result<NodeConnection> made) {
+  handshake_.reset();
+  if (made) return Adopt(*std::move(made), true);
+  // A list of all nodes is given to each of them, so it is no trouble if one finds itself there.
+  if (made.error().code != Code::kInvalid) shared_.troubles.Report(name_, made.error().message);
+  Failed();
+}
+
+/// The next attempt is made after a pause, if there is something to send by then.
+void MessagePeer::Failed() {
+  const TimeMs each_ms = std::min(kRetryFirstMs << std::min(failures_++, kDoublingsMax), kRetryMs);
+  const TimeMs lasted_ms = (shared_.clock.MonotonicUs() - began_us_) / 1000;
+  pauses_ = true;
+  retry_->Start(std::max(each_ms - lasted_ms, kRetryPauseMs));
+}
+
+void MessagePeer::Adopt(NodeConnection connection, bool outgoing) {
+  MessageLinkEvents& events = *this;
+  links_.push_back(std::make_unique<MessageLink>(shared_.clock, std::move(connection), outgoing,
+                                                 shared_.space, events));
+  Work();
+}
+
+void MessagePeer::Ready(MessageLink& link) {
+  if (&link == links_.back().get()) Work();
+}
+
+void MessagePeer::Lost(MessageLink& link, std::string_view reason) {
+  if (!reason.empty()) shared_.troubles.Report(name_, reason);
+  const bool has_lasted = link.age_us() >= kLastingUs;
+  std::erase_if(links_, [&link](const auto& each) { return each.get() == &link; });
+  if (has_lasted)
+    failures_ = 0;
+  else
+    Failed();
+  Work();
+}
+
+void MessagePeer::Maintain() {
+  DropOld();
+  std::erase_if(links_, [](const auto& each) { return each->unused(); });
+  // Backwards, because a connection that is lost leaves the list.
+  for (size_t i = links_.size(); i-- > 0;)
+    if (const std::string_view fault = links_[i]->FindFault(); !fault.empty())
+      Lost(*links_[i], fault);
+  if (!links_.empty() && links_.back()->age_us() >= kLastingUs) shared_.troubles.Resolve(name_);
+}
+
+bool MessagePeer::unused() const {
+  return links_.empty() && waiting_.empty() && handshake_ == nullptr && !pauses_;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,91 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/cluster/links/link_handshake.h"
+#include "store/cluster/links/link_troubles.h"
+#include "store/cluster/links/message_link.h"
+#include "store/env/clock.h"
+#include "store/env/scheduler.h"
+
+namespace cloakroom {
+
+/// One address for messages: the connections with whoever is there, and the messages that wait for
+/// one. It connects when there is something to send.
+class MessagePeer final : private MessageLinkEvents {
+ public:
+  /// What all peers of a node share. It must outlive them.
+  struct Shared {
+    Clock& clock;
+    LinkHandshake::Env env;
+    LinkIdentity self;
+    std::span<char> space;  // where connections receive
+    LinkTroubles troubles;
+    std::function<void(const PeerAddress& from, std::string_view message)> received;
+  };
+
+  /// How much can wait. The oldest messages are dropped first, and all that are older than
+  /// kWaitMs.
+  static constexpr size_t kWaitingBytesMax = size_t{4} << 20;
+  static constexpr TimeMs kWaitMs = 3000;
+
+  MessagePeer(Shared& shared, PeerAddress address);
+  MessagePeer(const MessagePeer&) = delete;
+  MessagePeer& operator=(const MessagePeer&) = delete;
+
+  /// Sends a message in this call if it can.
+  void Send(std::string message);
+  /// Takes a connection that was made by the peer, or by this node. Messages leave by the newest,
+  /// because the peer may have lost the others.
+  void Adopt(NodeConnection connection, bool outgoing);
+  /// Gives up connections that have failed. Call it about four times a second.
+  void Maintain();
+
+  /// Whether nothing is lost with this object.
+  /// Why there is no connection. Empty: there is one, or none was tried.
+  [[nodiscard]] std::string trouble() const { return shared_.troubles.ReasonOf(name_); }
+  [[nodiscard]] bool unused() const;
+  [[nodiscard]] const PeerAddress& address() const { return address_; }
+  [[nodiscard]] const std::vector<std::unique_ptr<MessageLink>>& links() const { return links_; }
+  [[nodiscard]] size_t waiting_bytes() const { return waiting_bytes_; }
+
+ private:
+  struct Waiting {
+    int64_t since_us = 0;
+    std::string message;
+  };
+
+  // MessageLinkEvents
+  void Received(std::string_view message) override { shared_.received(address_, message); }
+  void Ready(MessageLink& link) override;
+  void Lost(MessageLink& link, std::string_view reason) override;
+
+  void DropOld();
+  void Work();
+  void Connect();
+  void Connected(Result<NodeConnection> made);
+  void Failed();
+
+  Shared& shared_;
+  const PeerAddress address_;
+  const std::string name_;  // for log lines, and for LinkTroubles
+  std::deque<Waiting> waiting_;
+  size_t waiting_bytes_ = 0;
+  std::vector<std::unique_ptr<MessageLink>> links_;  // the newest last
+  std::unique_ptr<LinkHandshake> handshake_;         // nullptr: it is not connecting
+  std::unique_ptr<Timer> retry_;
+  bool pauses_ = false;   // until `retry_` fires
+  int failures_ = 0;      // in a row
+  int64_t began_us_ = 0;  // the last attempt to connect
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,199 @@
+#include "store/cluster/links/node_links.h"
+
+#include <iterator>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/log.h"
+#include "store/cluster/links/link_address.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kMaintainMs = 200;
+constexpr int64_t kCallHomeUs = 1'000'000;
+// With more peers that have not introduced themselves, the one that has waited longest must go.
+constexpr size_t kHandshakesMax = 256;
+
+/// What NodeLinks::Open returns.
+class LinkConnecting final : public Connecting {
+ public:
+  LinkConnecting(const LinkHandshake::Env& env, const LinkIdentity& self,
+                 LinkHandshake::Target target, std::function<void(Result<StreamPtr>)> done)
+      : handshake_(env, self, std::move(target),
+                   [done = std::move(done)](Result<NodeConnection> made) {
+                     if (made)
+                       done(std::move(made->stream));
+                     else
+                       done(tl::unexpected(std::move(made).error()));
+                   }) {}
+  void Close() override { delete this; }
+
+ private:
+  ~LinkConnecting() = default;
+
+  LinkHandshake handshake_;
+};
+
+}  // namespace
+
+NodeLinks::NodeLinks(const Env& env, Options options, Events events)
+    : env_(env),
+      listen_(std::move(options.listen)),
+      events_(std::move(events)),
+      shared_{.clock = env.clock,
+              .env = {env.scheduler, env.network, env.tls},
+              .self = {.node = options.node,
+                       .run = env.random.Draw(),
+                       .address = std::move(options.address),
+                       .tls = std::move(options.tls),
+                       .namesakes = std::make_shared<Namesakes>(env.clock, options.node)},
+              .space = space_,
+              .troubles = LinkTroubles(env.clock),
+              .received =
+                  [this](const PeerAddress& from, std::string_view message) {
+                    in_event_ = true;
+                    if (events_.received && !namesakes().is_second())
+                      events_.received(from, message);
+                    in_event_ = false;
+                  }},
+      refusals_(env.clock),
+      timer_(env.scheduler.MakeTimer([this] { Maintain(); })) {
+  CHECK(options.node != kNoNode);
+  timer_->Start(kMaintainMs);
+}
+
+NodeLinks::~NodeLinks() { CHECK(!in_event_); }
+
+Result<void> NodeLinks::Start() {
+  for (const ListenAddress& address : listen_) {
+    if (!shared_.self.tls && address.path.empty() && !IsLoopbackHost(address.host))
+      return Fail(Code::kInvalid,
+                  "nodes can listen on {} only with a secret (cluster-secret-file): without one, "
+                  "whoever can connect could join the cluster",
+                  address.host);
+    Result<ListenerPtr> listener =
+        env_.network.Listen(address, [this](StreamPtr stream) { Accept(std::move(stream)); });
+    if (listener) {
+      listeners_.push_back(*std::move(listener));
+      continue;
+    }
+    // This machine may lack an address that is marked so.
+    if (address.optional && listener.error().code == Code::kUnavailable) continue;
+    return Fail(listener.error().code, "cannot listen for other nodes (cluster-port) at {}:{}: {}",
+                address.host, address.port, listener.error().message);
+  }
+  if (shared_.self.address.port == 0) shared_.self.address.port = port();
+  return {};
+}
+
+uint16_t NodeLinks::port() const { return listeners_.empty() ? 0 : listeners_.front()->port(); }
+
+// Peers that connect.
+
+void NodeLinks::Accept(StreamPtr stream) {
+  if (handshakes_.size() >= kHandshakesMax) handshakes_.pop_front();
+  const auto place = handshakes_.emplace(handshakes_.end());
+  const std::string host = ParsePeer(stream->info().peer).host;
+  *place = std::make_unique<LinkHandshake>(shared_.env, shared_.self, std::move(stream),
+                                           [this, place, host](Result<NodeConnection> made) {
+                                             handshakes_.erase(place);
+                                             Accepted(host, std::move(made));
+                                           });
+}
+
+void NodeLinks::Accepted(const std::string& host, Result<NodeConnection> made) {
+  const std::string subject = "A connection from " + host;
+  if (!made) {
+    if (made.error().code != Code::kInvalid) refusals_.Report(subject, made.error().message);
+    return;
+  }
+  if (made->use == LinkUse::kMessages) {
+    MessagePeer& peer = PeerAt(made->address);
+    return peer.Adopt(*std::move(made), false);
+  }
+  if (!events_.accepted) return;
+  in_event_ = true;
+  events_.accepted(*std::move(made));
+  in_event_ = false;
+}
+
+// Messages.
+
+MessagePeer& NodeLinks::PeerAt(const PeerAddress& address) {
+  std::unique_ptr<MessagePeer>& peer = peers_[address];
+  if (peer == nullptr) peer = std::make_unique<MessagePeer>(shared_, address);
+  return *peer;
+}
+
+void NodeLinks::Send(const PeerAddress& to, std::string message) {
+  if (message.size() <= kMessageBytesMax) return PeerAt(to).Send(std::move(message));
+  Log(LogLevel::kWarning, "A message of {} bytes to node {} was dropped: at most {} are sent",
+      message.size(), AddressText(to), kMessageBytesMax);
+}
+
+void NodeLinks::Maintain() {
+  timer_->StartRound(kMaintainMs);
+  const int64_t now_us = env_.clock.MonotonicUs();
+  const int64_t since_us = now_us - std::exchange(maintained_us_, now_us);
+  CallHome(now_us);
+  // This process was held up. What the peers have sent meanwhile must be read before they are
+  // judged.
+  if (since_us > 4 * kMaintainMs * 1000) return;
+  for (auto each = peers_.begin(); each != peers_.end();) {
+    each->second->Maintain();
+    each = each->second->unused() ? peers_.erase(each) : std::next(each);
+  }
+}
+
+/// Looks whether another process with this node's id is where the topology has the node. Once is
+/// enough if that is this process's own address.
+void NodeLinks::CallHome(int64_t now_us) {
+  const std::optional<PeerAddress> home = namesakes().home();
+  const bool is_settled = home == shared_.self.address && !namesakes().is_second();
+  if (!home) return;
+  if (*home == called_home_) {
+    if (is_settled || now_us - called_home_us_ < kCallHomeUs) return;
+    vacant_home_ = called_home_;
+  }
+  called_home_ = *home;
+  called_home_us_ = now_us;
+  calling_home_ = Open(*home, shared_.self.node, LinkUse::kCommands,
+                       [this](const Result<StreamPtr>& /*never*/) { vacant_home_ = called_home_; });
+}
+
+bool NodeLinks::MayBeSecond() const {
+  const std::optional<PeerAddress> home = namesakes().home();
+  return namesakes().is_second() || (home && home != shared_.self.address && home != vacant_home_);
+}
+
+std::string NodeLinks::TroubleWith(const PeerAddress& to) const {
+  const auto peer = peers_.find(to);
+  return peer == peers_.end() ? std::string() : peer->second->trouble();
+}
+
+std::vector<NodeLinks::Link> NodeLinks::links() const {
+  std::vector<Link> all;
+  for (const auto& [address, peer] : peers_)
+    for (const std::unique_ptr<MessageLink>& link : peer->links()) {
+      const bool is_newest = link == peer->links().back();
+      all.push_back(
+          {.peer = link->peer(),
+           .address = address,
+           .outgoing = link->outgoing(),
+           .made_ms = link->made_ms(),
+           .queued_bytes = link->queued_bytes() + (is_newest ? peer->waiting_bytes() : 0)});
+    }
+  return all;
+}
+
+// Connections for others.
+
+ConnectingPtr NodeLinks::Open(const PeerAddress& to, NodeId expected, LinkUse use,
+                              std::function<void(Result<StreamPtr>)> done) {
+  return ConnectingPtr(new LinkConnecting(shared_.env, shared_.self,
+                                          {.address = to, .expected = expected, .use = use},
+                                          std::move(done)));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,306 @@
+#include "store/cluster/links/stream_multiplexer.h"
+
+#include <cstring>
+#include <optional>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+
+namespace cloakroom {
+namespace {
+
+// What the channels have written and the carrier has not taken. With more waiting, they wait.
+constexpr size_t kGatheredBytesMax = size_t{1} << 20;
+constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // memory kept for the next turns
+constexpr size_t kCreditBytesMax = size_t{1} << 30;
+constexpr uint32_t kNobody = kChannelsMax;  // no channel has this number
+constexpr std::string_view kWhole("\0", 1);
+constexpr std::string_view kCutShort("\1", 1);
+
+}  // namespace
+
+/// While it exists, the multiplexer may tell events. If it is closed by then, and no channel needs
+/// it any more, it is deleted at the end.
+class StreamMultiplexer::FromLoop {
+ public:
+  explicit FromLoop(StreamMultiplexer& multiplexer) : multiplexer_(multiplexer) {
+    CHECK(!std::exchange(multiplexer_.from_loop_, true));
+  }
+  ~FromLoop() {
+    multiplexer_.from_loop_ = false;
+    multiplexer_.DeleteIfUnused();
+  }
+  FromLoop(const FromLoop&) = delete;
+  FromLoop& operator=(const FromLoop&) = delete;
+
+ private:
+  StreamMultiplexer& multiplexer_;
+};
+
+StreamMultiplexer::StreamMultiplexer(Scheduler& scheduler, StreamPtr carrier, Events events)
+    : scheduler_(scheduler),
+      carrier_(std::move(carrier)),
+      info_(carrier_->info()),
+      events_(std::move(events)),
+      timer_(scheduler.MakeTimer([this] { Resume(); })),
+      watch_(scheduler.MakeTimer([this] { Watch(); })) {
+  info_.fd = -1;
+  watch_->Start(kAskMs);
+}
+
+StreamMultiplexerPtr StreamMultiplexer::Over(Scheduler& scheduler, StreamPtr carrier,
+                                             Events events) {
+  StreamMultiplexerPtr made(
+      new StreamMultiplexer(scheduler, std::move(carrier), std::move(events)));
+  made->carrier_->SetEvents(made.get());
+  made->carrier_->StartReading();
+  return made;
+}
+
+// Channels.
+
+LinkChannelPtr StreamMultiplexer::Open(std::string_view greeting) {
+  CHECK(greeting.size() <= kGreetingBytesMax);
+  if (broken_) return nullptr;
+  if (free_.empty()) {
+    free_.push_back(static_cast<uint32_t>(places_[0].size() * 2));
+    places_[0].emplace_back();
+  }
+  const uint32_t number = free_.back();
+  CHECK(number < kChannelsMax);
+  free_.pop_back();
+  LinkChannelPtr channel = Add(number);
+  Put(ChannelFrameKind::kOpen, number, greeting);
+  return channel;
+}
+
+LinkChannelPtr StreamMultiplexer::Add(uint32_t number) {
+  auto* const channel = new LinkChannel(*this, number, info_);
+  *Find(number) = {.channel = channel, .closed_there = false};
+  ++channels_;
+  return LinkChannelPtr(channel);
+}
+
+StreamMultiplexer::Place* StreamMultiplexer::Find(uint32_t number) {
+  std::vector<Place>& places = places_[number % 2];
+  return number / 2 < places.size() ? &places[number / 2] : nullptr;
+}
+
+LinkChannel* StreamMultiplexer::FindChannel(uint32_t number) {
+  const Place* const place = Find(number);
+  return place == nullptr ? nullptr : place->channel;
+}
+
+void StreamMultiplexer::Forget(const LinkChannel& channel, bool is_whole) {
+  Put(ChannelFrameKind::kClose, channel.number_, is_whole ? kWhole : kCutShort);
+  Find(channel.number_)->channel = nullptr;
+  FreeIfUnused(channel.number_);
+  --channels_;
+  DeleteIfUnused();
+}
+
+/// Lets the number of a channel that both sides have closed be used again, if this side gives it.
+void StreamMultiplexer::FreeIfUnused(uint32_t number) {
+  if (number % 2 == 0 && Find(number)->is_free()) free_.push_back(number);
+}
+
+// Writing.
+
+void StreamMultiplexer::Put(ChannelFrameKind kind, uint32_t number, std::string_view payload) {
+  if (broken_) return;
+  if (out_.empty()) timer_->Start(0);
+  AppendChannelFrame(out_, kind, number, payload);
+}
+
+void StreamMultiplexer::Flush() {
+  if (broken_ || out_.empty()) return;
+  const bool all = carrier_->Send(out_);  // if not, the event Written follows
+  if (all && out_.capacity() > kGatheredBytesKept) std::string().swap(out_);
+  if (later_.empty()) timer_->Stop();
+}
+
+bool StreamMultiplexer::HasRoom() {
+  if (out_.size() >= kGatheredBytesMax) Flush();
+  return out_.size() < kGatheredBytesMax;
+}
+
+void StreamMultiplexer::Written() {
+  const FromLoop from_loop(*this);
+  Flush();
+  StepAll(blocked_, &LinkChannel::awaits_room_);
+}
+
+// Calls from the loop.
+
+void StreamMultiplexer::Later(LinkChannel& channel) {
+  if (std::exchange(channel.resumes_, true)) return;
+  if (later_.empty()) timer_->Start(0);
+  later_.push_back(channel.number_);
+}
+
+void StreamMultiplexer::AwaitRoom(LinkChannel& channel) {
+  if (!std::exchange(channel.awaits_room_, true)) blocked_.push_back(channel.number_);
+}
+
+void StreamMultiplexer::Resume() {
+  const FromLoop from_loop(*this);
+  if (!later_.empty()) {
+    scheduler_.RequestTurn();  // it processes what the channels hand out
+    StepAll(later_, &LinkChannel::resumes_);
+  }
+  Flush();
+}
+
+/// Calls Step of the channels with these numbers. `flag` says that a channel is one of them. A
+/// number may have got another channel meanwhile, which a call too many does not disturb.
+void StreamMultiplexer::StepAll(std::vector<uint32_t>& numbers, bool LinkChannel::*flag) {
+  resuming_.swap(numbers);
+  for (const uint32_t number : resuming_) {
+    LinkChannel* const channel = FindChannel(number);
+    if (channel == nullptr) continue;
+    channel->*flag = false;
+    channel->Step();
+  }
+  resuming_.clear();
+}
+
+// Reading.
+
+std::span<char> StreamMultiplexer::ReadSpace() { return std::span(space_).subspan(kept_bytes_); }
+
+/// Asks a silent peer for a sign of life, and gives it up if there is none.
+void StreamMultiplexer::Watch() {
+  const FromLoop from_loop(*this);
+  if (broken_) return;
+  watch_->Start(kAskMs);
+  if (silent_asks_ * kAskMs >= kGoneMs) return Break("the peer does not answer");
+  if (++silent_asks_ > 1) Put(ChannelFrameKind::kPing, 0, {});
+}
+
+void StreamMultiplexer::Received(size_t size_bytes) {
+  const FromLoop from_loop(*this);
+  silent_asks_ = 0;
+  std::string_view bytes(space_.data(), kept_bytes_ + size_bytes);
+  while (!broken_ && TakeFrame(bytes)) {
+  }
+  kept_bytes_ = bytes.size();
+  std::memmove(space_.data(), bytes.data(), bytes.size());
+}
+
+/// Processes the first frame of `bytes`, or what has arrived of its data. False: more must arrive
+/// first.
+bool StreamMultiplexer::TakeFrame(std::string_view& bytes) {
+  if (data_left_ > 0) {
+    const std::string_view part = bytes.substr(0, data_left_);
+    if (part.empty()) return false;
+    bytes.remove_prefix(part.size());
+    data_left_ -= part.size();
+    if (LinkChannel* const channel = FindChannel(data_number_)) channel->Take(part);
+    return true;
+  }
+  std::optional<ChannelFrame> frame = ReadChannelFrame(bytes);
+  if (!frame) return false;
+  frame->number ^= 1;  // each side gives even numbers to the channels that it has opened
+  const bool is_known =
+      frame->kind >= ChannelFrameKind::kOpen && frame->kind <= ChannelFrameKind::kPong;
+  const bool is_short = is_known && frame->kind != ChannelFrameKind::kData;
+  if (!is_short) {
+    bytes.remove_prefix(kChannelFrameHeadBytes);
+    BeginData(*frame);
+    return true;
+  }
+  if (frame->size_bytes > kGreetingBytesMax) {
+    Break("a frame is too long");
+    return false;
+  }
+  if (bytes.size() < kChannelFrameHeadBytes + frame->size_bytes) return false;
+  const std::string_view payload = bytes.substr(kChannelFrameHeadBytes, frame->size_bytes);
+  bytes.remove_prefix(kChannelFrameHeadBytes + frame->size_bytes);
+  Take(*frame, payload);
+  return true;
+}
+
+/// The payload follows. It is handed on as it arrives. That of an unknown kind belongs to nobody.
+void StreamMultiplexer::BeginData(const ChannelFrame& frame) {
+  data_number_ = kNobody;
+  data_left_ = frame.size_bytes;
+  if (frame.kind != ChannelFrameKind::kData) return;
+  data_number_ = frame.number;
+  const Place* const place = Find(frame.number);
+  if (place == nullptr || place->closed_there) return Break("data of no channel");
+  if (place->channel != nullptr && !place->channel->Expect(frame.size_bytes))
+    return Break("more data than was allowed");
+}
+
+void StreamMultiplexer::Take(const ChannelFrame& frame, std::string_view payload) {
+  if (frame.kind == ChannelFrameKind::kPing) return Put(ChannelFrameKind::kPong, 0, {});
+  if (frame.kind == ChannelFrameKind::kPong) return;
+  if (frame.kind == ChannelFrameKind::kOpen) return Accept(frame.number, payload);
+  Place* const place = Find(frame.number);
+  if (place == nullptr || place->closed_there) return Break("a frame of no channel");
+  LinkChannel* const channel = place->channel;
+  ByteReader in(payload);  // a newer build may send more than this one knows
+  if (frame.kind == ChannelFrameKind::kCredit) {
+    const auto credit = in.Int<uint32_t>();
+    if (!in.ok() || credit > kCreditBytesMax) return Break("a malformed credit");
+    if (channel != nullptr) channel->AddCredit(credit);
+    return;
+  }
+  const auto cut_short = in.Int<uint8_t>();
+  if (!in.ok()) return Break("a malformed end of a channel");
+  place->closed_there = true;
+  if (channel == nullptr) return FreeIfUnused(frame.number);
+  channel->PeerClosed(cut_short == 0 ? LinkChannel::Peer::kEnded : LinkChannel::Peer::kCut);
+}
+
+void StreamMultiplexer::Accept(uint32_t number, std::string_view greeting) {
+  const size_t known = places_[1].size();
+  const bool is_next = number % 2 == 1 && number / 2 == known;
+  if (is_next) places_[1].emplace_back();
+  if (number % 2 == 0 || number / 2 > known || !Find(number)->is_free())
+    return Break("a channel was opened twice");
+  LinkChannelPtr channel = Add(number);
+  if (events_.accepted) events_.accepted(std::move(channel), greeting);
+}
+
+// The end.
+
+void StreamMultiplexer::Ended() {
+  const FromLoop from_loop(*this);
+  Break("the peer closed the connection");
+}
+
+void StreamMultiplexer::Broken() {
+  const FromLoop from_loop(*this);
+  Break("the connection broke");
+}
+
+void StreamMultiplexer::Break(const std::string& reason) {
+  if (std::exchange(broken_, true)) return;
+  carrier_.reset();
+  std::string().swap(out_);
+  for (const std::vector<Place>& places : places_)
+    for (size_t i = 0; i < places.size(); ++i)  // none is added any more
+      if (places[i].channel != nullptr) places[i].channel->Step();
+  if (!closed_ && events_.broken) events_.broken(reason);
+}
+
+void StreamMultiplexer::Close() {
+  closed_ = true;
+  if (!broken_) {
+    Flush();
+    broken_ = true;
+    carrier_.reset();
+    for (const std::vector<Place>& places : places_)
+      for (const Place& place : places)
+        if (place.channel != nullptr) Later(*place.channel);
+  }
+  DeleteIfUnused();
+}
+
+void StreamMultiplexer::DeleteIfUnused() {
+  if (closed_ && channels_ == 0 && !from_loop_) delete this;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
+#include "store/op/session_key.h"
+#include "store/types/session.h"
+
+namespace cloakroom {
+
+// What two shards say to each other about the login of a visitor whose user belongs to the other
+// one. README.md has the rules.
+
+struct LoginMessage {
+  enum class Verb : uint8_t {
+    kArrive = 1,  // make the session
+    kRefuse = 2,  // end the session, and refuse its token from now on
+    kReuse = 3,   // somebody has shown a token that the session had before
+  };
+  Verb verb{};
+  ShardId from = kNoShard;
+  uint64_t epoch = 0;   // of the primary that sends
+  uint64_t number = 0;  // that of the sender's job
+  SessionKey next;      // the session's token
+
+  std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
+
+  // kArrive.
+  std::string_view user{};
+  TimeMs now = 0;                // the sender's store time, to which the times in `op` belong
+  std::optional<AuthTime> auth;  // by the sender's store time
+  /// `auth`, as the client has given it. With it, the time that the message takes does not count.
+  std::optional<TimeMs> auth_wall{};
+  std::optional<SessionCap> cap;
+  std::string_view op{};  // one SessionPlaceOp
+};
+
+struct LoginAnswer {
+  enum class State : uint8_t {
+    kMade = 1,     // the session is there, and no failover can lose it
+    kRefused = 2,  // it is not there, and will never be
+  };
+  uint64_t epoch = 0;   // as in LoginMessage
+  uint64_t number = 0;  // as in LoginMessage
+  State state{};
+  /// kMade: times count from the answer. No failure: the sender has asked for kRefuse or kReuse.
+  MintedSession made{};
+  std::optional<Error> refusal{};
+};
+
+[[nodiscard]] std::string Encode(const LoginMessage& message);
+[[nodiscard]] std::string Encode(const LoginAnswer& answer);
+/// Read what Encode has made. Views point into `bytes`.
+///   errors  kDamaged  the bytes are malformed
+[[nodiscard]] Result<LoginMessage> DecodeLoginMessage(std::string_view bytes);
+[[nodiscard]] Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes);
+
+}  // namespace cloakroom

@@ -1,0 +1,108 @@
+#include "store/cluster/logins/shard_logins.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/cluster/failover/shard_plan.h"
+
+namespace cloakroom {
+
+ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMember& member,
+                         const SlotMoves& moves, const std::function<void()>& settled)
+    : member_(member),
+      moves_(moves),
+      far_(clock, random, shard,
+           {.send =
+                [this](uint32_t slot, std::string_view payload) {
+                  if (const TopologyShard* const owner = member_.topology()->OwnerOf(slot))
+                    Post(owner->primary, NodeMessageKind::kLogin, payload);
+                },
+            .serves = [this](uint32_t slot) { return Serves(slot); },
+            .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
+            .settled = settled,
+            .wound_down = [this] { member_.Consider(); },
+            .all_know_namespaces =
+                [this] {
+                  return std::ranges::all_of(
+                      member_.topology()->nodes,
+                      [](const TopologyNode& node) { return node.build >= 4; });
+                }}),
+      arrivals_(
+          shard,
+          [this](NodeId to, std::string_view payload) {
+            Post(to, NodeMessageKind::kLoginAnswer, payload);
+          },
+          [this](uint32_t slot) { return moves_.own()[slot]; },
+          [this](uint32_t slot) { return Serves(slot); }),
+      checks_(clock, shard,
+              {.send =
+                   [this](ShardId to, std::string_view payload) {
+                     if (const TopologyShard* const found = member_.topology()->FindShard(to))
+                       Post(found->primary, NodeMessageKind::kUser, payload);
+                   },
+               .topology = [this]() -> const Topology& { return *member_.topology(); },
+               .settled = settled}),
+      answers_(clock, shard, [this](NodeId to, std::string_view payload) {
+        Post(to, NodeMessageKind::kUserAnswer, payload);
+      }) {}
+
+/// Slots may have moved since a login began, so that this node is the other one, too.
+void ShardLogins::Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
+  if (to == member_.node())
+    Heard({.kind = kind, .from = to, .payload = payload});
+  else
+    member_.Post(to, kind, payload);
+}
+
+void ShardLogins::Learned() {
+  const Topology* const newest = member_.topology();
+  if (newest == nullptr || !member_.Serves()) return;
+  if (newest->shards.size() < 2 && !ShardRules::HasHadMany(*newest)) return;
+  const bool is_new = std::exchange(epoch_, member_.led_epoch()) != member_.led_epoch();
+  if (is_new) searched_.reset();
+  const SlotSet before = std::exchange(searched_, moves_.own());
+  const SlotSet gained = moves_.own() & ~before;
+  if (is_new || gained.any()) far_.Begin(member_.shard(), epoch_, gained);
+  far_.SendAgain();
+  all_answer_ = std::all_of(newest->nodes.begin(), newest->nodes.end(),
+                            [](const TopologyNode& node) { return node.build >= 2; });
+  checks_.Learned(epoch_);
+  answers_.Learned(member_.shard(), OwnersNumber(*newest));
+}
+
+bool ShardLogins::Change(Topology& next) const {
+  bool changes = false;
+  for (const std::string& ns : far_.scattered())
+    if (next.settings.try_emplace(std::string(kScatteredSetting) + ns, "yes").second)
+      changes = true;
+  return changes;
+}
+
+void ShardLogins::Stop() {
+  far_.Stop();
+  arrivals_.Stop();
+  checks_.Stop();
+  answers_.Stop();
+  epoch_ = 0;
+}
+
+void ShardLogins::Heard(const NodeMessage& message) {
+  if (epoch_ == 0) return;
+  if (message.kind == NodeMessageKind::kLogin) arrivals_.Heard(message);
+  if (message.kind == NodeMessageKind::kLoginAnswer) far_.Heard(message);
+  if (message.kind == NodeMessageKind::kUser) answers_.Heard(message);
+  if (message.kind == NodeMessageKind::kUserAnswer) checks_.Heard(message);
+}
+
+bool ShardLogins::Step() {
+  if (epoch_ == 0) return false;
+  const uint64_t safe = moves_.Safe();
+  arrivals_.Step(safe);
+  if (!checks_.idle()) checks_.Step();
+  if (!answers_.idle()) answers_.Step(safe);
+  // A node with clients has turns enough for the search.
+  const bool searches = far_.Step(safe) && !moves_.has_clients();
+  return searches || answers_.is_asked() || checks_.is_answered();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "store/base/slot_set.h"
+#include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/logins/far_logins.h"
+#include "store/cluster/logins/login_arrivals.h"
+#include "store/cluster/logins/user_answers.h"
+#include "store/cluster/logins/user_checks.h"
+#include "store/cluster/slots/slot_moves.h"
+#include "store/env/clock.h"
+#include "store/env/random.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Logins from one shard to another, as the rest of the server sees them.
+class ShardLogins {
+ public:
+  /// `settled` is called when a client can get the outcome of its login. All arguments outlive this
+  /// object.
+  ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMember& member,
+              const SlotMoves& moves, const std::function<void()>& settled);
+
+  [[nodiscard]] FarLogins& far() { return far_; }
+  /// nullptr: some node has a build that cannot answer.
+  [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
+  /// Called when the topology has changed, and when this node begins to serve.
+  void Learned();
+  /// Adds to `next` what all nodes must know: see ClusterMember::Events::change.
+  [[nodiscard]] bool Change(Topology& next) const;
+  /// Called when this node ceases to serve.
+  void Stop();
+  /// Takes a message of the kinds kLogin and kUser, or an answer to one. Others are ignored.
+  void Heard(const NodeMessage& message);
+  /// Does what is due. Called in each turn in which this node serves and no command is under way.
+  ///   returns  whether there is more to do at once
+  bool Step();
+  /// See FarLogins::IsUnderWay.
+  [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const { return far_.IsUnderWay(slots); }
+  /// Whether nothing is under way.
+  [[nodiscard]] bool idle() const {
+    return far_.idle() && arrivals_.idle() && checks_.idle() && answers_.idle();
+  }
+
+ private:
+  void Post(NodeId to, NodeMessageKind kind, std::string_view payload);
+  [[nodiscard]] bool Serves(uint32_t slot) const {
+    return moves_.own()[slot] && !moves_.held()[slot];
+  }
+
+  ClusterMember& member_;
+  const SlotMoves& moves_;
+  FarLogins far_;
+  LoginArrivals arrivals_;
+  UserChecks checks_;
+  UserAnswers answers_;
+  bool all_answer_ = false;
+  SlotSet searched_;    // where far_ has looked for sessions that wait
+  uint64_t epoch_ = 0;  // in which it did; 0: this node does not serve
+};
+
+}  // namespace cloakroom

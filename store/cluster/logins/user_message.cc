@@ -1,0 +1,72 @@
+#include "store/cluster/logins/user_message.h"
+
+#include "store/base/coding.h"
+#include "store/cluster/logins/message_parts.h"
+
+namespace cloakroom {
+
+std::string Encode(const UserMessage& message) {
+  std::string out;
+  AppendVarint(out, static_cast<uint64_t>(message.verb));
+  for (const uint64_t number : {message.epoch, message.number, message.round})
+    AppendVarint(out, number);
+  AppendSized(out, message.ns);
+  AppendSized(out, message.user);
+  AppendVarint(out, message.auth_wall ? 1 : 0);
+  if (message.auth_wall) AppendVarint(out, static_cast<uint64_t>(*message.auth_wall));
+  AppendHandles(out, message.handles);
+  return out;
+}
+
+std::string Encode(const UserAnswer& answer) {
+  std::string out;
+  for (const uint64_t number : {answer.epoch, answer.number, answer.round, uint64_t{answer.from},
+                                answer.owners, static_cast<uint64_t>(answer.wall), answer.count})
+    AppendVarint(out, number);
+  AppendSized(out, answer.revoked);
+  AppendVarint(out, answer.sessions.size());
+  for (const UserAnswer::Session& session : answer.sessions) {
+    out += session.handle.view();
+    AppendVarint(out, static_cast<uint64_t>(session.unseen_ms));
+  }
+  return out;
+}
+
+Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
+  ByteReader in(bytes);
+  UserMessage message;
+  const uint64_t verb = in.Varint();
+  if (verb == 0 || verb > static_cast<uint64_t>(UserMessage::Verb::kEvict)) in.Fail();
+  message.verb = static_cast<UserMessage::Verb>(verb);
+  for (uint64_t* const number : {&message.epoch, &message.number, &message.round})
+    *number = in.Varint();
+  message.ns = in.Sized();
+  message.user = in.Sized();
+  if (in.Varint() != 0) message.auth_wall = ReadTime(in);
+  message.handles = ReadHandles(in);
+  if (!in.ok() || in.left() > 0 || message.user.empty())
+    return Fail(Code::kDamaged, "a malformed message about a user");
+  return message;
+}
+
+Result<UserAnswer> DecodeUserAnswer(std::string_view bytes) {
+  ByteReader in(bytes);
+  UserAnswer answer;
+  for (uint64_t* const number : {&answer.epoch, &answer.number, &answer.round})
+    *number = in.Varint();
+  const uint64_t from = in.Varint();
+  if (from >= kNoShard) in.Fail();
+  answer.from = static_cast<ShardId>(from);
+  answer.owners = in.Varint();
+  answer.wall = ReadTime(in);
+  answer.count = in.Varint();
+  answer.revoked = in.Sized();
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
+    const SessionHandle handle = ReadHandle(in);
+    answer.sessions.push_back({handle, ReadTime(in)});
+  }
+  if (!in.ok() || in.left() > 0) return Fail(Code::kDamaged, "a malformed answer about a user");
+  return answer;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
+#include "store/op/session_key.h"
+
+namespace cloakroom {
+
+// What shards say to each other about a user who has sessions in several of them. README.md has the
+// rules.
+
+struct UserMessage {
+  enum class Verb : uint8_t {
+    kCheck = 1,   // tell whether the login is revoked
+    kLock = 2,    // answer as to kCheck, when no other login of the user is being counted
+    kUnlock = 3,  // the login has ended
+    kCount = 4,   // count the user's sessions, and list the least recently seen ones
+    kEvict = 5,   // end the sessions with these handles
+  };
+  Verb verb{};
+  uint64_t epoch = 0;   // of the primary that asks
+  uint64_t number = 0;  // of its job
+  uint64_t round = 0;   // counts the questions of the job
+  std::string_view ns{};
+  std::string_view user{};
+  std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT, as the client has given it
+  std::vector<SessionHandle> handles{};  // kEvict
+};
+
+struct UserAnswer {
+  static constexpr size_t kListedMax = 256;
+  struct Session {
+    SessionHandle handle;
+    TimeMs unseen_ms = 0;  // since its last recorded use
+    friend bool operator==(const Session&, const Session&) = default;
+  };
+  uint64_t epoch = 0;  // as in UserMessage, like `number` and `round`
+  uint64_t number = 0;
+  uint64_t round = 0;
+  ShardId from = kNoShard;
+  uint64_t owners = 0;    // see OwnersNumber
+  TimeMs wall = 0;        // when the answer was made
+  std::string revoked{};  // kCheck, kLock: why the login is refused; empty: it is not
+  uint64_t count = 0;     // kCount
+  /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
+  std::vector<Session> sessions{};
+};
+
+[[nodiscard]] std::string Encode(const UserMessage& message);
+[[nodiscard]] std::string Encode(const UserAnswer& answer);
+/// Read what Encode has made. Views point into `bytes`.
+///   errors  kDamaged  the bytes are malformed
+[[nodiscard]] Result<UserMessage> DecodeUserMessage(std::string_view bytes);
+[[nodiscard]] Result<UserAnswer> DecodeUserAnswer(std::string_view bytes);
+
+}  // namespace cloakroom

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "store/cluster/ring/slot_map.h"
+
+namespace cloakroom {
+
+/// Computes which slots must move so that the load of all shards is level, and no slot more.
+///
+/// It begins with any state. Slots may have no owner, owners may be missing in `shards`, and
+/// drained shards have weight 0. In the end, a shard whose fair share is s = 16384 x weight / total
+/// weight owns floor(s) or ceil(s) slots. No plan can do with fewer moves: every slot without an
+/// owner in `shards` moves once, and each shard gives up what exceeds its target. The targets that
+/// are rounded up go to the shards that have so many slots already.
+///
+/// Among those plans it picks the one that follows the ring of `shards`. Again and again, the slot
+/// moves that passes the fewest virtual nodes on its way to a shard in need. So a slot goes to its
+/// natural owner if it can, and one that is at its natural owner leaves last.
+///
+///   vnodes   virtual nodes for weight one, above 0; must be the same on all nodes
+///   shares   one number for each shard, in proportion to its weight but more exact. If they are
+///            given, the weights only place the shards on the ring. Each is below 2^50
+///   returns  the moves, by slot; the same list for the same arguments, on any machine
+///   errors   those of CheckShards
+///   cost     O(slots + virtual nodes), each times a logarithm: 1 ms for 10 shards, 40 for 1000.
+///            O(slots) if the load is level
+[[nodiscard]] Result<std::vector<SlotMove>> RebalancePlan(const SlotMap& owners,
+                                                          std::span<const WeightedShard> shards,
+                                                          uint32_t vnodes = kVirtualNodes,
+                                                          std::span<const uint64_t> shares = {});
+
+}  // namespace cloakroom

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "store/base/hash.h"
+#include "store/cluster/ring/hash_ring.h"
+
+namespace cloakroom {
+
+/// The point of a slot on the ring. Slots are evenly spaced, so the number of slots in an arc is
+/// proportional to its length. The points have the order of the table's index (Position::Prefix).
+[[nodiscard]] inline uint64_t SlotPoint(uint16_t slot) { return uint64_t{slot} << 50; }
+
+/// A slot that changes its owner. `from` is kNoShard if it had none.
+struct SlotMove {
+  uint16_t slot = 0;
+  ShardId from = kNoShard;
+  ShardId to = kNoShard;
+  friend bool operator==(const SlotMove&, const SlotMove&) = default;
+};
+
+/// The owner of each slot. At first no slot has one.
+class SlotMap {
+ public:
+  SlotMap() { owners_.fill(kNoShard); }
+
+  /// Gives each slot to its natural owner, the first shard clockwise of its point. Cost: one pass
+  /// over slots and virtual nodes.
+  [[nodiscard]] static SlotMap OnRing(const HashRing& ring);
+
+  /// Precondition: slot < kSlotCount.
+  [[nodiscard]] ShardId OwnerOf(uint16_t slot) const { return owners_[slot]; }
+  void Assign(uint16_t slot, ShardId shard) { owners_[slot] = shard; }
+
+  /// Carries out `moves`. Each `from` must be the owner at that moment.
+  void Apply(std::span<const SlotMove> moves);
+
+  /// How many slots `shard` owns. Cost: a pass over all slots (64 KiB).
+  [[nodiscard]] uint32_t CountOf(ShardId shard) const;
+
+  friend bool operator==(const SlotMap&, const SlotMap&) = default;
+
+ private:
+  std::array<ShardId, kSlotCount> owners_;
+};
+
+/// For each slot, the index in ring.nodes() of the first virtual node at or after its point. It is
+/// nodes().size() if that is the first node of all, past zero.
+[[nodiscard]] std::vector<uint32_t> FirstNodeOfSlots(const HashRing& ring);
+
+}  // namespace cloakroom

@@ -1,0 +1,55 @@
+#include "store/cluster/slots/origin_writer.h"
+
+#include <algorithm>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/cluster/topology/topology_document.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kFirstBuildWithOrigin = 4;
+
+/// Whether all nodes know the op, and a recovery needs more than the data.
+bool NeedsOrigin(const Topology& topology) {
+  const auto knows = [](const TopologyNode& node) { return node.build >= kFirstBuildWithOrigin; };
+  const auto is_user = [](const auto& setting) { return setting.first.starts_with(kUserSetting); };
+  return std::ranges::all_of(topology.nodes, knows) &&
+         (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, is_user));
+}
+
+/// What a recovery takes from the origin of shard `self`.
+auto FactsOfOrigin(const Topology& origin, ShardId self) {
+  SlotSet arrived;
+  for (const TopologyShard& shard : origin.shards) arrived |= SlotsOf(shard.transfer);
+  return std::tuple(origin.cluster, SlotsOwnedBy(origin, self), arrived, origin.settings);
+}
+
+void CommitOrigin(Shard& shard, std::string_view origin) {
+  WriteBatch batch;
+  batch.SetOrigin(origin);
+  shard.Commit(batch);
+}
+
+}  // namespace
+
+void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
+                 FunctionRef<bool(ShardId from)> is_whole) {
+  if (!NeedsOrigin(newest)) {
+    if (!shard.keys().origin().empty()) CommitOrigin(shard, {});
+    return;
+  }
+  Topology origin = newest;
+  for (TopologyShard& each : origin.shards)
+    if (each.transfer.to != self || !is_whole(each.id)) each.transfer = {};
+  const Result<TopologyDocumentPtr> written = DecodeTopology(std::string(shard.keys().origin()));
+  if (written && FactsOfOrigin((*written)->topology, self) == FactsOfOrigin(origin, self)) return;
+  const Result<TopologyDocumentPtr> document = EncodeTopology(std::move(origin));
+  CHECK(document.has_value());  // it is a valid one, less some transfers
+  CommitOrigin(shard, (*document)->bytes);
+}
+
+}  // namespace cloakroom

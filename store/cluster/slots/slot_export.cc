@@ -1,0 +1,133 @@
+#include "store/cluster/slots/slot_export.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kPieceBytesMax = size_t{128} << 10;  // of one message
+constexpr size_t kUnderWayMax = 16;                   // messages that are not applied yet
+constexpr size_t kFewChanges = 256;                   // so many are sent while the slots are held
+constexpr size_t kManyChanges = 100'000;  // so many are a reason for haste during the walk
+constexpr int64_t kHasteUs = 250'000;     // from one level of haste to the next
+constexpr int64_t kHasteMax = 4;
+constexpr int64_t kRepeatUs = 300'000;
+constexpr int64_t kHoldMaxUs = 300'000;
+constexpr int64_t kHoldAgainUs = 1'000'000;
+
+}  // namespace
+
+SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send send)
+    : clock_(clock),
+      shard_(shard),
+      options_(options),
+      send_(std::move(send)),
+      sender_(shard.keys(), options_.slots, options.hash_seed, options.with_policies),
+      heard_us_(clock.MonotonicUs()) {}
+
+bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePace& pace) {
+  own_safe_ = own_safe;
+  const int64_t began_us = clock_.MonotonicUs();
+  if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
+  if (!behind_us_ && (sender_.walked() || sender_.waiting() > kManyChanges)) behind_us_ = began_us;
+  if (behind_us_)
+    haste_ = static_cast<int>(std::min((began_us - *behind_us_) / kHasteUs, kHasteMax));
+  bool more = true;
+  do {
+    HoldOrRelease(may_hold);
+    more = sent_.size() < kUnderWayMax && (holds_ || pace.MaySend()) && SendNext(pace);
+  } while (more && clock_.MonotonicUs() - began_us < (slice_us << haste_));
+  return more;
+}
+
+/// How many changes may be left when the hold begins. A longer hold is better than no end.
+size_t SlotExport::FewChanges() const { return kFewChanges << (3 * haste_ / 2); }
+
+/// Begins to hold the slots when little is left, and lets clients continue if that takes too long.
+void SlotExport::HoldOrRelease(bool may_hold) {
+  const int64_t now_us = clock_.MonotonicUs();
+  if (!holds_) {
+    // If the other shard lacked its replicas, clients would wait in vain.
+    const bool keeps_up = IsSafeSoFar() && last_ > 0 && unsent_.empty();
+    const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
+    if (!may_hold || !few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().HasMarked())
+      return;
+    holds_ = true;
+    held_us_ = now_us;
+    sender_.Finish();
+    // The answer to this message tells that the other shard had everything while we held.
+    filled_ = shard_.now();
+    return SendPiece();
+  }
+  if (committed_ || now_us - held_us_ < kHoldMaxUs) return;
+  holds_ = false;
+  held_us_ = now_us + kHoldAgainUs;
+  sender_.Resume();
+}
+
+/// Whether no failover of either shard can lose what was sent. One record may change two slots, as
+/// a login does. If this shard lost it after one of them has left, half of it would stay.
+bool SlotExport::IsSafeSoFar() const { return safe_ >= last_ && own_safe_ >= record_; }
+
+bool SlotExport::is_safe() const {
+  return holds_ && IsSafeSoFar() && unsent_.empty() &&
+         (sender_.IsLevel() || InjectBug(Bug::kDropsLastChanges));
+}
+
+bool SlotExport::SendNext(MovePace& pace) {
+  if (unsent_.empty()) {
+    if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
+    // Few changes gather until the other shard has all the rest. Then the slots can be held.
+    const size_t gathered = !holds_ && !IsSafeSoFar() ? FewChanges() : 0;
+    if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
+    batch_.Clear();
+    filled_ = shard_.now();
+    sender_.Fill(filled_, pace.message_bytes(), batch_);
+    unsent_ = batch_.bytes();
+  }
+  SendPiece();
+  pace.Sent(sent_.back().payload.size());
+  return true;
+}
+
+void SlotExport::SendPiece() {
+  const std::string_view piece = unsent_.substr(0, kPieceBytesMax);
+  unsent_.remove_prefix(piece.size());
+  sent_bytes_ += piece.size();
+  if (sent_.empty()) heard_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
+  ++last_;
+  record_ = shard_.newest().sequence;
+  sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,
+                                              .sequence = last_,
+                                              .now = filled_,
+                                              .ops = piece,
+                                              .wall = ToWall(filled_, shard_.ahead()),
+                                              .goes_on = !unsent_.empty(),
+                                              .hurries = holds_ || haste_ > 0,
+                                              .holds = holds_})});
+  send_(sent_.back().payload);
+}
+
+void SlotExport::SendAgain() {
+  heard_us_ = clock_.MonotonicUs();
+  for (const Sent& each : sent_) send_(each.payload);
+}
+
+void SlotExport::Answered(const SlotsAnswer& answer) {
+  if (answer.attempt != options_.attempt || committed_) return;
+  full_ = answer.state == SlotsAnswer::State::kFull;
+  if (answer.state == SlotsAnswer::State::kAnew) failed_ = true;
+  if (answer.safe > safe_) heard_us_ = clock_.MonotonicUs();
+  safe_ = std::max(safe_, InjectBug(Bug::kMovesBeforeCopiesHaveIt) ? answer.taken : answer.safe);
+  // The answer that tells what is safe may be lost. So the newest message is repeated until then.
+  const uint64_t done = safe_ < last_ ? std::min(answer.taken, last_ - 1) : answer.taken;
+  while (!sent_.empty() && sent_.front().sequence <= done) {
+    sent_.pop_front();
+    heard_us_ = clock_.MonotonicUs();
+  }
+}
+
+}  // namespace cloakroom

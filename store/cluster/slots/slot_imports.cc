@@ -1,0 +1,254 @@
+#include "store/cluster/slots/slot_imports.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+#include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/slots/state_ops.h"
+#include "store/keyspace/idle_compressor.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kQueueMax = 64;
+constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
+// Two wall clocks count as the same if a message that took so long could explain the difference.
+constexpr TimeMs kSameClockMs = 50;
+
+}  // namespace
+
+SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer,
+                         std::function<void()> whole_changed)
+    : clock_(clock),
+      shard_(shard),
+      sweeper_(sweeper),
+      answer_(std::move(answer)),
+      whole_changed_(std::move(whole_changed)) {
+  shard_.keys().AddChangeObserver(*this);
+}
+SlotImports::~SlotImports() { shard_.keys().RemoveChangeObserver(*this); }
+
+void SlotImports::Learned(const Topology& topology, ShardId shard, uint64_t epoch) {
+  self_ = shard;
+  epoch_ = epoch;
+  has_slots_ = std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
+  topology_.shards.clear();
+  if (epoch != 0) topology_.shards = topology.shards;
+  std::erase_if(imports_, [this](const auto& each) {
+    const TopologyShard* const from = topology_.FindShard(each.first);
+    const bool has_ended = from == nullptr || each.second.attempt.to_epoch != epoch_ ||
+                           from->transfer.to != self_ ||
+                           from->transfer.number != each.second.attempt.number;
+    if (has_ended) sweeper_.Add(each.second.slots);
+    return has_ended;
+  });
+  CountSlots();
+}
+
+void SlotImports::CountSlots() {
+  slots_.reset();
+  for (const auto& [from, import] : imports_) slots_ |= import.slots;
+}
+
+/// How many messages may wait. With a low limit of memory, their own size counts.
+size_t SlotImports::QueueMax(const Import& import, const SlotsMessage& message) const {
+  if (import.state == SlotsAnswer::State::kFull) return 1;
+  if (!shard_.budget().limited()) return kQueueMax;
+  const uint64_t bytes_max = shard_.budget().limit() / kFreePart / 2;
+  return std::clamp<uint64_t>(bytes_max / (message.ops.size() + 1), 2, kQueueMax);
+}
+
+/// What was applied a moment ago is also in the log's memory, which is not measured at once.
+bool SlotImports::HasMemoryFor(size_t bytes) {
+  if (!shard_.budget().limited()) return true;
+  if (const int64_t span_us = clock_.MonotonicUs() - recent_us_; span_us > kMeasuredUs) {
+    recent_bytes_ = {0, span_us > 2 * kMeasuredUs ? 0 : recent_bytes_[0]};
+    recent_us_ += span_us;
+  }
+  const uint64_t unmeasured = recent_bytes_[0] + recent_bytes_[1];
+  const bool has_room =
+      shard_.Measure().HasRoomFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+  // Values arrive plain, and may fit only compressed.
+  if (std::exchange(had_room_, has_room) && !has_room) shard_.keys().compressor().Hurry();
+  return has_room;
+}
+
+void SlotImports::Take(NodeId from, const SlotsMessage& message) {
+  const SlotAttempt& attempt = message.attempt;
+  const TopologyShard* const sender = topology_.FindShard(attempt.from);
+  const bool fits = sender != nullptr && epoch_ != 0 && attempt.to_epoch == epoch_ &&
+                    sender->epoch == attempt.epoch && sender->transfer.to == self_ &&
+                    sender->transfer.number == attempt.number;
+  if (!fits) return;  // one of the two has yet to hear of the newest topology
+  const auto [at, is_first] = imports_.try_emplace(attempt.from);
+  Import& import = at->second;
+  if (is_first || import.attempt < attempt) {
+    SetWhole(import, false);
+    import = Import();
+    import.attempt = attempt;
+    import.slots = SlotsOf(sender->transfer);
+    CountSlots();
+    sweeper_.Add(import.slots);
+  }
+  if (import.attempt != attempt) return;
+  import.from = from;
+  if (message.sequence > import.taken + import.queue.size()) import.hurries = message.hurries;
+  if (message.sequence == import.taken + import.queue.size() + 1 &&
+      import.queue.size() < QueueMax(import, message))
+    import.queue.push_back(
+        {std::string(message.ops), message.now, message.wall, message.goes_on, message.holds});
+  else
+    import.answers = true;  // it has come before
+}
+
+bool SlotImports::Step(std::optional<int64_t> until_us, std::optional<uint64_t> safe,
+                       uint64_t own) {
+  bool more = false;
+  for (auto& [shard, import] : imports_) {
+    if (!import.queue.empty())
+      import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
+    // What an earlier attempt has left must go first.
+    const bool ready = sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
+    bool is_first = true;  // each sender gets on, however short the slice is
+    while (ready && !import.queue.empty() &&
+           (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
+      is_first = false;
+      if (import.state != SlotsAnswer::State::kAnew && !Apply(import, import.queue.front())) break;
+      import.queue.pop_front();
+      ++import.taken;
+      import.answers = true;
+    }
+    if (!import.queue.empty() && ready && import.state != SlotsAnswer::State::kFull) more = true;
+    // The nodes of a shard that leaves may be the replicas that this one lacks.
+    const bool is_last = !safe && topology_.FindShard(shard)->leaves;
+    if (safe || is_last) NoteSafe(import, safe.value_or(own));
+    if (!std::exchange(import.answers, false)) continue;
+    answer_(import.from,
+            Encode(SlotsAnswer{import.attempt, import.state, import.taken, import.safe}));
+  }
+  return more;
+}
+
+/// A shard without slots gets its policies from one sender at a time. Another one might have older
+/// ones.
+bool SlotImports::WaitsForAnother(ShardId from) const {
+  return !has_slots_ && imports_.at(from).taken == 0 &&
+         std::ranges::any_of(imports_, [this](const auto& each) {
+           const auto& [shard, import] = each;
+           return import.taken > 0 && topology_.FindShard(shard)->epoch == import.attempt.epoch;
+         });
+}
+
+bool SlotImports::IsWhole(ShardId from) const {
+  const auto found = imports_.find(from);
+  return found != imports_.end() && found->second.is_whole;
+}
+
+void SlotImports::SetWhole(Import& import, bool is_whole) {
+  if (std::exchange(import.is_whole, is_whole) != is_whole) whole_changed_();
+}
+
+void SlotImports::NoteSafe(Import& import, uint64_t safe) {
+  while (!import.records.empty() && import.records.front().second <= safe) {
+    import.safe = import.records.front().first;
+    import.records.pop_front();
+    import.answers = true;
+  }
+}
+
+/// Applies a message. Returns false if there is no room for it now.
+bool SlotImports::Apply(Import& import, const Queued& message) {
+  if (message.goes_on) {
+    import.begun += message.ops;
+    return true;
+  }
+  const size_t bytes = import.begun.size() + message.ops.size();
+  if (!HasMemoryFor(bytes) || !shard_.CanAccept(bytes) ||
+      shard_.MakeLogRoom(bytes) != LogRoom::kYes) {
+    import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
+    import.state = SlotsAnswer::State::kFull;
+    import.queue.resize(1);  // the others take memory, too, and will be sent again
+    return false;
+  }
+  if (import.state == SlotsAnswer::State::kFull) import.state = SlotsAnswer::State::kOk;
+  recent_bytes_[0] += bytes;
+  shard_.OpenRecord();
+  applies_ = true;
+  const std::string whole =
+      import.begun.empty() ? "" : std::exchange(import.begun, {}) + message.ops;
+  const bool applied =
+      ApplyOps(import, whole.empty() ? message.ops : whole, ShiftOf(import, message));
+  applies_ = false;
+  SetWhole(import, applied && message.holds);
+  shard_.CloseRecord();
+  if (!applied) import.state = SlotsAnswer::State::kAnew;
+  const uint64_t record = shard_.newest().sequence;
+  import.records.emplace_back(import.taken + 1, record);
+  shard_.copies().awaited = std::max(shard_.copies().awaited, record);
+  return true;
+}
+
+/// What is added to the sender's times. It includes the way of the fastest message. If the wall
+/// clocks agree, they tell it without that, and clients see the same times as before.
+TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
+  if (InjectBug(Bug::kSendsAbsoluteTimes)) return 0;
+  const TimeMs by_wall = FromWall(message.wall, shard_.ahead()) - message.now;
+  const TimeMs way = import.behind - by_wall;
+  return way >= -1 && way <= kSameClockMs ? by_wall : import.behind;
+}
+
+bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs shift) {
+  OpReader reader(ops);
+  for (Op op; reader.Next(op);)
+    if (!ApplyOp(import, op, shift)) return false;
+  return reader.ok();
+}
+
+/// Applies an op with the times of this shard. Returns false if the state here does not fit: then
+/// something has changed it that did not come from the other shard.
+bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
+  // A shard with slots gets each policy from the client, and so may have a newer one.
+  if (op.kind == kOpSessionPolicy && has_slots_) return true;
+  batch_.Clear();
+  if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
+    return false;
+  shard_.Commit(batch_);
+  return true;
+}
+
+// What this shard changes by itself. Clients do not use the slots yet, but a flush or a revocation
+// reaches everything, and memory may be short.
+
+void SlotImports::Spoil(uint32_t slot) {
+  for (auto& [from, import] : imports_) {
+    if (!import.slots[slot]) continue;
+    import.state = SlotsAnswer::State::kAnew;
+    import.answers = true;
+  }
+}
+
+void SlotImports::SpoilAll() {
+  for (auto& [from, import] : imports_) {
+    import.state = SlotsAnswer::State::kAnew;
+    import.answers = true;
+  }
+}
+
+void SlotImports::WillApply(const Op& op) {
+  if (applies_ || imports_.empty() || sweeper_.steps()) return;
+  if (op.kind == OpKind::kFlushDb || op.kind == OpKind::kFlushAll || op.kind == OpKind::kSwapDb ||
+      op.kind == kOpSessionMarkNamespace)
+    return SpoilAll();
+  if (op.key.empty()) return;
+  const bool of_token = op.ForSessions() && op.key.size() == SessionKey::kBytes;
+  const uint32_t slot = of_token ? SessionKey::FromBytes(op.key).slot() : SlotOf(op.key);
+  if (slots_[slot]) Spoil(slot);
+}
+
+void SlotImports::SessionEnded(const SessionKey& key) {
+  if (!applies_ && !sweeper_.steps() && slots_[key.slot()]) Spoil(key.slot());
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,292 @@
+#include "store/cluster/slots/slot_moves.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/slots/origin_writer.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
+// After a longer time without a full slice, sending has paused.
+constexpr int64_t kFlowsUs = 100'000;
+// Clients change what has been sent, and a slow transfer is longer at risk of a failover.
+constexpr uint64_t kSmallerForClients = 4;
+// Revocations at the receiver void attempts. If they are frequent, only short ones get through.
+constexpr size_t kSmallerAfterFailure = 4;
+constexpr size_t kSweepStepsMax = 16;  // in one turn
+
+TopologyShard* ShardIn(Topology& topology, ShardId id) {
+  for (TopologyShard& shard : topology.shards)
+    if (shard.id == id) return &shard;
+  return nullptr;
+}
+
+}  // namespace
+
+SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
+                     std::function<void()> released)
+    : clock_(clock),
+      shard_(shard),
+      member_(member),
+      options_(options),
+      released_(std::move(released)),
+      pace_(clock),
+      reports_(clock),
+      sweeper_(shard),
+      imports_(
+          clock, shard, sweeper_,
+          [this](NodeId to, std::string_view payload) {
+            member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
+          },
+          [this] { UpdateOrigin(); }) {
+  SetOptions(options);
+  shard_.KeepOrigin();
+}
+
+void SlotMoves::Learned() {
+  const Topology* const newest = member_.topology();
+  if (newest == nullptr) return;
+  needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
+  const TopologyShard* const shard = newest->FindShard(member_.shard());
+  has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
+  const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
+  imports_.Learned(*newest, member_.shard(), member_.led_epoch());
+  UpdateOrigin();
+  if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
+  // Another primary may have left anything.
+  const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
+  if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
+  sweeper_.Spare(own_);
+  if (export_ && InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Add(export_->slots());
+}
+
+void SlotMoves::UpdateOrigin() {
+  if (member_.led_epoch() == 0 || shard_.following()) return;
+  WriteOrigin(shard_, member_.shard(), *member_.topology(),
+              [this](ShardId from) { return imports_.IsWhole(from); });
+}
+
+/// Whether the topology still knows the transfer, between the same two primaries.
+bool SlotMoves::Fits(const Topology& topology, const SlotAttempt& attempt) const {
+  const TopologyShard* const from = topology.FindShard(attempt.from);
+  if (from == nullptr || from->transfer.number != attempt.number || from->transfer.to != to_)
+    return false;
+  const TopologyShard* const to = topology.FindShard(to_);
+  if (to == nullptr) return false;
+  return InjectBug(Bug::kMovesDespiteFailover) ||
+         (from->epoch == attempt.epoch && to->epoch == attempt.to_epoch && to->primary != kNoNode);
+}
+
+void SlotMoves::Release() {
+  export_.reset();
+  SetHeld({});
+}
+
+void SlotMoves::SetHeld(const SlotSet& held) {
+  const size_t before = held_.count();
+  held_ = held;
+  const int64_t now_us = clock_.MonotonicUs();
+  if (held_.any()) {
+    held_us_ = now_us;
+  } else if (before > 0) {
+    Log(LogLevel::kVerbose, "Clients have waited for {} slots, at most {} ms", before,
+        (now_us - held_us_) / 1000);
+    released_();
+  }
+}
+
+bool SlotMoves::Change(Topology& next) {
+  TopologyShard* const own = ShardIn(next, member_.shard());
+  if (own == nullptr || member_.led_epoch() == 0 || own->epoch != member_.led_epoch()) return false;
+  bool changes = false;
+  SlotTransfer& transfer = own->transfer;
+  if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
+    if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
+    export_->Commit();
+    if (InjectBug(Bug::kTakesSecondTarget))
+      transfer.to = plan_
+                        .Next(
+                            next, own->id, [](uint32_t) { return 1; }, 1)
+                        .value_or(transfer)
+                        .to;
+    AssignSlots(next, transfer.slots, transfer.to);
+    transfer.to = kNoShard;
+    transfer.slots.clear();
+    changes = true;
+  }
+  const TopologyShard* const to = next.FindShard(transfer.to);
+  const bool may_end = !export_ || !export_->committed();
+  const bool is_unwanted = to != nullptr && may_end &&
+                           (to->leaves || to->weight == 0 || !MayMoveSlots(next) ||
+                            SlotsOf(transfer).count() > slots_max_);
+  if (transfer.to != kNoShard && is_unwanted) {
+    transfer.to = kNoShard;
+    transfer.slots.clear();
+    changes = true;
+  }
+  if (transfer.to != kNoShard || !MayMoveSlots(next)) return changes;
+  // The plan is too much work for each call. It depends on nothing but the topology.
+  const bool is_newest = next == *member_.topology();
+  if (is_newest && next.version == level_version_) return changes;
+  const uint64_t each = EntryBytes();
+  const uint64_t bytes_max =
+      options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1);
+  // With clients, a transfer also has only that part of the slots, and so of their changes.
+  const uint64_t least = pace_.has_clients() ? options_.transfer_bytes / (own_.count() + 1) : 0;
+  std::optional<SlotTransfer> following = plan_.Next(
+      next, own->id, [&](uint32_t slot) { return std::max(each * EntriesIn(slot), least); },
+      bytes_max, slots_max_);
+  if (!following && is_newest) level_version_ = next.version;
+  if (!following) return changes;
+  following->number = transfer.number + 1;
+  transfer = *std::move(following);
+  return true;
+}
+
+uint64_t SlotMoves::EntriesIn(uint32_t slot) const {
+  const Keyspace& keys = std::as_const(shard_).keys();
+  uint64_t entries = keys.sessions().SlotSize(slot);
+  keys.ForEachDatabase([&](uint32_t db) { entries += keys.SlotSize(db, slot); });
+  return entries;
+}
+
+/// About how many bytes one entry takes.
+uint64_t SlotMoves::EntryBytes() const {
+  const Keyspace& keys = std::as_const(shard_).keys();
+  uint64_t entries = keys.sessions().CountsOf(nullptr, 0).live;
+  keys.ForEachDatabase([&](uint32_t db) { entries += keys.Size(db); });
+  return keys.Use().used / (entries + 1);
+}
+
+void SlotMoves::Heard(const NodeMessage& message) {
+  if (message.kind == NodeMessageKind::kSlots) {
+    if (const Result<SlotsMessage> read = DecodeSlotsMessage(message.payload))
+      imports_.Take(message.from, *read);
+  } else if (message.kind == NodeMessageKind::kSlotsAnswer && export_) {
+    if (const Result<SlotsAnswer> read = DecodeSlotsAnswer(message.payload))
+      export_->Answered(*read);
+  } else if (message.kind == NodeMessageKind::kSlotsReport) {
+    if (const Result<SlotsReport> read = DecodeSlotsReport(message.payload)) reports_.Take(*read);
+  }
+}
+
+uint64_t SlotMoves::Safe() const {
+  // Without another copy in step, no other node can take over.
+  return shard_.copies().promised ? shard_.Reached(AckLevel::kReplicas) : OwnRecord();
+}
+
+/// Up to which record this node has everything on its own.
+uint64_t SlotMoves::OwnRecord() const {
+  return shard_.has_journal() ? shard_.Reached(AckLevel::kOs) : shard_.newest().sequence;
+}
+
+bool SlotMoves::Step(int64_t slice_us) {
+  if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
+  if (has_transfer_ && reports_.IsDue()) Report();
+  pace_.SetHaste(export_ ? export_->haste() : 0);
+  const bool has_time = pace_.MayWork();
+  const int64_t began_us = clock_.MonotonicUs();
+  const int64_t until_us = began_us + slice_us;
+  bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt,
+                            HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
+  if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
+  if (!export_) BeginExport();
+  const bool sends = export_ && StepExport(slice_us);
+  if (sends) sent_us_ = began_us;
+  // Without clients nobody is troubled by what is left, and the slots arrive sooner if it waits.
+  const bool may_wait = !pace_.has_clients() && imports_.empty() && began_us - sent_us_ < kFlowsUs;
+  if ((held_.none() && !may_wait && Sweep(until_us)) || sends) more = true;
+  if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);
+  return more && (pace_.MayWork() || held_.any());
+}
+
+/// Returns whether there is more to sweep.
+bool SlotMoves::Sweep(int64_t until_us) {
+  for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {
+    if (!shard_.CanAccept(0) || !sweeper_.Step()) return false;
+    if (clock_.MonotonicUs() >= until_us) break;
+  }
+  return true;
+}
+
+/// Tells all nodes how much is left.
+void SlotMoves::Report() {
+  const Topology& newest = *member_.topology();
+  const SlotTransfer& transfer = newest.FindShard(member_.shard())->transfer;
+  const SlotSet moving = SlotsOf(transfer);
+  uint64_t entries = 0;
+  for (size_t slot = 0; slot < kSlotCount; ++slot)
+    if (moving[slot]) entries += EntriesIn(static_cast<uint32_t>(slot));
+  const uint64_t each = EntryBytes();
+  uint64_t bytes_left = entries * each;
+  if (export_) bytes_left -= std::min(bytes_left, export_->sent_bytes());
+  if (export_) bytes_left += each * export_->sender().waiting();
+  for (const SlotMove& move : plan_.moves())
+    if (own_[move.slot] && !moving[move.slot]) bytes_left += each * EntriesIn(move.slot);
+  const SlotsReport report{.from = member_.shard(),
+                           .to = transfer.to,
+                           .bytes_left = bytes_left,
+                           .bytes_per_second = reports_.RateBy(sent_bytes_),
+                           .is_full = export_ && export_->is_full()};
+  reports_.Take(report);
+  for (const TopologyNode& node : newest.nodes)
+    if (node.id != member_.node())
+      member_.Post(node.id, NodeMessageKind::kSlotsReport, Encode(report));
+}
+
+void SlotMoves::BeginExport() {
+  const Topology& newest = *member_.topology();
+  const TopologyShard* const own = newest.FindShard(member_.shard());
+  const int64_t now_us = clock_.MonotonicUs();
+  if (own == nullptr || own->transfer.to == kNoShard || now_us < begins_from_us_) return;
+  const TopologyShard* const to = newest.FindShard(own->transfer.to);
+  if (own->epoch != member_.led_epoch() || to->primary == kNoNode) return;
+  to_ = to->id;
+  receiver_ = to->primary;
+  const bool is_new = std::none_of(newest.slots.begin(), newest.slots.end(),
+                                   [to](const SlotRange& range) { return range.shard == to->id; });
+  const SlotExport::Options options{.attempt = {.from = own->id,
+                                                .epoch = own->epoch,
+                                                .to_epoch = to->epoch,
+                                                .number = own->transfer.number,
+                                                .attempt = ++attempts_},
+                                    .slots = SlotsOf(own->transfer),
+                                    .with_policies = is_new,
+                                    .hash_seed = options_.hash_seed};
+  export_ = std::make_unique<SlotExport>(clock_, shard_, options, [this](std::string_view payload) {
+    sent_bytes_ += payload.size();
+    member_.Post(receiver_, NodeMessageKind::kSlots, payload);
+  });
+}
+
+bool SlotMoves::StepExport(int64_t slice_us) {
+  const int64_t now_us = clock_.MonotonicUs();
+  if (export_->has_failed() && !export_->committed()) {
+    begins_from_us_ = now_us + kAgainUs;
+    slots_max_ = std::max<size_t>(export_->slots().count() / kSmallerAfterFailure, 1);
+    Release();
+    return false;
+  }
+  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), Safe(), pace_);
+  if (export_->holds() != held_.any()) {
+    SetHeld(export_->holds() ? export_->slots() : SlotSet());
+  }
+  if (export_->is_safe() && !export_->committed()) member_.Consider();
+  return more;
+}
+
+SlotMoves::Progress SlotMoves::progress() const {
+  if (!export_) return {};
+  return {.to = to_,
+          .said = export_->sender().said(),
+          .total = export_->sender().total(),
+          .is_full = export_->is_full()};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,124 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "store/base/slot_set.h"
+#include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/slots/move_pace.h"
+#include "store/cluster/slots/move_reports.h"
+#include "store/cluster/slots/slot_export.h"
+#include "store/cluster/slots/slot_imports.h"
+#include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/slots/slot_sweeper.h"
+#include "store/env/clock.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// This node's part in moving slots between shards. The primary of a shard hands over what the plan
+/// of the cluster gives to others, one transfer at a time, and takes what others hand over.
+class SlotMoves {
+ public:
+  struct Options {
+    uint64_t hash_seed = 0;
+    uint64_t transfer_bytes = size_t{256} << 20;  // about how much one transfer moves
+    uint64_t bytes_per_second = 0;                // 0: no limit
+  };
+  /// `released` is called when slots are not held any more. They may belong to another shard then.
+  SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
+            std::function<void()> released);
+
+  void SetOptions(const Options& options) {
+    options_ = options;
+    pace_.SetBandwidth(options.bytes_per_second);
+  }
+  /// Counts requests of clients. While there are many, moves leave most of the time to them.
+  void Served(size_t requests, int64_t now_us) { pace_.Served(requests, now_us); }
+  /// `is_busy` tells whether something is under way in these slots that must end before they move.
+  void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
+  /// Called when the topology or this node's role has changed.
+  void Learned();
+  /// Adds to `next` what is due: see ClusterMember::Events::change.
+  [[nodiscard]] bool Change(Topology& next);
+  /// Takes a message of the kinds kSlots, kSlotsAnswer and kSlotsReport. Others are ignored.
+  void Heard(const NodeMessage& message);
+  /// Up to which record no failover of this shard can lose anything.
+  [[nodiscard]] uint64_t Safe() const;
+  /// Does some work, within about `slice_us`. Called in each turn in which this node serves and no
+  /// command is under way.
+  ///   returns  whether there is more to do at once
+  bool Step(int64_t slice_us);
+
+  /// The slots that the shard owns by the newest topology.
+  [[nodiscard]] const SlotSet& own() const { return own_; }
+  /// Those of them that clients must not use now.
+  [[nodiscard]] const SlotSet& held() const { return held_; }
+
+  /// The transfer that is under way.
+  struct Progress {
+    ShardId to = kNoShard;  // kNoShard: none
+    uint64_t said = 0;      // entries
+    uint64_t total = 0;
+    bool is_full = false;  // the other shard has no room
+  };
+  [[nodiscard]] Progress progress() const;
+  /// Whether a transfer to or from this node is under way, or the sweep after one.
+  [[nodiscard]] bool any_under_way() const {
+    return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_;
+  }
+  /// Whether the node is busy with clients: see MovePace.
+  [[nodiscard]] bool has_clients() const { return pace_.has_clients(); }
+  /// What the shards that hand over slots have told lately.
+  [[nodiscard]] std::vector<SlotsReport> reports() const { return reports_.Newest(); }
+
+ private:
+  /// Whether the shard has the replicas that it should have. It takes no slots without them.
+  [[nodiscard]] bool HasReplicas() const { return shard_.copies().promised || !needs_replicas_; }
+  [[nodiscard]] uint64_t OwnRecord() const;
+  [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
+  [[nodiscard]] uint64_t EntryBytes() const;
+  void UpdateOrigin();
+  void BeginExport();
+  bool StepExport(int64_t slice_us);
+  bool Sweep(int64_t until_us);
+  void Report();
+  void Release();
+  void SetHeld(const SlotSet& held);
+  [[nodiscard]] bool Fits(const Topology& topology, const SlotAttempt& attempt) const;
+
+  Clock& clock_;
+  Shard& shard_;
+  ClusterMember& member_;
+  Options options_;
+  const std::function<void()> released_;
+  std::function<bool(const SlotSet& slots)> is_busy_ = [](const SlotSet& /*slots*/) {
+    return false;
+  };
+  MovePace pace_;
+  MoveReports reports_;
+  SlotSweeper sweeper_;
+  SlotImports imports_;
+  SlotPlan plan_;
+  std::unique_ptr<SlotExport> export_;
+  ShardId to_ = kNoShard;  // where it goes
+  NodeId receiver_ = kNoNode;
+  uint64_t attempts_ = 0;
+  int64_t begins_from_us_ = 0;     // when the next attempt may begin
+  size_t slots_max_ = kSlotCount;  // of one transfer
+  uint64_t sent_bytes_ = 0;
+  int64_t sent_us_ = 0;         // when a slice was too short for what could be sent
+  uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over
+  uint64_t swept_epoch_ = 0;    // in which all slots of other shards were given to the sweeper
+  bool has_transfer_ = false;   // by the newest topology
+  bool needs_replicas_ = true;  // by the rules of the cluster
+  SlotSet own_;
+  SlotSet held_;
+  int64_t held_us_ = 0;  // since when
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,68 @@
+#include "store/cluster/slots/slot_sweeper.h"
+
+#include <utility>
+
+#include "store/op/session_place_op.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+
+bool SlotSweeper::Step() {
+  if (!is_busy_) return false;
+  if (!in_pass_) BeginPass();
+  if (!is_busy_) return false;
+  if (stage_ < databases_.size())
+    SweepKeys(databases_[stage_]);
+  else if (stage_ == databases_.size())
+    SweepSessions();
+  else
+    SweepRevoked();
+  if (!batch_.empty()) {
+    has_found_ = steps_ = true;
+    shard_.Commit(batch_);
+    steps_ = false;
+  }
+  if (cursor_ != 0 || ++stage_ < databases_.size() + 2) return true;
+  // A session that is removed may leave its spent tokens where the pass has been.
+  if (has_found_) due_ |= passing_;
+  passing_.reset();
+  in_pass_ = false;
+  return true;
+}
+
+void SlotSweeper::BeginPass() {
+  passing_ = std::exchange(due_, {});
+  is_busy_ = in_pass_ = passing_.any();
+  has_found_ = false;
+  stage_ = cursor_ = 0;
+  databases_.clear();
+  shard_.keys().ForEachDatabase([this](uint32_t db) { databases_.push_back(db); });
+}
+
+void SlotSweeper::SweepKeys(uint32_t db) {
+  const Keyspace& keys = shard_.keys();
+  cursor_ = keys.ScanSlots(db, passing_, cursor_, shard_.now(),
+                           [&](const Entry& entry) { batch_.Delete(db, keys.Ref(entry.key())); });
+}
+
+void SlotSweeper::SweepSessions() {
+  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  cursor_ = sessions.ScanSlots(passing_, cursor_, [&](const SessionKey& key) {
+    SessionPlaceOp op;
+    op.key = key;
+    // Whoever shows an older token of a session that has gone must not get another session.
+    const SessionSpace::Found found = sessions.Find(key, shard_.now());
+    if (found.entry != nullptr && found.key == key) op.until = shard_.now() + found.view.idle_ms;
+    cloakroom::Add(batch_, op);
+  });
+}
+
+void SlotSweeper::SweepRevoked() {
+  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  cursor_ =
+      sessions.ScanRevoked(passing_, cursor_, shard_.now(), [this](const UserRevokedOp& revoked) {
+        cloakroom::Add(batch_, UserRevokedOp{.ns = revoked.ns, .user = revoked.user});
+      });
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "store/base/slot_set.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Removes what a shard has of slots that are not its own: what it has handed over, or what was
+/// left of a transfer to it that did not succeed. Only a primary does it, by records like any
+/// other.
+class SlotSweeper {
+ public:
+  explicit SlotSweeper(Shard& shard) : shard_(shard) {}
+
+  /// Has `slots` looked at again.
+  void Add(const SlotSet& slots) {
+    due_ |= slots;
+    is_busy_ = is_busy_ || due_.any();
+  }
+  /// Leaves `slots` as they are, because the shard owns them or is getting them.
+  void Spare(const SlotSet& slots) {
+    due_ &= ~slots;
+    passing_ &= ~slots;
+  }
+  /// Whether nothing of `slots` is here.
+  [[nodiscard]] bool IsClean(const SlotSet& slots) const {
+    return !is_busy_ || ((due_ | passing_) & slots).none();
+  }
+
+  /// Removes some entries. Returns whether there is more to do.
+  bool Step();
+  [[nodiscard]] bool is_busy() const { return is_busy_; }
+  /// Whether it removes entries at this moment.
+  [[nodiscard]] bool steps() const { return steps_; }
+
+ private:
+  void BeginPass();
+  void SweepKeys(uint32_t db);
+  void SweepSessions();
+  void SweepRevoked();
+
+  Shard& shard_;
+  SlotSet due_;
+  bool is_busy_ = false;  // whether any slots may be due, or a pass is under way
+  bool steps_ = false;
+  WriteBatch batch_;
+
+  // A pass: the databases, then the sessions, then the revocations.
+  bool in_pass_ = false;
+  SlotSet passing_;
+  std::vector<uint32_t> databases_;
+  size_t stage_ = 0;
+  uint64_t cursor_ = 0;
+  bool has_found_ = false;
+};
+
+}  // namespace cloakroom

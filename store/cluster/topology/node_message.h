@@ -1,0 +1,79 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+// The frame of all messages that the nodes of a cluster send each other. PROTOCOL.md describes it.
+
+inline constexpr uint8_t kNodeProtocol = 1;
+inline constexpr uint8_t kNodeProtocolOldest = 1;  // the oldest version that this build speaks
+
+/// The numbers are part of the protocol: never reuse one.
+enum class NodeMessageKind : uint8_t {
+  // The register: see register_message.h.
+  kPrepare = 1,
+  kPromise = 2,
+  kRefused = 3,
+  kAccept = 4,
+  kAccepted = 5,
+  kChosen = 6,
+  kNews = 7,
+  kAddresses = 25,
+  // Who serves a shard: see store/cluster/failover/shard_message.h.
+  kLease = 8,
+  kGranted = 9,
+  kEnded = 10,
+  kAskQuiet = 11,
+  kQuiet = 12,
+  kSeal = 13,
+  kSealed = 14,
+  // Slots that move between shards: see store/cluster/slots/slot_message.h.
+  // 15 was kSlots of build 1.
+  kSlotsAnswer = 16,
+  kSlots = 23,
+  kSlotsReport = 24,
+  // Logins of visitors whose users belong to other shards: see store/cluster/logins/login_message.h.
+  kLogin = 17,
+  kLoginAnswer = 18,
+  // Key events for subscribers at other nodes: see redis_compat/cluster/event_relay.h.
+  kListens = 19,
+  kKeyEvents = 20,
+  // Users with sessions in several shards: see store/cluster/logins/user_message.h.
+  kUser = 21,
+  kUserAnswer = 22,
+  // How much memory a node uses: see store/cluster/failover/memory_survey.h.
+  kMemory = 28,
+};
+
+struct NodeMessage {
+  uint8_t version = kNodeProtocol;
+  NodeMessageKind kind{};
+  ClusterId cluster = kNoCluster;  // kNoCluster: the sender belongs to none yet
+  NodeId from = kNoNode;
+  NodeId to = kNoNode;  // kNoNode: whoever has the address
+  std::string_view payload;
+};
+
+inline constexpr size_t kNodeMessageHeadBytes = 34;
+inline constexpr size_t kNodeMessageBytesMax = size_t{2} << 20;
+
+[[nodiscard]] std::string EncodeNodeMessage(const NodeMessage& message);
+
+/// The size of the message with which `bytes` begin, so that a reader of a stream knows where the
+/// next one begins. 0: the first bytes do not tell it yet.
+///   errors  kDamaged  more than kNodeMessageBytesMax, or too few for a message
+[[nodiscard]] Result<size_t> NodeMessageBytes(std::string_view bytes);
+
+/// Reads one whole message. Its payload is a part of `bytes`.
+///   errors  kDamaged      wrong size or checksum
+///           kUnavailable  the sender speaks only versions that this build does not
+[[nodiscard]] Result<NodeMessage> DecodeNodeMessage(std::string_view bytes);
+
+}  // namespace cloakroom

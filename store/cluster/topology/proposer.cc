@@ -1,0 +1,204 @@
+#include "store/cluster/topology/proposer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kAttemptMs = 250;
+constexpr TimeMs kAttemptMaxMs = 5000;
+constexpr TimeMs kPauseMs = 60;
+constexpr TimeMs kPauseMaxMs = 2000;
+
+void AddTo(std::vector<NodeId>& ids, NodeId id) {
+  if (!HasNode(ids, id)) ids.push_back(id);
+}
+
+std::vector<NodeId> Without(const std::vector<NodeId>& ids, const std::vector<NodeId>& others) {
+  std::vector<NodeId> left;
+  std::copy_if(ids.begin(), ids.end(), std::back_inserter(left),
+               [&others](NodeId id) { return !HasNode(others, id); });
+  return left;
+}
+
+}  // namespace
+
+Proposer::Proposer(Scheduler& scheduler, Random& random, uint64_t run, Events events)
+    : random_(random),
+      run_(run),
+      events_(std::move(events)),
+      timer_(scheduler.MakeTimer([this] { TimedOut(); })),
+      attempt_ms_(kAttemptMs),
+      pause_ms_(kPauseMs) {}
+
+void Proposer::Saw(const Ballot& ballot) { seen_ = std::max(seen_, ballot.counter); }
+
+void Proposer::Begin(TopologyDocumentPtr next, const TopologyDocumentPtr& fallback) {
+  CHECK(!busy());
+  phase_ = Phase::kAsks;
+  ballot_ = {.counter = ++seen_, .run = run_};
+  next_ = std::move(next);
+  known_ = newest_;
+  asked_.clear();
+  answered_.clear();
+  refused_.clear();
+  found_ballot_ = {};
+  found_ = proposed_ = nullptr;
+  timer_->Start(attempt_ms_);
+  if (newest_) return Ask(newest_->topology, newest_->topology.voters);
+  if (fallback == nullptr) return;
+  Ask(fallback->topology, fallback->topology.voters);
+  Ask(fallback->topology, fallback->topology.voters_before);
+}
+
+void Proposer::Ask(const Topology& topology, const std::vector<NodeId>& voters) {
+  RegisterMessage prepare{.kind = NodeMessageKind::kPrepare, .ballot = ballot_};
+  if (known_) {
+    prepare.version = known_->topology.version;
+    prepare.author = known_->topology.author;
+  }
+  for (const NodeId voter : Without(voters, asked_)) {
+    asked_.push_back(voter);
+    events_.send(*topology.Find(voter), prepare);
+  }
+}
+
+void Proposer::Promised(NodeId from, const RegisterMessage& message) {
+  if (phase_ != Phase::kAsks || message.ballot != ballot_) return;
+  const TopologyDocumentPtr& accepted = message.document ? message.document : known_;
+  if (accepted == nullptr && message.other.counter > 0) return;
+  AddTo(answered_, from);
+  if (message.other > found_ballot_) {
+    found_ballot_ = message.other;
+    found_ = accepted;
+  }
+  Decide();
+}
+
+void Proposer::Decide() {
+  if (found_ == nullptr) return;
+  const Topology& found = found_->topology;
+  if (newest_ && found.version <= newest_->topology.version) {
+    // A majority of its voters has accepted the newest document. So any majority tells of it.
+    Ask(newest_->topology, newest_->topology.voters);
+    if (!found_->Is(*newest_)) return;
+    if (!IsMajority(answered_, newest_->topology.voters)) return;
+    if (next_ && next_->topology.version == found.version + 1) return Propose(next_);
+    Finish();
+    return events_.idle(true);
+  }
+  if (InjectBug(Bug::kCountsOwnVoters) && newest_) {
+    if (IsMajority(answered_, newest_->topology.voters)) Propose(found_);
+    return;
+  }
+  Ask(found, found.voters);
+  Ask(found, found.voters_before);
+  if (!IsMajority(answered_, found.voters) || !IsMajority(answered_, found.voters_before)) return;
+  if (InjectBug(Bug::kBuildsOnUnfinished) && next_) {
+    auto next = SuccessorOf(found, next_->topology, next_->topology.author);
+    if (next) return Propose(*next);
+  }
+  // Somebody has proposed this document, and it may be chosen already. Whoever proposed another one
+  // in its place would undo it.
+  Propose(found_);
+}
+
+void Proposer::Propose(TopologyDocumentPtr document) {
+  phase_ = Phase::kProposes;
+  proposed_ = std::move(document);
+  answered_.clear();
+  refused_.clear();
+  const Topology& topology = proposed_->topology;
+  std::vector<NodeId> voters = topology.voters;
+  for (const NodeId voter : topology.voters_before) AddTo(voters, voter);
+  for (const NodeId voter : voters)
+    events_.send(*topology.Find(voter),
+                 {.kind = NodeMessageKind::kAccept, .ballot = ballot_, .document = proposed_});
+}
+
+// Why both majorities: the former voters keep two histories apart, since each successor of the
+// version before needs them. The present ones must have the document, because the former ones may
+// be switched off next.
+bool Proposer::IsChosen() const {
+  const Topology& topology = proposed_->topology;
+  return (IsMajority(answered_, topology.voters_before) || InjectBug(Bug::kIgnoresFormerVoters)) &&
+         (IsMajority(answered_, topology.voters) || InjectBug(Bug::kIgnoresNewVoters));
+}
+
+bool Proposer::CanBeChosen() const {
+  const Topology& topology = proposed_->topology;
+  return IsMajority(Without(topology.voters, refused_), topology.voters) &&
+         IsMajority(Without(topology.voters_before, refused_), topology.voters_before);
+}
+
+void Proposer::Accepted(NodeId from, const RegisterMessage& message) {
+  if (phase_ != Phase::kProposes || message.ballot != ballot_) return;
+  AddTo(answered_, from);
+  if (!IsChosen()) return;
+  Finish();
+  events_.chosen(ballot_, proposed_);
+}
+
+void Proposer::Finish() {
+  phase_ = Phase::kIdle;
+  timer_->Stop();
+  Rest();
+}
+
+void Proposer::Rest() {
+  attempt_ms_ = kAttemptMs;
+  pause_ms_ = kPauseMs;
+}
+
+void Proposer::Refused(NodeId from, const RegisterMessage& message) {
+  if (message.ballot != ballot_) return;
+  AddTo(refused_, from);
+  // A refused Prepare means that the whole attempt came too late. A proposed document may still get
+  // its majorities from the others.
+  if (phase_ == Phase::kAsks || (phase_ == Phase::kProposes && !CanBeChosen())) Pause();
+}
+
+void Proposer::Learned(TopologyDocumentPtr newest) {
+  newest_ = std::move(newest);
+  // A pause leaves time to another proposer, which has succeeded now.
+  const bool overtaken =
+      phase_ == Phase::kAsks || phase_ == Phase::kPauses ||
+      (phase_ == Phase::kProposes && proposed_->topology.version <= newest_->topology.version);
+  if (!overtaken) return;
+  phase_ = Phase::kIdle;
+  timer_->Stop();
+}
+
+void Proposer::TimedOut() {
+  if (phase_ == Phase::kPauses) {
+    phase_ = Phase::kIdle;
+    return events_.idle(false);
+  }
+  attempt_ms_ = std::min(2 * attempt_ms_, kAttemptMaxMs);
+  Pause();
+}
+
+void Proposer::Pause() {
+  phase_ = Phase::kPauses;
+  // After a shorter pause, the next attempt would refuse the other proposer before it is done.
+  const TimeMs least_ms = pause_ms_ / 3;
+  timer_->Start(least_ms + static_cast<TimeMs>(
+                               random_.Below(static_cast<uint64_t>(pause_ms_ - least_ms) + 1)));
+  pause_ms_ = std::min(2 * pause_ms_, kPauseMaxMs);
+}
+
+Result<TopologyDocumentPtr> SuccessorOf(const Topology& before, Topology next, uint64_t author) {
+  next.cluster = before.cluster;
+  next.version = before.version + 1;
+  next.author = author;
+  next.voters_before = before.voters;
+  next.list = next.voters == before.voters ? before.list : next.version;
+  return EncodeTopology(std::move(next));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,197 @@
+#include "store/cluster/topology/topology.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "store/base/coding.h"
+#include "store/base/hash.h"
+#include "store/base/host_name.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kSettingNameMax = 128;
+
+template <typename Range, typename Id>
+bool Ascends(const Range& range, Id id) {
+  return std::adjacent_find(range.begin(), range.end(), [&id](const auto& a, const auto& b) {
+           return id(a) >= id(b);
+         }) == range.end();
+}
+
+Result<void> CheckVoters(const Topology& topology, const std::vector<NodeId>& voters,
+                         std::string_view which) {
+  if (voters.empty() || voters.size() > kVotersMax)
+    return Fail(Code::kInvalid, "{} {}, must be 1 to {}", voters.size(), which, kVotersMax);
+  if (!Ascends(voters, [](NodeId id) { return id; }))
+    return Fail(Code::kInvalid, "the {} do not ascend", which);
+  for (const NodeId id : voters)
+    if (topology.Find(id) == nullptr)
+      return Fail(Code::kInvalid, "node {:016x} is one of the {}, but not of the nodes", id, which);
+  return {};
+}
+
+Result<void> CheckNodes(const Topology& topology) {
+  if (!Ascends(topology.nodes, [](const TopologyNode& node) { return node.id; }))
+    return Fail(Code::kInvalid, "the ids of the nodes do not ascend");
+  for (const TopologyNode& node : topology.nodes) {
+    if (node.id == kNoNode) return Fail(Code::kInvalid, "a node has no id");
+    if (const std::string_view fault = HostNameFault(node.host); !fault.empty())
+      return Fail(Code::kInvalid, "the host of node {:016x} cannot be one: {}", node.id, fault);
+    if (const std::string_view fault = HostNameFault(node.link_address().host); !fault.empty())
+      return Fail(Code::kInvalid, "the address of node {:016x} cannot be one: {}", node.id, fault);
+    if (node.link_port == 0)
+      return Fail(Code::kInvalid, "node {:016x} has no port for other nodes", node.id);
+  }
+  return {};
+}
+
+Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard) {
+  const SlotTransfer& transfer = shard.transfer;
+  if ((transfer.to == kNoShard) != transfer.slots.empty())
+    return Fail(Code::kInvalid, "shard {} hands over slots to nobody, or none", shard.id);
+  if (transfer.to == kNoShard) return {};
+  if (transfer.to == shard.id || topology.FindShard(transfer.to) == nullptr)
+    return Fail(Code::kInvalid, "shard {} hands over slots to shard {}, which cannot be", shard.id,
+                transfer.to);
+  uint32_t next = 0;
+  auto range = topology.slots.begin();
+  for (const SlotSpan& span : transfer.slots) {
+    bool owned = span.first >= next && span.last >= span.first;
+    for (next = span.first; owned && next <= span.last; next = range->last + 1U) {
+      while (range != topology.slots.end() && range->last < next) ++range;
+      owned = range != topology.slots.end() && range->first <= next && range->shard == shard.id;
+      if (!owned) break;
+    }
+    if (!owned)
+      return Fail(Code::kInvalid, "shard {} hands over slots {} to {}, which are not its own",
+                  shard.id, span.first, span.last);
+    next = span.last + 1U;
+  }
+  return {};
+}
+
+Result<void> CheckShard(const Topology& topology, const TopologyShard& shard) {
+  if (shard.id == kNoShard || shard.epoch == 0)
+    return Fail(Code::kInvalid, "shard {} has no id or no epoch", shard.id);
+  if (!Ascends(shard.copies, [](const ShardCopy& copy) { return copy.node; }))
+    return Fail(Code::kInvalid, "the copies of shard {} do not ascend by node", shard.id);
+  bool has_primary = shard.primary == kNoNode;
+  for (const ShardCopy& copy : shard.copies) {
+    if (topology.Find(copy.node) == nullptr)
+      return Fail(Code::kInvalid, "shard {} has a copy on {:016x}, which is not one of the nodes",
+                  shard.id, copy.node);
+    has_primary = has_primary || (copy.node == shard.primary && copy.in_step);
+  }
+  if (!has_primary)
+    return Fail(Code::kInvalid, "the primary of shard {}, {:016x}, has no copy in step", shard.id,
+                shard.primary);
+  if ((shard.primary == kNoNode) != (shard.run == 0))
+    return Fail(Code::kInvalid, "shard {} names a primary without its run, or a run alone",
+                shard.id);
+  return CheckTransfer(topology, shard);
+}
+
+Result<void> CheckSlots(const Topology& topology) {
+  uint32_t next = 0;
+  for (const SlotRange& range : topology.slots) {
+    if (range.first < next || range.last < range.first || range.last >= kSlotCount)
+      return Fail(Code::kInvalid, "slots {} to {} overlap others, or are none", range.first,
+                  range.last);
+    next = range.last + 1U;
+    if (topology.FindShard(range.shard) == nullptr)
+      return Fail(Code::kInvalid, "slots {} to {} belong to shard {}, which does not exist",
+                  range.first, range.last, range.shard);
+  }
+  return {};
+}
+
+}  // namespace
+
+const TopologyNode* Topology::Find(NodeId id) const {
+  const auto found =
+      std::lower_bound(nodes.begin(), nodes.end(), id,
+                       [](const TopologyNode& node, NodeId wanted) { return node.id < wanted; });
+  return found == nodes.end() || found->id != id ? nullptr : &*found;
+}
+
+const TopologyShard* Topology::FindShard(ShardId id) const {
+  const auto found = std::lower_bound(
+      shards.begin(), shards.end(), id,
+      [](const TopologyShard& shard, ShardId wanted) { return shard.id < wanted; });
+  return found == shards.end() || found->id != id ? nullptr : &*found;
+}
+
+const TopologyShard* Topology::ShardWith(NodeId node) const {
+  for (const TopologyShard& shard : shards)
+    for (const ShardCopy& copy : shard.copies)
+      if (copy.node == node) return &shard;
+  return nullptr;
+}
+
+const TopologyShard* Topology::OwnerOf(uint32_t slot) const {
+  const auto after = std::upper_bound(
+      slots.begin(), slots.end(), slot,
+      [](uint32_t wanted, const SlotRange& range) { return wanted < range.first; });
+  if (after == slots.begin() || std::prev(after)->last < slot) return nullptr;
+  return FindShard(std::prev(after)->shard);
+}
+
+bool MayMoveSlots(const Topology& topology) {
+  const auto found = topology.settings.find(std::string(kMovesSetting));
+  return found == topology.settings.end() || found->second != "no";
+}
+
+SlotSet SlotsOf(const SlotTransfer& transfer) {
+  SlotSet slots;
+  for (const SlotSpan& span : transfer.slots)
+    for (size_t slot = span.first; slot <= span.last; ++slot) slots.set(slot);
+  return slots;
+}
+
+SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard) {
+  SlotSet slots;
+  for (const SlotRange& range : topology.slots)
+    if (range.shard == shard)
+      for (size_t slot = range.first; slot <= range.last; ++slot) slots.set(slot);
+  return slots;
+}
+
+uint64_t OwnersNumber(const Topology& topology) {
+  std::string bytes;
+  for (const SlotRange& range : topology.slots)
+    for (const uint32_t number : {uint32_t{range.first}, uint32_t{range.last}, range.shard})
+      AppendVarint(bytes, number);
+  return HashBytes(bytes, 0) | 1;
+}
+
+Result<void> CheckTopology(const Topology& topology) {
+  if (topology.cluster == kNoCluster) return Fail(Code::kInvalid, "it belongs to no cluster");
+  if (topology.list == 0 || topology.list > topology.version)
+    return Fail(Code::kInvalid, "the voters of version {} are said to be those since version {}",
+                topology.version, topology.list);
+  TRY_VOID(CheckNodes(topology));
+  TRY_VOID(CheckVoters(topology, topology.voters, "voters"));
+  TRY_VOID(CheckVoters(topology, topology.voters_before, "former voters"));
+  if (!Ascends(topology.shards, [](const TopologyShard& shard) { return shard.id; }))
+    return Fail(Code::kInvalid, "the ids of the shards do not ascend");
+  for (const TopologyShard& shard : topology.shards) TRY_VOID(CheckShard(topology, shard));
+  TRY_VOID(CheckSlots(topology));
+  for (const auto& [name, value] : topology.settings)
+    if (name.empty() || name.size() > kSettingNameMax)
+      return Fail(Code::kInvalid, "the name of a setting has {} bytes, must be 1 to {}",
+                  name.size(), kSettingNameMax);
+  return {};
+}
+
+bool HasNode(std::span<const NodeId> ids, NodeId id) {
+  return std::find(ids.begin(), ids.end(), id) != ids.end();
+}
+
+bool IsMajority(std::span<const NodeId> some, std::span<const NodeId> all) {
+  const auto count =
+      std::count_if(all.begin(), all.end(), [some](NodeId id) { return HasNode(some, id); });
+  return 2 * static_cast<size_t>(count) > all.size();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,276 @@
+#include "store/cluster/topology/topology_document.h"
+
+#include <limits>
+#include <utility>
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+namespace {
+
+// Flags of a node.
+constexpr uint64_t kWitness = 1;
+constexpr uint64_t kLeaves = 2;
+constexpr uint64_t kDelayed = 4;
+// Further flags of a node. They stand apart, because older builds keep only those that they know.
+constexpr uint64_t kNoFailover = 1;
+
+// Flags of a shard.
+constexpr uint64_t kShardLeaves = 1;
+
+/// The oldest format in which all of `topology` can be said. Builds that know format 1 only know a
+/// single shard.
+uint32_t FormatFor(const Topology& topology) {
+  return topology.shards.size() > 1 ? kTopologyFormat : 1;
+}
+
+// Writing
+
+void AppendIds(std::string& out, const std::vector<NodeId>& ids) {
+  AppendVarint(out, ids.size());
+  for (const NodeId id : ids) AppendInt(out, id);
+}
+
+/// Appends each of `parts` as its size and what `append` makes of it. A reader can so tell its
+/// known fields from the later ones.
+template <typename Parts, typename Append>
+void AppendParts(std::string& out, const Parts& parts, Append append) {
+  AppendVarint(out, parts.size());
+  std::string bytes;
+  for (const auto& part : parts) {
+    bytes.clear();
+    append(bytes, part);
+    bytes.append(part.later);
+    AppendSized(out, bytes);
+  }
+}
+
+/// Appends 0 for no shard, or else the id and one more.
+void AppendShardOrNone(std::string& out, ShardId shard) {
+  AppendVarint(out, shard == kNoShard ? 0 : uint64_t{shard} + 1);
+}
+
+void AppendNode(std::string& out, const TopologyNode& node) {
+  AppendInt(out, node.id);
+  AppendSized(out, node.host);
+  AppendVarint(out, node.port);
+  AppendVarint(out, node.link_port);
+  AppendVarint(out, node.cluster_client_port);
+  AppendVarint(out, (node.witness ? kWitness : 0) | (node.leaves ? kLeaves : 0) |
+                        (node.delayed ? kDelayed : 0));
+  const bool is_plain = node.build == 0 && node.memory_mib == 0 && node.shard == kNoShard;
+  const bool has_more = !node.zone.empty() || !node.link_host.empty() || node.no_failover ||
+                        node.clear_client_port != 0 || node.tls_client_port != 0 ||
+                        !node.later.empty();
+  if (is_plain && !has_more) return;
+  AppendVarint(out, node.build);
+  AppendVarint(out, node.memory_mib);
+  AppendShardOrNone(out, node.shard);
+  if (!has_more) return;
+  AppendSized(out, node.zone);
+  AppendSized(out, node.link_host);
+  AppendVarint(out, node.no_failover ? kNoFailover : 0);
+  AppendVarint(out, node.clear_client_port);
+  AppendVarint(out, node.tls_client_port);
+}
+
+void AppendCopy(std::string& out, const ShardCopy& copy) {
+  AppendInt(out, copy.node);
+  AppendInt(out, copy.life);
+  AppendVarint(out, copy.in_step ? 1 : 0);
+  AppendVarint(out, copy.out_epoch);
+  AppendVarint(out, copy.out_sequence);
+}
+
+/// Appends spans or ranges of slots, each with what `append` says.
+template <typename Spans, typename Append>
+void AppendSpans(std::string& out, const Spans& spans, Append append) {
+  AppendVarint(out, spans.size());
+  uint32_t next = 0;
+  for (const auto& span : spans) {
+    AppendVarint(out, span.first - next);
+    AppendVarint(out, span.last - span.first);
+    append(span);
+    next = span.last + 1U;
+  }
+}
+
+void AppendShard(std::string& out, const TopologyShard& shard) {
+  AppendVarint(out, shard.id);
+  AppendVarint(out, shard.epoch);
+  AppendInt(out, shard.primary);
+  AppendInt(out, shard.run);
+  AppendInt(out, shard.wanted);
+  AppendParts(out, shard.copies, AppendCopy);
+  const bool is_plain =
+      shard.weight == kWeightOne && !shard.leaves && shard.transfer == SlotTransfer();
+  if (is_plain && shard.later.empty()) return;
+  AppendVarint(out, shard.weight);
+  AppendVarint(out, shard.leaves ? kShardLeaves : 0);
+  AppendShardOrNone(out, shard.transfer.to);
+  AppendVarint(out, shard.transfer.number);
+  AppendSpans(out, shard.transfer.slots, [](const SlotSpan& /*span*/) {});
+}
+
+// Reading
+
+template <typename T>
+T SmallVarint(ByteReader& in) {
+  const uint64_t value = in.Varint();
+  if (value > std::numeric_limits<T>::max()) in.Fail();
+  return static_cast<T>(value);
+}
+
+std::vector<NodeId> ReadIds(ByteReader& in) {
+  std::vector<NodeId> ids;
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) ids.push_back(in.Int<NodeId>());
+  return ids;
+}
+
+template <typename Part, typename Read>
+std::vector<Part> ReadParts(ByteReader& in, Read read) {
+  std::vector<Part> parts;
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
+    ByteReader fields(in.Sized());
+    parts.push_back(read(fields));
+    parts.back().later = fields.Bytes(fields.left());
+    if (!fields.ok()) in.Fail();
+  }
+  return parts;
+}
+
+/// Reads spans of slots, each with what `read` adds to it.
+template <typename Span, typename Read>
+std::vector<Span> ReadSpans(ByteReader& in, Read read) {
+  std::vector<Span> spans;
+  uint32_t next = 0;
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
+    const uint32_t first = next + SmallVarint<uint16_t>(in);
+    const uint32_t last = first + SmallVarint<uint16_t>(in);
+    if (last > UINT16_MAX) in.Fail();
+    spans.push_back({static_cast<uint16_t>(first), static_cast<uint16_t>(last)});
+    read(spans.back());
+    next = last + 1;
+  }
+  return spans;
+}
+
+/// Reads what AppendShardOrNone has written.
+ShardId ReadShardOrNone(ByteReader& in) {
+  const uint64_t next = in.Varint();
+  if (next > kNoShard) in.Fail();
+  return static_cast<ShardId>(next - 1);
+}
+
+TopologyNode ReadNode(ByteReader& in) {
+  TopologyNode node;
+  node.id = in.Int<NodeId>();
+  node.host = in.Sized();
+  node.port = SmallVarint<uint16_t>(in);
+  node.link_port = SmallVarint<uint16_t>(in);
+  node.cluster_client_port = SmallVarint<uint16_t>(in);
+  const uint64_t flags = in.Varint();
+  node.witness = (flags & kWitness) != 0;
+  node.leaves = (flags & kLeaves) != 0;
+  node.delayed = (flags & kDelayed) != 0;
+  if (in.left() == 0) return node;
+  node.build = SmallVarint<uint32_t>(in);
+  node.memory_mib = SmallVarint<uint32_t>(in);
+  node.shard = ReadShardOrNone(in);
+  if (in.left() == 0) return node;
+  node.zone = in.Sized();
+  node.link_host = in.Sized();
+  node.no_failover = (in.Varint() & kNoFailover) != 0;
+  node.clear_client_port = SmallVarint<uint16_t>(in);
+  node.tls_client_port = SmallVarint<uint16_t>(in);
+  return node;
+}
+
+ShardCopy ReadCopy(ByteReader& in) {
+  ShardCopy copy;
+  copy.node = in.Int<NodeId>();
+  copy.life = in.Int<uint64_t>();
+  copy.in_step = in.Varint() != 0;
+  copy.out_epoch = in.Varint();
+  copy.out_sequence = in.Varint();
+  return copy;
+}
+
+TopologyShard ReadShard(ByteReader& in) {
+  TopologyShard shard;
+  shard.id = SmallVarint<ShardId>(in);
+  shard.epoch = in.Varint();
+  shard.primary = in.Int<NodeId>();
+  shard.run = in.Int<uint64_t>();
+  shard.wanted = in.Int<NodeId>();
+  shard.copies = ReadParts<ShardCopy>(in, ReadCopy);
+  if (in.left() == 0) return shard;
+  shard.weight = SmallVarint<Weight>(in);
+  shard.leaves = (in.Varint() & kShardLeaves) != 0;
+  shard.transfer.to = ReadShardOrNone(in);
+  shard.transfer.number = in.Varint();
+  shard.transfer.slots = ReadSpans<SlotSpan>(in, [](SlotSpan& /*span*/) {});
+  return shard;
+}
+
+}  // namespace
+
+Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
+  TRY_VOID(CheckTopology(topology));
+  std::string out;
+  AppendInt(out, FormatFor(topology));
+  AppendInt(out, topology.cluster);
+  AppendVarint(out, topology.version);
+  AppendInt(out, topology.author);
+  AppendVarint(out, topology.list);
+  AppendIds(out, topology.voters);
+  AppendIds(out, topology.voters_before);
+  AppendParts(out, topology.nodes, AppendNode);
+  AppendParts(out, topology.shards, AppendShard);
+  AppendSpans(out, topology.slots,
+              [&out](const SlotRange& range) { AppendVarint(out, range.shard); });
+  AppendVarint(out, topology.settings.size());
+  for (const auto& [name, value] : topology.settings) {
+    AppendSized(out, name);
+    AppendSized(out, value);
+  }
+  out.append(topology.later);
+  if (out.size() > kTopologyBytesMax)
+    return Fail(Code::kOutOfRange, "the topology has {} bytes, at most {} are allowed", out.size(),
+                kTopologyBytesMax);
+  return std::make_shared<const TopologyDocument>(
+      TopologyDocument{std::move(topology), std::move(out)});
+}
+
+Result<TopologyDocumentPtr> DecodeTopology(std::string bytes) {
+  ByteReader in(bytes);
+  const auto format = in.Int<uint32_t>();
+  if (format > kTopologyFormat)
+    return Fail(Code::kUnavailable,
+                "a newer build wrote the topology, in format {}; this build reads formats up to {}",
+                format, kTopologyFormat);
+  Topology topology;
+  topology.cluster = in.Int<ClusterId>();
+  topology.version = in.Varint();
+  topology.author = in.Int<uint64_t>();
+  topology.list = in.Varint();
+  topology.voters = ReadIds(in);
+  topology.voters_before = ReadIds(in);
+  topology.nodes = ReadParts<TopologyNode>(in, ReadNode);
+  topology.shards = ReadParts<TopologyShard>(in, ReadShard);
+  topology.slots =
+      ReadSpans<SlotRange>(in, [&in](SlotRange& range) { range.shard = SmallVarint<ShardId>(in); });
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
+    std::string name(in.Sized());
+    if (!topology.settings.emplace(std::move(name), in.Sized()).second) in.Fail();
+  }
+  topology.later = in.Bytes(in.left());
+  if (!in.ok() || format == 0 || bytes.size() > kTopologyBytesMax)
+    return Fail(Code::kDamaged, "a topology that is not of its form");
+  if (const Result<void> checked = CheckTopology(topology); !checked)
+    return Fail(Code::kDamaged, "a topology that cannot be: {}", checked.error().message);
+  return std::make_shared<const TopologyDocument>(
+      TopologyDocument{std::move(topology), std::move(bytes)});
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,416 @@
+#include "store/cluster/topology/topology_register.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/cluster/topology/node_message.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kNewsMs = 500;
+// How long a node that has just started waits for others to tell it the newest document, before it
+// asks the voters itself. Up to kHearMs are added at random.
+constexpr TimeMs kHearMs = 300;
+constexpr TimeMs kHearOthersMs = 3000;  // if it is no voter
+// If it is the only voter by files that may have gone back in time. The cluster may have grown
+// since, and only the others can tell it.
+constexpr TimeMs kHearGrownMs = 4000;
+// How long voters leave it to the author of a change of voters to confirm it.
+constexpr TimeMs kSettleMs = 50;
+constexpr TimeMs kSettleSpreadMs = 200;
+// How long a voter waits to hear that a document which it has accepted is chosen, before it
+// finishes that document itself. Up to kHearMs are added at random.
+constexpr TimeMs kFinishMs = 500;
+
+bool ChangesVoters(const Topology& topology) { return topology.list == topology.version; }
+
+}  // namespace
+
+Result<std::unique_ptr<TopologyRegister>> TopologyRegister::Start(Clock& clock,
+                                                                  Scheduler& scheduler, Disk& disk,
+                                                                  Random& random, Options options,
+                                                                  Events events) {
+  TRY(std::unique_ptr<VoteFile> file, VoteFile::Open(disk, options.directory, random));
+  return std::unique_ptr<TopologyRegister>(new TopologyRegister(
+      clock, scheduler, random, std::move(options), std::move(events), std::move(file)));
+}
+
+TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& random,
+                                   Options options, Events events, std::unique_ptr<VoteFile> file)
+    : clock_(clock),
+      random_(random),
+      options_(std::move(options)),
+      events_(std::move(events)),
+      run_(InjectBug(Bug::kReusesBallots) ? file->found().node : DrawId(random)),
+      voter_(scheduler, std::move(file), [this](const Error& error) { events_.failed(error); }),
+      proposer_(
+          scheduler, random, run_,
+          {.send =
+               [this](const TopologyNode& to, const RegisterMessage& message) {
+                 for (Change& change : changes_)
+                   if (message.document && message.document == change.document)
+                     change.proposed = true;
+                 Send(to.id, to.link_address(), message);
+               },
+           .chosen = [this](Ballot ballot,
+                            const TopologyDocumentPtr& document) { Chosen(ballot, document); },
+           .idle =
+               [this](bool nothing_found) {
+                 if (nothing_found && !refreshes_) upkeep_due_ = false;
+                 Advance();
+               }}),
+      loop_(scheduler.MakeTimer([this] { Loop(); })),
+      news_(scheduler.MakeTimer([this] {
+        AskForNews();
+        Loop();
+      })),
+      upkeep_(scheduler.MakeTimer([this] {
+        upkeep_due_ = true;
+        Advance();
+      })) {
+  const Vote& vote = voter_.vote();
+  proposer_.Saw(vote.promised);
+  news_->Start(0);
+  if (vote.document == nullptr) return;
+  const Topology& topology = vote.document->topology;
+  const bool alone = topology.voters == std::vector{vote.node} && topology.IsSettled();
+  if (alone) {
+    const auto is_current = [this](const CopyMark& copy) { return copy.boot == options_.boot; };
+    const bool is_sure = vote.copies.empty() || std::ranges::any_of(vote.copies, is_current);
+    upkeep_->Start(is_sure ? 0 : kHearGrownMs);
+    return;
+  }
+  const TimeMs wait_ms = HasNode(topology.voters, vote.node) ? kHearMs : kHearOthersMs;
+  upkeep_->Start(wait_ms + static_cast<TimeMs>(random_.Below(kHearMs)));
+}
+
+TopologyRegister::~TopologyRegister() = default;
+
+// Messages
+
+void TopologyRegister::Send(NodeId to, const PeerAddress& address, const RegisterMessage& message) {
+  if (to == node()) {
+    to_itself_.push_back(message);
+    return loop_->Start(0);
+  }
+  Post(to, address, message.kind, EncodeRegisterPayload(message));
+}
+
+void TopologyRegister::Post(NodeId to, const PeerAddress& address, NodeMessageKind kind,
+                            std::string_view payload) {
+  // A node may have moved since the document was written.
+  const auto heard_at = addresses_.find(to);
+  events_.send(heard_at == addresses_.end() ? address : heard_at->second,
+               EncodeNodeMessage({.kind = kind,
+                                  .cluster = voter_.vote().cluster,
+                                  .from = node(),
+                                  .to = to,
+                                  .payload = payload}));
+}
+
+Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view message) {
+  TRY(const NodeMessage frame, DecodeNodeMessage(message));
+  if (frame.from == node())
+    return Fail(Code::kRefused, "a message of this node itself, or of another one with its id");
+  const ClusterId cluster = voter_.vote().cluster;
+  const bool for_this =
+      frame.to == node() || (frame.to == kNoNode && frame.kind == NodeMessageKind::kNews);
+  if (!for_this)
+    return Fail(Code::kRefused, "a message for node {:016x}; this is node {:016x}", frame.to,
+                node());
+  if (frame.cluster == kNoCluster && frame.kind != NodeMessageKind::kNews)
+    return Fail(Code::kRefused, "node {:016x} belongs to no cluster, and asks for more than news",
+                frame.from);
+  // A node without a cluster may ask for the document. It joins the cluster that first calls it by
+  // its id. That can be one which has made it a voter already, and which needs its vote to go on.
+  const bool asks = frame.cluster == kNoCluster && frame.kind == NodeMessageKind::kNews;
+  const bool joins = cluster == kNoCluster && frame.to == node();
+  if (frame.cluster != cluster && !asks && !joins)
+    return Fail(Code::kRefused, "a message of cluster {:016x}; this node is of cluster {:016x}",
+                frame.cluster, cluster);
+  addresses_.insert_or_assign(frame.from, from);
+  if (events_.heard && !asks && !joins) events_.heard(from, frame);
+  if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
+  if (frame.kind > NodeMessageKind::kNews) return {};  // not the register's own
+  TRY(const RegisterMessage read, DecodeRegisterPayload(frame.kind, frame.payload));
+  if (read.document && read.document->topology.cluster != frame.cluster)
+    return Fail(Code::kDamaged, "cluster {:016x} has sent a document of cluster {:016x}",
+                frame.cluster, read.document->topology.cluster);
+  if (joins) voter_.Join(frame.cluster);
+  Handle(frame.from, from, read);
+  return {};
+}
+
+void TopologyRegister::Handle(NodeId from, const PeerAddress& address,
+                              const RegisterMessage& message) {
+  proposer_.Saw(message.ballot);
+  proposer_.Saw(message.other);
+  switch (message.kind) {
+    case NodeMessageKind::kPrepare:
+      return OnPrepare(from, address, message);
+    case NodeMessageKind::kPromise:
+      return proposer_.Promised(from, message);
+    case NodeMessageKind::kRefused:
+      return proposer_.Refused(from, message);
+    case NodeMessageKind::kAccept:
+      return OnAccept(from, address, message);
+    case NodeMessageKind::kAccepted:
+      return proposer_.Accepted(from, message);
+    case NodeMessageKind::kChosen:
+      return Learn(message.ballot, message.document);
+    case NodeMessageKind::kNews:
+      return OnNews(from, address, message);
+    default:
+      return;
+  }
+}
+
+void TopologyRegister::OnPrepare(NodeId from, const PeerAddress& address,
+                                 const RegisterMessage& message) {
+  const auto refused = voter_.Prepare(message.ballot, [=, this](const Vote& vote) {
+    const TopologyDocumentPtr& document = vote.document;
+    const bool has_it = document && document->topology.version == message.version &&
+                        document->topology.author == message.author;
+    Send(from, address,
+         {.kind = NodeMessageKind::kPromise,
+          .ballot = message.ballot,
+          .other = vote.accepted,
+          .document = has_it ? nullptr : document});
+  });
+  if (refused)
+    Send(from, address,
+         {.kind = NodeMessageKind::kRefused, .ballot = message.ballot, .other = *refused});
+}
+
+void TopologyRegister::OnAccept(NodeId from, const PeerAddress& address,
+                                const RegisterMessage& message) {
+  const auto refused =
+      voter_.Accept(message.ballot, message.document, [=, this, ballot = message.ballot] {
+        Send(from, address, {.kind = NodeMessageKind::kAccepted, .ballot = ballot});
+      });
+  if (refused)
+    return Send(from, address,
+                {.kind = NodeMessageKind::kRefused, .ballot = message.ballot, .other = *refused});
+  if (HasNewerVote()) upkeep_->Start(kFinishMs + static_cast<TimeMs>(random_.Below(kHearMs)));
+}
+
+/// Whether this node has accepted a document that it does not know to be chosen, and that is newer
+/// than what it knows.
+bool TopologyRegister::HasNewerVote() const {
+  const TopologyDocumentPtr& accepted = voter_.vote().document;
+  return accepted && (!newest_ || accepted->topology.version > newest_->topology.version);
+}
+
+void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
+                              const RegisterMessage& message) {
+  TellAddresses(from, address);
+  const RegisterMessage own = News();
+  if (own.version < message.version) return Send(from, address, own);
+  if (own.version == message.version) return;
+  Send(from, address,
+       {.kind = NodeMessageKind::kChosen, .ballot = newest_ballot_, .document = newest_});
+}
+
+RegisterMessage TopologyRegister::News() const {
+  return {.kind = NodeMessageKind::kNews, .version = newest_ ? newest_->topology.version : 0};
+}
+
+/// Tells a node that has moved where the others are that have moved, too. Without a majority of
+/// the voters it cannot enter its new address in the document.
+void TopologyRegister::TellAddresses(NodeId to, const PeerAddress& address) {
+  const Topology* const known = newest_heard();
+  const auto has_moved = [known](NodeId id, const PeerAddress& heard_at) {
+    const TopologyNode* const entry = known == nullptr ? nullptr : known->Find(id);
+    return entry != nullptr && entry->link_address() != heard_at;
+  };
+  if (!has_moved(to, address)) return;
+  NodeAddresses others;
+  for (const auto& [id, heard_at] : addresses_)
+    if (id != to && has_moved(id, heard_at)) others.emplace(id, heard_at);
+  if (!others.empty()) Post(to, address, NodeMessageKind::kAddresses, EncodeAddresses(others));
+}
+
+Result<void> TopologyRegister::OnAddresses(std::string_view payload) {
+  TRY(const NodeAddresses told, DecodeAddresses(payload));
+  for (const auto& [id, address] : told)
+    if (id != node() && !addresses_.contains(id)) Send(id, address, News());
+  return {};
+}
+
+void TopologyRegister::SetSeeds(std::vector<PeerAddress> seeds) {
+  options_.seeds = std::move(seeds);
+  asked_all_ = false;
+  news_->Start(0);
+}
+
+/// At the start asks everybody, and later half of the others in turn. So each node hears each other
+/// one about once a second, and knows who is there.
+void TopologyRegister::AskForNews() {
+  news_->StartRound(kNewsMs);
+  struct Other {
+    NodeId id;
+    PeerAddress address;
+  };
+  std::vector<Other> others;
+  // Also later, because all known nodes may have moved.
+  for (const PeerAddress& seed : options_.seeds) others.push_back({kNoNode, seed});
+  if (const auto& document = newest_ ? newest_ : voter_.vote().document)
+    for (const TopologyNode& each : document->topology.nodes)
+      if (each.id != node()) others.push_back({each.id, each.link_address()});
+  if (others.empty()) return;
+  const size_t count = std::exchange(asked_all_, true) ? (others.size() + 1) / 2 : others.size();
+  for (size_t i = 0; i < count; ++i) {
+    const Other& other = others[asked_++ % others.size()];
+    Send(other.id, other.address, News());
+  }
+}
+
+// The newest document
+
+const Topology* TopologyRegister::newest_heard() const {
+  return HasNewerVote() ? &voter_.vote().document->topology : newest();
+}
+
+std::optional<CopyMark> TopologyRegister::CopyOf(ShardId shard) const {
+  for (const CopyMark& copy : voter_.vote().copies)
+    if (copy.shard == shard) return copy;
+  return std::nullopt;
+}
+
+void TopologyRegister::Learn(Ballot ballot, const TopologyDocumentPtr& document) {
+  // Who hears that a document was chosen may not have heard that it was proposed. So this counts as
+  // a late Accept, to which nobody waits for an answer.
+  if (ballot > voter_.vote().accepted) static_cast<void>(voter_.Accept(ballot, document, [] {}));
+  if (newest_ && newest_->topology.version >= document->topology.version) return;
+  newest_ = document;
+  newest_ballot_ = ballot;
+  for (Change& change : changes_)
+    if (change.document && change.document->Is(*document)) change.chosen = true;
+  if (!HasNewerVote()) {
+    upkeep_due_ = false;
+    upkeep_->Stop();
+  }
+  if (!document->topology.IsSettled() && HasNode(document->topology.voters, node()))
+    upkeep_->Start(kSettleMs + static_cast<TimeMs>(random_.Below(kSettleSpreadMs)));
+  proposer_.Learned(document);
+  events_.changed();
+  loop_->Start(0);
+}
+
+void TopologyRegister::Chosen(Ballot ballot, const TopologyDocumentPtr& document) {
+  for (const TopologyNode& each : document->topology.nodes)
+    if (each.id != node())
+      Send(each.id, each.link_address(),
+           {.kind = NodeMessageKind::kChosen, .ballot = ballot, .document = document});
+  Learn(ballot, document);
+}
+
+Result<void> TopologyRegister::Found(Topology first) {
+  if (voter_.vote().cluster != kNoCluster)
+    return Fail(Code::kUnavailable, "this node belongs to cluster {:016x} already",
+                voter_.vote().cluster);
+  return Write(std::move(first), 1);
+}
+
+Result<void> TopologyRegister::FoundAgain(Topology first) {
+  const Topology* const heard = newest_heard();
+  return Write(std::move(first), heard == nullptr ? 1 : heard->version + 1);
+}
+
+/// Makes this node the only voter of a new cluster.
+Result<void> TopologyRegister::Write(Topology first, uint64_t version) {
+  if (first.cluster == kNoCluster) first.cluster = DrawId(random_);
+  first.version = first.list = version;
+  first.author = DrawId(random_);
+  first.voters = first.voters_before = {node()};
+  TRY(const TopologyDocumentPtr document, EncodeTopology(std::move(first)));
+  const Ballot ballot{.counter = voter_.vote().promised.counter + 1, .run = run_};
+  proposer_.Saw(ballot);
+  // The only voter accepts the document. So it is chosen once that is on disk.
+  const auto refused =
+      voter_.Accept(ballot, document, [this, ballot, document] { Learn(ballot, document); });
+  CHECK(!refused);
+  return {};
+}
+
+// Changes
+
+Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done done) {
+  if (newest_ == nullptr) return Fail(Code::kUnavailable, "this node knows no topology yet");
+  CHECK(version <= newest_->topology.version);
+  TopologyDocumentPtr document;
+  if (version == newest_->topology.version) {
+    TRY(document, SuccessorOf(newest_->topology, std::move(next), DrawId(random_)));
+  }
+  changes_.push_back({.document = std::move(document),
+                      .deadline_us = clock_.MonotonicUs() + options_.patience_ms * 1000,
+                      .done = std::move(done)});
+  loop_->Start(0);
+  return {};
+}
+
+void TopologyRegister::Refresh() {
+  upkeep_due_ = refreshes_ = true;
+  loop_->Start(0);
+}
+
+void TopologyRegister::Loop() {
+  for (const RegisterMessage& message : std::exchange(to_itself_, {})) Handle(node(), {}, message);
+  EndChanges();
+  Advance();
+}
+
+/// Answers the changes whose outcome is known, and those that have waited too long.
+void TopologyRegister::EndChanges() {
+  if (changes_.empty()) return;
+  const Topology& newest = newest_->topology;
+  const int64_t now_us = clock_.MonotonicUs();
+  std::vector<std::pair<Done, Outcome>> ended;
+  std::erase_if(changes_, [&](Change& change) {
+    const auto end = [&](Outcome outcome) {
+      ended.emplace_back(std::move(change.done), outcome);
+      return true;
+    };
+    if (change.document == nullptr) return end(Outcome::kConflict);
+    const Topology& wanted = change.document->topology;
+    if (change.chosen) {
+      // The former voters may be needed until the same voters have chosen a document alone.
+      const bool settled = !ChangesVoters(wanted) ||
+                           (newest.version > wanted.version && newest.IsSettled()) ||
+                           InjectBug(Bug::kConfirmsVotersAtOnce);
+      if (settled) return end(Outcome::kOk);
+    } else if (newest.version >= wanted.version) {
+      const bool missed = change.proposed && newest.version > wanted.version;
+      return end(missed ? Outcome::kUnknown : Outcome::kConflict);
+    }
+    return now_us >= change.deadline_us && end(Outcome::kUnknown);
+  });
+  for (auto& [done, outcome] : ended) done(outcome);
+}
+
+/// Begins the next attempt, if one is needed and none is under way: the oldest change that is not
+/// chosen; else a repetition of the newest document, if it has changed the voters; else a look for
+/// something unfinished.
+void TopologyRegister::Advance() {
+  if (proposer_.busy()) return;
+  TopologyDocumentPtr next;
+  const auto change = std::find_if(changes_.begin(), changes_.end(), [](const Change& each) {
+    return each.document && !each.chosen;
+  });
+  if (change != changes_.end()) {
+    next = change->document;
+  } else if (changes_.empty() && !upkeep_due_) {
+    return proposer_.Rest();
+  } else if (newest_ && !newest_->topology.IsSettled()) {
+    const auto same = SuccessorOf(newest_->topology, newest_->topology, DrawId(random_));
+    if (same) next = *same;
+  }
+  refreshes_ = false;
+  proposer_.Begin(std::move(next), voter_.vote().document);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,100 @@
+#include "store/cluster/topology/voter.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kWriteAgainMs = 200;
+// Beyond this number of answers that wait for the disk, the oldest promise is dropped. Each keeps a
+// document in memory, and nobody waits for it any more.
+constexpr size_t kWaitingAnswersMax = 64;
+
+}  // namespace
+
+Voter::Voter(Scheduler& scheduler, std::unique_ptr<VoteFile> file,
+             std::function<void(const Error& error)> failed)
+    : file_(std::move(file)),
+      failed_(std::move(failed)),
+      again_(scheduler.MakeTimer([this] { Save(); })),
+      vote_(file_->found()) {}
+
+std::optional<Ballot> Voter::Prepare(Ballot ballot,
+                                     std::function<void(const Vote& vote)> promised) {
+  if (ballot == vote_.promised) return std::nullopt;  // the message came twice
+  if (ballot < vote_.promised) return vote_.promised;
+  vote_.promised = ballot;
+  if (InjectBug(Bug::kForgetsPromise)) {
+    promised(vote_);
+    return std::nullopt;
+  }
+  Keep([promised = std::move(promised), vote = vote_] { promised(vote); }, true);
+  return std::nullopt;
+}
+
+std::optional<Ballot> Voter::Accept(Ballot ballot, TopologyDocumentPtr document,
+                                    std::function<void()> accepted) {
+  if (ballot < vote_.promised) return vote_.promised;
+  // Why the promise rises too: a late Accept of a ballot in between would put an old document back.
+  if (!InjectBug(Bug::kAcceptRaisesNoPromise)) vote_.promised = ballot;
+  vote_.accepted = ballot;
+  vote_.cluster = document->topology.cluster;
+  vote_.document = std::move(document);
+  Keep(std::move(accepted));
+  return std::nullopt;
+}
+
+void Voter::KeepCopy(const CopyMark& copy, std::function<void()> kept) {
+  const auto known = std::find_if(vote_.copies.begin(), vote_.copies.end(),
+                                  [&](const CopyMark& each) { return each.shard == copy.shard; });
+  if (known == vote_.copies.end())
+    vote_.copies.push_back(copy);
+  else
+    *known = copy;
+  Keep(std::move(kept));
+}
+
+void Voter::Keep(std::function<void()> send, bool is_promise) {
+  ++revision_;
+  answers_.push_back({revision_, std::move(send), is_promise});
+  if (answers_.size() > kWaitingAnswersMax) {
+    const auto oldest = std::find_if(answers_.begin(), answers_.end(),
+                                     [](const Answer& each) { return each.is_promise; });
+    if (oldest != answers_.end()) answers_.erase(oldest);
+  }
+  if (!std::exchange(saving_, true)) Save();
+}
+
+void Voter::Save() {
+  file_->Save(
+      vote_, [this, revision = revision_](const Result<void>& result) { Saved(revision, result); });
+}
+
+void Voter::Saved(uint64_t revision, const Result<void>& result) {
+  if (!result && result.error().code == Code::kSyncFailed) return failed_(result.error());
+  if (!result) {
+    if (!std::exchange(fails_, true))
+      Log(LogLevel::kWarning,
+          "Cannot keep this node's vote on the topology, so it does not vote: {}",
+          result.error().message);
+    return again_->Start(kWriteAgainMs);
+  }
+  if (std::exchange(fails_, false))
+    Log(LogLevel::kNotice, "This node's vote on the topology can be kept again");
+  const auto later = std::find_if(answers_.begin(), answers_.end(), [revision](const Answer& each) {
+    return each.revision > revision;
+  });
+  const std::vector<Answer> ready(std::make_move_iterator(answers_.begin()),
+                                  std::make_move_iterator(later));
+  answers_.erase(answers_.begin(), later);
+  saving_ = !answers_.empty();
+  if (saving_) Save();
+  for (const Answer& answer : ready) answer.send();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/cluster/topology/ballot.h"
+#include "store/cluster/topology/topology_document.h"
+#include "store/cluster/topology/vote_file.h"
+#include "store/env/scheduler.h"
+
+namespace cloakroom {
+
+/// Judges what proposers ask of this node. It judges at once, by what it has in memory. An answer
+/// that others rely on waits until the vote behind it is on disk.
+class Voter {
+ public:
+  /// `failed` is called when a sync has failed. Then the process must stop, because it cannot know
+  /// what is on disk. No answer follows.
+  Voter(Scheduler& scheduler, std::unique_ptr<VoteFile> file,
+        std::function<void(const Error& error)> failed);
+
+  /// Promises to accept nothing below `ballot`. Calls `promised` once that is on disk, with the
+  /// vote of the moment of the promise. A ballot that is promised already gets no second answer.
+  ///   returns the promised ballot that forbids it; no value: the promise is made
+  [[nodiscard]] std::optional<Ballot> Prepare(Ballot ballot,
+                                              std::function<void(const Vote& vote)> promised);
+
+  /// Accepts `document` in `ballot`, and so promises that ballot too. Calls `accepted` once that is
+  /// on disk.
+  ///   returns the promised ballot that forbids it; no value: the document is accepted
+  [[nodiscard]] std::optional<Ballot> Accept(Ballot ballot, TopologyDocumentPtr document,
+                                             std::function<void()> accepted);
+
+  /// Replaces what is known of one copy. Calls `kept` once that is on disk.
+  void KeepCopy(const CopyMark& copy, std::function<void()> kept);
+
+  /// Makes this a node of `cluster`. That is written with the next vote.
+  void Join(ClusterId cluster) { vote_.cluster = cluster; }
+
+  [[nodiscard]] const Vote& vote() const { return vote_; }
+
+ private:
+  struct Answer {
+    uint64_t revision;
+    std::function<void()> send;
+    bool is_promise;
+  };
+
+  /// Writes the vote. Calls `send` once it is on disk.
+  void Keep(std::function<void()> send, bool is_promise = false);
+  void Save();
+  void Saved(uint64_t revision, const Result<void>& result);
+
+  std::unique_ptr<VoteFile> file_;
+  const std::function<void(const Error& error)> failed_;
+  std::unique_ptr<Timer> again_;  // after a failed write
+  Vote vote_;
+  uint64_t revision_ = 0;        // counts the changes of vote_
+  bool fails_ = false;           // the last write has failed
+  bool saving_ = false;          // also while a failed write waits for its repetition
+  std::vector<Answer> answers_;  // in the order of their revisions
+};
+
+}  // namespace cloakroom

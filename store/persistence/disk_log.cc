@@ -1,0 +1,229 @@
+#include "store/persistence/disk_log.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "store/base/log.h"
+#include "store/env/disk_path.h"
+#include "store/image/image_files.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kBeginRetryUs = 5'000'000;  // after a log that could not begin
+
+}  // namespace
+
+DiskLog::DiskLog(Clock& clock, Scheduler& scheduler, Disk& disk, Shard& shard,
+                 StateDirectory& directory, const PersistenceOptions& options, Events events)
+    : clock_(clock),
+      scheduler_(scheduler),
+      disk_(disk),
+      shard_(shard),
+      directory_(directory),
+      options_(options),
+      events_(std::move(events)) {}
+
+DiskLog::~DiskLog() { shard_.SetJournal(nullptr, AckLevel::kMemory); }
+
+AckLevel DiskLog::Promised() const {
+  if (!options_.log || is_loose()) return AckLevel::kMemory;
+  return options_.sync == SyncPolicy::kAlways ? AckLevel::kDisk : AckLevel::kOs;
+}
+
+Result<void> DiskLog::SettleLooseLogs() {
+  const std::string& directory = directory_.path();
+  TRY(const std::vector<std::string> files, disk_.ListNow(directory));
+  TRY(const ImageList images, ListImages(disk_, directory));
+  const uint64_t imaged = images.images.empty() ? 0 : images.images.front().sequence;
+  for (const std::string& name : files) {
+    const std::optional<uint64_t> first = ParseLooseLogMark(name);
+    if (!first) continue;
+    // An image of the record before may be an older one, of another history.
+    const bool joined = imaged >= *first;
+    TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
+                    : directory_.RemoveSegments(*first, UINT64_MAX));
+    TRY_VOID(directory_.RemoveMark(name));
+  }
+  return {};
+}
+
+Result<void> DiskLog::Start(const WalEnd& end, uint64_t unsaved_bytes) {
+  TRY_VOID(MakeDirectoryDurably(disk_, directory_.log_path()));
+  GroupCommit::Options options;
+  options.log.directory = directory_.log_path();
+  options.log.history = directory_.history();
+  options.log.segment_bytes = options_.log_segment_bytes;
+  options.log.reserve_bytes = options_.log_reserve_bytes;
+  options.log.keep_bytes = options_.log_keep_bytes;
+  options.log.keep_ms = options_.log_keep_ms;
+  options.policy = options_.sync;
+  auto log = std::make_unique<GroupCommit>(clock_, scheduler_, disk_, std::move(options),
+                                           GroupCommit::Events{events_.changed, events_.failed});
+  TRY_VOID(log->StartNow(end, shard_.newest().sequence));
+  log_ = std::move(log);
+  const uint64_t bytes = log_->writer().bytes();
+  bytes_at_image_ = bytes - std::min(bytes, unsaved_bytes);
+  shard_.SetJournal(log_.get(), Promised());
+  return {};
+}
+
+bool DiskLog::Switch() {
+  if (has_ended_) {
+    NoteEnded();
+    return false;
+  }
+  const bool waits = ending_log_ || shard_.loading() || directory_.replacing();
+  if (options_.log == (log_ != nullptr) || waits) return false;
+  if (!options_.log) {
+    End();
+    return false;
+  }
+  if (clock_.MonotonicUs() < not_before_us_) return false;
+  const Result<void> begun = Begin();
+  if (begun) return true;
+  not_before_us_ = clock_.MonotonicUs() + kBeginRetryUs;
+  Log(LogLevel::kWarning, "The log cannot begin, which is tried again: {}", begun.error().message);
+  return false;
+}
+
+/// Begins a loose log. Blocks for a few syncs.
+Result<void> DiskLog::Begin() {
+  TRY_VOID(directory_.BeginKeeping());
+  TRY_VOID(SettleLooseLogs());
+  const RecordHeader newest = shard_.newest();
+  TRY_VOID(directory_.CreateMark(LooseLogMark(newest.sequence + 1)));
+  WalEnd end;
+  end.newest = newest;
+  loose_from_ = newest.sequence + 1;
+  if (Result<void> started = Start(end); !started) {
+    loose_from_ = 0;
+    return started;
+  }
+  shard_.set_disk_incomplete(true);
+  Log(LogLevel::kNotice, "The log begins with record {}, and counts once an image leads up to it",
+      loose_from_);
+  return {};
+}
+
+/// Ends the log. Its records are still written and synced, because replies may wait for them.
+void DiskLog::End() {
+  shard_.SetJournal(nullptr, AckLevel::kMemory);
+  shard_.set_disk_incomplete(false);
+  loose_from_ = 0;
+  ending_log_ = std::move(log_);
+  ending_log_->Stop([this](const Result<void>& result) {
+    if (!result) Log(LogLevel::kWarning, "The log's end is not safe: {}", result.error().message);
+    has_ended_ = true;  // it must not be destroyed from here
+    events_.changed();
+    if (stopped_) std::exchange(stopped_, {})(result);
+  });
+}
+
+void DiskLog::NoteEnded() {
+  has_ended_ = false;
+  ending_log_.reset();
+  shard_.ReleaseReplies();
+  if (const Result<void> settled = SettleLooseLogs(); !settled)
+    Log(LogLevel::kWarning, "{}", settled.error().message);
+  Log(LogLevel::kNotice, "The log has ended: what changes from now on is kept by images alone");
+  events_.changed();
+}
+
+void DiskLog::Drop() {
+  shard_.SetJournal(nullptr, AckLevel::kMemory);
+  log_.reset();
+  loose_from_ = 0;
+}
+
+void DiskLog::Stop(std::function<void(Result<void> result)> done) {
+  if (log_)
+    log_->Stop(std::move(done));
+  else if (ending_log_ && !has_ended_)
+    stopped_ = std::move(done);
+  else
+    done({});
+}
+
+void DiskLog::ApplyOptions() {
+  if (!log_) return;
+  log_->set_policy(options_.sync);
+  log_->writer().set_keep(options_.log_keep_bytes, options_.log_keep_ms);
+  shard_.set_promised(Promised());
+}
+
+bool DiskLog::Has(uint64_t sequence) const {
+  return !log_ || log_->Reached(AckLevel::kDisk) >= sequence;
+}
+
+void DiskLog::NoteImage() {
+  if (log_) bytes_at_image_ = log_->writer().bytes();
+}
+
+uint64_t DiskLog::GrownBytes() const {
+  if (!log_) return 0;
+  return log_->writer().bytes() - std::min(log_->writer().bytes(), bytes_at_image_);
+}
+
+bool DiskLog::IsLong(uint64_t image_bytes) const {
+  if (!log_ || options_.log_growth_percent == 0) return false;
+  const uint64_t grown = GrownBytes();
+  return grown >= options_.log_bytes_min &&
+         grown >= image_bytes / 100 * options_.log_growth_percent;
+}
+
+/// Removes the files of the older log one at a time, and the mark last. The log counts once the
+/// removal of the mark is durable.
+void DiskLog::Join(const std::function<void()>& done) {
+  const auto then = [this, first = loose_from_, done](std::function<void()> next) -> Disk::Done {
+    return [this, first, done, next = std::move(next)](const Result<void>& result) {
+      if (result && loose_from_ == first) return next();
+      if (!result) Log(LogLevel::kWarning, "{}", result.error().message);
+      done();
+    };
+  };
+  const std::string log_path = directory_.log_path();
+  const auto names = disk_.ListNow(log_path).value_or(std::vector<std::string>());
+  const auto old = std::find_if(names.begin(), names.end(), [this](const std::string& name) {
+    return ParseWalSegmentName(name).value_or(loose_from_) < loose_from_;
+  });
+  if (old != names.end())
+    return disk_.Remove(log_path + "/" + *old, then([this, done] { Join(done); }));
+  const Disk::Done counts = then([this, done] {
+    loose_from_ = 0;
+    shard_.set_disk_incomplete(directory_.replacing());
+    shard_.set_promised(Promised());
+    Log(LogLevel::kNotice, "The log counts from now on");
+    events_.changed();
+    done();
+  });
+  const std::string mark = directory_.path() + "/" + LooseLogMark(loose_from_);
+  disk_.SyncDirectory(log_path, then([this, mark, then, counts] {
+                        disk_.Remove(mark, then([this, counts] {
+                                       disk_.SyncDirectory(directory_.path(), counts);
+                                     }));
+                      }));
+}
+
+void DiskLog::DropBefore(uint64_t sequence) {
+  if (log_) log_->writer().DropBefore(sequence, shard_.newest().time_ms);
+}
+
+LogStatus DiskLog::status() const {
+  LogStatus status;
+  if (!log_) return status;
+  status.log = true;
+  status.log_bytes = log_->writer().bytes();
+  status.log_pending_bytes = log_->PendingBytes();
+  status.log_buffer_bytes = log_->BufferBytes();
+  status.log_syncing = log_->SyncingSinceUs().has_value();
+  status.log_refuses = !log_->refusal().empty();
+  status.log_first = log_->writer().first();
+  status.log_segments = log_->writer().segments();
+  return status;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,73 @@
+#include "store/persistence/dump_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/shard/store_clock.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kDumpUnits = 16;  // of one Step
+constexpr size_t kDumpShare = 4;   // a dump may use one part in so many of the memory in use
+
+}  // namespace
+
+void DumpJob::Begin() {
+  const PersistenceOptions kept =
+      persistence_ == nullptr ? PersistenceOptions() : persistence_->options();
+  const RecordHeader newest = shard_.newest();
+  const ImageHeader header{HistoryId{},
+                           newest.sequence,
+                           newest.epoch,
+                           newest.time_ms,
+                           shard_.clock().offsets().At(newest.time_ms),
+                           shard_.clock().clock_skew_ms()};
+  scan_ = std::make_unique<DumpScan>(shard_.keys(), header,
+                                     DumpScan::Options{.redis_version = options_.redis_version,
+                                                       .wall_ms = shard_.wall(),
+                                                       .ahead_ms = shard_.ahead(),
+                                                       .zstd_level = kept.zstd_level,
+                                                       .dialect = options_.dialect});
+  // A changed value may wait twice: as a key, and in the image.
+  waiting_bytes_max_ =
+      std::max<size_t>(2 * kept.image_waiting_bytes, shard_.Measure().Used() / kDumpShare);
+  captures_ = true;
+  shard_.SetInterruptibleCapture([this] {
+    scan_.reset();
+    captures_ = false;
+    interrupted_ = true;
+  });
+}
+
+void DumpJob::Release() {
+  if (std::exchange(captures_, false)) shard_.SetInterruptibleCapture(nullptr);
+}
+
+Result<bool> DumpJob::Step() {
+  if (interrupted_ || (scan_ == nullptr && shard_.loading()))
+    return Fail(Code::kUnavailable, "given up, for the state is being replaced or saved at once");
+  if (scan_ == nullptr) {
+    if (shard_.has_interruptible_capture()) return false;
+    if (persistence_ != nullptr && persistence_->captures()) return false;
+    Begin();
+  }
+  if (scan_->scanned()) return false;
+  if (const size_t waiting = scan_->WaitingBytes(); waiting > waiting_bytes_max_)
+    return Fail(Code::kUnavailable,
+                "given up, for it leaves too slowly for what changes meanwhile: {} bytes wait in "
+                "memory, at most {} may",
+                waiting, waiting_bytes_max_);
+  if (scan_->pending_bytes() >= 2 * BytePieces::kPieceBytes) return false;
+  scan_->Step(kDumpUnits);
+  if (scan_->scanned()) Release();
+  return true;
+}
+
+std::string DumpJob::Take() {
+  if (scan_ == nullptr || (!scan_->scanned() && scan_->pending_bytes() < BytePieces::kPieceBytes))
+    return {};
+  return scan_->Take();
+}
+
+}  // namespace cloakroom

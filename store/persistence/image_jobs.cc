@@ -1,0 +1,276 @@
+#include "store/persistence/image_jobs.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+#include "store/image/image_files.h"
+#include "store/image/image_saver.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kStepUnits = 64;                    // of one slice of an image
+constexpr uint64_t kFirstBytes = uint64_t{1} << 20;  // of one slice of the first image
+constexpr int64_t kLogWaitUs = 10'000'000;           // how long an image waits for the log
+constexpr size_t kMemoryShare = 8;  // an image may use one part in so many of the memory in use
+constexpr size_t kEndedMax = 64;    // jobs whose results are remembered
+
+}  // namespace
+
+struct ImageJobs::Job {
+  uint64_t id = 0;
+  bool backup = false;
+  ImageAttempt image;
+  /// The newest record that the image holds. Before the image begins, it is the record that the log
+  /// must have on disk first; 0: Step has not looked yet.
+  uint64_t sequence = 0;
+  int64_t log_awaited_us = 0;  // since when the job has waited for the log
+  size_t memory_peak_bytes = 0;
+  std::unique_ptr<ImageSaver> saver;  // nullptr: the image has not begun
+};
+
+ImageJobs::ImageJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
+                     const DiskLog& log, const KeptImages& images,
+                     const PersistenceOptions& options, Events events)
+    : clock_(clock),
+      disk_(disk),
+      shard_(shard),
+      directory_(directory),
+      log_(log),
+      images_(images),
+      options_(options),
+      events_(std::move(events)) {}
+
+ImageJobs::~ImageJobs() = default;
+
+/// While a shard is loading, it has no complete state for an image.
+bool ImageJobs::HasState() const {
+  return !shard_.loading() || InjectBug(Bug::kSavesImageDuringSync);
+}
+
+// Jobs
+
+/// The image itself is begun by Step. A command may ask for one within an EXEC, whose record is
+/// still open.
+Result<uint64_t> ImageJobs::Begin(std::string path, bool backup) {
+  if (!HasState()) return Fail(Code::kLoading, "");
+  if (job_) return Fail(Code::kSaving, "");
+  if (!backup) TRY_VOID(directory_.BeginKeeping());
+  job_ = std::make_unique<Job>();
+  job_->id = next_job_++;
+  job_->backup = backup;
+  job_->image.path = std::move(path);
+  job_->image.began_us = job_->log_awaited_us = clock_.MonotonicUs();
+  events_.changed();
+  return job_->id;
+}
+
+Result<bool> ImageJobs::ScheduleImage() {
+  if (job_) {
+    scheduled_ = true;
+    return false;
+  }
+  TRY_VOID(BeginImage());
+  return true;
+}
+
+void ImageJobs::BeginScheduled() {
+  if (!scheduled_ || job_) return;
+  scheduled_ = false;
+  if (const auto job = BeginImage(); !job)
+    Log(LogLevel::kWarning, "The scheduled image did not begin: {}", job.error().message);
+}
+
+bool ImageJobs::Step() {
+  if (!job_ || !HasState()) return false;
+  Job& job = *job_;
+  if (job.saver == nullptr) {
+    if (!MayCapture(job)) return false;
+    BeginCapture(job);
+  }
+  // The image must not get ahead of the log on disk. After a crash, the log would have a gap there,
+  // and a start could not fall back to the image before this one.
+  if (!log_.Has(job.sequence)) return false;
+  return job.saver->Step(kStepUnits);
+}
+
+bool ImageJobs::MayCapture(Job& job) {
+  if (job.sequence == 0) {
+    job.sequence = shard_.newest().sequence;
+    shard_.NeedDisk(job.sequence);
+  }
+  if (shard_.has_interruptible_capture()) job.log_awaited_us = clock_.MonotonicUs();
+  return log_.Has(job.sequence) && !shard_.has_interruptible_capture() && !images_.busy();
+}
+
+void ImageJobs::BeginCapture(Job& job) {
+  const ImageAttempt now = AttemptNow();
+  job.sequence = shard_.newest().sequence;
+  job.image.changes = now.changes;
+  if (!job.backup) job.image.path = now.path;
+  job.saver = std::make_unique<ImageSaver>(
+      disk_, shard_.keys(), HeaderNow(),
+      ImageSaver::Options{
+          .path = job.image.path, .zstd_level = options_.zstd_level, .wake = events_.changed},
+      [this](const Result<ImageInfo>& result) { End(result); });
+  job.log_awaited_us = now.began_us;
+  shard_.NeedDisk(job.sequence);
+}
+
+bool ImageJobs::captures() const { return job_ && job_->saver != nullptr; }
+
+bool ImageJobs::Housekeep() {
+  if (!HasState()) return false;
+  BeginScheduled();
+  if (!job_) return true;
+  GiveUpIfStuck(*job_);
+  return false;
+}
+
+/// Gives up the image if it waits too long for the log, or takes too much memory. Clients are never
+/// slowed down for an image, so nothing else limits its memory.
+void ImageJobs::GiveUpIfStuck(Job& job) {
+  if (!log_.Has(job.sequence) && clock_.MonotonicUs() - job.log_awaited_us >= kLogWaitUs) {
+    const std::string& refusal = log_.get()->refusal();
+    return GiveUp(fmt::format("the log has not come to disk as far as the image within {} s{}{}",
+                              kLogWaitUs / 1'000'000, refusal.empty() ? "" : ": ", refusal));
+  }
+  if (job.saver == nullptr) return;
+  job.memory_peak_bytes = std::max(job.memory_peak_bytes, job.saver->MemoryBytes());
+  const uint64_t waiting = job.saver->WaitingBytes();
+  const uint64_t most =
+      std::max<uint64_t>(options_.image_waiting_bytes, shard_.Measure().Used() / kMemoryShare);
+  if (waiting <= most) return;
+  GiveUp(fmt::format(
+      "the disk is too slow for what changes meanwhile: {} bytes wait in memory, at most {} may",
+      waiting, most));
+}
+
+void ImageJobs::GiveUp(std::string_view reason) {
+  job_->image.given_up = true;
+  End(Fail(Code::kUnavailable, "given up, for {}", reason));
+}
+
+void ImageJobs::End(const Result<ImageInfo>& result) {
+  const std::unique_ptr<Job> job = std::move(job_);
+  const std::string& path = job->image.path;
+  status_.last_memory_bytes = job->memory_peak_bytes;
+  if (job->backup) {
+    status_.last_backup = path;
+    status_.last_backup_good = result.has_value();
+    if (result)
+      Log(LogLevel::kNotice, "Backup {}: {} entries, {} bytes", path, result->entries,
+          result->bytes);
+    else
+      Log(LogLevel::kWarning, "Backup {} failed: {}", path, result.error().message);
+  } else {
+    events_.image_ended(job->image, result);
+  }
+  NoteResult(job->id, result ? Result<void>() : tl::unexpected(result.error()));
+  BeginScheduled();
+  events_.job_done();
+}
+
+void ImageJobs::NoteResult(uint64_t job, Result<void> result) {
+  ended_.push_back({job, std::move(result)});
+  if (ended_.size() > kEndedMax) ended_.pop_front();
+}
+
+std::optional<Result<void>> ImageJobs::JobResult(uint64_t job) const {
+  for (const Ended& ended : ended_)
+    if (ended.id == job) return ended.result;
+  if (job_ && job_->id == job) return std::nullopt;
+  return Fail(Code::kUnavailable, "the save ended so long ago that its result is forgotten");
+}
+
+void ImageJobs::DropAll(std::string_view reason) {
+  if (job_) {
+    NoteResult(job_->id, Fail(Code::kUnavailable, reason));
+    job_.reset();
+    events_.job_done();
+  }
+  scheduled_ = false;
+}
+
+// Images that are not jobs
+
+ImageHeader ImageJobs::HeaderNow() const {
+  const RecordHeader newest = shard_.newest();
+  return {directory_.history(),
+          newest.sequence,
+          newest.epoch,
+          newest.time_ms,
+          shard_.clock().offsets().At(newest.time_ms),
+          shard_.clock().clock_skew_ms()};
+}
+
+ImageAttempt ImageJobs::AttemptNow() const {
+  return {.path = directory_.path() + "/" + ImageName(shard_.newest().sequence),
+          .changes = shard_.changes(),
+          .began_us = clock_.MonotonicUs()};
+}
+
+Result<void> ImageJobs::SaveNow() {
+  if (shard_.loading()) return Fail(Code::kLoading, "");
+  TRY_VOID(directory_.BeginKeeping());
+  shard_.InterruptCapture();
+  const bool replaces_job = job_ != nullptr;
+  if (replaces_job) {
+    NoteResult(job_->id, Fail(Code::kUnavailable, "another save took its place"));
+    job_.reset();
+  }
+  const ImageAttempt attempt = AttemptNow();
+  const Result<ImageInfo> result =
+      SaveImageNow(disk_, shard_.keys(), HeaderNow(), attempt.path, options_.zstd_level);
+  events_.image_ended(attempt, result);
+  if (replaces_job) events_.job_done();
+  if (!result) return tl::unexpected(result.error());
+  return {};
+}
+
+Result<void> ImageJobs::BeginFirst() {
+  TRY_VOID(directory_.BeginKeeping());
+  first_attempt_ = AttemptNow();
+  first_ = std::make_unique<ImageWriter>(
+      disk_, shard_.keys(), HeaderNow(),
+      ImageWriter::Options{.path = first_attempt_.path, .zstd_level = options_.zstd_level});
+  Log(LogLevel::kNotice, "Saving that as an image of its own before anything is changed");
+  return {};
+}
+
+Result<bool> ImageJobs::StepFirst() {
+  Result<bool> more = first_->Step(kFirstBytes);
+  if (more && *more) return true;
+  if (more)
+    events_.image_ended(first_attempt_, first_->info());
+  else
+    events_.image_ended(first_attempt_, tl::unexpected(more.error()));
+  first_.reset();
+  return more;
+}
+
+// Status
+
+ImageJobStatus ImageJobs::status() const {
+  ImageJobStatus status = status_;
+  status.save_scheduled = scheduled_;
+  if (!job_) return status;
+  status.saving = !job_->backup;
+  status.saving_backup = job_->backup;
+  status.save_took_ms = (clock_.MonotonicUs() - job_->image.began_us) / 1000;
+  if (job_->saver == nullptr) return status;
+  status.save_entries = job_->saver->entries();
+  status.save_entries_expected = job_->saver->entries_expected();
+  status.save_memory_bytes = job_->saver->MemoryBytes();
+  status.save_memory_peak_bytes =
+      std::max<uint64_t>(job_->memory_peak_bytes, status.save_memory_bytes);
+  return status;
+}
+
+size_t ImageJobs::BufferBytes() const { return captures() ? job_->saver->MemoryBytes() : 0; }
+
+}  // namespace cloakroom

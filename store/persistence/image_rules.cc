@@ -1,0 +1,72 @@
+#include "store/persistence/image_rules.h"
+
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kImageRetryUs = 5'000'000;  // after an image that failed
+
+double Seconds(int64_t us) { return static_cast<double>(us) / 1e6; }
+
+}  // namespace
+
+ImageRules::ImageRules(Clock& clock, Shard& shard, const PersistenceOptions& options)
+    : clock_(clock), shard_(shard), options_(options), saved_us_(clock.MonotonicUs()) {
+  status_.last_save_ms = clock_.WallMs();
+}
+
+void ImageRules::NoteEnd(const ImageAttempt& attempt, const Result<ImageInfo>& result) {
+  const int64_t took_us = clock_.MonotonicUs() - attempt.began_us;
+  status_.last_took_ms = took_us / 1000;
+  // If writes are refused already, because the disk has failed an image, only a good image ends
+  // that.
+  gave_up_ = attempt.given_up && !RefusesWrites();
+  status_.last_save_good = result.has_value();
+  status_.failed_in_a_row = result ? 0 : status_.failed_in_a_row + 1;
+  ApplyToWrites();
+  if (!result) {
+    not_before_us_ = clock_.MonotonicUs() + kImageRetryUs;
+    Log(LogLevel::kWarning, "The image {} could not be saved: {}",
+        attempt.path.empty() ? "that was asked for" : attempt.path, result.error().message);
+    return;
+  }
+  Log(LogLevel::kNotice, "Image {}: {} entries, {} bytes, in {:.3f} s", attempt.path,
+      result->entries, result->bytes, Seconds(took_us));
+  ++status_.saves;
+  status_.last_save_ms = clock_.WallMs();
+  status_.last_save_sequence = result->sequence;
+  status_.image_bytes = result->bytes;
+  saved_us_ = attempt.began_us;
+  changes_ = attempt.changes;
+}
+
+/// An image that was given up because of its memory is no reason to refuse writes.
+bool ImageRules::RefusesWrites() const {
+  return !status_.last_save_good && !gave_up_ && options_.stop_writes_on_failure &&
+         !options_.save_rules.empty();
+}
+
+void ImageRules::ApplyToWrites() { shard_.set_images_fail(RefusesWrites()); }
+
+bool ImageRules::IsDue(bool is_needed) const {
+  if (clock_.MonotonicUs() < not_before_us_) return false;
+  if (is_needed || RefusesWrites()) return true;  // until one succeeds
+  const TimeMs since_ms = (clock_.MonotonicUs() - saved_us_) / 1000;
+  for (const SaveRule& rule : options_.save_rules)
+    if (ChangesSince() >= rule.changes && since_ms >= rule.after_ms) return true;
+  return false;
+}
+
+SavedImageStatus ImageRules::status() const {
+  SavedImageStatus status = status_;
+  status.changes_since_save = ChangesSince();
+  return status;
+}
+
+void ImageRules::ResetCounters() {
+  status_.saves = 0;
+  status_.failed_in_a_row = 0;
+}
+
+}  // namespace cloakroom

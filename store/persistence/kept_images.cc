@@ -1,0 +1,62 @@
+#include "store/persistence/kept_images.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "store/base/log.h"
+
+namespace cloakroom {
+
+KeptImages::KeptImages(Disk& disk, const PersistenceOptions& options,
+                       std::function<void(uint64_t oldest)> trimmed)
+    : disk_(disk), options_(options), trimmed_(std::move(trimmed)) {}
+
+Result<void> KeptImages::Find() {
+  TRY(ImageList files, ListImages(disk_, options_.directory));
+  images_ = std::move(files.images);
+  return {};
+}
+
+void KeptImages::Add(const ImageFile& image) {
+  std::erase_if(images_, [&](const ImageFile& other) { return other.path == image.path; });
+  images_.insert(images_.begin(), image);
+}
+
+std::optional<uint64_t> KeptImages::NewestUpTo(uint64_t sequence) const {
+  for (const ImageFile& image : images_)
+    if (image.sequence <= sequence) return image.sequence;
+  return std::nullopt;
+}
+
+Result<void> KeptImages::RemoveAfter(uint64_t sequence) {
+  while (!images_.empty() && images_.front().sequence > sequence) {
+    TRY_VOID(disk_.RemoveNow(images_.front().path));
+    images_.erase(images_.begin());
+  }
+  return disk_.SyncDirectoryNow(options_.directory);
+}
+
+void KeptImages::Trim() {
+  if (busy_) return;
+  if (images_.size() > std::max<uint32_t>(options_.images_kept, 1)) {
+    busy_ = true;
+    const std::string path = images_.back().path;
+    disk_.Remove(path, [this, path](const Result<void>& result) {
+      if (!result) Log(LogLevel::kWarning, "{}", result.error().message);
+      std::erase_if(images_, [&](const ImageFile& image) { return image.path == path; });
+      Release();
+    });
+    return;
+  }
+  if (!images_.empty()) trimmed_(images_.back().sequence);
+}
+
+bool KeptImages::Hold() { return !std::exchange(busy_, true); }
+
+void KeptImages::Release() {
+  busy_ = false;
+  Trim();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,51 @@
+#include "store/persistence/login_key.h"
+
+#include <optional>
+
+#include "store/persistence/state_file.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kKeyBytes = 32;
+
+StateFile LoginKeyFile(const std::string& directory) {
+  return {.path = directory + "/login.key", .magic = "CLOAKKEY"};
+}
+
+Result<void> Load(Disk& disk, const StateFile& file, std::string& key) {
+  TRY(const std::optional<std::string> kept, file.Load(disk));
+  if (!kept) return Fail(Code::kNotFound, "there is no {}", file.path);
+  if (kept->size() != kKeyBytes)
+    return Fail(Code::kDamaged, "{} is not what was written", file.path);
+  key = *kept;
+  return {};
+}
+
+}  // namespace
+
+std::string DrawLoginKey(Random& random) {
+  std::string key(kKeyBytes, '\0');
+  random.Fill(key.data(), key.size());
+  return key;
+}
+
+Result<void> LoadOrStoreLoginKey(Disk& disk, const std::string& directory, Random& random,
+                                 std::string& key) {
+  const StateFile file = LoginKeyFile(directory);
+  if (!key.empty()) return file.SaveNow(disk, key);
+  Result<void> loaded = Load(disk, file, key);
+  if (loaded) {
+    // Writes the file again with its own mode. Whoever has copied it may have left it readable for
+    // everybody.
+    static_cast<void>(file.SaveNow(disk, key));
+    return {};
+  }
+  key = DrawLoginKey(random);
+  // A file that could not be read is kept, because it may be readable another time.
+  if (loaded.error().code == Code::kNotFound || loaded.error().code == Code::kDamaged)
+    TRY_VOID(file.SaveNow(disk, key));
+  return loaded;
+}
+
+}  // namespace cloakroom

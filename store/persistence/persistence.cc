@@ -1,0 +1,173 @@
+#include "store/persistence/persistence.h"
+
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+
+Persistence::Persistence(Clock& clock, Random& random, Scheduler& scheduler, Disk& disk,
+                         Shard& shard, Options options)
+    : clock_(clock),
+      disk_(disk),
+      shard_(shard),
+      options_(std::move(options)),
+      directory_(clock, random, disk, shard, options_),
+      images_(disk, options_, [this](uint64_t oldest) { log_.DropBefore(oldest + 1); }),
+      log_(clock, scheduler, disk, shard, directory_, options_,
+           {.changed = [this] { events_.changed(); },
+            .failed = [this](const Error& error) { events_.failed(error); }}),
+      rules_(clock, shard, options_),
+      jobs_(
+          clock, disk, shard, directory_, log_, images_, options_,
+          {.changed = [this] { events_.changed(); },
+           .image_ended = [this](const ImageAttempt& attempt,
+                                 const Result<ImageInfo>& result) { ImageEnded(attempt, result); },
+           .job_done = [this] { events_.job_done(); }}) {}
+
+void Persistence::SetOptions(const Options& options) {
+  const RecoverUntil until = options_.until;
+  FirstState first = std::move(options_.first);
+  options_ = options;
+  options_.until = until;
+  options_.first = std::move(first);
+  log_.ApplyOptions();
+  rules_.ApplyToWrites();
+  if (!loading()) images_.Trim();
+}
+
+// The start
+
+Result<void> Persistence::Open() {
+  TRY_VOID(directory_.FinishReplacing());
+  TRY_VOID(log_.SettleLooseLogs());
+  auto loading =
+      std::make_unique<StateLoading>(clock_, disk_, shard_, directory_, options_, import_commands_);
+  TRY_VOID(loading->Open());
+  loading_ = std::move(loading);
+  shard_.set_loading(true);
+  return {};
+}
+
+Result<bool> Persistence::Load() {
+  CHECK(loading());
+  if (jobs_.takes_first()) {
+    TRY(const bool more, jobs_.StepFirst());
+    if (more) return true;
+  } else {
+    TRY(const bool more, loading_->Step());
+    if (more) return true;
+    TRY_VOID(images_.Find());
+    rules_.NoteFound(images_.newest_bytes());
+    if (loading_->loaded().needs_image) {
+      TRY_VOID(jobs_.BeginFirst());
+      return true;
+    }
+  }
+  TRY_VOID(EndLoading());
+  return false;
+}
+
+Result<void> Persistence::LoadNow() {
+  TRY_VOID(Open());
+  bool more = true;
+  while (more) {
+    TRY(more, Load());
+    if (waits_for_clock()) TRY_VOID(loading_->ResumeTime());
+  }
+  return {};
+}
+
+/// Called when everything is loaded, and the first image is durable if one was needed. Begins or
+/// continues the log.
+Result<void> Persistence::EndLoading() {
+  loaded_ = loading_->status();
+  StateLoading::Loaded state = loading_->loaded();
+  loading_.reset();
+  shard_.set_loading(false);
+  if (state.new_history) TRY_VOID(RemoveNewHistoryMark(disk_, options_.directory));
+  started_ = true;
+  // The last process may have ended after it renamed an image and before it synced the directory.
+  TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
+  if (options_.keeps()) TRY_VOID(directory_.SaveClock());
+  state_given_ = state.is_given;
+  if (!options_.log) return {};
+  Recovered& recovered = state.recovered;
+  // A server without a log has returned by now, and keeps its new history. Nobody can continue from
+  // records that are not on disk.
+  if (recovered.history && !state.needs_image) directory_.set_history(*recovered.history);
+  if (recovered.log_is_short) {
+    Log(LogLevel::kNotice,
+        "The log ends before the image, which was taken while none was kept: it begins anew");
+    TRY_VOID(directory_.RemoveSegments(0, UINT64_MAX));
+    recovered.log.segments.clear();
+  }
+  // The first image also has what the log held.
+  return log_.Start(recovered.log, state.needs_image ? 0 : recovered.log_bytes);
+}
+
+// A full sync
+
+Result<void> Persistence::BeginReplacing() {
+  // A process that has kept nothing so far may still share the directory with others.
+  if (options_.keeps() && Claim()) TRY_VOID(directory_.BeginReplacing());
+  jobs_.DropAll("the state was replaced meanwhile");
+  log_.Drop();
+  return {};
+}
+
+Result<void> Persistence::EndReplacing() {
+  images_.Forget();
+  TRY_VOID(directory_.Replace());
+  if (!directory_.replacing()) return {};
+  if (options_.log) {
+    WalEnd end;
+    end.newest = shard_.newest();
+    TRY_VOID(log_.Start(end));
+  }
+  TRY_VOID(directory_.SaveClock());
+  static_cast<void>(ScheduleImage());
+  return {};
+}
+
+// While the shard serves
+
+bool Persistence::Step() {
+  if (log_.Switch()) static_cast<void>(ScheduleImage());
+  directory_.SaveClockIfChanged();
+  return jobs_.Step();
+}
+
+void Persistence::Housekeep() {
+  if (loading() || !jobs_.Housekeep()) return;
+  const bool is_needed =
+      directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.image_bytes());
+  if (!rules_.IsDue(is_needed)) return;
+  if (const auto begun = BeginImage(); begun)
+    Log(LogLevel::kNotice, "{} changes and {} MB of log since the last image: saving",
+        rules_.ChangesSince(), log_.GrownBytes() >> 20);
+}
+
+void Persistence::ImageEnded(const ImageAttempt& attempt, const Result<ImageInfo>& result) {
+  rules_.NoteEnd(attempt, result);
+  if (!result) return;
+  log_.NoteImage();
+  images_.Add({attempt.path, result->sequence, result->bytes});
+  if (directory_.replacing() && directory_.EndReplacing()) {
+    shard_.set_disk_incomplete(log_.is_loose());
+    events_.changed();
+  }
+  // While the loose log is joined to the images, none may be removed.
+  if (log_.CanJoin(result->sequence) && images_.Hold()) log_.Join([this] { images_.Release(); });
+  images_.Trim();
+}
+
+PersistenceStatus Persistence::status() const {
+  PersistenceStatus status{loading() ? loading_->status() : loaded_, jobs_.status(),
+                           rules_.status(), log_.status()};
+  status.loading = loading();
+  return status;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,156 @@
+#include "store/persistence/state_directory.h"
+
+#include <vector>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+#include "store/image/image_files.h"
+#include "store/wal/wal_format.h"
+
+namespace cloakroom {
+namespace {
+
+/// Says that the directory holds no whole state.
+constexpr const char* kReplacedMark = "replaced";
+/// Says that a full sync has replaced the state here, and nothing of the new one was kept.
+constexpr const char* kSyncedMark = "synced";
+
+Result<bool> HasMarkFile(Disk& disk, const std::string& directory, const char* mark) {
+  const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + mark, Disk::Mode::kRead);
+  if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
+  return file.has_value();
+}
+
+}  // namespace
+
+StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& shard,
+                               const PersistenceOptions& options)
+    : disk_(disk),
+      random_(random),
+      shard_(shard),
+      options_(options),
+      clock_file_(clock, disk, options.directory) {
+  random_.Fill(history_.data(), history_.size());
+}
+
+Result<void> StateDirectory::BeginKeeping() {
+  TRY_VOID(Claim());
+  if (foreign_) {
+    // The images of the other state may have higher numbers than ours. Then the next start would
+    // load them.
+    TRY_VOID(BeginReplacing());
+    TRY_VOID(RemoveAll());
+  }
+  keeps_clock_ = true;
+  return {};
+}
+
+Result<void> StateDirectory::FinishReplacing() {
+  TRY(const bool is_half, IsHalfReplaced(disk_, path()));
+  if (!is_half) return {};
+  Log(LogLevel::kWarning,
+      "A full sync did not come to its end: what is left of the states before and after it goes");
+  if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
+  TRY_VOID(CreateMark(kSyncedMark));
+  return RemoveMark(kReplacedMark);
+}
+
+/// Removes a mark that could not be set. Returns whether there is certainly none.
+bool StateDirectory::DropMark() {
+  const Result<void> removed = disk_.RemoveNow(path() + "/" + kReplacedMark);
+  return (removed || removed.error().code == Code::kNotFound) && disk_.SyncDirectoryNow(path());
+}
+
+Result<void> StateDirectory::BeginReplacing() {
+  if (Result<void> marked = CreateMark(kReplacedMark); !marked) {
+    // The old state stays in use. But if the mark may still be on disk, a start would ignore that
+    // state.
+    if (!replacing_ && !DropMark()) shard_.set_disk_incomplete(true);
+    return marked;
+  }
+  shard_.set_disk_incomplete(true);
+  replacing_ = true;
+  return {};
+}
+
+Result<void> StateDirectory::Replace() {
+  random_.Fill(history_.data(), history_.size());
+  if (!replacing_) {
+    foreign_ = true;
+    shard_.set_disk_incomplete(false);
+    return {};
+  }
+  TRY_VOID(RemoveAll());
+  if (options_.keeps()) return {};
+  replacing_ = false;  // nothing is kept any more
+  shard_.set_disk_incomplete(false);
+  return disk_.RemoveNow(path() + "/" + kReplacedMark);
+}
+
+/// Blocks, because a removal in the background could hit the mark of the next full sync.
+bool StateDirectory::EndReplacing() {
+  if (const Result<void> removed = RemoveMark(kReplacedMark); !removed) {
+    Log(LogLevel::kWarning, "{}", removed.error().message);
+    return false;
+  }
+  replacing_ = false;
+  return true;
+}
+
+Result<void> StateDirectory::RemoveAll() {
+  // Unfinished images are removed first. An ImageSaver may be about to rename one, and can no
+  // longer do so then.
+  TRY(const std::vector<std::string> files, disk_.ListNow(path()));
+  for (const std::string& name : files)
+    if (name.ends_with(kUnfinishedSuffix) || ParseLooseLogMark(name))
+      TRY_VOID(disk_.RemoveNow(path() + "/" + name));
+  TRY(const ImageList images, ListImages(disk_, path()));
+  for (const ImageFile& image : images.images) TRY_VOID(disk_.RemoveNow(image.path));
+  TRY_VOID(RemoveSegments(0, UINT64_MAX));
+  TRY_VOID(disk_.SyncDirectoryNow(path()));
+  foreign_ = false;
+  return {};
+}
+
+Result<void> StateDirectory::SaveClock() {
+  TRY_VOID(clock_file_.SaveNow(shard_.clock()));
+  keeps_clock_ = true;
+  return {};
+}
+
+void StateDirectory::SaveClockIfChanged() {
+  if (keeps_clock_) clock_file_.SaveIfChanged(shard_.clock());
+}
+
+Result<void> StateDirectory::CreateMark(const std::string& name) {
+  TRY(const DiskFilePtr file, disk_.OpenNow(path() + "/" + name, Disk::Mode::kCreate));
+  TRY_VOID(file->SyncNow());
+  return disk_.SyncDirectoryNow(path());
+}
+
+Result<void> StateDirectory::RemoveMark(const std::string& name) {
+  TRY_VOID(disk_.RemoveNow(path() + "/" + name));
+  return disk_.SyncDirectoryNow(path());
+}
+
+Result<void> StateDirectory::RemoveSegments(uint64_t from, uint64_t before) {
+  const std::string directory = log_path() + "/";
+  const Result<std::vector<std::string>> names = disk_.ListNow(log_path());
+  if (!names)
+    return names.error().code == Code::kNotFound ? Result<void>() : tl::unexpected(names.error());
+  for (const std::string& name : *names)
+    if (const auto first = ParseWalSegmentName(name); first && *first >= from && *first < before)
+      TRY_VOID(disk_.RemoveNow(directory + name));
+  return disk_.SyncDirectoryNow(log_path());
+}
+
+Result<bool> WasReplaced(Disk& disk, const std::string& directory) {
+  TRY(const bool is_half, IsHalfReplaced(disk, directory));
+  return is_half ? true : HasMarkFile(disk, directory, kSyncedMark);
+}
+
+Result<bool> IsHalfReplaced(Disk& disk, const std::string& directory) {
+  return HasMarkFile(disk, directory, kReplacedMark);
+}
+
+}  // namespace cloakroom

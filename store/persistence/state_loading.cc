@@ -1,0 +1,239 @@
+#include "store/persistence/state_loading.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/log.h"
+#include "store/image/image_files.h"
+#include "store/op/op_databases.h"
+#include "store/persistence/clock_file.h"
+#include "store/rdb/dump_loader.h"
+#include "store/sessions/session_space.h"
+#include "store/types/user.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kLoadBytes = uint64_t{1} << 20;  // of a slice
+constexpr int64_t kProgressEachUs = 2'000'000;      // between two lines about the progress
+constexpr size_t kSweepUnits = 4096;                // after each slice of the log
+
+}  // namespace
+
+StateLoading::StateLoading(Clock& clock, Disk& disk, Shard& shard, const StateDirectory& directory,
+                           const PersistenceOptions& options, const CommandImport& import_commands)
+    : clock_(clock),
+      disk_(disk),
+      shard_(shard),
+      directory_(directory),
+      options_(options),
+      import_commands_(import_commands) {}
+
+Result<void> StateLoading::Open() {
+  const FirstState& first = options_.first;
+  import_ = MakeImport();
+  if (import_ != nullptr) {
+    shard_.BeginState();
+    TRY_VOID(import_->Open());
+    Log(LogLevel::kNotice, "Importing {}, {} MB", first.dump.empty() ? first.commands : first.dump,
+        import_->progress().size_bytes >> 20);
+  } else {
+    if (first.backup.empty()) {
+      TRY(kept_clock_, ClockFile::Load(disk_, directory_.path()));
+    }
+    kept_ = std::make_unique<Recovery>(disk_, Recovery::Options{
+                                                  .directory = directory_.path(),
+                                                  .backup = first.backup,
+                                                  .log_directory = directory_.log_path(),
+                                                  .until = options_.until,
+                                                  .offsets = kept_clock_.offsets,
+                                                  .now = shard_.now(),
+                                              });
+    const Result<void> opened = kept_->Open();
+    if (first.backup_is_copy) TRY_VOID(disk_.RemoveNow(first.backup));  // it stays open
+    TRY_VOID(opened);
+  }
+  began_us_ = told_us_ = clock_.MonotonicUs();
+  status_.loading_since_ms = clock_.WallMs();
+  return {};
+}
+
+/// What reads the state of a Redis, if the start is to begin with one.
+std::unique_ptr<StateImport> StateLoading::MakeImport() {
+  const FirstState& first = options_.first;
+  if (!first.commands.empty()) {
+    CHECK(import_commands_ != nullptr);
+    return import_commands_(first);
+  }
+  if (first.dump.empty()) return nullptr;
+  const DumpLoader::Options options{.path = first.dump,
+                                    .now = shard_.now(),
+                                    .ahead_ms = shard_.ahead(),
+                                    .skip_other_types = first.skip_other_types};
+  return std::make_unique<DumpLoader>(disk_, shard_.keys(), options,
+                                      [this](WriteBatch& batch) -> Result<void> {
+                                        shard_.Commit(batch);
+                                        return {};
+                                      });
+}
+
+Result<bool> StateLoading::Step() {
+  if (import_ != nullptr) {  // its deadlines are wall clock times
+    TRY(const bool resumed, TryResumeTime());
+    if (!resumed) return true;
+  }
+  if (kept_ != nullptr || import_ != nullptr) {
+    TRY(const bool more, import_ ? StepImport() : StepKept());
+    shard_.keys().RelieveLoading();
+    if (more) return true;
+  }
+  if (shard_.keys().RelieveLoading(true)) return true;
+  TRY(const bool resumed, TryResumeTime());
+  if (!resumed) return true;
+  if (std::exchange(is_old_state_, false)) HandleOldSessions();
+  return false;
+}
+
+// What the directory holds
+
+Result<bool> StateLoading::StepKept() {
+  const auto continue_behind = [this](const RecordHeader& newest) { shard_.Continue(newest); };
+  Result<void> fits;
+  const auto replay = [this, &fits](const RecordHeader& header, std::string_view ops) {
+    if (fits) fits = FitsDatabases(ops, shard_.keys().databases());
+    if (!fits) return;
+    shard_.Replay(header, ops);
+    ++status_.loaded_records;
+  };
+  const Recovery::Target target{shard_.keys(), continue_behind, replay};
+  TRY(const bool more, kept_->Step(kLoadBytes, target));
+  TRY_VOID(fits);
+  // Frees expired entries during the load, so that they do not take memory until its end.
+  static_cast<void>(shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits));
+  NoteProgress(kept_->read_bytes(), kept_->size_bytes());
+  if (!more) TRY_VOID(EndKept());
+  return more;
+}
+
+Result<void> StateLoading::EndKept() {
+  const bool is_backup = !options_.first.backup.empty();
+  // New records will have the same numbers as those that are given up. A new history tells them
+  // apart.
+  if (kept_->goes_back()) TRY_VOID(MarkNewHistory(disk_, directory_.path()));
+  TRY(loaded_.new_history, HasNewHistoryMark(disk_, directory_.path()));
+  TRY(loaded_.recovered, kept_->Finish());
+  kept_clock_.Complete(kept_->offsets(), kept_->clock_skew_ms());
+  kept_.reset();  // a removed file gives its space back once it is closed
+  const Recovered& recovered = loaded_.recovered;
+  status_.loaded_entries = recovered.entries - recovered.expired;
+  status_.loaded_expired = recovered.expired;
+  const double seconds = SecondsSoFar();
+  const uint64_t all = recovered.entries + recovered.records;
+  if (all > 0)
+    Log(LogLevel::kNotice,
+        "Loaded {} entries of an image and {} records of the log in {:.3f} s: {:.0f} a second",
+        recovered.entries, recovered.records, seconds,
+        static_cast<double>(all) / std::max(seconds, 1e-6));
+  if (recovered.went_back)
+    Log(LogLevel::kNotice, "Went back to record {} of {} ms", recovered.newest.sequence,
+        recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
+  // The server that a backup was taken from may have continued. So this state begins a new history.
+  loaded_.needs_image = loaded_.new_history || is_backup;
+  loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
+  const FirstState& first = options_.first;
+  is_old_state_ = recovered.went_back || (is_backup && (first.is_past || first.ends_sessions));
+  return {};
+}
+
+// A state of a Redis
+
+Result<bool> StateLoading::StepImport() {
+  TRY(const bool more, import_->Step(kLoadBytes));
+  const StateImport::Progress progress = import_->progress();
+  NoteProgress(progress.read_bytes, progress.size_bytes);
+  if (!more) EndImport(progress);
+  return more;
+}
+
+void StateLoading::EndImport(const StateImport::Progress& imported) {
+  status_.loaded_entries = imported.keys;
+  status_.loaded_expired = imported.expired_keys;
+  Log(LogLevel::kNotice, "Imported {} keys in {:.3f} s; {} had expired", imported.keys,
+      SecondsSoFar(), imported.expired_keys);
+  loaded_.needs_image = options_.log;  // from which the log continues
+  loaded_.is_given = !options_.first.found;
+}
+
+// Progress
+
+void StateLoading::NoteProgress(uint64_t read_bytes, uint64_t size_bytes) {
+  status_.loaded_bytes = read_bytes;
+  status_.total_bytes = size_bytes;
+  const int64_t now_us = clock_.MonotonicUs();
+  status_.loading_took_ms = (now_us - began_us_) / 1000;
+  if (now_us - told_us_ < kProgressEachUs) return;
+  told_us_ = now_us;
+  Log(LogLevel::kNotice, "Loading: {} of {} MB", read_bytes >> 20, size_bytes >> 20);
+}
+
+double StateLoading::SecondsSoFar() const {
+  return static_cast<double>(clock_.MonotonicUs() - began_us_) / 1e6;
+}
+
+// Time
+
+/// Resumes store time, unless that must wait for the wall clock. Returns whether it was resumed.
+Result<bool> StateLoading::TryResumeTime() {
+  if (time_resumed_) return true;
+  StoreClock& time = shard_.clock();
+  const bool waits =
+      import_ ? time.IsUnsure() : time.MustWait(kept_clock_, shard_.newest().time_ms);
+  if (!waits) {
+    TRY_VOID(ResumeTime());
+    return true;
+  }
+  if (!std::exchange(waits_for_clock_, true))
+    Log(LogLevel::kNotice,
+        "The machine has just started: what has ended meanwhile can be told once NTP has set the "
+        "clock, or a minute after the machine's start");
+  return false;
+}
+
+Result<void> StateLoading::ResumeTime() {
+  const bool waited = std::exchange(waits_for_clock_, false);
+  time_resumed_ = true;
+  if (import_ == nullptr) {
+    shard_.clock().Resume(kept_clock_, shard_.newest().time_ms);
+  } else if (waited) {  // it was made with a clock that may have been wrong
+    import_.reset();
+    shard_.BeginTurn();
+    import_ = MakeImport();
+    TRY_VOID(import_->Open());
+  }
+  return {};
+}
+
+/// A state from the past has sessions that were ended since: users who have logged out are logged
+/// in again. Logs a warning, or ends all sessions if the options say so. The record that ends them
+/// is already in the first image. So no crash, later start or replica can bring a session back.
+void StateLoading::HandleOldSessions() {
+  shard_.BeginTurn();
+  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  const uint64_t live = sessions.CountsOf(nullptr, shard_.now()).live;
+  if (!options_.first.ends_sessions) {
+    Log(LogLevel::kWarning,
+        "This is a state of the past, with {} sessions: those that were ended since then, by a "
+        "logout or a revocation, LIVE AGAIN. SESSION.REVOKEALL ends those of an application; a "
+        "backup is restored without any by --restore-revoked yes",
+        live);
+    return;
+  }
+  WriteBatch batch;
+  for (const auto& [ns, counts] : sessions.CountByName(shard_.now(), SIZE_MAX))
+    if (counts.live > 0) RevokeNamespace(sessions, ns->name, shard_.now(), batch);
+  shard_.Commit(batch);
+  Log(LogLevel::kNotice, "{} sessions of the backup were ended, as --restore-revoked says", live);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,163 @@
+#include "store/rdb/dump_file.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/log.h"
+#include "store/base/number.h"
+#include "store/env/disk_path.h"
+#include "store/image/image_files.h"
+#include "store/rdb/dump_scan.h"
+#include "store/rdb/rdb_reader.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kDumpHeadBytes = 4096;
+constexpr size_t kDumpReadBytes = size_t{1} << 20;
+
+/// Hands the auxiliary fields of a dump file to a function, and passes over its keys.
+class AuxSink final : public RdbSink {
+ public:
+  using Visit = std::function<Result<void>(std::string_view name, std::string_view value)>;
+  explicit AuxSink(Visit visit) : visit_(std::move(visit)) {}
+
+  Result<void> Aux(std::string_view name, std::string_view value) override {
+    return visit_(name, value);
+  }
+  Result<void> Begin(const RdbKey& /*key*/) override { return {}; }
+  Result<void> Part(std::span<const std::string_view> /*words*/) override { return {}; }
+  Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
+                                 TimeMs /*deadline*/) override {
+    return {};
+  }
+  Result<void> End() override { return {}; }
+  Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
+
+ private:
+  const Visit visit_;
+};
+
+Result<void> CopyImage(DiskFile& dump, DiskFile& image) {
+  uint64_t written = 0;
+  AuxSink sink([&](std::string_view name, std::string_view value) -> Result<void> {
+    if (name != kDumpImageField) return {};
+    return image.WriteNow(std::exchange(written, written + value.size()), value);
+  });
+  RdbReader reader(sink);
+  std::string piece(kDumpReadBytes, '\0');
+  for (uint64_t offset = 0;; offset += piece.size()) {
+    TRY(const size_t got, dump.ReadNow(offset, piece));
+    TRY_VOID(reader.Feed(std::string_view(piece).substr(0, got)));
+    if (got < piece.size()) return reader.Finish();
+  }
+}
+
+}  // namespace
+
+Result<DumpHead> ReadDumpHead(Disk& disk, const std::string& path) {
+  TRY(const DiskFilePtr file, disk.OpenNow(path, Disk::Mode::kRead));
+  std::string bytes(kDumpHeadBytes, '\0');
+  TRY(const size_t got, file->ReadNow(0, bytes));
+  DumpHead head;
+  AuxSink sink([&head](std::string_view name, std::string_view value) -> Result<void> {
+    int64_t seconds = 0;
+    if (name == "ctime" && ParseInteger(value, seconds) && seconds > 0) head.saved_s = seconds;
+    if (name == kDumpMakerField) head.is_own = true;
+    if (name == kDumpImageField) head.has_image = true;
+    return {};
+  });
+  RdbReader reader(sink);
+  // Errors are reported when the whole file is read.
+  static_cast<void>(reader.Feed(std::string_view(bytes).substr(0, got)));
+  head.is_dump = reader.version() != 0;
+  return head;
+}
+
+Result<void> ExtractImage(Disk& disk, const std::string& path, const std::string& to) {
+  TRY(const DiskFilePtr dump, disk.OpenNow(path, Disk::Mode::kRead));
+  TRY(const DiskFilePtr image, disk.OpenNow(to, Disk::Mode::kCreate));
+  const Result<void> copied = CopyImage(*dump, *image);
+  if (copied) return {};
+  static_cast<void>(disk.RemoveNow(to));
+  return Fail(copied.error().code, "{}: {}", path, copied.error().message);
+}
+
+DumpSaver::DumpSaver(Disk& disk, std::string path, std::function<void()> wake)
+    : disk_(disk),
+      path_(std::move(path)),
+      unfinished_(path_ + std::string(kUnfinishedSuffix)),
+      wake_(std::move(wake)) {
+  // A dump that was given up may still have a write to a file of this name under way.
+  disk_.Remove(unfinished_, [](const Result<void>& /*gone*/) {});
+  disk_.Open(unfinished_, Disk::Mode::kCreate,
+             [this, alive = std::weak_ptr<bool>(alive_)](Result<DiskFilePtr> file) {
+               if (alive.expired()) return;
+               if (!file) return End(tl::unexpected(file.error()));
+               file_ = *std::move(file);
+               ready_ = true;
+               wake_();
+             });
+}
+
+DumpSaver::~DumpSaver() {
+  if (result_ && *result_) return;
+  file_.reset();
+  disk_.Remove(unfinished_, [](const Result<void>& /*gone*/) {});
+}
+
+void DumpSaver::Write(std::string bytes, bool last) {
+  CHECK(ready_);
+  ready_ = false;
+  const uint64_t offset = std::exchange(size_bytes_, size_bytes_ + bytes.size());
+  const bool syncs = last || size_bytes_ - synced_bytes_ >= kSyncEach;
+  if (syncs) synced_bytes_ = size_bytes_;
+  file_->Write(offset, std::move(bytes), syncs ? DiskFile::Then::kSync : DiskFile::Then::kNothing,
+               [this, last](Result<void> written, const std::string& /*bytes*/) {
+                 if (!written) return End(std::move(written));
+                 if (last) return PutInPlace();
+                 ready_ = true;
+                 wake_();
+               });
+}
+
+void DumpSaver::PutInPlace() {
+  disk_.ShareLikeNow(unfinished_, path_);  // a backup job may run as another user
+  if (Result<void> free = SetForeignAside(); !free) return End(std::move(free));
+  const std::weak_ptr<bool> alive = alive_;
+  disk_.Rename(unfinished_, path_, [this, alive](Result<void> renamed) {
+    if (alive.expired()) return;
+    if (!renamed) return End(std::move(renamed));
+    disk_.SyncDirectory(DirectoryOf(path_), [this, alive](Result<void> synced) {
+      if (!alive.expired()) End(std::move(synced));
+    });
+  });
+}
+
+/// A Redis's dump may be the only copy of what an import has left out, and the way back to it.
+Result<void> DumpSaver::SetForeignAside() {
+  const Result<DumpHead> head = ReadDumpHead(disk_, path_);
+  if (!head && head.error().code == Code::kNotFound) return {};
+  if (!head) return tl::unexpected(head.error());
+  if (head->is_own) return {};
+  std::string aside = path_ + ".redis";
+  for (int number = 2;; ++number) {
+    const Result<DiskFilePtr> taken = disk_.OpenNow(aside, Disk::Mode::kRead);
+    if (!taken && taken.error().code == Code::kNotFound) break;
+    if (!taken) return tl::unexpected(taken.error());
+    aside = fmt::format("{}.redis-{}", path_, number);
+  }
+  TRY_VOID(disk_.RenameNow(path_, aside));
+  Log(LogLevel::kWarning, "{} is {}: renamed to {}", path_,
+      head->is_dump ? "the dump file of a Redis" : "not a dump file of this server", aside);
+  return disk_.SyncDirectoryNow(DirectoryOf(path_));
+}
+
+void DumpSaver::End(Result<void> result) {
+  result_ = std::move(result);
+  wake_();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,267 @@
+#include "store/rdb/dump_scan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/base/version.h"
+#include "store/keyspace/hash_value.h"
+#include "store/rdb/crc64.h"
+#include "store/rdb/rdb_encode.h"
+#include "store/rdb/rdb_format.h"
+#include "store/rdb/rdb_session.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+void AppendOpcode(std::string& out, RdbOpcode opcode) { out += static_cast<char>(opcode); }
+
+void AppendAux(std::string& out, std::string_view name, std::string_view value) {
+  AppendOpcode(out, RdbOpcode::kAux);
+  AppendRdbString(out, name);
+  AppendRdbLength(out, value.size());
+  out += value;
+}
+
+void AppendSelect(std::string& out, uint32_t db) {
+  AppendOpcode(out, RdbOpcode::kSelectDb);
+  AppendRdbLength(out, db);
+}
+
+bool IsLikeSessionName(std::string_view key) {
+  static const std::string kName = RdbSessionKey(SessionKey());
+  const size_t prefix = kName.find(':') + 1;
+  return key.size() == kName.size() && key.starts_with(std::string_view(kName).substr(0, prefix));
+}
+
+}  // namespace
+
+DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& options)
+    : keys_(keys),
+      options_(options),
+      time_(header.time_ms),
+      image_(std::make_unique<ImageEncoder>(header, keys, /*origin=*/"", options.zstd_level)) {
+  std::string& head = out_.Tail();
+  head = fmt::format("REDIS{:04}", kRdbVersionWritten);
+  if (keys.AnyFieldHasDeadline(time_)) {
+    const bool for_valkey = options.dialect == RdbDialect::kValkey;
+    const uint16_t version = RdbVersionForFieldDeadlines(options.dialect);
+    head = for_valkey ? fmt::format("VALKEY{:03}", version) : fmt::format("REDIS{:04}", version);
+    hash_type_ = for_valkey ? kRdbValkeyTimedHash : kRdbRedisTimedHash;
+  }
+  AppendAux(head, "redis-ver", options.redis_version);
+  AppendAux(head, "redis-bits", "64");
+  AppendAux(head, "ctime", std::to_string(options.wall_ms / 1000));
+  AppendAux(head, "aof-base", "0");
+  AppendAux(head, kDumpMakerField, kCloakroomVersion);
+  capture_ =
+      std::make_unique<KeyspaceCapture>(keys, header.time_ms, static_cast<CaptureSink&>(*this));
+  if (!has_sessions_) image_.reset();
+  AddImage();  // its header stands before the first key
+}
+
+void DumpScan::Step(size_t units) {
+  if (scanned()) return;
+  stepping_ = true;
+  const bool done = capture_->Step(units);
+  stepping_ = false;
+  if (done && image_ != nullptr) image_->Finish();
+  AddImage();
+  if (!done) return;
+  // Invariant: each value has as many parts as its head says. Why: a reader would take what follows
+  // for the next key.
+  CHECK(large_.empty());
+  capture_.reset();
+  image_.reset();
+  AppendOpcode(out_.Tail(), RdbOpcode::kEof);
+}
+
+std::string DumpScan::Take() {
+  std::string bytes = out_.Take();
+  checksum_ = Crc64(checksum_, bytes);
+  if (scanned() && pending_bytes() == 0 && !std::exchange(sealed_, true))
+    AppendInt(out_.Tail(), checksum_);
+  return bytes;
+}
+
+size_t DumpScan::MemoryBytes() const {
+  return out_.size() + held_.size() + part_.capacity() + large_bytes_ +
+         session_names_.memory_bytes() + (image_ == nullptr ? 0 : image_->memory_bytes()) +
+         (capture_ == nullptr ? 0 : capture_->memory_bytes());
+}
+
+size_t DumpScan::WaitingBytes() const {
+  const size_t waiting = pending_bytes() + held_.size() + large_bytes_ +
+                         (image_ == nullptr ? 0 : image_->pending_bytes()) +
+                         (capture_ == nullptr ? 0 : capture_->memory_bytes());
+  // A value is there once as a key, and once in the image.
+  return waiting - std::min(waiting, 2 * largest_);
+}
+
+void DumpScan::AddImage() {
+  if (image_ != nullptr && image_->pending_bytes() > 0)
+    AppendAux(Whole().Tail(), kDumpImageField, image_->Take());
+}
+
+// Sessions
+
+void DumpScan::OnSerial(uint64_t serial) {
+  image_->OnSerial(serial);
+  if (serial != 0) has_sessions_ = true;
+}
+
+// A namespace stays where it is until the capture ends, even after FLUSHALL.
+void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) {
+  image_->OnNamespace(id, name, policy);
+  namespaces_[id] = keys_.sessions().FindNamespace(name);
+  if (name != kDefaultNamespace || policy == nullptr || *policy != NewDefaultPolicy())
+    has_sessions_ = true;
+}
+
+void DumpScan::OnSession(const CapturedSession& session) {
+  if (image_ != nullptr) image_->OnSession(session);
+  const std::string key = RdbSessionKey(SessionKey::FromBytes(session.view.key));
+  const Position position = keys_.Ref(key).position;
+  // Step hands sessions out after all keys, so no key can ask for their names any more.
+  if (stepping_ ? session_names_.Contains(position) : !session_names_.Insert(position)) return;
+  const Namespace& ns = *namespaces_.at(session.view.ns);
+  CHECK(ns.names.get() == &session.names);
+  uint64_t count = 0;
+  part_.clear();
+  ForEachColumn(session.view, ns, options_.ahead_ms,
+                [&](std::string_view name, std::string_view value) {
+                  AppendRdbString(part_, name);
+                  AppendRdbString(part_, value);
+                  ++count;
+                });
+  std::string& out = BeginWhole(0, kRdbHash, key, session.deadline);
+  AppendRdbLength(out, count);
+  out += part_;
+}
+
+void DumpScan::OnTombstone(const SessionKey& key, TimeMs until) {
+  if (image_ != nullptr) image_->OnTombstone(key, until);
+}
+
+void DumpScan::OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
+  if (image_ != nullptr) image_->OnUserMark(ns, user, at, until);
+}
+
+/// Whether the hash of a session has this name already. Redis refuses a file that has a key twice.
+/// The image has both.
+bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
+  return has_sessions_ && db == 0 && IsLikeSessionName(key) &&
+         !session_names_.Insert(keys_.Ref(key).position);
+}
+
+// Keys
+
+TimeMs DumpScan::Wall(TimeMs time) const {
+  return std::min(ToWall(time, options_.ahead_ms), kDeadlineMax);
+}
+
+void DumpScan::AppendHead(std::string& out, uint8_t type, std::string_view key,
+                          TimeMs deadline) const {
+  if (deadline != kNoDeadline) {
+    AppendOpcode(out, RdbOpcode::kDeadlineMs);
+    AppendInt(out, Wall(deadline));
+  }
+  out += static_cast<char>(type);
+  AppendRdbString(out, key);
+}
+
+std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, std::string_view key,
+                                  TimeMs deadline) {
+  std::string& out = Whole().Tail();
+  if (std::exchange(selected_, db) != db) AppendSelect(out, db);
+  AppendHead(out, type, key, deadline);
+  return out;
+}
+
+void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
+  if (image_ != nullptr) image_->OnEntry(db, entry);
+  if (IsTaken(db, entry.key())) return;
+  largest_ = std::max<size_t>(largest_, entry.value_size());
+  const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
+  AppendRdbValue(BeginWhole(db, type, entry.key(), entry.deadline()), entry, type,
+                 {.now = time_, .ahead_ms = options_.ahead_ms}, [] {});
+}
+
+void DumpScan::OnLarge(const LargeEntry& entry) {
+  if (image_ != nullptr) image_->OnLarge(entry);
+  if (IsTaken(entry.db, entry.key)) return;
+  Large& large = large_[entry.number];
+  large.left = entry.size;
+  uint8_t type = entry.type == ValueType::kHash ? hash_type_ : kRdbSet;
+  if (entry.type == ValueType::kString) {
+    type = kRdbString;
+    largest_ = std::max<size_t>(largest_, entry.size);
+  }
+  std::string& head = large.bytes.Tail();
+  AppendSelect(head, entry.db);
+  AppendHead(head, type, entry.key, entry.deadline);
+  if (type == kRdbRedisTimedHash) AppendInt(head, Wall(time_));  // no deadline is earlier
+  AppendRdbLength(head, entry.size);
+  large_bytes_ += large.bytes.size();
+}
+
+void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
+  if (image_ != nullptr) image_->OnBytes(number, bytes);
+  AddPart(number, bytes.size(), bytes);
+}
+
+void DumpScan::OnField(uint64_t number, std::string_view name, std::string_view value,
+                       TimeMs deadline) {
+  if (image_ != nullptr) image_->OnField(number, name, value, deadline);
+  const bool timed = deadline != kNoDeadline;
+  part_.clear();
+  if (hash_type_ == kRdbRedisTimedHash)
+    AppendRdbLength(part_, timed ? static_cast<uint64_t>(Wall(deadline) - Wall(time_) + 1) : 0);
+  AppendRdbString(part_, name);
+  AppendRdbString(part_, value);
+  if (hash_type_ == kRdbValkeyTimedHash) AppendInt(part_, timed ? Wall(deadline) : TimeMs{-1});
+  AddPart(number, 1, part_);
+}
+
+void DumpScan::OnMember(uint64_t number, std::string_view member) {
+  if (image_ != nullptr) image_->OnMember(number, member);
+  part_.clear();
+  AppendRdbString(part_, member);
+  AddPart(number, 1, part_);
+}
+
+/// Step hands out one large entry after the other, so the one at which it works goes straight to
+/// the output. The others, which changes have begun, wait in memory.
+void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
+  const auto found = large_.find(number);
+  if (found == large_.end()) return;  // its name is taken
+  Large& large = found->second;
+  if (!open_ && stepping_) {
+    open_ = number;
+    selected_.reset();
+    large_bytes_ -= large.bytes.size();
+    out_.Append(large.bytes);
+  }
+  const bool is_open = open_ == number;
+  (is_open ? out_ : large.bytes).Tail() += part;
+  if (!is_open) large_bytes_ += part.size();
+  large.size_bytes += part.size();
+  largest_ = std::max(largest_, large.size_bytes);
+  large.left -= units;
+  if (large.left > 0) return;
+  if (is_open) {
+    open_.reset();
+    out_.Append(held_);
+  } else {
+    large_bytes_ -= large.bytes.size();
+    Whole().Append(large.bytes);
+  }
+  selected_.reset();
+  large_.erase(found);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,152 @@
+#include "store/rdb/rdb_import.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "store/base/number.h"
+#include "store/base/shown_text.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kNamedMax = 20;             // how many keys a description names
+constexpr size_t kTimedBytesMax = 64 << 10;  // of fields with deadlines, in one op
+
+}  // namespace
+
+std::string DescribeOthers(const RdbImport::Report& report) {
+  std::string text;
+  for (const auto& [type, count] : report.other_types)
+    text += fmt::format("{}{} of type {}", text.empty() ? "" : ", ", count, type);
+  for (size_t i = 0; i < std::min(report.others.size(), kNamedMax); ++i)
+    text += fmt::format("{}{} (db {}, {})", i == 0 ? ": " : ", ", ShownKey(report.others[i].key),
+                        report.others[i].db, report.others[i].type);
+  if (report.other_keys > kNamedMax) text += ", ...";
+  return text;
+}
+
+RdbImport::RdbImport(const Keyspace& keys, const Options& options, Commit commit)
+    : keys_(keys), options_(options), commit_(std::move(commit)) {}
+
+Result<void> RdbImport::Aux(std::string_view name, std::string_view value) {
+  int64_t db = 0;
+  if (name == "repl-stream-db" && ParseInteger(value, db) && db >= 0 &&
+      db <= std::numeric_limits<uint32_t>::max())
+    report_.stream_db = static_cast<uint32_t>(db);
+  return {};
+}
+
+/// Converts a deadline of the dump to the clock of `now`.
+TimeMs RdbImport::OwnDeadline(TimeMs dumped) const {
+  if (dumped == kNoDeadline) return kNoDeadline;
+  return std::clamp(FromWall(dumped, options_.ahead_ms), options_.deadline_min, kDeadlineMax);
+}
+
+Result<void> RdbImport::Begin(const RdbKey& key) {
+  if (key.db >= keys_.databases())
+    return Fail(Code::kOutOfRange, "database {}, must be below {} (option databases)", key.db,
+                keys_.databases());
+  key_ = key;
+  key_.deadline = OwnDeadline(key.deadline);
+  expired_ = key_.deadline != kNoDeadline && key_.deadline <= options_.now;
+  made_ = false;
+  if (expired_) return {};
+  ref_ = keys_.Ref(key.key);
+  keys_.PrefetchBucket(key.db, ref_.position);  // the batch will need it
+  // Deletes an old key of any type, because the parts of a collection only add to it.
+  if (key.kind != RdbKind::kString) batch_.Delete(key.db, ref_);
+  return {};
+}
+
+Result<void> RdbImport::Part(std::span<const std::string_view> words) {
+  if (expired_) return {};
+  made_ = true;
+  switch (key_.kind) {
+    case RdbKind::kString:
+      batch_.PutString(key_.db, ref_, words[0], key_.deadline);
+      break;
+    case RdbKind::kHash:
+      batch_.HashSet(key_.db, ref_, words);
+      break;
+    case RdbKind::kSet:
+      batch_.SetAdd(key_.db, ref_, words);
+      break;
+    case RdbKind::kOther:
+      break;
+  }
+  return CommitIfLarge();
+}
+
+Result<void> RdbImport::FieldWithDeadline(std::string_view field, std::string_view value,
+                                          TimeMs deadline) {
+  if (expired_) return {};
+  deadline = OwnDeadline(deadline);
+  if (deadline <= options_.now) {
+    ++report_.expired_fields;
+    return {};
+  }
+  if (timed_bytes_ >= kTimedBytesMax) {
+    AddTimedFields(kNoDeadline);
+    TRY_VOID(CommitIfLarge());
+  }
+  timed_words_.emplace_back(field);
+  timed_words_.emplace_back(value);
+  timed_deadlines_.push_back(deadline);
+  timed_bytes_ += field.size() + value.size() + sizeof(TimeMs);
+  return {};
+}
+
+// Fields may have expired by the time of their record, and the hash with them. So the key gets its
+// deadline while it is sure to exist: after the last fields are set, and before they get theirs.
+void RdbImport::AddTimedFields(TimeMs key_deadline) {
+  const std::vector<std::string_view> words(timed_words_.begin(), timed_words_.end());
+  std::vector<FieldDeadline> deadlines;
+  deadlines.reserve(timed_deadlines_.size());
+  for (size_t i = 0; i < timed_deadlines_.size(); ++i)
+    deadlines.push_back({words[2 * i], timed_deadlines_[i]});
+  batch_.HashSet(key_.db, ref_, words);
+  if (key_deadline != kNoDeadline) batch_.SetDeadline(key_.db, ref_, key_deadline);
+  batch_.HashSetDeadlines(key_.db, ref_, deadlines);
+  timed_words_.clear();
+  timed_deadlines_.clear();
+  timed_bytes_ = 0;
+}
+
+Result<void> RdbImport::End() {
+  if (expired_) {
+    ++report_.expired_keys;
+    return {};
+  }
+  if (!made_ && timed_words_.empty()) return {};  // all its fields have ended
+  ++report_.keys;
+  if (!timed_words_.empty())
+    AddTimedFields(key_.deadline);
+  else if (key_.kind != RdbKind::kString && key_.deadline != kNoDeadline)
+    batch_.SetDeadline(key_.db, ref_, key_.deadline);
+  return CommitIfLarge();
+}
+
+Result<void> RdbImport::Other(const RdbKey& key, std::string_view type) {
+  if (options_.refuse_other_types)
+    return Fail(Code::kUnavailable, "key {} of database {} is a {}, a type that is not supported",
+                ShownKey(key.key), key.db, type);
+  if (options_.left_out)
+    options_.left_out(
+        {.db = key.db, .key = key.key, .kind = key.kind, .deadline = OwnDeadline(key.deadline)});
+  ++report_.other_keys;
+  ++report_.other_types[type];
+  if (report_.others.size() < kListedMax)
+    report_.others.push_back({key.db, std::string(key.key), type});
+  return {};
+}
+
+Result<void> RdbImport::CommitIfLarge() {
+  return batch_.bytes().size() < options_.batch_bytes_max ? Result<void>() : Finish();
+}
+
+Result<void> RdbImport::Finish() { return batch_.empty() ? Result<void>() : commit_(batch_); }
+
+}  // namespace cloakroom

@@ -1,0 +1,91 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/keyspace/keyspace.h"
+#include "store/op/write_batch.h"
+#include "store/rdb/rdb_sink.h"
+
+namespace cloakroom {
+
+/// Turns the contents of a dump into batches of ops, so that an import changes the keyspace like
+/// everything else. Existing keys are replaced. How recently and how often a key was used is left
+/// out, because it is not state.
+class RdbImport final : public RdbSink {
+ public:
+  struct Options {
+    TimeMs now = 0;                    // keys and fields that had ended by then are left out
+    TimeMs ahead_ms = 0;               // the clock that made the dump, less `now`
+    bool refuse_other_types = false;   // false: list and skip them
+    size_t batch_bytes_max = 1 << 20;  // approximately: one string may be larger
+    TimeMs deadline_min = 1;           // an earlier deadline becomes this one
+    /// Gets each key that is skipped, with its deadline by the clock of `now`.
+    std::function<void(const RdbKey& key)> left_out{};
+  };
+  /// Commits the batch as a record and clears it. A large collection takes several records.
+  using Commit = std::function<Result<void>(WriteBatch& batch)>;
+
+  /// `keys` is where the records are applied. It is used for its number of databases and its hash.
+  RdbImport(const Keyspace& keys, const Options& options, Commit commit);
+
+  /// Commits the last batch. Call it once, when the reader is done.
+  [[nodiscard]] Result<void> Finish();
+
+  /// A key that was skipped.
+  struct OtherKey {
+    uint32_t db = 0;
+    std::string key;
+    std::string_view type;
+  };
+  struct Report {
+    uint64_t keys = 0;
+    uint64_t expired_keys = 0;
+    uint64_t other_keys = 0;
+    std::map<std::string_view, uint64_t> other_types;  // how many keys of each
+    std::vector<OtherKey> others;                      // the first kListedMax of them
+    uint64_t expired_fields = 0;
+    std::optional<uint32_t> stream_db;  // of the first command after a dump to a replica
+  };
+  static constexpr size_t kListedMax = 100;
+  [[nodiscard]] const Report& report() const { return report_; }
+
+  Result<void> Aux(std::string_view name, std::string_view value) override;
+  Result<void> Begin(const RdbKey& key) override;
+  Result<void> Part(std::span<const std::string_view> words) override;
+  Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
+                                 TimeMs deadline) override;
+  Result<void> End() override;
+  Result<void> Other(const RdbKey& key, std::string_view type) override;
+
+ private:
+  [[nodiscard]] TimeMs OwnDeadline(TimeMs dumped) const;
+  [[nodiscard]] Result<void> CommitIfLarge();
+  void AddTimedFields(TimeMs key_deadline);
+
+  const Keyspace& keys_;
+  const Options options_;
+  const Commit commit_;
+  WriteBatch batch_;
+  Report report_;
+  RdbKey key_;
+  KeyRef ref_;
+  // The fields of the key that have deadlines, until they are added to the batch.
+  std::vector<std::string> timed_words_;
+  std::vector<TimeMs> timed_deadlines_;
+  size_t timed_bytes_ = 0;
+  bool expired_ = false;
+  bool made_ = false;  // a batch has something of the key
+};
+
+/// Describes the skipped keys for a person, with the beginnings of the first names: "2 of type
+/// list, 1 of type zset: jo... (db 0, list), qu... (db 0, list), ...".
+[[nodiscard]] std::string DescribeOthers(const RdbImport::Report& report);
+
+}  // namespace cloakroom

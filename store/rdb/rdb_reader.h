@@ -1,0 +1,95 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/rdb/rdb_cursor.h"
+#include "store/rdb/rdb_format.h"
+#include "store/rdb/rdb_sink.h"
+#include "store/rdb/rdb_skip.h"
+#include "store/rdb/rdb_value.h"
+
+namespace cloakroom {
+
+/// Reads a dump file of Redis 2.4 to 8 or Valkey, from bytes that come in pieces of any size. A
+/// sink gets the contents. The reader stores at most the largest string of the file. A plain hash
+/// or set goes to the sink in parts. The reader checks every byte, and trusts a size only as far as
+/// bytes have arrived.
+///
+///   RdbReader reader(sink);
+///   while (more) TRY(const size_t taken, reader.Feed(bytes));
+///   TRY_VOID(reader.Finish());
+class RdbReader {
+ public:
+  explicit RdbReader(RdbSink& sink) : sink_(sink), value_(sink) {}
+  RdbReader(const RdbReader&) = delete;
+  RdbReader& operator=(const RdbReader&) = delete;
+
+  /// Takes the next bytes. Returns how many of them belong to the file: fewer than given if the
+  /// file ends among them. O(bytes), however small the pieces are.
+  ///   errors  kInvalid      malformed: "offset 17: expected ..."
+  ///           kUnavailable  a version or contents that we cannot read
+  ///           and those of the sink; after an error, each call returns it again
+  [[nodiscard]] Result<size_t> Feed(std::string_view bytes);
+
+  /// Says that no more bytes come.
+  ///   errors  kInvalid  the file is not complete: where it stops, and what was expected there
+  [[nodiscard]] Result<void> Finish();
+
+  /// Whether the file has ended with a right checksum, or without one.
+  [[nodiscard]] bool done() const { return stage_ == Stage::kDone; }
+
+  struct Counters {
+    uint64_t bytes = 0;
+    uint64_t keys = 0;         // strings, hashes and sets that the sink got
+    uint64_t other_keys = 0;   // of types that we do not have
+    uint64_t empty_keys = 0;   // skipped silently: old servers could save some
+    uint64_t functions = 0;    // skipped libraries of functions
+    uint64_t module_data = 0;  // skipped data of modules that are no keys
+  };
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+  /// The version in the file's first bytes. 0: they have not arrived yet.
+  [[nodiscard]] uint16_t version() const { return version_; }
+  [[nodiscard]] RdbDialect dialect() const { return dialect_; }
+
+ private:
+  enum class Stage : uint8_t { kHeader, kItem, kValue, kOther, kModuleAux, kChecksum, kDone };
+
+  [[nodiscard]] Result<void> Advance();
+  [[nodiscard]] Result<void> Unit(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Header(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Item(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Opcode(RdbOpcode opcode, RdbCursor& cursor);
+  [[nodiscard]] Result<void> Attribute(RdbOpcode opcode, RdbCursor& cursor);
+  [[nodiscard]] Result<void> Aux(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Key(uint8_t number, RdbCursor& cursor);
+  void SlotImport(RdbCursor& cursor) const;
+  void KeyMetadata(RdbCursor& cursor);
+  void Checksum(RdbCursor& cursor);
+  void EndKey();
+  [[nodiscard]] std::string_view Expected() const;
+
+  RdbSink& sink_;
+  RdbValueReader value_;
+  RdbSkipper skipper_;
+  Stage stage_ = Stage::kHeader;
+  uint16_t version_ = 0;
+  RdbDialect dialect_ = RdbDialect::kRedis;
+
+  std::string buffer_;  // bytes that were fed; those before at_ have been read
+  size_t at_ = 0;
+  uint64_t offset_ = 0;    // the position of buffer_[at_] in the file
+  uint64_t needed_ = 1;    // the next unit takes at least so many bytes from at_ on
+  uint64_t checksum_ = 0;  // of the bytes before at_
+  std::optional<Error> failed_;
+
+  RdbKey key_;  // what is known of the next key, or of the one whose value is being read
+  std::string key_bytes_;
+  std::string decoded_[2];
+  Counters counters_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,59 @@
+#include "store/rdb/rdb_session.h"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <string_view>
+
+#include "store/base/format.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kColumns = 10;
+
+}  // namespace
+
+std::string RdbSessionKey(const SessionKey& key) {
+  return "session:" + HexText(key.view().substr(sizeof(uint16_t)));
+}
+
+void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
+                   FunctionRef<void(std::string_view name, std::string_view value)> visit) {
+  const auto number = [&](std::string_view column, int64_t value) {
+    visit(column, fmt::format("{}", value));
+  };
+  visit("@ns", ns.name);
+  visit("@user", session.user);
+  visit("@handle", HandleText(session.handle()));
+  number("@version", session.version);
+  number("@created", ToWall(session.created, ahead_ms));
+  number("@seen", ToWall(session.seen, ahead_ms));
+  number("@auth_at", ToWall(session.auth_at, ahead_ms));
+  number("@abs", ToWall(session.abs(), ahead_ms));
+  number("@idle", session.idle_ms);
+  number("@slot", SessionKey::FromBytes(session.key).slot());
+  ForEachMeta(session, *ns.names, [&](const SessionItem& item) {
+    visit(fmt::format("@meta:{}", item.name), item.value);
+  });
+  ForEachField(session, *ns.names, [&](const SessionItem& item) {
+    if (item.deleted) return;
+    if (item.name.starts_with('@'))
+      visit(fmt::format("@field:{}", item.name), item.value);
+    else
+      visit(item.name, item.value);
+  });
+}
+
+void WriteSession(RdbWriter& writer, const SessionView& session, const Namespace& ns) {
+  uint64_t fields = session.field_count;
+  if (session.may_have_deleted())
+    ForEachField(session, *ns.names,
+                 [&](const SessionItem& item) { fields -= item.deleted ? 1 : 0; });
+  writer.BeginHash(RdbSessionKey(SessionKey::FromBytes(session.key)), session.deadline(),
+                   kColumns + session.meta_count + fields);
+  ForEachColumn(session, ns, writer.ahead_ms(),
+                [&](std::string_view name, std::string_view value) { writer.Field(name, value); });
+}
+
+}  // namespace cloakroom

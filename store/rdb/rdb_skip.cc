@@ -1,0 +1,291 @@
+#include "store/rdb/rdb_skip.h"
+
+#include <fmt/format.h>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kStreamIdBytes = 16;
+constexpr uint64_t kTimeBytes = 8;
+constexpr uint64_t kDoubleBytes = 8;
+constexpr uint64_t kFloatBytes = 4;
+constexpr uint8_t kNumberTextMax = 252;  // 253 .. 255: NaN or an infinity, and nothing follows
+
+// What a module writes: the kind of each value, then the value, and the end.
+enum ModulePart : uint64_t {
+  kModuleEnd = 0,
+  kModuleSigned = 1,
+  kModuleUnsigned = 2,
+  kModuleFloat = 3,
+  kModuleDouble = 4,
+  kModuleString = 5,
+};
+
+// What an element of an array holds.
+enum ArrayTag : uint64_t {
+  kArrayString = 0,
+  kArrayInteger = 1,
+  kArrayDouble = 2,
+  kArrayShortString = 3,
+};
+
+void SkipLengths(RdbCursor& cursor, int count) {
+  for (int i = 0; i < count; ++i) cursor.SkipLength();
+}
+
+void SkipArrayElement(RdbCursor& cursor) {
+  cursor.SkipLength();  // its index
+  const uint64_t start = cursor.offset();
+  const uint64_t tag = cursor.Length();
+  if (tag == kArrayString || tag == kArrayShortString)
+    cursor.SkipString();
+  else if (tag == kArrayInteger || tag == kArrayDouble)
+    cursor.Skip(kDoubleBytes);
+  else
+    cursor.Fail(start, fmt::format("a kind of element of an array, not {}", tag));
+}
+
+}  // namespace
+
+void RdbSkipper::Start(RdbLayout layout) {
+  layout_ = layout;
+  switch (layout) {
+    case RdbLayout::kBlob:
+      stage_ = Stage::kBlob;
+      return;
+    case RdbLayout::kStrings:
+    case RdbLayout::kStringsText:
+    case RdbLayout::kStringsDouble:
+    case RdbLayout::kStringsTagged:
+    case RdbLayout::kArray:
+      stage_ = Stage::kCount;
+      return;
+    case RdbLayout::kStream1:
+    case RdbLayout::kStream2:
+    case RdbLayout::kStream3:
+    case RdbLayout::kStream4:
+    case RdbLayout::kStream5:
+      stage_ = Stage::kStreamNodes;
+      return;
+    case RdbLayout::kModule:
+      stage_ = Stage::kModuleId;
+      return;
+    default:
+      CHECK(!"a layout that can be passed over");
+  }
+}
+
+void RdbSkipper::StartKeyMetadata(uint64_t classes) {
+  CHECK(classes > 0);
+  classes_left_ = classes;
+  stage_ = Stage::kMetadataClass;
+}
+
+// A unit that is cut off must be read again. So each stage changes the state only after it has read
+// a whole unit.
+bool RdbSkipper::Next(RdbCursor& cursor) {
+  switch (stage_) {
+    case Stage::kCount:
+      Count(cursor);
+      break;
+    case Stage::kElement:
+      Element(cursor);
+      if (cursor.ok() && --left_ == 0) stage_ = Stage::kDone;
+      break;
+    case Stage::kBlob:
+      cursor.SkipString();
+      if (cursor.ok()) stage_ = Stage::kDone;
+      break;
+    case Stage::kModuleId:
+      cursor.SkipLength();
+      if (cursor.ok()) stage_ = Stage::kModulePart;
+      break;
+    case Stage::kMetadataClass:
+      cursor.Skip(sizeof(uint32_t));
+      if (!cursor.ok()) break;
+      --classes_left_;
+      stage_ = Stage::kModulePart;
+      break;
+    case Stage::kModulePart: {
+      const Stage after = AfterModulePart(cursor);
+      if (cursor.ok()) stage_ = after;
+      break;
+    }
+    default:
+      StreamUnit(cursor);
+  }
+  return stage_ == Stage::kDone;
+}
+
+void RdbSkipper::Count(RdbCursor& cursor) {
+  left_ = cursor.Length();
+  if (layout_ == RdbLayout::kArray && cursor.Length() != 0) cursor.SkipLength();
+  if (cursor.ok()) stage_ = left_ > 0 ? Stage::kElement : Stage::kDone;
+}
+
+void RdbSkipper::Element(RdbCursor& cursor) const {
+  if (layout_ == RdbLayout::kArray) return SkipArrayElement(cursor);
+  if (layout_ == RdbLayout::kStringsTagged) cursor.SkipLength();
+  cursor.SkipString();
+  if (layout_ == RdbLayout::kStringsDouble) cursor.Skip(kDoubleBytes);
+  if (layout_ != RdbLayout::kStringsText) return;
+  const uint8_t size = cursor.Byte();
+  if (size <= kNumberTextMax) cursor.Skip(size);
+}
+
+RdbSkipper::Stage RdbSkipper::AfterModulePart(RdbCursor& cursor) const {
+  const uint64_t start = cursor.offset();
+  const uint64_t part = cursor.Length();
+  switch (part) {
+    case kModuleEnd:
+      return classes_left_ > 0 ? Stage::kMetadataClass : Stage::kDone;
+    case kModuleSigned:
+    case kModuleUnsigned:
+      cursor.SkipLength();
+      break;
+    case kModuleFloat:
+      cursor.Skip(kFloatBytes);
+      break;
+    case kModuleDouble:
+      cursor.Skip(kDoubleBytes);
+      break;
+    case kModuleString:
+      cursor.SkipString();
+      break;
+    default:
+      cursor.Fail(start, fmt::format("a part of a module's value, not {}", part));
+  }
+  return Stage::kModulePart;
+}
+
+void RdbSkipper::StreamUnit(RdbCursor& cursor) {
+  switch (stage_) {
+    case Stage::kStreamNodes: {
+      const uint64_t nodes = cursor.Length();
+      if (!cursor.ok()) return;
+      left_ = nodes;
+      stage_ = Stage::kStreamNode;
+      break;
+    }
+    case Stage::kStreamNode:
+      cursor.SkipString();
+      cursor.SkipString();
+      if (!cursor.ok()) return;
+      --left_;
+      break;
+    case Stage::kStreamNumbers:
+      return StreamNumbers(cursor);
+    case Stage::kGroup:
+      return Group(cursor);
+    case Stage::kPending:
+      cursor.Skip(kStreamIdBytes + kTimeBytes);
+      cursor.SkipLength();
+      if (!cursor.ok()) return;
+      --left_;
+      break;
+    case Stage::kConsumers: {
+      const uint64_t consumers = cursor.Length();
+      if (!cursor.ok()) return;
+      consumers_left_ = consumers;
+      stage_ = Stage::kConsumer;
+      break;
+    }
+    case Stage::kConsumer:
+      return Consumer(cursor);
+    case Stage::kReleasedCount:
+      left_ = cursor.Length();
+      if (!cursor.ok()) return;
+      stage_ = Stage::kReleased;
+      break;
+    case Stage::kConsumerPending:
+    case Stage::kReleased:
+      cursor.Skip(kStreamIdBytes);
+      if (!cursor.ok()) return;
+      --left_;
+      break;
+    default:
+      return ProducerUnit(cursor);
+  }
+  SkipEmptyStages();
+}
+
+/// Skips a unit of what a stream remembers to recognize repeated messages.
+void RdbSkipper::ProducerUnit(RdbCursor& cursor) {
+  switch (stage_) {
+    case Stage::kProducers:
+      SkipLengths(cursor, 2);
+      producers_left_ = cursor.Length();
+      if (!cursor.ok()) return;
+      stage_ = Stage::kProducer;
+      break;
+    case Stage::kProducer:
+      cursor.SkipString();
+      left_ = cursor.Length();
+      if (!cursor.ok()) return;
+      --producers_left_;
+      stage_ = Stage::kMessage;
+      break;
+    case Stage::kMessage:
+      cursor.SkipString();
+      SkipLengths(cursor, 2);
+      if (!cursor.ok()) return;
+      --left_;
+      break;
+    case Stage::kProducerNumbers:
+      SkipLengths(cursor, 2);
+      if (cursor.ok()) stage_ = Stage::kDone;
+      return;
+    default:
+      CHECK(!"a stage of a stream");
+  }
+  SkipEmptyStages();
+}
+
+void RdbSkipper::StreamNumbers(RdbCursor& cursor) {
+  SkipLengths(cursor, Since(RdbLayout::kStream2) ? 8 : 3);
+  const uint64_t groups = cursor.Length();
+  if (!cursor.ok()) return;
+  groups_left_ = groups;
+  stage_ = Stage::kGroup;
+  SkipEmptyStages();
+}
+
+void RdbSkipper::Group(RdbCursor& cursor) {
+  cursor.SkipString();
+  SkipLengths(cursor, Since(RdbLayout::kStream2) ? 3 : 2);
+  const uint64_t pending = cursor.Length();
+  if (!cursor.ok()) return;
+  --groups_left_;
+  left_ = pending;
+  stage_ = Stage::kPending;
+  SkipEmptyStages();
+}
+
+void RdbSkipper::Consumer(RdbCursor& cursor) {
+  cursor.SkipString();
+  cursor.Skip(Since(RdbLayout::kStream3) ? 2 * kTimeBytes : kTimeBytes);
+  const uint64_t pending = cursor.Length();
+  if (!cursor.ok()) return;
+  --consumers_left_;
+  left_ = pending;
+  stage_ = Stage::kConsumerPending;
+  SkipEmptyStages();
+}
+
+/// Moves to the next stage that has something left.
+void RdbSkipper::SkipEmptyStages() {
+  if (stage_ == Stage::kStreamNode && left_ == 0) stage_ = Stage::kStreamNumbers;
+  if (stage_ == Stage::kPending && left_ == 0) stage_ = Stage::kConsumers;
+  if (stage_ == Stage::kConsumerPending && left_ == 0) stage_ = Stage::kConsumer;
+  if (stage_ == Stage::kConsumer && consumers_left_ == 0)
+    stage_ = Since(RdbLayout::kStream5) ? Stage::kReleasedCount : Stage::kGroup;
+  if (stage_ == Stage::kReleased && left_ == 0) stage_ = Stage::kGroup;
+  if (stage_ == Stage::kGroup && groups_left_ == 0)
+    stage_ = Since(RdbLayout::kStream4) ? Stage::kProducers : Stage::kDone;
+  if (stage_ == Stage::kMessage && left_ == 0) stage_ = Stage::kProducer;
+  if (stage_ == Stage::kProducer && producers_left_ == 0) stage_ = Stage::kProducerNumbers;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+
+#include "store/rdb/rdb_cursor.h"
+#include "store/rdb/rdb_format.h"
+
+namespace cloakroom {
+
+/// Skips a value of a type that we do not have, one unit at a time. It finds the value's exact end,
+/// but does not look into packed strings.
+class RdbSkipper {
+ public:
+  /// Begins a value of `layout`, which must be one that is skipped.
+  void Start(RdbLayout layout);
+  /// Begins what a module has written, up to its end mark.
+  void StartModuleParts() { stage_ = Stage::kModulePart; }
+  /// Begins the metadata that modules have attached to a key. `classes` is at least 1.
+  void StartKeyMetadata(uint64_t classes);
+
+  /// Skips the next unit. True: it was the last. If the cursor is not ok afterwards, nothing was
+  /// skipped.
+  [[nodiscard]] bool Next(RdbCursor& cursor);
+
+ private:
+  /// The next unit. The stages from kStreamNodes on belong to a stream:
+  ///   n (id, listpack) | numbers | n (group) | (from 4 on) 2 numbers, n (producer), 2 numbers
+  ///   group:     name, last id, (from 2 on) entries read | n (id, time, count) | n (consumer) |
+  ///              (from 5 on) n (id of a released entry)
+  ///   consumer:  name, time seen, (from 3 on) time active | n (id)
+  ///   producer:  name | n (name of a message, id as 2 numbers)
+  enum class Stage : uint8_t {
+    kCount,
+    kElement,
+    kBlob,
+    kModuleId,
+    kMetadataClass,
+    kModulePart,
+    kStreamNodes,
+    kStreamNode,
+    kStreamNumbers,
+    kGroup,
+    kPending,
+    kConsumers,
+    kConsumer,
+    kConsumerPending,
+    kReleasedCount,
+    kReleased,
+    kProducers,
+    kProducer,
+    kMessage,
+    kProducerNumbers,
+    kDone,
+  };
+
+  void Count(RdbCursor& cursor);
+  void Element(RdbCursor& cursor) const;
+  Stage AfterModulePart(RdbCursor& cursor) const;
+  void StreamUnit(RdbCursor& cursor);
+  void StreamNumbers(RdbCursor& cursor);
+  void Group(RdbCursor& cursor);
+  void Consumer(RdbCursor& cursor);
+  void ProducerUnit(RdbCursor& cursor);
+  void SkipEmptyStages();
+  [[nodiscard]] bool Since(RdbLayout layout) const { return layout_ >= layout; }
+
+  RdbLayout layout_ = RdbLayout::kBlob;
+  Stage stage_ = Stage::kDone;
+  uint64_t left_ = 0;  // elements, nodes, pending entries or messages that follow
+  uint64_t groups_left_ = 0;
+  uint64_t consumers_left_ = 0;
+  uint64_t producers_left_ = 0;
+  uint64_t classes_left_ = 0;  // of metadata, after the one that is being skipped
+};
+
+}  // namespace cloakroom

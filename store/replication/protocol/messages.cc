@@ -1,0 +1,237 @@
+#include "store/replication/protocol/messages.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "store/base/clear_buffer.h"
+#include "store/base/coding.h"
+#include "store/base/crc32c.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kRecordHeadBytes = 24;
+constexpr uint64_t kBehindMaxMs = uint64_t{1} << 40;  // so that it can be counted in microseconds
+// Bytes that were read are removed if there are so many of them, and more than of unread ones.
+constexpr size_t kMoveBytes = size_t{256} << 10;
+
+/// Writes the head of a message. Its kind and payload are in `out` already.
+void CloseMessage(std::string& out, size_t start) {
+  const std::string_view rest = std::string_view(out).substr(start + 12);
+  StoreInt(out.data() + start, static_cast<uint64_t>(rest.size()));
+  StoreInt(out.data() + start + 8, Crc32c(rest));
+}
+
+/// Begins a message. Returns its position in `out`.
+size_t OpenMessage(std::string& out, MessageKind kind) {
+  const size_t start = out.size();
+  out.append(12, '\0');
+  out += static_cast<char>(kind);
+  return start;
+}
+
+tl::unexpected<Error> Malformed(std::string_view what) {
+  return Fail(Code::kDamaged, "a {} that is not of its form", what);
+}
+
+}  // namespace
+
+void AppendMessage(std::string& out, MessageKind kind, std::string_view payload) {
+  const size_t start = OpenMessage(out, kind);
+  out.append(payload);
+  CloseMessage(out, start);
+}
+
+void AppendHello(std::string& out, const Hello& hello) {
+  const std::optional<TakeOver>& take_over = hello.take_over;
+  const size_t start = OpenMessage(out, take_over ? MessageKind::kTakeOver : MessageKind::kHello);
+  if (take_over) {
+    AppendInt(out, take_over->asked_us);
+    AppendVarint(out, take_over->forced ? 1 : 0);
+  }
+  AppendVarint(out, hello.version);
+  AppendSized(out, hello.node);
+  AppendVarint(out, hello.port);
+  AppendVarint(out, hello.last);
+  AppendVarint(out, hello.empty ? 1 : 0);
+  hello.lineage.AppendTo(out);
+  if (hello.version >= kTakeOverVersion) {
+    AppendSized(out, hello.host);
+    AppendVarint(out, hello.held_back);
+    if (hello.member != 0) {
+      AppendInt(out, hello.member);
+      AppendInt(out, hello.life);
+    }
+  }
+  CloseMessage(out, start);
+}
+
+// A newer build may send more after the parts that this one knows.
+Result<Hello> DecodeHello(std::string_view payload) {
+  ByteReader in(payload);
+  Hello hello;
+  const uint64_t version = in.Varint();
+  hello.node = std::string(in.Sized());
+  const uint64_t port = in.Varint();
+  hello.last = in.Varint();
+  hello.empty = in.Varint() != 0;
+  if (!in.ok() || version > UINT32_MAX || port > UINT16_MAX) return Malformed("greeting");
+  hello.version = static_cast<uint32_t>(version);
+  hello.port = static_cast<uint16_t>(port);
+  std::string_view rest = payload.substr(payload.size() - in.left());
+  TRY(hello.lineage, Lineage::Decode(rest));
+  if (hello.version < kTakeOverVersion) return hello;  // older versions end here
+  ByteReader more(rest);
+  hello.host = std::string(more.Sized());
+  hello.held_back = more.Varint();
+  if (more.left() > 0) {  // only members of a cluster say more
+    hello.member = more.Int<uint64_t>();
+    hello.life = more.Int<uint64_t>();
+  }
+  if (!more.ok() || hello.held_back > hello.last) return Malformed("greeting");
+  return hello;
+}
+
+Result<Hello> DecodeTakeOver(std::string_view payload) {
+  ByteReader in(payload);
+  TakeOver take_over;
+  take_over.asked_us = in.Int<int64_t>();
+  take_over.forced = in.Varint() != 0;
+  if (!in.ok()) return Malformed("request to take over");
+  TRY(Hello hello, DecodeHello(payload.substr(payload.size() - in.left())));
+  hello.take_over = take_over;
+  return hello;
+}
+
+void AppendAck(std::string& out, const Ack& ack) {
+  const size_t start = OpenMessage(out, MessageKind::kAck);
+  AppendVarint(out, ack.applied);
+  AppendVarint(out, ack.disk);
+  if (ack.password_mark != 0) AppendVarint(out, ack.password_mark);
+  CloseMessage(out, start);
+}
+
+Result<Ack> DecodeAck(std::string_view payload) {
+  ByteReader in(payload);
+  Ack ack;
+  ack.applied = in.Varint();
+  ack.disk = in.Varint();
+  if (in.left() > 0) ack.password_mark = in.Varint();
+  if (!in.ok()) return Malformed("acknowledgement");
+  return ack;
+}
+
+void AppendWelcome(std::string& out, MessageKind kind, const Welcome& welcome) {
+  const size_t start = OpenMessage(out, kind);
+  AppendVarint(out, welcome.version);
+  AppendSized(out, welcome.node);
+  AppendVarint(out, welcome.last);
+  AppendVarint(out, welcome.newest);
+  welcome.lineage.AppendTo(out);
+  CloseMessage(out, start);
+}
+
+Result<Welcome> DecodeWelcome(std::string_view payload) {
+  ByteReader in(payload);
+  Welcome welcome;
+  const uint64_t version = in.Varint();
+  welcome.node = std::string(in.Sized());
+  welcome.last = in.Varint();
+  welcome.newest = in.Varint();
+  if (!in.ok() || version > UINT32_MAX) return Malformed("welcome");
+  welcome.version = static_cast<uint32_t>(version);
+  std::string_view rest = payload.substr(payload.size() - in.left());
+  TRY(welcome.lineage, Lineage::Decode(rest));
+  return welcome;
+}
+
+void AppendHeartbeat(std::string& out, const Heartbeat& heartbeat) {
+  const size_t start = OpenMessage(out, MessageKind::kHeartbeat);
+  AppendVarint(out, heartbeat.newest);
+  AppendInt(out, heartbeat.now_ms);
+  AppendVarint(out, static_cast<uint64_t>(heartbeat.behind_ms));
+  heartbeat.offsets.AppendTo(out);
+  CloseMessage(out, start);
+}
+
+Result<Heartbeat> DecodeHeartbeat(std::string_view payload) {
+  ByteReader in(payload);
+  Heartbeat heartbeat;
+  heartbeat.newest = in.Varint();
+  heartbeat.now_ms = in.Int<TimeMs>();
+  // Older builds end here.
+  if (in.left() > 0) heartbeat.behind_ms = static_cast<TimeMs>(std::min(in.Varint(), kBehindMaxMs));
+  if (!in.ok() || heartbeat.now_ms < 0 || heartbeat.now_ms > kDeadlineMax)
+    return Malformed("heartbeat");
+  if (in.left() == 0) return heartbeat;
+  std::string_view rest = payload.substr(payload.size() - in.left());
+  TRY(heartbeat.offsets, WallOffsets::Decode(rest));
+  return heartbeat;
+}
+
+void AppendPublish(std::string& out, const Publish& publish) {
+  const size_t start = OpenMessage(out, MessageKind::kPublish);
+  AppendVarint(out, publish.sharded ? 1 : 0);
+  AppendSized(out, publish.channel);
+  AppendSized(out, publish.message);
+  CloseMessage(out, start);
+}
+
+Result<Publish> DecodePublish(std::string_view payload) {
+  ByteReader in(payload);
+  Publish publish;
+  publish.sharded = in.Varint() != 0;
+  publish.channel = in.Sized();
+  publish.message = in.Sized();
+  if (!in.ok()) return Malformed("published message");
+  return publish;
+}
+
+void AppendRecord(std::string& out, const RecordHeader& header, std::string_view ops) {
+  const size_t start = OpenMessage(out, MessageKind::kRecord);
+  AppendInt(out, header.sequence);
+  AppendInt(out, header.epoch);
+  AppendInt(out, header.time_ms);
+  out.append(ops);
+  CloseMessage(out, start);
+}
+
+Result<Record> DecodeRecord(std::string_view payload) {
+  if (payload.size() < kRecordHeadBytes) return Malformed("record");
+  return Record{{.sequence = LoadInt<uint64_t>(payload.data()),
+                 .epoch = LoadInt<uint64_t>(payload.data() + 8),
+                 .time_ms = LoadInt<TimeMs>(payload.data() + 16)},
+                payload.substr(kRecordHeadBytes)};
+}
+
+void MessageReader::Append(std::string_view bytes) {
+  // A full sync leaves a buffer of megabytes, which maxmemory would count after a promotion. It is
+  // freed when the link is calm again.
+  constexpr size_t kKeptBytesMax = 1 << 20;
+  constexpr size_t kCalmBytesMax = 256;
+  if (at_ == bytes_.size()) {
+    ClearBuffer(bytes_, bytes.size() <= kCalmBytesMax ? kKeptBytesMax : SIZE_MAX);
+    at_ = 0;
+  } else if (at_ >= kMoveBytes && at_ >= bytes_.size() - at_) {
+    bytes_.erase(0, at_);
+    at_ = 0;
+  }
+  bytes_.append(bytes);
+}
+
+Result<std::optional<Message>> MessageReader::Next() {
+  const std::string_view left = std::string_view(bytes_).substr(at_);
+  if (left.size() < kMessageHeadBytes) return std::nullopt;
+  const auto size = LoadInt<uint64_t>(left.data());
+  if (size == 0 || size > bytes_max_)
+    return Fail(Code::kDamaged, "a message of {} bytes, at most {} are expected", size, bytes_max_);
+  if (left.size() - 12 < size) return std::nullopt;
+  const std::string_view body = left.substr(12, size);
+  if (Crc32c(body) != LoadInt<uint32_t>(left.data() + 8))
+    return Fail(Code::kDamaged, "a message does not match its checksum");
+  at_ += 12 + size;
+  return Message{static_cast<MessageKind>(body.front()), body.substr(1)};
+}
+
+}  // namespace cloakroom

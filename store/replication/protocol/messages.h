@@ -1,0 +1,142 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+#include "store/op/op.h"
+#include "store/op/wall_offsets.h"
+#include "store/replication/protocol/lineage.h"
+
+namespace cloakroom {
+
+// The messages between a primary and a replica. PROTOCOL.md describes them in tables.
+
+inline constexpr uint32_t kProtocolVersion = 2;
+inline constexpr uint32_t kProtocolOldest = 1;   // the oldest version that this build speaks
+inline constexpr uint32_t kTakeOverVersion = 2;  // the first with kTakeOver
+
+/// The numbers are part of the protocol: never reuse one.
+enum class MessageKind : uint8_t {
+  // From the replica.
+  kHello = 1,
+  kAck = 2,
+  kTakeOver = 3,  // instead of kHello: a primary asks a replica to take over, and will follow it
+  // From the primary.
+  kContinue = 16,  // the primary continues after the replica's newest record
+  kFullSync = 17,  // an image follows, then records
+  kImage = 18,     // the next bytes of the image
+  kRecord = 19,
+  kHeartbeat = 20,
+  kPublish = 21,
+  kDenied = 22,
+  kTakesOver = 23,  // the answer to kTakeOver; the rest is as after kHello
+};
+
+/// The request that a replica become the primary.
+struct TakeOver {
+  int64_t asked_us = 0;  // the asker's monotonic clock, which tells its newest request
+  bool forced = false;   // take over even without all records of the asker
+};
+
+/// The first message of a replica.
+struct Hello {
+  uint32_t version = kProtocolVersion;
+  std::string node;   // 40 hex digits, made at the start of the process
+  uint16_t port = 0;  // the port on which it serves clients
+  Lineage lineage;
+  uint64_t last = 0;       // its newest record; 0: it has none
+  bool empty = false;      // it has no state, and needs a full sync
+  std::string host{};      // the address for others, if not that of the connection
+  uint64_t held_back = 0;  // how many of its records it has not applied yet
+  uint64_t member = 0;     // its node id in a cluster; 0: it belongs to none
+  uint64_t life = 0;       // the life of its copy, if it belongs to a cluster: see ShardCopy
+  std::optional<TakeOver> take_over = std::nullopt;
+};
+
+/// How far a replica has come.
+struct Ack {
+  uint64_t applied = 0;
+  uint64_t disk = 0;           // the newest synced record; 0: it has no log on disk
+  uint64_t password_mark = 0;  // see password_mark.h
+};
+
+/// The primary's answer to Hello: what follows, and the lineage of its records.
+struct Welcome {
+  uint32_t version = kProtocolVersion;
+  std::string node;
+  Lineage lineage;
+  uint64_t last = 0;    // with kContinue: the newest record of the replica, which both have
+  uint64_t newest = 0;  // the primary's newest record
+};
+
+struct Heartbeat {
+  uint64_t newest = 0;
+  TimeMs now_ms = 0;
+  TimeMs behind_ms = 0;   // how old the sender's state may be, if it follows another node
+  WallOffsets offsets{};  // offsets of the wall clock that are new to the replica
+};
+
+struct Publish {
+  std::string_view channel;
+  std::string_view message;
+  bool sharded = false;
+};
+
+/// One message of the stream: its kind and its payload, which is valid until more is read.
+struct Message {
+  MessageKind kind{};
+  std::string_view payload;
+};
+
+inline constexpr size_t kMessageHeadBytes = 13;  // size u64 | crc32c u32 | kind u8
+
+void AppendMessage(std::string& out, MessageKind kind, std::string_view payload);
+/// Appends a kHello, or a kTakeOver if `hello` has one.
+void AppendHello(std::string& out, const Hello& hello);
+void AppendAck(std::string& out, const Ack& ack);
+/// Appends a Welcome. `kind` is kContinue or kFullSync.
+void AppendWelcome(std::string& out, MessageKind kind, const Welcome& welcome);
+void AppendHeartbeat(std::string& out, const Heartbeat& heartbeat);
+void AppendPublish(std::string& out, const Publish& publish);
+/// Appends a record. Copies the ops once and computes a checksum.
+void AppendRecord(std::string& out, const RecordHeader& header, std::string_view ops);
+
+// All of these fail with kDamaged if the payload is malformed.
+[[nodiscard]] Result<Hello> DecodeHello(std::string_view payload);
+[[nodiscard]] Result<Hello> DecodeTakeOver(std::string_view payload);
+[[nodiscard]] Result<Ack> DecodeAck(std::string_view payload);
+[[nodiscard]] Result<Welcome> DecodeWelcome(std::string_view payload);
+[[nodiscard]] Result<Heartbeat> DecodeHeartbeat(std::string_view payload);
+[[nodiscard]] Result<Publish> DecodePublish(std::string_view payload);
+struct Record {
+  RecordHeader header;
+  std::string_view ops;
+};
+[[nodiscard]] Result<Record> DecodeRecord(std::string_view payload);
+
+/// Splits a stream of bytes into messages. Its memory grows only as bytes arrive, and not because
+/// of a size that a message claims.
+class MessageReader {
+ public:
+  /// A message larger than `bytes_max` is an error. A peer that has not authenticated gets a few
+  /// hundred kilobytes. A primary gets the largest size of a record.
+  explicit MessageReader(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+  void Append(std::string_view bytes);
+  /// The next message, valid until the next call. No value: more bytes are needed.
+  ///   errors  kDamaged  a wrong checksum, or a message that is too large
+  [[nodiscard]] Result<std::optional<Message>> Next();
+  [[nodiscard]] size_t buffered_bytes() const { return bytes_.size() - at_; }
+
+ private:
+  uint64_t bytes_max_;
+  std::string bytes_;
+  size_t at_ = 0;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,150 @@
+#include "store/replication/protocol/primary_feed.h"
+
+#include <utility>
+
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kReplicaMessageBytesMax = uint64_t{64} << 10;  // of a message from a replica
+constexpr size_t kImageUnits = 64;                                // of one step of an image
+
+}  // namespace
+
+PrimaryFeed::PrimaryFeed(FeedSource& source, std::string node)
+    : source_(source), node_(std::move(node)), reader_(kReplicaMessageBytesMax) {}
+
+Result<void> PrimaryFeed::Receive(std::string_view bytes) {
+  reader_.Append(bytes);
+  while (true) {
+    TRY(const std::optional<Message> message, reader_.Next());
+    if (!message) return {};
+    if (state_ == State::kGreeting && !asks_to_take_over()) {
+      if (message->kind == MessageKind::kTakeOver) {
+        TRY(hello_, DecodeTakeOver(message->payload));
+        continue;
+      }
+      if (message->kind != MessageKind::kHello)
+        return Fail(Code::kDamaged, "a greeting was expected");
+      TRY(hello_, DecodeHello(message->payload));
+      TRY_VOID(Greet());
+    } else if (message->kind == MessageKind::kAck) {
+      TRY(ack_, DecodeAck(message->payload));
+    }
+    // A newer build may send other messages. They are ignored.
+  }
+}
+
+Result<void> PrimaryFeed::TakeOver() {
+  AppendMessage(greeting_, MessageKind::kTakesOver, {});
+  return Greet();
+}
+
+Result<void> PrimaryFeed::Greet() {
+  if (hello_.version < kProtocolOldest)
+    return Fail(Code::kUnavailable,
+                "this primary speaks the replication protocol from version {} on", kProtocolOldest);
+  if (hello_.node == node_) return Fail(Code::kUnavailable, "a server cannot follow itself");
+  const uint64_t last = source_.log().last();
+  const std::optional<uint64_t> common =
+      hello_.empty ? std::nullopt : source_.lineage().CommonWith(hello_.lineage, last, hello_.last);
+  // A replica with records that are not ours would have to forget them. So it gets a full sync.
+  const bool follows = (common && *common == hello_.last) ||
+                       (InjectBug(Bug::kIgnoresEpoch) && !hello_.empty && hello_.last <= last);
+  const bool there =
+      follows && (hello_.last + 1 >= source_.log().first() ||
+                  source_.OpenTail(hello_.last + 1) != nullptr || InjectBug(Bug::kIgnoresOverrun));
+  if (!there) {
+    full_sync_ = true;
+    state_ = State::kWaiting;
+    return {};
+  }
+  next_ = hello_.last + (InjectBug(Bug::kSkipsRecord) ? 2 : 1);
+  ack_.applied = hello_.last - hello_.held_back;
+  AppendWelcome(greeting_, MessageKind::kContinue,
+                {kProtocolVersion, node_, source_.lineage(), hello_.last, last});
+  state_ = State::kRecords;
+  return {};
+}
+
+Result<void> PrimaryFeed::Fill(std::string& out, size_t bytes_max) {
+  if (read_error_) return tl::unexpected(*read_error_);
+  const bool welcomes = state_ == State::kRecords && !greeting_.empty();
+  out.append(std::exchange(greeting_, {}));
+  if (welcomes) AppendHeartbeat(out);
+  if (state_ == State::kWaiting) {
+    scan_ = source_.BeginImage();
+    if (scan_ == nullptr) return {};
+    const uint64_t last = source_.log().last();
+    AppendWelcome(out, MessageKind::kFullSync,
+                  {kProtocolVersion, node_, source_.lineage(), last, last});
+    AppendHeartbeat(out);
+    next_ = last + 1;
+    state_ = State::kImage;
+  }
+  if (state_ == State::kImage) FillImage(out, bytes_max);
+  return state_ == State::kRecords ? FillRecords(out, bytes_max) : Result<void>();
+}
+
+void PrimaryFeed::FillImage(std::string& out, size_t bytes_max) {
+  if (scan_ == nullptr || out.size() >= bytes_max) return;
+  const bool all = scan_->Step(kImageUnits);
+  if (all && InjectBug(Bug::kSkipsTail)) AppendHeartbeat(out);
+  if (const std::string bytes = scan_->Take(); !bytes.empty())
+    AppendMessage(out, MessageKind::kImage, bytes);
+  if (!all) return;
+  scan_.reset();
+  state_ = State::kRecords;
+}
+
+Result<void> PrimaryFeed::FillRecords(std::string& out, size_t bytes_max) {
+  out.append(std::exchange(read_, {}));
+  if (reading_ || out.size() >= bytes_max || next_ > source_.log().last()) return {};
+  const auto take = [&](const RecordHeader& header, std::string_view ops) {
+    AppendRecord(out, header, ops);
+    next_ = header.sequence + 1;
+    return out.size() < bytes_max;
+  };
+  if (!source_.log().ReadSome(next_, take)) return ReadDisk();
+  tail_.reset();
+  return {};
+}
+
+Result<void> PrimaryFeed::ReadDisk() {
+  if (tail_ == nullptr) tail_ = source_.OpenTail(next_);
+  if (tail_ == nullptr)
+    return Fail(Code::kOutOfRange, "record {} is neither in memory nor in a log on disk", next_);
+  if (source_.Written() < next_) return {};
+  reading_ = true;
+  tail_->Read(
+      source_.Written(),
+      [this](const RecordHeader& header, std::string_view ops) {
+        AppendRecord(read_, header, ops);
+        next_ = header.sequence + 1;
+      },
+      [this](const Result<void>& result) {
+        reading_ = false;
+        if (!result) read_error_ = result.error();
+        source_.Wake();
+      });
+  return {};
+}
+
+bool PrimaryFeed::HasMore() const {
+  if (!greeting_.empty() || !read_.empty() || read_error_ || scan_ != nullptr) return true;
+  return state_ == State::kRecords && !reading_ && next_ <= source_.log().last();
+}
+
+void PrimaryFeed::AppendHeartbeat(std::string& out) {
+  const WallOffsets& offsets = source_.offsets();
+  cloakroom::AppendHeartbeat(out, {source_.log().last(), source_.now(), source_.behind_ms(),
+                                   offsets.After(offsets_sent_)});
+  offsets_sent_ = offsets.newest_since();
+}
+
+void PrimaryFeed::AppendPublished(std::string& out, const Publish& publish) const {
+  if (state_ == State::kRecords) AppendPublish(out, publish);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,124 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/image/image_scan.h"
+#include "store/op/op_log.h"
+#include "store/op/wall_offsets.h"
+#include "store/replication/protocol/lineage.h"
+#include "store/replication/protocol/messages.h"
+#include "store/wal/wal_tail.h"
+
+namespace cloakroom {
+
+/// The state of a primary, as its feeds read it.
+class FeedSource {
+ public:
+  virtual ~FeedSource() = default;
+
+  [[nodiscard]] virtual const Lineage& lineage() const = 0;
+  /// The newest records, which are in memory.
+  [[nodiscard]] virtual const OpLog& log() const = 0;
+  [[nodiscard]] virtual TimeMs now() const = 0;
+  /// How old the state may be, if this node follows another one.
+  [[nodiscard]] virtual TimeMs behind_ms() const = 0;
+  /// The offsets of this node's wall clock.
+  [[nodiscard]] virtual const WallOffsets& offsets() const = 0;
+  /// Begins an image of the present state, whose newest record is log().last(). nullptr: another
+  /// image is being taken, and the feed must ask again.
+  [[nodiscard]] virtual std::unique_ptr<ImageScan> BeginImage() = 0;
+  /// Opens the log on disk at record `next`. nullptr: there is none, or it begins later.
+  [[nodiscard]] virtual std::unique_ptr<WalTail> OpenTail(uint64_t next) = 0;
+  /// The newest record that the log on disk has.
+  [[nodiscard]] virtual uint64_t Written() const = 0;
+  /// Called when a feed has new bytes that did not come from Fill. The owner must call Fill.
+  virtual void Wake() = 0;
+};
+
+/// The primary's side of one replica. It gets bytes and returns bytes, but has no socket and sends
+/// nothing itself. The owner asks for more bytes when the last ones are sent. So a slow replica
+/// costs no memory except for the pre-images of an image.
+///
+///     kGreeting --Hello--> kRecords                      the replica's records are the primary's
+///                     \--> kWaiting -> kImage -> kRecords  the replica needs an image first
+class PrimaryFeed {
+ public:
+  enum class State : uint8_t { kGreeting, kWaiting, kImage, kRecords };
+
+  /// `node` is the id of this primary.
+  PrimaryFeed(FeedSource& source, std::string node);
+
+  /// Takes bytes that the replica has sent.
+  ///   errors  kDamaged      malformed: close the connection
+  ///           kUnavailable  the replica speaks another version
+  [[nodiscard]] Result<void> Receive(std::string_view bytes);
+  /// Whether the peer is a primary that asks this node to take over, and waits for the answer.
+  [[nodiscard]] bool asks_to_take_over() const {
+    return state_ == State::kGreeting && hello_.take_over;
+  }
+  /// Accepts that request. From now on the peer is a replica like any other.
+  ///   precondition  asks_to_take_over(), and this node is the primary by now
+  ///   errors        those of Receive
+  [[nodiscard]] Result<void> TakeOver();
+
+  /// Appends what the replica gets next, until `out` has about `bytes_max`. A call takes no longer
+  /// than that needs, or some 100 us of an image.
+  ///   errors  kOutOfRange    the next records are neither in memory nor on disk: close the
+  ///                          connection, and the replica returns for a full sync
+  ///           kIo, kDamaged  the log on disk could not be read
+  [[nodiscard]] Result<void> Fill(std::string& out, size_t bytes_max);
+  /// Whether Fill would append anything at once.
+  [[nodiscard]] bool HasMore() const;
+  /// Appends the primary's newest record and its time. A replica that gets nothing else needs this,
+  /// and the others need it now and then.
+  void AppendHeartbeat(std::string& out);
+  /// Whether the wall clock was set and the replica does not know it yet.
+  [[nodiscard]] bool HasNewOffset() const {
+    return source_.offsets().newest_since() > offsets_sent_;
+  }
+  /// Appends a published message. Appends nothing before the replica gets records.
+  void AppendPublished(std::string& out, const Publish& publish) const;
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] bool full_sync() const { return full_sync_; }
+  /// The replica's first message.
+  [[nodiscard]] const Hello& hello() const { return hello_; }
+  [[nodiscard]] const Ack& ack() const { return ack_; }
+  /// The newest record that Fill has appended.
+  [[nodiscard]] uint64_t sent() const { return next_ - 1; }
+  /// Memory of an image that is being sent, with the changes that it has to wait for.
+  [[nodiscard]] size_t ImageBytes() const { return scan_ == nullptr ? 0 : scan_->memory_bytes(); }
+  /// Gives up the image. The owner must close the connection.
+  void GiveUpImage() { scan_.reset(); }
+
+ private:
+  [[nodiscard]] Result<void> Greet();
+  void FillImage(std::string& out, size_t bytes_max);
+  [[nodiscard]] Result<void> FillRecords(std::string& out, size_t bytes_max);
+  [[nodiscard]] Result<void> ReadDisk();
+
+  FeedSource& source_;
+  std::string node_;
+  MessageReader reader_;
+  State state_ = State::kGreeting;
+  Hello hello_;
+  Ack ack_;
+  bool full_sync_ = false;
+  std::string greeting_;      // the welcome, until Fill takes it
+  TimeMs offsets_sent_ = -1;  // the newest WallOffset::since that was sent
+  std::unique_ptr<ImageScan> scan_;
+  uint64_t next_ = 1;  // the next record to append
+
+  std::unique_ptr<WalTail> tail_;
+  bool reading_ = false;
+  std::string read_;  // records from the log on disk, as messages
+  std::optional<Error> read_error_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,105 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/image/image_stream.h"
+#include "store/keyspace/keyspace.h"
+#include "store/op/op.h"
+#include "store/replication/protocol/messages.h"
+
+namespace cloakroom {
+
+/// The state of a replica, on which a session works.
+class ReplicaTarget {
+ public:
+  virtual ~ReplicaTarget() = default;
+
+  /// The first message: which node this is, and what it has.
+  [[nodiscard]] virtual Hello Greeting() const = 0;
+  /// The newest record of this node.
+  [[nodiscard]] virtual RecordHeader newest() const = 0;
+
+  /// The peer has taken over, as the greeting has asked it to. It is the primary from now on.
+  virtual void TakenOver() = 0;
+  /// The primary continues after this node's newest record. `welcome` has its lineage.
+  [[nodiscard]] virtual Result<void> Continue(const Welcome& welcome) = 0;
+  /// Drops the whole state. Returns an empty keyspace, into which the image is loaded.
+  [[nodiscard]] virtual Result<Keyspace*> BeginFullSync(const Welcome& welcome) = 0;
+  /// Called after the image was loaded.
+  [[nodiscard]] virtual Result<void> EndFullSync(const Welcome& welcome, const ImageHeader& header,
+                                                 uint64_t entries) = 0;
+  /// Applies the next record.
+  ///   errors  the record cannot be applied here, and the connection is closed
+  [[nodiscard]] virtual Result<void> Apply(const RecordHeader& header, std::string_view ops) = 0;
+  virtual void Published(const Publish& publish) = 0;
+  /// The primary's time is `now`. `offsets` are the new ones of its wall clock.
+  virtual void OnPrimaryTime(TimeMs now, const WallOffsets& offsets) = 0;
+  /// The first bytes of an image have arrived. The primary's time is at least `time`.
+  virtual void OnPrimaryImage(TimeMs time) = 0;
+};
+
+/// The replica's side of one connection to its primary. It gets bytes and returns bytes. The next
+/// connection has a new session.
+class ReplicaSession {
+ public:
+  struct Options {
+    std::string user;      // option masteruser
+    std::string password;  // option masterauth; empty: the primary needs none
+  };
+  enum class State : uint8_t {
+    kAuth,     // waits for the answer to AUTH
+    kCommand,  // waits for the answer to REPLICATE
+    kWelcome,  // waits for the primary's Welcome
+    kImage,
+    kRecords,
+  };
+
+  /// Appends the first bytes to send to `out`.
+  ReplicaSession(ReplicaTarget& target, const Options& options, std::string& out);
+
+  void Receive(std::string_view bytes);
+  /// Processes about `bytes` of what was received. True: there is more.
+  ///   errors  kUnavailable  the primary has refused, with its message
+  ///           kDamaged      malformed, or not what must come next
+  [[nodiscard]] Result<bool> Step(size_t bytes, std::string& out);
+  /// How many received bytes wait for Step.
+  [[nodiscard]] size_t waiting_bytes() const { return lines_.size() + reader_.buffered_bytes(); }
+
+  [[nodiscard]] State state() const { return state_; }
+  /// Whether the peer has refused, with a reason.
+  [[nodiscard]] bool denied() const { return denied_; }
+  /// Whether the peer does not know REPLICATE. Then it may be a Redis.
+  [[nodiscard]] bool is_redis() const { return is_redis_; }
+  /// How old the peer's state may be, if it follows another node.
+  [[nodiscard]] TimeMs behind_ms() const { return behind_ms_; }
+  /// The newest record of the primary, as far as it has said.
+  [[nodiscard]] uint64_t primary_newest() const { return primary_newest_; }
+  [[nodiscard]] const Welcome& welcome() const { return welcome_; }
+  [[nodiscard]] uint64_t image_bytes() const { return image_ == nullptr ? 0 : image_->bytes(); }
+
+ private:
+  [[nodiscard]] Result<bool> ReadLine(std::string& out);
+  [[nodiscard]] Result<void> Take(const Message& message);
+  [[nodiscard]] Result<void> TakeWelcome(const Message& message);
+  [[nodiscard]] Result<void> TakeImage(std::string_view bytes);
+  [[nodiscard]] Result<void> TakeRecord(std::string_view payload);
+
+  ReplicaTarget& target_;
+  State state_;
+  std::string lines_;  // bytes that were received before the messages begin
+  MessageReader reader_;
+  Welcome welcome_;
+  std::unique_ptr<ImageStream> image_;
+  uint64_t primary_newest_ = 0;
+  TimeMs behind_ms_ = 0;
+  bool is_redis_ = false;
+  bool denied_ = false;
+  bool asked_to_take_over_ = false;  // the peer was asked to take over and has not answered
+};
+
+}  // namespace cloakroom

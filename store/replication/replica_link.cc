@@ -1,0 +1,173 @@
+#include "store/replication/replica_link.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kWaitingMax = size_t{4} << 20;  // with more waiting bytes, nothing is read
+constexpr size_t kStepBytes = size_t{64} << 10;  // between two readings of the clock
+constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
+constexpr TimeMs kRetrySoonMs = 20;  // before the next connection, if the last one has lasted
+// The longest pause of a replica that keeps ending connections itself, as with a full disk.
+constexpr TimeMs kBackOffMaxMs = 5000;
+
+}  // namespace
+
+ReplicaLink::ReplicaLink(const Env& env, ReplicaTarget& target, PeerAddress primary,
+                         const Options& options, std::function<void()> wake)
+    : env_(env),
+      target_(target),
+      primary_(std::move(primary)),
+      options_(options),
+      wake_(std::move(wake)),
+      retry_timer_(env.scheduler.MakeTimer([this] { Connect(); })),
+      down_since_us_(env.clock.MonotonicUs()),
+      caught_up_us_(down_since_us_) {
+  Connect();
+}
+ReplicaLink::~ReplicaLink() = default;
+
+void ReplicaLink::Connect() {
+  began_us_ = heard_us_ = env_.clock.MonotonicUs();
+  Log(fails_again_ ? LogLevel::kVerbose : LogLevel::kNotice, "Connecting to the primary {}:{}",
+      primary_.host, primary_.port);
+  connecting_ = env_.network.Connect(
+      primary_, [this](Result<StreamPtr> stream) { Connected(std::move(stream)); });
+}
+
+void ReplicaLink::Connected(Result<StreamPtr> stream) {
+  heard_us_ = env_.clock.MonotonicUs();
+  if (!stream) return Lose(stream.error().message);
+  stream_ = *std::move(stream);
+  stream_->SetEvents(this);
+  session_ = std::make_unique<ReplicaSession>(target_, options_.auth, out_);
+  last_ack_ = {};
+  last_ack_us_ = up_since_us_ = heard_us_;
+  ReadOn();
+  wake_();
+}
+
+void ReplicaLink::ReadOn() {
+  reading_ = true;
+  reads_since_us_ = env_.clock.MonotonicUs();
+  stream_->StartReading();
+}
+
+void ReplicaLink::Received(size_t size_bytes) {
+  heard_us_ = env_.clock.MonotonicUs();
+  session_->Receive({space_.data(), size_bytes});
+  if (session_->waiting_bytes() > kWaitingMax) {
+    reading_ = false;
+    stream_->StopReading();
+  }
+  wake_();
+}
+
+void ReplicaLink::Lose(std::string reason, End end) {
+  if (!lost_) {
+    lost_ = std::move(reason);
+    last_end_ = end;
+  }
+  wake_();
+}
+
+void ReplicaLink::Disconnect(std::string reason) {
+  Lose(std::move(reason));
+  Drop();
+}
+
+/// Messages that came before the end of the connection are still processed.
+bool ReplicaLink::Step(int64_t slice_us) {
+  const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
+  const bool was_online = online();
+  bool more = session_ != nullptr;
+  while (more && env_.clock.MonotonicUs() < until_us) {
+    const Result<bool> stepped = session_->Step(kStepBytes, out_);
+    more = stepped.has_value() && *stepped;
+    if (stepped) continue;
+    lost_ = stepped.error().message;
+    last_end_ = session_->denied() ? End::kDenied : End::kBroken;
+    gives_up_ = !session_->denied() && session_->state() >= ReplicaSession::State::kWelcome;
+  }
+  // One message may be larger than the limit of waiting bytes.
+  const bool has_room = !more || session_->waiting_bytes() <= kWaitingMax / 2;
+  if (session_ != nullptr && !reading_ && !lost_ && has_room) ReadOn();
+  if (online() && !gives_up_) {
+    if (!was_online) Log(LogLevel::kNotice, "In step with the primary's records");
+    if (target_.newest().sequence >= session_->primary_newest())
+      caught_up_us_ = std::max(caught_up_us_, heard_us_ - session_->behind_ms() * 1000);
+  }
+  if (more) return true;
+  if (lost_) {
+    Drop();
+    return false;
+  }
+  Send();
+  return false;
+}
+
+void ReplicaLink::Drop() {
+  const bool gave_up = std::exchange(gives_up_, false);
+  const TimeMs lasted_ms = (env_.clock.MonotonicUs() - began_us_) / 1000;
+  if (lasted_ms >= kBackOffMaxMs) back_off_ms_ = 0;
+  fails_again_ = (session_ == nullptr || (gave_up && back_off_ms_ > 0)) && lost_ == last_error_;
+  if (gave_up) back_off_ms_ = std::clamp(2 * back_off_ms_, kRetrySoonMs, kBackOffMaxMs);
+  last_error_ = *std::exchange(lost_, std::nullopt);
+  if (session_ != nullptr) {
+    if (online()) down_since_us_ = env_.clock.MonotonicUs();
+    found_redis_ = session_->is_redis();
+  }
+  Log(fails_again_ ? LogLevel::kVerbose : LogLevel::kWarning,
+      "The link to the primary {}:{} is down: {}", primary_.host, primary_.port, last_error_);
+  connecting_.reset();
+  stream_.reset();
+  session_.reset();
+  out_.clear();
+  const TimeMs defer_ms = std::exchange(defer_ms_, 0);
+  if (found_redis_) return;
+  const TimeMs pause_ms = gave_up ? back_off_ms_ : kRetrySoonMs;
+  retry_timer_->Start(std::max({options_.retry_ms - lasted_ms, pause_ms, defer_ms}));
+}
+
+void ReplicaLink::Retry() {
+  if (connecting_ != nullptr || stream_ != nullptr || found_redis_) return;
+  retry_timer_->Stop();
+  Connect();
+}
+
+void ReplicaLink::Send() {
+  if (stream_ != nullptr) stream_->Send(out_);
+}
+
+/// Before records come, there is nothing to acknowledge. Acknowledgements are sent nevertheless,
+/// because an image may take longer than the primary tolerates silence.
+void ReplicaLink::Acknowledge(const Ack& newest) {
+  if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
+  const Ack ack = online() ? newest : Ack{.password_mark = newest.password_mark};
+  const int64_t now_us = env_.clock.MonotonicUs();
+  const bool news = ack.applied != last_ack_.applied || ack.disk != last_ack_.disk ||
+                    ack.password_mark != last_ack_.password_mark;
+  if (!news && now_us - last_ack_us_ < kAckEachUs) return;
+  last_ack_ = ack;
+  last_ack_us_ = now_us;
+  AppendAck(out_, ack);
+  Send();
+}
+
+void ReplicaLink::Housekeep() {
+  const bool waits = connecting_ != nullptr || stream_ != nullptr;
+  if (!waits || lost_) return;
+  if (stream_ != nullptr && !reading_) return;  // this node does not read, so silence means nothing
+  const int64_t listened_us = std::max(heard_us_, reads_since_us_);
+  const int64_t silent_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
+  if (silent_ms > options_.timeout_ms)
+    Lose(fmt::format("nothing was heard for {} ms (repl-timeout)", silent_ms));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,145 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/function_ref.h"
+#include "store/env/clock.h"
+#include "store/env/disk.h"
+#include "store/env/network.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/protocol/primary_feed.h"
+#include "store/shard/shard.h"
+#include "store/shard/store_clock.h"
+
+namespace cloakroom {
+
+/// The connections of a primary's replicas.
+class ReplicationFeeds final : public FeedSource {
+ public:
+  struct Options {
+    TimeMs timeout_ms = 60'000;
+    TimeMs heartbeat_ms = 100;
+    size_t image_bytes_max = size_t{256} << 20;
+  };
+  struct Events {
+    std::function<void()> wake;          // Step has work
+    std::function<void()> acknowledged;  // a replica has acknowledged records
+    /// Whether this node follows the peer that has sent `hello`, or is connecting to it. `address`
+    /// is where the peer serves clients.
+    std::function<bool(const Hello& hello, const PeerAddress& address)> follows{};
+  };
+  struct Counters {
+    uint64_t full = 0;
+    uint64_t partial = 0;
+    uint64_t partial_refused = 0;  // full syncs of replicas that had a state
+  };
+  /// The status of one replica.
+  struct Replica {
+    std::string address;  // of its connection: "127.0.0.1:50412"
+    std::string host;     // where it serves clients
+    uint16_t port = 0;    // where it serves clients
+    PrimaryFeed::State state{};
+    Ack ack;
+    int64_t silent_ms = 0;
+    int64_t age_ms = 0;  // of the connection
+    uint64_t client_id = 0;
+    uint32_t version = 0;  // of the protocol
+    bool present = false;  // whether CountAt counts it
+    uint64_t member = 0;   // see Hello
+    uint64_t life = 0;
+  };
+
+  ReplicationFeeds(Clock& clock, Disk* disk, Shard& shard, Persistence* persistence,
+                   const Lineage& lineage, const std::string& node, Events events);
+  ~ReplicationFeeds() override;
+  ReplicationFeeds(const ReplicationFeeds&) = delete;
+  ReplicationFeeds& operator=(const ReplicationFeeds&) = delete;
+
+  void set_options(const Options& options) { options_ = options; }
+  /// Takes over the connection of a replica. `received` was already read from it. `client_id` names
+  /// the connection in Replica and Drop.
+  void Adopt(StreamPtr stream, std::string_view received, uint64_t client_id = 0);
+  /// Ends the connection with that id.
+  void Drop(uint64_t client_id, std::string_view reason);
+  /// Sends images and records for about `slice_us`. True: more can be sent at once.
+  bool Step(int64_t slice_us);
+  void Housekeep();
+  /// From now on the log must be on disk before a replica gets an image. The replica gives its own
+  /// state up for the image, and that may be the only other copy of the newest records.
+  void AwaitDiskForImages() { awaits_disk_ = true; }
+  /// Ends all connections.
+  void DropAll(std::string_view reason);
+  /// Ends the connections of replicas that were already told where they continue.
+  void DropGreeted(std::string_view reason);
+  /// Answers the primaries that ask this node to take over. If `answer` returns an error, that is
+  /// sent as a denial. kLoading only ends the connection, so that the primary asks again. `answer`
+  /// may call DropGreeted.
+  void AnswerTakeOverRequests(FunctionRef<Result<void>(const Hello& asker)> answer);
+  /// Sends a published message to all replicas that get records.
+  void SendPublished(const Publish& publish);
+
+  [[nodiscard]] size_t size() const { return feeds_.size(); }
+  /// Memory of images that are being sent, and of records beyond the backlog. It is short-lived, so
+  /// maxmemory does not count it. For each replica, image_bytes_max limits it.
+  [[nodiscard]] size_t BufferBytes() const;
+  void ForEach(FunctionRef<void(const Replica& replica)> visit) const;
+  /// How many replicas have applied record `sequence`, or have synced it if `on_disk` is set.
+  /// Replicas that may be gone do not count: those that were silent for three seconds, and those at
+  /// whose address another process serves now.
+  [[nodiscard]] size_t CountAt(uint64_t sequence, bool on_disk) const;
+  /// How many replicas get records and have sent something within the last `lag_ms`.
+  [[nodiscard]] size_t CountWithin(TimeMs lag_ms) const;
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+  void ResetCounters() { counters_ = {}; }
+
+  // FeedSource
+  [[nodiscard]] const Lineage& lineage() const override { return lineage_; }
+  [[nodiscard]] const OpLog& log() const override { return shard_.log(); }
+  [[nodiscard]] TimeMs now() const override { return shard_.now(); }
+  [[nodiscard]] TimeMs behind_ms() const override {
+    return shard_.following() ? shard_.lag().behind_ms : 0;
+  }
+  [[nodiscard]] const WallOffsets& offsets() const override { return shard_.clock().offsets(); }
+  [[nodiscard]] std::unique_ptr<ImageScan> BeginImage() override;
+  [[nodiscard]] bool IsOnDisk();
+  [[nodiscard]] std::unique_ptr<WalTail> OpenTail(uint64_t next) override;
+  [[nodiscard]] uint64_t Written() const override;
+  void Wake() override { events_.wake(); }
+
+ private:
+  class Feed;
+  bool StepFeed(Feed& feed, int64_t until_us);
+  [[nodiscard]] bool FormsCycle(const Feed& feed) const;
+  [[nodiscard]] static const std::string& HostAt(const Feed& feed);
+  void DropOlderConnections(const Feed& feed);
+  void NoteCapture();
+  void EndCapture();
+  void HoldRecords();
+  void GiveUpImages();
+  void NoteAcks();
+
+  Clock& clock_;
+  Disk* disk_;
+  Shard& shard_;
+  Persistence* persistence_;
+  const Lineage& lineage_;
+  const std::string& node_;
+  Events events_;
+  Options options_;
+  std::list<std::unique_ptr<Feed>> feeds_;
+  std::vector<uint64_t> applied_;  // a buffer of NoteAcks
+  Counters counters_;
+  bool captures_ = false;                    // an image for a replica is being taken
+  bool awaits_disk_ = false;                 // see AwaitDiskForImages
+  std::optional<uint64_t> awaited_on_disk_;  // the record for which an image waits
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,299 @@
+#include "store/shard/evictor.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <optional>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/random_bits.h"
+#include "store/keyspace/hash_value.h"
+#include "store/op/session_op.h"
+#include "store/sessions/event_observer.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kClockEach = 16;  // evictions between two readings of the clock
+constexpr size_t kDrainEach = 64;    // entries of detached tables that are freed for each eviction
+constexpr int kMissedDrawsMax = 64;  // draws without a candidate
+constexpr uint32_t kNoDatabase = std::numeric_limits<uint32_t>::max();  // stands for sessions
+constexpr size_t kWalkStepsEach = 64;  // buckets between two readings of the clock
+constexpr size_t kWalkStepsMin = 256;  // buckets for a full pool, unless the walk ends before
+
+}  // namespace
+
+Evictor::Evictor(Keyspace& keys, MemoryBudget& budget, Clock& clock, uint64_t seed)
+    : keys_(keys), budget_(budget), clock_(clock), random_(seed) {}
+
+void Evictor::set_options(const Options& options) {
+  // A score has no meaning under another policy.
+  if (options.policy != options_.policy) pool_.clear();
+  options_ = options;
+  stuck_ = false;
+}
+
+// It need not be secret which entries are evicted.
+uint64_t Evictor::Draw() { return SplitMix64(random_); }
+
+// The time for eviction in one turn, on Redis's scale. Up to 10, each step is 50 us. Then each adds
+// 15 %. 100 means no limit.
+int64_t Evictor::TurnUs() const {
+  constexpr double kStepUs = 50;
+  const double tenacity = options_.tenacity;
+  if (options_.tenacity >= 100) return std::numeric_limits<int64_t>::max();
+  if (options_.tenacity <= 10) return static_cast<int64_t>(kStepUs * tenacity);
+  return static_cast<int64_t>(kStepUs * 10 * std::pow(1.15, tenacity - 10));
+}
+
+Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Commit commit) {
+  budget_.Measured(keys_.Use());
+  const size_t before = budget_.Counted();
+  const bool may_end = options_.policy != EvictionPolicy::kNone;
+  // One eviction may take long if sessions must be searched.
+  const bool walks = options_.policy == EvictionPolicy::kSessionsAnonymousFirst;
+  const uint32_t clock_each = walks ? 1 : kClockEach;
+  bool log_refuses = false;  // the log takes no eviction, so there may be candidates left
+  Outcome outcome = Outcome::kAll;
+  int64_t began_us = -1;
+  for (uint32_t ended = 0; !budget_.HasRoomFor(bytes); ++ended) {
+    if (began_us < 0) began_us = clock_.MonotonicUs();
+    // A command that needs memory also frees detached tables. Writers could outrun the sweep.
+    keys_.DrainDetached(kDrainEach);
+    if (ended % clock_each == clock_each - 1 &&
+        spent_us_ + (clock_.MonotonicUs() - began_us) >= TurnUs()) {
+      const size_t freed = before - std::min(before, budget_.Counted());
+      outcome = freed >= bytes ? Outcome::kEnough : Outcome::kPart;
+      break;
+    }
+    log_refuses = may_end && !may_log();
+    if (!may_end || log_refuses || !EvictOne(now, commit)) {
+      if (budget_.promised() == 0) {
+        outcome = Outcome::kNothing;
+        break;
+      }
+      budget_.set_promised(0);  // promised in vain: the command that waits for it is refused
+    }
+    budget_.Measured(keys_.Use());
+  }
+  if (began_us >= 0) spent_us_ += clock_.MonotonicUs() - began_us;
+  stuck_ = outcome == Outcome::kNothing && !log_refuses;
+  NoteExceeded(budget_.IsOver());
+  return outcome;
+}
+
+bool Evictor::EvictOne(TimeMs now, Commit commit) {
+  switch (options_.policy) {
+    case EvictionPolicy::kNone:
+      return false;
+    case EvictionPolicy::kAllKeysRandom:
+    case EvictionPolicy::kVolatileRandom:
+      return EvictAny(now, commit);
+    case EvictionPolicy::kSessionsAnonymousFirst:
+      return EvictCrowded(now, commit) || EvictSession(now, commit);
+    default:
+      return EvictBest(now, commit);
+  }
+}
+
+bool Evictor::NeedsDeadline() const { return options_.policy <= EvictionPolicy::kVolatileTtl; }
+
+void Evictor::Protect(std::span<const Position> positions) {
+  for (const Position& position : positions) protected_.push_back(position.hash);
+  std::sort(protected_.begin(), protected_.end());
+}
+
+bool Evictor::IsProtected(const Position& position) const {
+  return std::binary_search(protected_.begin(), protected_.end(), position.hash);
+}
+
+uint64_t Evictor::Score(const Entry& entry, TimeMs now) const {
+  if (!KeyLives(entry, now)) return std::numeric_limits<uint64_t>::max();
+  switch (options_.policy) {
+    case EvictionPolicy::kVolatileLru:
+    case EvictionPolicy::kAllKeysLru:
+      return AccessClock::IdleSeconds(entry, now);
+    case EvictionPolicy::kVolatileLfu:
+    case EvictionPolicy::kAllKeysLfu:
+      return AccessClock::kCounterMax - keys_.access_clock().Frequency(entry, now);
+    default:
+      return static_cast<uint64_t>(kDeadlineMax - entry.deadline());
+  }
+}
+
+/// Adds a candidate to the pool, if the pool has space or its worst one is worse.
+void Evictor::Consider(uint64_t score, uint32_t db, std::string_view key) {
+  const auto at = std::lower_bound(
+      pool_.begin(), pool_.end(), score,
+      [](const Candidate& candidate, uint64_t wanted) { return candidate.score < wanted; });
+  if (pool_.size() == kPoolMax && at == pool_.begin()) return;
+  if (std::any_of(pool_.begin(), pool_.end(), [&](const Candidate& candidate) {
+        return candidate.db == db && candidate.key == key;
+      }))
+    return;
+  const auto place = at - pool_.begin();
+  if (pool_.size() < kPoolMax) {
+    pool_.insert(pool_.begin() + place, Candidate{score, db, std::string(key)});
+    return;
+  }
+  // The worst candidate is replaced. Its string keeps its memory.
+  std::rotate(pool_.begin(), pool_.begin() + 1, pool_.begin() + place);
+  Candidate& candidate = pool_[static_cast<size_t>(place - 1)];
+  candidate.score = score;
+  candidate.db = db;
+  candidate.key.assign(key);
+}
+
+void Evictor::FillPool(TimeMs now) {
+  const auto draw = [this] { return Draw(); };
+  keys_.ForEachDatabase([&](uint32_t db) {
+    for (uint32_t i = 0; i < options_.samples; ++i) {
+      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), draw);
+      if (entry == nullptr) return;
+      Consider(Score(*entry, now), db, entry->key());
+    }
+  });
+}
+
+bool Evictor::EvictBest(TimeMs now, Commit commit) {
+  for (int round = 0; round < kMissedDrawsMax; ++round) {
+    FillPool(now);
+    if (pool_.empty()) return false;
+    while (!pool_.empty()) {
+      const Candidate best = std::move(pool_.back());
+      pool_.pop_back();
+      // The candidate may have been deleted, used, or have lost its deadline since it was drawn.
+      const KeyRef key = keys_.Ref(best.key);
+      if (IsProtected(key.position)) continue;
+      const Entry* const entry = keys_.FindStored(best.db, key);
+      if (entry == nullptr || (NeedsDeadline() && entry->deadline() == kNoDeadline)) continue;
+      if (Score(*entry, now) < best.score) continue;
+      Evict(best.db, key, now, commit);
+      return true;
+    }
+  }
+  return false;
+}
+
+bool Evictor::EvictAny(TimeMs now, Commit commit) {
+  const auto draw = [this] { return Draw(); };
+  for (uint32_t tried = 0; tried < keys_.databases(); ++tried) {
+    const uint32_t db = next_db_++ % keys_.databases();
+    if (keys_.Size(db) == 0) continue;
+    for (int draws = 0; draws < kMissedDrawsMax; ++draws) {
+      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), draw);
+      if (entry == nullptr) break;
+      const std::string name(entry->key());  // the entry is deleted before its name is logged
+      const KeyRef key = keys_.Ref(name);
+      if (IsProtected(key.position)) continue;
+      Evict(db, key, now, commit);
+      return true;
+    }
+  }
+  return false;
+}
+
+void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
+  const Entry* const entry = keys_.FindStored(db, key);
+  // An entry past its deadline counts as expired, when the delete meets it.
+  const bool live = KeyLives(*entry, now);
+  if (live) ++counters_.evicted_keys;
+  batch_.Delete(db, key);
+  commit(batch_);
+  EventObserver* const observer = keys_.event_observer();
+  if (live && observer != nullptr) observer->KeyEvicted(db, key.bytes);
+}
+
+// If many sessions are anonymous, a few are drawn for each eviction, as with keys. If few are, a
+// walk over all sessions finds them. A small space is searched completely before the first
+// eviction.
+bool Evictor::EvictSession(TimeMs now, Commit commit) {
+  const auto draw = [this] { return Draw(); };
+  const SessionSpace& sessions = keys_.sessions();
+  const size_t stored = sessions.StoredAnonymous();
+  if (stored == 0) return false;
+  const auto consider = [&](const Entry& entry, TimeMs used) {
+    if (!protected_.empty() && IsProtected(SessionKey::FromBytes(entry.key()).position())) return;
+    walk_.found = true;
+    Consider(static_cast<uint64_t>(kDeadlineMax - used), kNoDatabase, entry.key());
+  };
+  const size_t wanted = std::min<size_t>({options_.samples, kPoolMax, stored});
+  if (sessions.DrawAnonymous(now, options_.samples, draw, consider) && !pool_.empty()) {
+    walk_.steps = 0;
+  } else if (walk_.steps > 0 || pool_.size() < wanted) {
+    walk_.steps += sessions.WalkAnonymous(now, kWalkStepsEach, walk_.cursor, consider);
+    const bool full = pool_.size() == kPoolMax && walk_.steps >= kWalkStepsMin;
+    if (walk_.cursor != 0 && !full) return true;  // the search continues there in the next call
+    walk_.steps = 0;
+    if (walk_.cursor == 0 && !std::exchange(walk_.found, false) && pool_.empty())
+      return false;  // the counted sessions are dead, and wait for the sweep
+  }
+  while (!pool_.empty()) {
+    const TimeMs used_then = kDeadlineMax - static_cast<TimeMs>(pool_.back().score);
+    const SessionKey key = SessionKey::FromBytes(pool_.back().key);
+    pool_.pop_back();
+    const SessionSpace::Found found = sessions.Find(key, now);
+    // The session may have ended, been used, or got a user or a new token since it was found.
+    if (IsProtected(key.position()) || found.state != SessionSpace::TokenState::kLive ||
+        found.old_token || !found.view.anonymous() ||
+        SessionSpace::LastUse(*found.entry, found.view, now) != used_then)
+      continue;
+    EndSession(key, found.view, now, commit);
+    return true;
+  }
+  return true;  // all candidates were outdated; others are searched
+}
+
+// A namespace that wants more than its quota loses its visitors before any other namespace does.
+bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
+  const SessionSpace& sessions = keys_.sessions();
+  const Namespace* const ns = sessions.Crowded(now);
+  if (ns == nullptr || ns->counts.anonymous == 0) return false;
+  std::optional<SessionKey> oldest;
+  sessions.OldestVisitors(*ns, now, [&](const SessionKey& key) {
+    if (!IsProtected(key.position())) oldest = key;
+    return !oldest;
+  });
+  if (!oldest) return false;
+  sessions.NoteCrowded(*ns, now);  // only these evictions keep it below its quota
+  EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
+  return true;
+}
+
+void Evictor::EndSession(const SessionKey& key, const SessionView& session, TimeMs now,
+                         Commit commit) {
+  Add(batch_, SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(session)});
+  commit(batch_);
+  ++counters_.evicted_keys;
+}
+
+// How long the token of an evicted session stays a tombstone. A flood of sessions must not fill
+// memory with tombstones. So there is a limit, above which none is left. It is higher for tokens
+// that were made elsewhere, because these are more likely to be put again.
+TimeMs Evictor::TombstoneMs(const SessionView& session) const {
+  const SessionSpace& sessions = keys_.sessions();
+  const bool foreign = (session.flags & SessionView::kByPut) != 0;
+  const size_t bound = budget_.limit() / (foreign ? 8 : 16);
+  if (sessions.TombstoneBytes() >= bound) return 0;
+  return sessions.PolicyOf(&sessions.NamespaceOf(session)).tombstone_ms;
+}
+
+void Evictor::NoteExceeded(bool over) {
+  if (over == (exceeded_since_us_ >= 0)) return;
+  const int64_t now_us = clock_.MonotonicUs();
+  if (!over) counters_.exceeded_us += now_us - exceeded_since_us_;
+  exceeded_since_us_ = over ? now_us : -1;
+}
+
+int64_t Evictor::ExceededUs() const {
+  return exceeded_since_us_ < 0 ? 0 : clock_.MonotonicUs() - exceeded_since_us_;
+}
+
+void Evictor::ResetCounters() {
+  counters_ = {};
+  if (exceeded_since_us_ >= 0) exceeded_since_us_ = clock_.MonotonicUs();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,266 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/base/time.h"
+#include "store/env/clock.h"
+#include "store/env/random.h"
+#include "store/keyspace/compress_options.h"
+#include "store/keyspace/keyspace.h"
+#include "store/op/ack_level.h"
+#include "store/op/log_room.h"
+#include "store/op/op_log.h"
+#include "store/op/write_batch.h"
+#include "store/shard/evictor.h"
+#include "store/shard/replica_acks.h"
+#include "store/table/memory_budget.h"
+
+namespace cloakroom {
+
+class GroupCommit;
+class StoreClock;
+
+/// The copies of the shard that are in step, as its replies see them: see store/cluster/failover.
+struct AwaitedCopies {
+  /// Up to which record all of them have everything. No value: there is none besides this node's,
+  /// and no reply waits for one.
+  std::optional<uint64_t> promised{};
+  uint64_t awaited = 0;  // the last record for which a reply waits
+
+  /// Whether a failover could lose record `sequence`, though a replica may have it. If so, a copy
+  /// that is late with it is struck out sooner.
+  [[nodiscard]] bool Await(uint64_t sequence) {
+    if (!promised || *promised >= sequence) return false;
+    awaited = std::max(awaited, sequence);
+    return true;
+  }
+};
+
+/// The state of one shard and the path on which it changes: store time, the log, the keyspace. One
+/// record holds the changes of one command, or of one EXEC.
+class Shard {
+ public:
+  struct Options {
+    uint32_t databases = 16;
+    uint64_t backlog_bytes_max = 1 << 20;
+  };
+  Shard(Clock& clock, Random& random, const Options& options);
+  ~Shard();
+
+  // Time.
+
+  /// Reads the machine's clocks. The functions below return that reading until the next call.
+  void BeginTurn();
+  /// Store time, the clock of records and deadlines. Never less than the newest record's time.
+  [[nodiscard]] TimeMs now() const;
+  /// Wall clock less store time. Clients send and receive wall clock times.
+  [[nodiscard]] TimeMs ahead() const;
+  /// The largest value that ahead() has had within the last minute.
+  [[nodiscard]] TimeMs largest_ahead() const;
+  /// The wall clock.
+  [[nodiscard]] TimeMs wall() const;
+  /// A monotonic clock in milliseconds, for timeouts and ages.
+  [[nodiscard]] TimeMs steady() const;
+  [[nodiscard]] StoreClock& clock();
+  [[nodiscard]] const StoreClock& clock() const;
+  /// While time is held, records get the time of the newest one. So no deadline passes in the log,
+  /// and nothing is evicted. Reads still hide what is dead at now(). A shard that follows a Redis
+  /// needs this, because a Redis sends a command for each key that expires.
+  void set_time_held(bool held);
+  [[nodiscard]] bool time_held() const;
+
+  // Changes.
+
+  /// Applies `batch`, appends it to the log and clears it. While a record is open, the ops are
+  /// logged when it closes.
+  ///   returns  the record's sequence number; for an empty batch that of the newest record, open
+  ///            or not
+  uint64_t Commit(WriteBatch& batch);
+  /// OpenRecord and CloseRecord enclose the commits of one EXEC, which become one record. Without
+  /// any commit there is no record. They do not nest, and no turn begins and no sweep runs between
+  /// them.
+  void OpenRecord();
+  void CloseRecord();
+  /// Drops the open record, because the process ends. The log never gets it.
+  void AbandonRecord();
+  /// The header of the newest record. Its sequence number is 0 if there is none.
+  [[nodiscard]] RecordHeader newest() const;
+  /// The newest record that has ops, or the open one if it has any. A read depends on it.
+  [[nodiscard]] uint64_t last_change() const;
+  /// How many changes were made since the process started. A commit counts the keys that it writes,
+  /// or one if it writes none. On a replica, each record with ops counts as one.
+  [[nodiscard]] uint64_t changes() const;
+
+  // The state as a whole.
+
+  /// Says that a cluster keeps Keyspace::origin true from now on. Otherwise the first change after
+  /// loading removes it, because the state is then no longer that of the shard.
+  void KeepOrigin();
+  /// Applies a record from the log on disk. Recovery calls this for each record in order.
+  ///   precondition  header.sequence follows the newest, no record is open
+  void Replay(const RecordHeader& header, std::string_view ops);
+  /// Applies the next record of the primary, and logs it.
+  void Follow(const RecordHeader& header, std::string_view ops);
+  /// Sets the newest record after an image was loaded into the keyspace.
+  void Continue(const RecordHeader& newest);
+  /// Sets the newest record after the keyspace was replaced by another state.
+  ///   precondition  no record is open, and there is no journal
+  void Restart(const RecordHeader& newest);
+  /// Begins an empty state. Its `default` policy is NewDefaultPolicy(), which the first record
+  /// logs.
+  ///   precondition  there is no record
+  void BeginState();
+  /// Whether the shard has had neither a record nor an image.
+  [[nodiscard]] bool blank() const;
+  /// Begins `epoch`, which is later than the newest record's, by a record without ops.
+  void BeginEpoch(uint64_t epoch);
+  /// While the state is loading it is incomplete, so no client may read or change it.
+  void set_loading(bool loading);
+  [[nodiscard]] bool loading() const;
+
+  // Replication.
+
+  /// A shard that follows a primary makes no records of its own and evicts nothing.
+  void set_following(bool following);
+  [[nodiscard]] bool following() const;
+  /// Whether writes are refused because fewer replicas follow than min-replicas-to-write asks for.
+  void set_lacks_replicas(bool lacks);
+  [[nodiscard]] bool lacks_replicas() const;
+  struct Lag {
+    TimeMs behind_ms = 0;  // how far this replica is behind its primary
+    TimeMs max_ms = 0;     // replica-max-lag, beyond which reads are refused; 0: no limit
+    bool cut_off = false;  // reads are refused as long as the primary cannot be reached
+  };
+  void set_lag(const Lag& lag);
+  [[nodiscard]] const Lag& lag() const;
+  /// Whether a command needs a check against following(), lacks_replicas() or lag().
+  [[nodiscard]] bool guarded() const;
+  /// Which records each replica has acknowledged. ReplicationFeeds updates it.
+  [[nodiscard]] ReplicaAcks& replica_acks();
+  [[nodiscard]] const ReplicaAcks& replica_acks() const;
+  /// Notes that an image for a replica, or a digest, is being taken. The keyspace allows one
+  /// capture at a time. `interrupt` ends this one at once. nullptr: it has ended.
+  void SetInterruptibleCapture(std::function<void()> interrupt);
+  [[nodiscard]] bool has_interruptible_capture() const;
+  void InterruptCapture();
+
+  // The log on disk.
+
+  /// From now on each record also goes to `journal`. nullptr: the log is kept in memory only.
+  ///   journal       continues after the newest record, and outlives the shard or the next call
+  ///   promised      the level that replies wait for, unless a policy says otherwise
+  void SetJournal(GroupCommit* journal, AckLevel promised);
+  /// Changes the promised level. Unlike SetJournal it may be called while a record is open.
+  void set_promised(AckLevel promised);
+  [[nodiscard]] AckLevel promised() const;
+  [[nodiscard]] bool has_journal() const;
+  /// Hands the turn's records to the disk. Costs a few microseconds if there are any.
+  void EndTurn();
+  /// Asks for a sync up to record `sequence`, whatever appendfsync says, since a reply waits for
+  /// it.
+  void NeedDisk(uint64_t sequence);
+  /// The newest record that has reached `level`. Without a journal, records reach kMemory only.
+  [[nodiscard]] uint64_t Reached(AckLevel level) const;
+  /// What the copies in step have confirmed, in a cluster. AckLevel::kReplicas depends on it.
+  [[nodiscard]] AwaitedCopies& copies();
+  /// Whether a reply that waits for record `sequence` to reach `level` may leave.
+  [[nodiscard]] bool HasReached(AckLevel level, uint64_t sequence) const;
+  /// Lets all replies leave that wait for the log on disk, because that log has ended for good.
+  void ReleaseReplies();
+  /// Says whether the directory has no complete state. Then the next start could not load the
+  /// newest records, so Reached counts none as durable.
+  void set_disk_incomplete(bool incomplete);
+
+  /// Whether a command that logs `bytes` may run. The answer is no while the disk takes no more
+  /// data, and while images fail.
+  [[nodiscard]] bool CanAccept(uint64_t bytes) const;
+  /// Whether CanAccept is false for some number of bytes.
+  [[nodiscard]] bool Refuses() const;
+  /// Why CanAccept is false: kImagesFail, or kRefused with what the log says.
+  [[nodiscard]] Error refusal() const;
+  /// Refuses all writes while images fail that somebody relies on.
+  void set_images_fail(bool fail);
+  /// Whether the log has space for `bytes` of ops beside those of the open record, so that they
+  /// need not wait. An open record may use the reserve that is kept for ops that cannot be refused.
+  /// O(1).
+  [[nodiscard]] bool HasLogRoom(uint64_t bytes) const;
+  /// Asks for space for `bytes` of ops if there is too little. See GroupCommit::MakeRoom.
+  [[nodiscard]] LogRoom MakeLogRoom(uint64_t bytes);
+  /// Why MakeLogRoom has returned kNo.
+  [[nodiscard]] std::string log_denial() const;
+  /// Whether the disk is so far behind that commands should wait for it.
+  [[nodiscard]] bool Congested() const;
+
+  // Memory.
+
+  struct MemoryOptions {
+    uint64_t limit_bytes = 0;  // 0: no limit
+    Evictor::Options eviction;
+    AccessClock::Options access;
+    CompressOptions compress;
+  };
+  void SetMemoryOptions(const MemoryOptions& options);
+  /// Sets how much memory the process has allocated outside the tables.
+  void SetOutsideBytes(size_t bytes);
+  [[nodiscard]] MemoryBudget& budget();
+  [[nodiscard]] Evictor& evictor();
+  /// How long the sweep has worked at compressing and expanding values.
+  [[nodiscard]] int64_t compressing_us() const;
+  /// Reads how much memory the tables use, and returns the budget.
+  const MemoryBudget& Measure();
+
+  /// Evicts until memory is within its limit, as far as the turn's time allows. Called before a
+  /// command that may need memory. False: the command must be refused.
+  [[nodiscard]] bool MakeRoom();
+
+  enum class Room {
+    kYes,    // commit the batch
+    kAgain,  // entries were evicted that the handler may have read: run it again
+    kLater,  // eviction needs more turns: run the handler again in the next turn
+    kNo,     // the batch cannot fit
+  };
+  /// Makes room for a batch that budget().Fits has refused. Called before its commit.
+  ///   credit    bytes outside the tables that are freed when the command ends: its own words
+  ///   reserved  0 for the first call of a command; later calls get back what the last one has set
+  [[nodiscard]] Room Reserve(const WriteBatch& batch, size_t credit, size_t& reserved);
+  /// Makes room for batches that need `bytes`. The keys at `positions` are not evicted.
+  [[nodiscard]] Room Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
+                             size_t& reserved);
+  /// Continues evicting for a command that got kLater and had reserved `bytes`. True: the command
+  /// must wait for another turn. False: run it.
+  [[nodiscard]] bool ContinueEvictingFor(size_t bytes);
+
+  // Expiry.
+
+  /// Frees what is dead by the log's time, compresses what is idle, and evicts while the turn's
+  /// time lasts. Logs a record without ops if a deadline has passed since the newest record, or a
+  /// second.
+  ///   budget   about how many units of work this may take
+  ///   returns  false if more is left to do
+  bool Sweep(size_t budget);
+  /// Ends what is due at now(), so that its expiry is told before a command finds it gone. Called
+  /// before commands read. Costs next to nothing if nothing is due.
+  void EndDue(size_t budget);
+
+  [[nodiscard]] Keyspace& keys();
+  [[nodiscard]] const Keyspace& keys() const;
+  [[nodiscard]] OpLog& log();
+
+ private:
+  [[nodiscard]] Evictor::Outcome EvictFor(size_t bytes);
+  [[nodiscard]] Evictor::Outcome RunEvictor(size_t bytes);
+  [[nodiscard]] bool SweepDead(size_t budget);
+  [[nodiscard]] bool CompressIdle(size_t budget);
+
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,141 @@
+"""The data of a Redis comes into a cluster of several shards: from a file, and while it is used."""
+
+import random
+import shutil
+import tempfile
+import typing
+import unittest
+
+from migration import follow_test
+import servers
+from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
+from migration.copy_out_test import status
+from on_disk import wait_for
+from resp import Connection, ReplyError
+
+MARK = b"cloakroom:copy-out"
+READS = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
+
+
+def holdings(client: Connection) -> dict[tuple[int, bytes], typing.Any]:
+    """Each key with its value, and whether it has a deadline."""
+    found = {}
+    for db in range(16):
+        client.call("SELECT", db)
+        for key in set(client.call("KEYS", "*")) - {MARK}:
+            kind = client.call("TYPE", key)
+            value = client.call(READS[kind], key) if kind in READS else None
+            if kind == b"hash":
+                value = dict(zip(value[::2], value[1::2]))
+            found[db, key] = (set(value) if kind == b"set" else value, client.call("TTL", key) > 0)
+    client.call("SELECT", 0)
+    return found
+
+
+def fill(client: Connection) -> None:
+    client.call("MSET", *(word for i in range(500) for word in (f"sess:{i}", i)))
+    client.call("SET", "large", "x" * 300_000, "EX", 3600)
+    client.call("SADD", "members", *(f"member of a large set {i}" for i in range(10_000)))
+    client.call("SELECT", 3)
+    client.call("HSET", "cart", "apples", 3)
+    client.call("EXPIRE", "cart", 3600)
+    client.call("SELECT", 0)
+
+
+class ImportTest(ShardsCase):
+    def setUp(self) -> None:
+        self.redis = self.enterContext(servers.redis("--repl-diskless-sync-delay", 0))
+        self.source = self.redis.connect()
+        self.addCleanup(self.source.close)
+        fill(self.source)
+
+    def bridge(self, *arguments: str | int) -> Connection:
+        server = self.enterContext(servers.cloakroom("--save", "", "--appendonly", "no",
+                                                     *arguments))
+        client = server.connect()
+        self.addCleanup(client.close)
+        return typing.cast(Connection, client)
+
+    def test_a_dump_file_comes_into_a_new_cluster_and_into_one_that_runs(self) -> None:
+        self.source.call("SAVE")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        dump = shutil.copy(f"{self.redis.folder}/dump.rdb", folder)
+        nodes = [Node() for _ in range(3)]
+        for node in nodes:
+            self.addCleanup(self.end, node)
+        nodes[0].start("--import-rdb", dump, "--cluster-replicas", "0")
+        nodes[0].call("CLUSTER", "CREATE")
+        self.add(nodes[0], nodes[1:])
+        wait_for(lambda: is_level(nodes[0], 3))
+        cluster = self.connect(nodes[2])
+        self.assertEqual(holdings(cluster), holdings(self.source))
+
+        cluster.call("FLUSHALL")
+        cluster.call("SELECT", 5)
+        cluster.call("MSET", *(word for i in range(30) for word in (f"other:{i}", i)))
+        bridge = self.bridge("--import-rdb", dump)
+        with self.assertRaisesRegex(ReplyError, "holds 30 keys that are no copy"):
+            bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].port}")
+        with self.assertRaisesRegex(ReplyError, "cluster-client-port"):
+            bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].client_port}")
+        bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].port}", "REPLACE")
+        bridge.call("COPYOUT", "STOP")
+        self.assertEqual(holdings(cluster), holdings(self.source))
+        self.assertEqual(cluster.call("EXISTS", MARK), 0)
+
+    def test_a_redis_is_followed_while_the_cluster_grows_and_fails_over(self) -> None:
+        nodes = self.grow(4, 1)
+        bridge = self.bridge("--replicaof", "127.0.0.1", self.redis.port,
+                             "--copy-out", f"redis://127.0.0.1:{nodes[0].port}")
+        draw = random.Random(1)
+
+        def write(count: int = 20) -> None:
+            for _ in range(count):
+                self.source.raw(*follow_test.random_command(draw))
+
+        def write_until(condition: typing.Callable[[], bool]) -> None:
+            wait_for(lambda: write() is None and condition(), 60)
+        write_until(lambda: status(bridge)["state"] == "following")
+        more = [Node() for _ in range(2)]
+        for node in more:
+            self.addCleanup(self.end, node)
+        self.add(nodes[0], more)
+        write_until(lambda: is_level(nodes[0], 3))
+        copies = status(bridge)["copies"]
+        nodes_of(nodes + more, shard_of(more[0]))[0].kill()
+        write_until(lambda: status(bridge)["copies"] > copies
+                    and status(bridge)["state"] == "following")
+        # Keys that end by themselves could not be compared.
+        for db in range(16):
+            self.source.call("SELECT", db)
+            for key in self.source.call("KEYS", "*"):
+                self.source.call("EXPIRE", key, 3600, "XX")
+        self.source.call("SELECT", 0)
+        fill(self.source)
+        self.assertEqual(self.source.call("WAIT", 1, 20_000), 1)
+        bridge.call("COPYOUT", "STOP")
+        self.assertEqual(holdings(self.connect(nodes[0])), holdings(self.source))
+
+    def test_a_copy_of_a_cluster_ends_before_slots_leave_it(self) -> None:
+        first = self.grow(1, 0)[0]
+        client = self.connect(first)
+        fill(client)
+        client.call("COPYOUT", "START", f"redis://127.0.0.1:{self.redis.port}", "REPLACE")
+        client.call("COPYOUT", "WAIT")
+        second = Node()
+        self.addCleanup(self.end, second)
+        self.add(first, [second])
+        wait_for(lambda: is_level(first, 2))
+        self.assertIn("second shard", status(client)["error"])
+        self.assertEqual(holdings(self.source), holdings(client))
+
+    def test_a_bridge_that_waits_for_its_redis_can_be_stopped(self) -> None:
+        bridge = self.bridge("--replicaof", "127.0.0.1", servers.free_port(),
+                             "--copy-out", f"redis://127.0.0.1:{self.redis.port}")
+        self.assertEqual(status(bridge)["state"], "paused")
+        bridge.call("COPYOUT", "STOP")
+        self.assertEqual(bridge.call("CONFIG", "GET", "copy-out")[1], b"")
+
+
+if __name__ == "__main__":
+    unittest.main()

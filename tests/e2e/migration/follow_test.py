@@ -1,0 +1,320 @@
+#!/usr/bin/env python3
+"""Following the real redis-server: while it is written to, while the connection is cut, from a
+replica of it, across a failover; what it holds and what we hold is the same, key by key."""
+
+import os
+import random
+import threading
+import unittest
+
+from migration import rdb_test
+import servers
+from on_disk import kill, wait_for
+from resp import Connection, ReplyError, encode
+
+TOOL = str(servers.BUILD / "follow_tool")
+FAR_MS = 4102444800000
+DATABASES = (0, 3, 15)
+# Both ways in which a dump is sent.
+WAYS = {"from memory": ("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"),
+        "from disk": ("--repl-diskless-sync", "no")}
+
+
+def follower(primary, *arguments, folder):
+    port = servers.free_port()
+    command = [TOOL, "127.0.0.1", str(primary.port), "--port", str(port), "--dir", folder,
+               *map(str, arguments)]
+    return servers.Server(command, port, folder, False)
+
+
+def fill(client):
+    """Our types in every encoding, some keys with deadlines."""
+    rng = random.Random(1)
+    texts = rdb_test.words(rng)
+    short = [text for text in texts if len(text) < 1000]
+    for db in DATABASES:
+        client.call("SELECT", db)
+        for i, text in enumerate(texts):
+            client.call("SET", b"s%d" % i, text)
+        for count in (1, 100, 600):
+            client.call("HSET", b"h%d" % count,
+                        *(word for i in range(count) for word in (b"f%d" % i, rng.choice(short))))
+            client.call("SADD", b"t small %d" % count, *range(-count, count))
+            client.call("SADD", b"t mixed %d" % count,
+                        *(rng.choice(short) + b"%d" % i for i in range(count)))
+        for i, key in enumerate(client.call("KEYS", "*")):
+            if i % 3 == 0:
+                client.call("PEXPIREAT", key, FAR_MS + i)
+
+
+def random_command(rng):
+    """One that changes something, mostly; an error changes nothing."""
+    key, key2 = (b"k%d" % rng.randrange(300) for _ in range(2))
+    text = rng.randbytes(rng.choice((0, 3, 30, 300)))
+    hashed, member = b"h" + key, b"m%d" % rng.randrange(40)
+    return rng.choice((
+        ("SET", key, text), ("SET", key, rng.randrange(10 ** 6)), ("SET", key, text, "EX", 1000),
+        ("SET", key, text, "PX", rng.randrange(1, 300)), ("SET", key, text, "KEEPTTL"),
+        ("SETEX", key, 2000, text), ("PSETEX", key, rng.randrange(1, 300), text),
+        ("APPEND", key, text), ("SETRANGE", key, rng.randrange(100), text), ("INCR", key),
+        ("INCRBYFLOAT", key, "1.5"), ("GETSET", key, text), ("GETDEL", key),
+        ("GETEX", key, "EX", 3000), ("GETEX", key, "PERSIST"), ("MSET", key, text, key2, text),
+        ("EXPIRE", key, 500), ("PEXPIRE", key, rng.randrange(1, 300)), ("PERSIST", key),
+        ("EXPIREAT", key, 1), ("DEL", key, key2), ("UNLINK", key), ("RENAME", key, key2),
+        ("RENAMENX", key, key2), ("COPY", key, key2, "DB", rng.choice(DATABASES), "REPLACE"),
+        ("MOVE", key, rng.choice(DATABASES)),
+        ("HSET", hashed, member, text, "n", 1), ("HDEL", hashed, member, "n"),
+        ("HINCRBY", hashed, "n", 5), ("HINCRBYFLOAT", hashed, "x", "0.1"),
+        ("EXPIRE", hashed, 800), ("SADD", b"t" + key, member, rng.randrange(50)),
+        ("SREM", b"t" + key, member), ("SPOP", b"t" + key, rng.randrange(1, 4)),
+        ("SMOVE", b"t" + key, b"t" + key2, member),
+        ("SUNIONSTORE", b"t" + key, b"t" + key, b"t" + key2),
+        ("SDIFFSTORE", b"t" + key2, b"t" + key, b"t" + key2),
+        ("EVAL", "redis.call('SET', KEYS[1], ARGV[1], 'EX', 99) "
+                 "return redis.call('INCR', KEYS[2])", 2, key, b"n" + key2, text),
+        ("SELECT", rng.choice(DATABASES)), ("SWAPDB", *rng.sample(DATABASES, 2)),
+        ("PUBLISH", key, text)))
+
+
+class Writer:
+    """Writes to a server, in pipelines and transactions, until it is stopped."""
+
+    def __init__(self, port, seed=7):
+        self._connection = Connection(port)
+        self._rng = random.Random(seed)
+        self._stop = False
+        self.rounds = 0
+        self._thread = threading.Thread(target=self._run)
+        self._thread.start()
+
+    def _run(self):
+        try:
+            self._write()
+        except (OSError, EOFError):
+            pass  # the server was killed
+
+    def _write(self):
+        while not self._stop:
+            commands = [random_command(self._rng) for _ in range(50)]
+            if self.rounds % 5 == 0:
+                commands = [("MULTI",), *commands, ("EXEC",)]
+            if self.rounds % 400 == 399:
+                commands.append(("FLUSHDB",))
+            self._connection.send_bytes(b"".join(map(encode, commands)))
+            for _ in commands:
+                self._connection.read_raw()
+            self.rounds += 1
+
+    def stop(self):
+        self._stop = True
+        self._thread.join()
+        self._connection.close()
+
+
+def contents(client):
+    """{(db, key): (kind, deadline, value)}; nothing while it loads."""
+    while True:
+        try:
+            return rdb_test.contents(client)[0]
+        except (ReplyError, AttributeError, TypeError):
+            continue  # LOADING, or a key that ended meanwhile
+
+
+def replication(client):
+    """INFO replication, as a dictionary."""
+    return dict(line.split(":", 1) for line in
+                client.call("INFO", "replication").decode().splitlines() if ":" in line)
+
+
+def in_sync(client):
+    """Whether our offset is the primary's."""
+    facts = replication(client)
+    return f"offset={facts['master_repl_offset']}," in facts.get("slave0", "")
+
+
+class FollowTest(unittest.TestCase):
+    maxDiff = 2000
+
+    def redis(self, *options):
+        server = servers.redis("--repl-ping-replica-period", "1", *options)
+        self.addCleanup(server.__exit__)
+        return server, self.connected(server)
+
+    def connected(self, server, **options):
+        client = server.connect(**options)
+        self.addCleanup(client.close)
+        return client
+
+    def follow(self, primary, *options):
+        folder = os.path.join(primary.folder, f"follower{servers.free_port()}")
+        os.mkdir(folder)
+        server = follower(primary, *options, folder=folder)
+        self.addCleanup(server.stop)
+        return server, self.connected(server)
+
+    def logged(self, server, text, count=1):
+        wait_for(lambda: server.log().count(text) >= count)
+
+    def compare(self, primary, copy):
+        """Once all that is to end has ended, they are the same."""
+        wait_for(lambda: in_sync(primary))
+        wait_for(lambda: contents(primary) == contents(copy) or not in_sync(primary), 10)
+        expected, found = contents(primary), contents(copy)
+        self.assertGreater(len(expected), 0)
+        self.assertEqual(sorted(found), sorted(expected))
+        for key, value in expected.items():
+            self.assertEqual(found[key], value, key)
+
+    def test_a_full_sync_brings_all_data_and_the_writes_during_it(self):
+        for name, options in WAYS.items():
+            with self.subTest(name):
+                primary, client = self.redis(*options)
+                fill(client)
+                writer = Writer(primary.port)
+                self.addCleanup(writer.stop)
+                wait_for(lambda: writer.rounds > 20)
+                server, copy = self.follow(primary)
+                self.logged(server, "Full sync done")
+                begun = writer.rounds
+                wait_for(lambda: writer.rounds > begun + 200)
+                writer.stop()
+                self.compare(client, copy)
+                self.assertEqual(server.log().count("Full sync done"), 1)
+
+    def test_the_connection_is_cut_again_and_again(self):
+        primary, client = self.redis(*WAYS["from memory"], "--repl-backlog-size", "64mb")
+        fill(client)
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        writer = Writer(primary.port)
+        self.addCleanup(writer.stop)
+        for cuts in range(1, 5):
+            begun = writer.rounds
+            wait_for(lambda: writer.rounds > begun + 20)
+            client.call("CLIENT", "KILL", "TYPE", "replica")
+            self.logged(server, "The primary continues after byte", cuts)
+        writer.stop()
+        self.compare(client, copy)
+        self.assertEqual(server.log().count("Full sync done"), 1)
+
+    def test_a_primary_that_cannot_go_on_is_copied_anew(self):
+        primary, client = self.redis(*WAYS["from memory"], "--enable-debug-command", "yes")
+        fill(client)
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        client.call("DEBUG", "CHANGE-REPL-ID")
+        client.call("SELECT", 0)
+        client.call("FLUSHALL")
+        client.call("SET", "new", "v")
+        client.call("CLIENT", "KILL", "TYPE", "replica")
+        self.logged(server, "Full sync done", 2)
+        self.compare(client, copy)
+
+    def test_a_replica_is_followed_and_becomes_the_primary(self):
+        first, first_client = self.redis(*WAYS["from memory"])
+        fill(first_client)
+        second, client = self.redis(*WAYS["from memory"])
+        client.call("REPLICAOF", "127.0.0.1", first.port)
+        wait_for(lambda: replication(client).get("master_link_status") == "up")
+        # The stream has a database selected when the dump is made, and says so in it alone.
+        first_client.call("SELECT", 3)
+        first_client.call("SET", "before", "v")
+        wait_for(lambda: in_sync(first_client))
+        server, copy = self.follow(second)
+        self.logged(server, "Full sync done")
+        first_client.call("SET", "behind", "v")
+        wait_for(lambda: in_sync(first_client))
+        self.compare(client, copy)
+        client.call("REPLICAOF", "NO", "ONE")
+        self.logged(server, "The primary's history goes on as")
+        client.call("SELECT", 0)
+        client.call("SET", "after", "v")
+        self.compare(client, copy)
+        self.assertEqual(server.log().count("Full sync done"), 1)
+
+    def test_what_there_is_no_type_for_is_refused(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        client.call("SET", "k", "v")
+        client.call("RPUSH", "mylist", "a")
+        server, copy = self.follow(primary)
+        self.logged(server, "stopped: ")
+        self.assertIn("1 of type list: my... (db 0, list)", server.log())
+        self.assertEqual(copy.call("DBSIZE"), 0)
+        client.call("DEL", "mylist")
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        client.call("SET", "k2", "v")
+        client.call("ZADD", "myzset", 1, "m")
+        client.call("SET", "k3", "v")
+        self.logged(server, "stopped: ")
+        self.assertIn("ZADD of key my...", server.log())
+        self.assertEqual(sorted(copy.call("KEYS", "*")), [b"k", b"k2"])
+
+    def test_what_there_is_no_type_for_is_left_out(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        rdb_test.fill(client)
+        server, copy = self.follow(primary, "--import-other-types", "skip")
+        self.logged(server, "Full sync done")
+        client.call("SELECT", 0)
+        client.call("RPUSH", "l small", "more")
+        client.call("RENAME", "z small", "s0")
+        client.call("SUNIONSTORE", "t new", "t small 1", "t small 2")
+        client.call("ZUNIONSTORE", "t all", 1, "z large")
+        client.call("SETBIT", "s1", 1, 1)
+        client.call("PFADD", "hyperloglog", "more")
+        client.call("XADD", "x", "*", "f", "v")
+        client.call("HSET", "h small 1", "f", "v")
+        wait_for(lambda: in_sync(client))
+        expected = contents(client)
+        del expected[0, b"hyperloglog"]  # no PFADD: left out rather than wrong
+        found = contents(copy)
+        self.assertEqual(sorted(found), sorted(expected))
+        self.assertEqual(found, expected)
+
+    def test_deadlines_are_the_primarys(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        client.call("SET", "k", "v", "PX", 50)
+        client.call("SET", "n", "1")
+        client.call("PEXPIRE", "n", 50)
+        wait_for(lambda: copy.call("EXISTS", "k", "n") == 0)
+        wait_for(lambda: client.call("DBSIZE") == 0 and copy.call("DBSIZE") == 0)
+        client.call("INCR", "n")
+        wait_for(lambda: copy.call("GET", "n") == b"1")
+
+    def test_a_primary_with_a_password_is_followed(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        client.call("SET", "k", "v")
+        client.call("CONFIG", "SET", "requirepass", "secret")
+        server, _ = self.follow(primary)
+        self.logged(server, "refuses PSYNC: NOAUTH")
+        os.environ["PRIMARY_PASSWORD"] = "wrong"
+        self.addCleanup(os.environ.pop, "PRIMARY_PASSWORD", None)
+        server, _ = self.follow(primary)
+        self.logged(server, "masterauth: WRONGPASS")
+        os.environ["PRIMARY_PASSWORD"] = "secret"
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        self.assertEqual(copy.call("GET", "k"), b"v")
+
+    def test_what_was_copied_survives(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        fill(client)
+        server, copy = self.follow(primary, "--save", "")
+        self.logged(server, "Full sync done")
+        writer = Writer(primary.port)
+        self.addCleanup(writer.stop)
+        wait_for(lambda: writer.rounds > 50)
+        copy.call("BGSAVE")
+        wait_for(lambda: writer.rounds > 150)
+        writer.stop()
+        self.compare(client, copy)
+        kill(server)
+        again = servers.cloakroom("--dir", server.folder, folder=server.folder)
+        self.addCleanup(again.stop)
+        self.assertEqual(contents(self.connected(again)), contents(client))
+
+
+if __name__ == "__main__":
+    unittest.main()

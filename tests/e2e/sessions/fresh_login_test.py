@@ -1,0 +1,218 @@
+#!/usr/bin/env python3
+"""The token of a login: nobody has it but who was told, and the key that makes it lies in one file
+alone."""
+
+import pathlib
+import shutil
+import signal
+import stat
+import unittest
+
+import servers
+from sessions.login_test import as_map
+from on_disk import InFolder, kill, wait_for
+from replicas import ReplicaCase, info
+from resp import Connection, ReplyError
+
+OTHER_KEY = "There is a new one"
+
+
+def ask_for_replicas(client: Connection, timeout_ms: int = 50) -> None:
+    client.call("SESSION.POLICY", "web", "SET", "ack", "replicas 1", "ack-timeout-ms", timeout_ms)
+
+
+def live(client: Connection) -> int:
+    return as_map(client.call("SESSION.STATS", "web"))[b"live"]
+
+
+def visitor(client: Connection) -> bytes:
+    return as_map(client.call("SESSION.ANON", "web"))[b"token"]
+
+
+class UndeliveredLogins(InFolder):
+    def test_a_session_that_nobody_is_told_of_ends_for_good(self) -> None:
+        client = self.start()
+        ask_for_replicas(client)
+        with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* ends again"):
+            client.call("SESSION.CREATE", "web", "ana")
+        client = self.restart()
+        self.assertEqual(live(client), 0)
+
+    def test_the_old_token_is_all_that_the_browser_has(self) -> None:
+        client = self.start()
+        token = visitor(client)
+        client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
+        ask_for_replicas(client)
+        with self.assertRaises(ReplyError):
+            client.call("SESSION.ROTATE", token, "USER", "ana")
+        client.call("SESSION.POLICY", "web", "SET", "ack", "server")
+        self.assertIsNone(client.call("SESSION.GET", token))
+        with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
+            client.call("SESSION.ROTATE", token, "USER", "ana", "NS", "blog")
+        made = as_map(client.call("SESSION.ROTATE", token, "USER", "ana"))
+        self.assertIsNotNone(client.call("SESSION.GET", made[b"token"], "NS", "web"))
+        self.assertEqual(client.call("SESSION.DESTROY", token), 1, "who logs out is logged out")
+        self.assertEqual(live(client), 0)
+
+    def test_a_login_can_be_asked_for_again_after_a_crash(self) -> None:
+        client = self.start()
+        token = visitor(client)
+        ask_for_replicas(client)
+        for _ in range(2):
+            with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* the same ROTATE"):
+                client.call("SESSION.ROTATE", token, "USER", "ana")
+            client = self.restart()
+        client.call("SESSION.POLICY", "web", "SET", "ack", "server")
+        made = [as_map(client.call("SESSION.ROTATE", token, "USER", "ana")) for _ in range(2)]
+        self.assertEqual(made[0][b"token"], made[1][b"token"])
+        session = as_map(client.call("SESSION.GET", made[0][b"token"]))
+        self.assertEqual(session[b"user"], b"ana")
+        self.assertEqual(as_map(client.call("SESSION.STATS", "web"))[b"reuse"], 0)
+
+
+class KeyOfLogins(InFolder):
+    def key(self) -> pathlib.Path:
+        return pathlib.Path(self.folder, "login.key")
+
+    def test_the_key_is_in_its_own_file_alone(self) -> None:
+        client = self.start("--backup-dir", "backups")
+        self.assertEqual(stat.S_IMODE(self.key().stat().st_mode), 0o600)
+        secret = self.key().read_bytes()[12:44]
+        client.call("SESSION.ROTATE", visitor(client), "USER", "ana")
+        client.call("SAVE")
+        client.call("BACKUP", "all.img")
+        self.assertEqual(self.server.stop(), 0)
+        held = [path for path in pathlib.Path(self.folder).rglob("*")
+                if path.is_file() and secret in path.read_bytes()]
+        self.assertEqual(held, [self.key()])
+
+    def undelivered_login(self) -> bytes:
+        """The token of a visitor whose login ended in NOREPLICAS; the server is gone."""
+        client = self.start()
+        token = visitor(client)
+        ask_for_replicas(client)
+        with self.assertRaises(ReplyError):
+            client.call("SESSION.ROTATE", token, "USER", "ana")
+        kill(self.server)
+        return token
+
+    def expect_spent(self, token: bytes) -> None:
+        """No session is lost, and no token is told that leads nowhere."""
+        client = self.start()
+        self.assertEqual(live(client), 1)
+        with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
+            client.call("SESSION.ROTATE", token, "USER", "ana")
+        self.assertIn(OTHER_KEY, self.server.log())
+        self.assertEqual(len(self.key().read_bytes()), 48)
+
+    def test_a_lost_key_costs_no_session(self) -> None:
+        token = self.undelivered_login()
+        self.key().unlink()
+        self.expect_spent(token)
+
+    def test_a_damaged_key_costs_no_session(self) -> None:
+        token = self.undelivered_login()
+        self.key().write_bytes(self.key().read_bytes()[:-1])
+        self.expect_spent(token)
+
+    def test_only_the_owner_can_read_the_key(self) -> None:
+        self.start()
+        kill(self.server)
+        self.key().chmod(0o644)
+        self.start()
+        self.assertEqual(stat.S_IMODE(self.key().stat().st_mode), 0o600)
+
+    def test_a_server_without_persistence_writes_no_key(self) -> None:
+        client = self.start("--appendonly", "no", "--save", "")
+        self.assertFalse(self.key().exists())
+        made = as_map(client.call("SESSION.ROTATE", visitor(client), "USER", "ana"))
+        self.assertIsNotNone(client.call("SESSION.GET", made[b"token"]))
+        client.call("CONFIG", "SET", "appendonly", "yes")
+        self.assertTrue(self.key().exists())
+        self.assertNotIn(OTHER_KEY, self.server.log())
+
+
+class OtherNodes(ReplicaCase):
+    def test_a_replica_that_takes_over_tells_no_token_that_leads_nowhere(self) -> None:
+        server, primary = self.start()
+        _, replica = self.start()
+        token = visitor(primary)
+        ask_for_replicas(primary)
+        with self.assertRaises(ReplyError):
+            primary.call("SESSION.ROTATE", token, "USER", "ana")
+        self.follow(replica, server.port)
+        self.wait_level(primary, replica)
+        kill(server)
+        replica.call("REPLICAOF", "NO", "ONE")
+        replica.call("SESSION.POLICY", "web", "SET", "ack", "server")
+        self.assertEqual(live(replica), 1)
+        with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
+            replica.call("SESSION.ROTATE", token, "USER", "ana")
+
+    def test_a_failover_leaves_no_session_that_nobody_was_told_of(self) -> None:
+        server, primary = self.start()
+        other_server, other = self.start()
+        self.follow(other, server.port)
+        self.wait_level(primary, other)
+        token = as_map(primary.call("SESSION.CREATE", "web", "ana"))[b"token"]
+        anonymous = visitor(primary)
+        primary.call("SESSION.POLICY", "web", "SET", "ack", "replicas 2", "ack-timeout-ms", 0)
+        clients = [server.connect() for _ in range(4)]
+        for client in clients:
+            self.addCleanup(client.close)
+        clients[0].send("SESSION.CREATE", "web", "bob")
+        clients[1].send("SESSION.ROTATE", token)
+        clients[2].send("SESSION.CREATE", "web", "eve")
+        clients[3].send("SESSION.ROTATE", anonymous, "USER", "dan")
+        wait_for(lambda: live(primary) == 4 and
+                 all(primary.call("SESSION.GET", old) is None for old in (token, anonymous)))
+        clients[2].close()
+        self.assertEqual(primary.call("FAILOVER"), b"OK")
+        self.assertRegex(str(clients[0].read()), "^NOREPLICAS .* ends .* 1 of 2 .* a failover")
+        self.assertRegex(str(clients[1].read()), "^NOREPLICAS .* same ROTATE .* a failover")
+        self.assertRegex(str(clients[3].read()), "^NOREPLICAS The session has ended.* a failover")
+        wait_for(lambda: info(primary)["role"] == "slave" and info(other)["role"] == "master")
+        other.call("SESSION.POLICY", "web", "SET", "ack", "server")
+        self.assertEqual(live(other), 1)
+        made = as_map(other.call("SESSION.ROTATE", token))
+        self.assertEqual(as_map(other.call("SESSION.GET", made[b"token"]))[b"user"], b"ana")
+
+    def test_a_failover_waits_for_logins_that_are_on_their_way(self) -> None:
+        server, primary = self.start()
+        other_server, other = self.start()
+        self.follow(other, server.port)
+        self.wait_level(primary, other)
+        ask_for_replicas(primary, 60_000)
+        other_server.process.send_signal(signal.SIGSTOP)
+        try:
+            client = server.connect()
+            self.addCleanup(client.close)
+            client.send("SESSION.CREATE", "web", "ana")
+            wait_for(lambda: live(primary) == 1)
+            self.assertEqual(primary.call("FAILOVER"), b"OK")
+        finally:
+            other_server.process.send_signal(signal.SIGCONT)
+        made = as_map(client.read())
+        wait_for(lambda: info(other)["role"] == "master")
+        self.assertIsNotNone(other.call("SESSION.GET", made[b"token"]))
+
+    def test_a_copied_state_and_the_old_token_do_not_give_the_login(self) -> None:
+        """Who has both has all but the key; the server itself would work out the rest for them."""
+        server, client = self.start()
+        token = visitor(client)
+        ask_for_replicas(client)
+        with self.assertRaises(ReplyError):
+            client.call("SESSION.ROTATE", token, "USER", "ana")
+        folder = f"{server.folder}/stolen"
+        shutil.copytree(server.folder, folder,
+                        ignore=shutil.ignore_patterns("login.key", "cloakroom.lock", "stolen"))
+        with servers.cloakroom("--save", "", folder=folder) as thief:
+            stolen = thief.connect()
+            self.addCleanup(stolen.close)
+            self.assertEqual(live(stolen), 1)
+            with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
+                stolen.call("SESSION.ROTATE", token, "USER", "ana")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,56 @@
+#include <gtest/gtest.h>
+
+#include <cstdio>
+#include <optional>
+
+#include "tests/sim/replication/replication_simulation.h"
+#include "tests/support/seeds.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kUsualSeeds = 2000;
+
+// The promises of replication hold, whatever happens to machines and network. Each hundred seeds
+// must include every kind of fault and an hour of simulated time. Otherwise they would prove
+// little.
+TEST(ReplicationSimTest, ReplicasHoldWhatTheirPrimariesHaveExecuted) {
+  if (const std::optional<uint64_t> seed = OneSeed()) {
+    EXPECT_EQ(SimulateReplication(*seed, {.trace = true}).problem, "");
+    return;
+  }
+  constexpr int64_t kHourMs = 3'600'000;
+  ReplicationCounts counts;
+  uint64_t records = 0;
+  int64_t virtual_ms = 0;
+  const uint64_t seeds = SeedCount(kUsualSeeds);
+  for (uint64_t first = 0; first < seeds; first += 100) {
+    ReplicationCounts hundred;
+    int64_t virtual_of_hundred = 0;
+    for (uint64_t seed = first; seed < first + 100; ++seed) {
+      const ReplicationSimulation run = SimulateReplication(seed);
+      ASSERT_EQ(run.problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+      hundred.Add(run.counts);
+      records += run.records;
+      virtual_of_hundred += run.virtual_ms;
+    }
+    counts.Add(hundred);
+    virtual_ms += virtual_of_hundred;
+    if (first >= kUsualSeeds) continue;  // in a long run, some hundred may lack a rare fault
+    EXPECT_GT(hundred.Least(), 0U) << "from " << first << ": " << hundred.Text();
+    EXPECT_GE(virtual_of_hundred, kHourMs) << "from " << first;
+  }
+  std::printf("%llu seeds, %.1f hours of virtual time, %llu records\n%s\n",
+              static_cast<unsigned long long>(seeds),
+              static_cast<double>(virtual_ms) / static_cast<double>(kHourMs),
+              static_cast<unsigned long long>(records), counts.Text().c_str());
+}
+
+// A failed seed can be examined only if it gives the same run again.
+TEST(ReplicationSimTest, TheSameSeedIsTheSameRun) {
+  for (uint64_t seed = 0; seed < 20; ++seed)
+    EXPECT_EQ(SimulateReplication(seed).hash, SimulateReplication(seed).hash) << seed;
+}
+
+}  // namespace
+}  // namespace cloakroom

@@ -1,0 +1,70 @@
+#include "store/cluster/failover/detour_finder.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "tests/support/manual_clock.h"
+#include "tests/unit/store/cluster/failover/cluster_topology.h"
+
+namespace cloakroom {
+namespace {
+
+/// Node 2, whose primary is node 1.
+class DetourFinderTest : public testing::Test {
+ protected:
+  DetourFinderTest() { Step(0); }
+
+  void Step(TimeMs silent_ms) {
+    clock.Advance(1000);
+    asked.clear();
+    finder.Step(topology, topology.shards[0], silent_ms);
+  }
+  void Hear(NodeId from, bool hears_primary) {
+    if (hears_primary) finder.HeardFrom(from);
+  }
+
+  ManualClock clock;
+  Topology topology = ClusterTopology();
+  std::vector<NodeId> asked;
+  std::vector<NodeId> found;
+  DetourFinder finder{clock, 2,
+                      [this](NodeId to, const ShardMessage& /*message*/) { asked.push_back(to); },
+                      [this](NodeId via) { found.push_back(via); }};
+};
+
+TEST_F(DetourFinderTest, NeedsNoneWhileThePrimaryIsHeard) {
+  Step(DetourFinder::kHeardMs);
+  EXPECT_EQ(asked, std::vector<NodeId>());
+  Step(DetourFinder::kSilentMs);
+  EXPECT_EQ(asked, std::vector<NodeId>{1}) << "a primary without a lease may only be quiet";
+  Hear(3, true);
+  EXPECT_EQ(found, std::vector<NodeId>());
+}
+
+TEST_F(DetourFinderTest, LeadsThroughANodeThatHearsThePrimary) {
+  Step(DetourFinder::kSilentMs + 1);
+  EXPECT_EQ(asked, (std::vector<NodeId>{1, 3}));
+  Hear(3, false);  // the primary is dead
+  EXPECT_EQ(found, std::vector<NodeId>());
+  Hear(3, true);
+  EXPECT_EQ(found, std::vector<NodeId>{3});
+}
+
+TEST_F(DetourFinderTest, ANewPrimaryGetsTimeToSpeak) {
+  topology.shards[0].primary = 3;
+  Step(5000);
+  EXPECT_EQ(asked, std::vector<NodeId>());
+  Step(6000);
+  EXPECT_EQ(asked, (std::vector<NodeId>{3, 1}));
+}
+
+// A primary sends nothing to a node that does not vote, unless that one asks.
+TEST_F(DetourFinderTest, ANodeWithoutAVoteAsksThePrimary) {
+  topology.voters = {1, 3, 4};
+  Step(0);
+  EXPECT_EQ(asked, std::vector<NodeId>{1});
+}
+
+}  // namespace
+}  // namespace cloakroom
