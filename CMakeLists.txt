@@ -102,13 +102,18 @@ function(cloakroom_precompiled name)
     <absl/container/btree_map.h> <absl/container/btree_set.h> <fmt/format.h> <tl/expected.hpp>
     ${ARGN})
 endfunction()
-cloakroom_precompiled(cloakroom_precompiled)
+set(server_headers redis_compat/command/context.h redis_compat/command/server_control.h
+    redis_compat/dispatch/dispatcher.h)
+list(TRANSFORM server_headers PREPEND ${PROJECT_SOURCE_DIR}/)
+cloakroom_precompiled(cloakroom_std_headers)
+cloakroom_precompiled(cloakroom_server_headers ${server_headers})
 
-# cloakroom_library(NAME FILE...) makes a static library. The files of each folder are one unit.
-function(cloakroom_library name)
+# cloakroom_library(NAME std|server FILE...) makes a static library, with those precompiled headers.
+# The files of each folder are one unit.
+function(cloakroom_library name headers)
   add_library(${name} STATIC ${ARGN})
   target_link_libraries(${name} PUBLIC cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_precompiled)
+  target_precompile_headers(${name} REUSE_FROM cloakroom_${headers}_headers)
   set_target_properties(${name} PROPERTIES UNITY_BUILD_MODE GROUP)
   foreach(file ${ARGN})
     get_filename_component(folder ${file} DIRECTORY)
@@ -118,16 +123,19 @@ function(cloakroom_library name)
   endforeach()
 endfunction()
 
-# All of the server but its process. tests/tidy/rules.py says which folder may use which.
-file(GLOB_RECURSE core CONFIGURE_DEPENDS store/*.cc redis_compat/*.cc)
+# tests/tidy/rules.py says which folder may use which.
+file(GLOB_RECURSE store CONFIGURE_DEPENDS store/*.cc)
+cloakroom_library(cloakroom_store std ${store})
+file(GLOB_RECURSE server CONFIGURE_DEPENDS redis_compat/*.cc)
 file(GLOB process CONFIGURE_DEPENDS redis_compat/*.cc)
-list(REMOVE_ITEM core ${process})
-cloakroom_library(cloakroom_core ${core})
+list(REMOVE_ITEM server ${process})
+cloakroom_library(cloakroom_server server ${server})
+target_link_libraries(cloakroom_server PUBLIC cloakroom_store)
 
 add_executable(cloakroom-server ${process})
-target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_precompiled)
+target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
-target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_core spdlog::spdlog)
+target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server spdlog::spdlog)
 
 add_subdirectory(client)
 if(CLOAKROOM_TESTS)

@@ -6,36 +6,47 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
 endif()
 
 file(GLOB support CONFIGURE_DEPENDS support/*.cc)
-cloakroom_library(cloakroom_support ${support})
-target_link_libraries(cloakroom_support PUBLIC cloakroom_core)
+cloakroom_library(cloakroom_support std ${support})
+target_link_libraries(cloakroom_support PUBLIC cloakroom_store)
 
 file(GLOB_RECURSE simulations CONFIGURE_DEPENDS sim/*.cc)
 list(FILTER simulations EXCLUDE REGEX "(_test|/sim).cc$")
-cloakroom_library(cloakroom_simulations ${simulations})
-target_link_libraries(cloakroom_simulations PUBLIC cloakroom_support)
+cloakroom_library(cloakroom_simulations server ${simulations})
+target_link_libraries(cloakroom_simulations PUBLIC cloakroom_support cloakroom_server)
 
-# cloakroom_test_program(NAME PATTERN...) builds a program from the files that match. It is not
-# optimized, because tests take far longer to compile than to run.
-cloakroom_precompiled(cloakroom_tests_precompiled <random> <gmock/gmock.h> <gtest/gtest.h>)
-target_compile_options(cloakroom_tests_precompiled PRIVATE -O0 -g0)
-target_link_libraries(cloakroom_tests_precompiled PRIVATE GTest::gmock)
-function(cloakroom_test_program name)
+# The code of tests is not optimized, because they take far longer to compile than to run.
+foreach(part store server)
+  set(headers ${PROJECT_SOURCE_DIR}/store/shard/shard.h)
+  if(part STREQUAL server)
+    set(headers ${server_headers} ${PROJECT_SOURCE_DIR}/tests/support/harness.h)
+  endif()
+  cloakroom_precompiled(${part}_test_headers <random> <gmock/gmock.h> <gtest/gtest.h> ${headers})
+  target_compile_options(${part}_test_headers PRIVATE -O0 -g0)
+  target_link_libraries(${part}_test_headers PRIVATE GTest::gmock)
+endforeach()
+
+# cloakroom_test_program(NAME store|server|client PATTERN...) builds a program from the files that
+# match, and links it with that library.
+function(cloakroom_test_program name part)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARGN})
   add_executable(${name} ${sources})
   target_compile_options(${name} PRIVATE -O0 -g0)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_tests_precompiled)
-  target_link_libraries(${name} PRIVATE cloakroom_support GTest::gmock GTest::gtest_main)
+  if(NOT part STREQUAL client)  # the library has names that the store has too
+    target_precompile_headers(${name} REUSE_FROM ${part}_test_headers)
+  endif()
+  target_link_libraries(${name} PRIVATE cloakroom_${part} cloakroom_support GTest::gmock
+                                        GTest::gtest_main)
 endfunction()
 
-# cloakroom_test(NAME LABELS PATTERN...) builds such a program for ctest. The labels:
+# cloakroom_test(NAME PART LABELS PATTERN...) builds such a program for ctest. The labels:
 #   unit     also runs under the sanitizers
 #   sim      uses the simulations
 #   seeded   has random tests, which try more seeds in `./dev test all`
 #   planted  needs a server in which it can plant bugs
 add_custom_target(unit_tests)
 add_custom_target(planted_tests)
-function(cloakroom_test name labels)
-  cloakroom_test_program(${name} ${ARGN})
+function(cloakroom_test name part labels)
+  cloakroom_test_program(${name} ${part} ${ARGN})
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 3600)
   foreach(label unit planted)
@@ -49,43 +60,43 @@ function(cloakroom_test name labels)
 endfunction()
 
 foreach(folder base cluster persistence op shard tls types uv wal)
-  cloakroom_test(${folder}_test unit unit/store/${folder}/*.cc)
+  cloakroom_test(${folder}_test store unit unit/store/${folder}/*.cc)
 endforeach()
 foreach(folder image keyspace rdb replication sessions table)
-  cloakroom_test(${folder}_test "unit;seeded" unit/store/${folder}/*.cc)
+  cloakroom_test(${folder}_test store "unit;seeded" unit/store/${folder}/*.cc)
 endforeach()
-cloakroom_test(merge_test unit unit/store/merge/*.cc)
+cloakroom_test(merge_test store unit unit/store/merge/*.cc)
 foreach(folder admin clients command config dispatch forwarding jobs migrate modules script server)
-  cloakroom_test(${folder}_test unit unit/redis_compat/${folder}/*.cc)
+  cloakroom_test(${folder}_test server unit unit/redis_compat/${folder}/*.cc)
 endforeach()
 set_property(TEST cluster_test tls_test APPEND PROPERTY LABELS seeded)
-cloakroom_test(resp_test "unit;seeded" unit/redis_compat/resp/*.cc)
-cloakroom_test(cluster_node_test unit unit/redis_compat/cluster/*.cc)
-cloakroom_test(contract_test unit contract/*.cc)
-cloakroom_test(client_test unit unit/client/*.cc ../client/cli/cluster_report.cc
+cloakroom_test(resp_test server "unit;seeded" unit/redis_compat/resp/*.cc)
+cloakroom_test(cluster_node_test server unit unit/redis_compat/cluster/*.cc)
+cloakroom_test(contract_test store unit contract/*.cc)
+cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_report.cc
                ../client/cli/reply_text.cc ../client/cli/ring_draw.cc
                ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
-target_link_libraries(client_test PRIVATE cloakroom_client)
+target_link_libraries(client_test PRIVATE cloakroom_server)
 if(CLOAKROOM_BENCH)
-  cloakroom_test(load_test unit unit/bench/*.cc)
+  cloakroom_test(load_test server unit unit/bench/*.cc)
   target_link_libraries(load_test PRIVATE cloakroom_load_options)
 endif()
 
-cloakroom_test(linearizability_test "unit;sim" sim/linearizability_test.cc)
+cloakroom_test(linearizability_test store "unit;sim" sim/linearizability_test.cc)
 foreach(part wal image store topology shard)
-  cloakroom_test(${part}_sim_test "unit;sim;seeded" sim/${part}_sim_test.cc)
+  cloakroom_test(${part}_sim_test store "unit;sim;seeded" sim/${part}_sim_test.cc)
 endforeach()
-cloakroom_test(replication_sim_test "sim;seeded" sim/replication_sim_test.cc)
-cloakroom_test(cluster_sim_test "sim;seeded" sim/cluster/sim_test.cc)
-cloakroom_test_program(sim sim/replication/sim.cc)
+cloakroom_test(replication_sim_test store "sim;seeded" sim/replication_sim_test.cc)
+cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc)
+cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE cloakroom_simulations)
 
 if(CLOAKROOM_PLANTED)
   foreach(part wal image store topology shard replication)
-    cloakroom_test(${part}_planted_test "sim;planted" sim/${part}_planted_test.cc)
+    cloakroom_test(${part}_planted_test store "sim;planted" sim/${part}_planted_test.cc)
   endforeach()
-  cloakroom_test(cluster_planted_test "sim;planted" sim/cluster/planted_test.cc)
-  cloakroom_test(rules_planted_test planted sim/rules_planted_test.cc
+  cloakroom_test(cluster_planted_test store "sim;planted" sim/cluster/planted_test.cc)
+  cloakroom_test(rules_planted_test store planted sim/rules_planted_test.cc
                  unit/store/cluster/failover/*.cc unit/store/types/*_login_test.cc)
 endif()
 if(CLOAKROOM_FUZZ)
@@ -117,7 +128,7 @@ set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 set_tests_properties(e2e_key_events PROPERTIES RUN_SERIAL ON)  # looks at how late events come
 
 foreach(tool rdb_tool cluster_tool follow_tool)
-  cloakroom_test_program(${tool} e2e/${tool}.cc)
+  cloakroom_test_program(${tool} server e2e/${tool}.cc)
 endforeach()
 target_link_libraries(follow_tool PRIVATE cloakroom_malloc)
 # What tests preload into a server: a wall clock that they set, and a kernel that loses writes.

@@ -61,11 +61,11 @@ bool MatchOne(std::string_view pattern, size_t& p, char c, bool ignore_case) {
 
 bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
   if (text.empty()) return pattern.empty();  // as in Redis, not even * matches an empty text
-  constexpr size_t kNone = SIZE_MAX;
+  constexpr size_t kNoStar = SIZE_MAX;
   size_t p = 0;
   size_t t = 0;
-  size_t star = kNone;  // where the pattern continues after the last star
-  size_t resume = 0;    // where the text continues if the star matches one more
+  size_t star = kNoStar;  // where the pattern continues after the last star
+  size_t resume = 0;      // where the text continues if the star matches one more
   while (t < text.size()) {
     if (p < pattern.size() && pattern[p] == '*') {
       star = ++p;
@@ -76,7 +76,7 @@ bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case
       ++t;
       continue;
     }
-    if (star == kNone) return false;
+    if (star == kNoStar) return false;
     p = star;
     t = ++resume;
   }

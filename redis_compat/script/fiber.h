@@ -37,8 +37,8 @@ class Fiber {
   void* data_ = nullptr;
   bool paused_ = false;
   // The caller's stack, for AddressSanitizer.
-  const void* outer_bottom_ = nullptr;
-  size_t outer_bytes_ = 0;
+  [[maybe_unused]] const void* outer_bottom_ = nullptr;
+  [[maybe_unused]] size_t outer_bytes_ = 0;
 };
 
 }  // namespace cloakroom

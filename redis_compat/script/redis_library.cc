@@ -185,7 +185,7 @@ double Draw(ScriptState& state) {
   return static_cast<double>((state.random >> 17) % static_cast<uint64_t>(kEnd)) / kEnd;
 }
 
-int Random(lua_State* lua) {
+int MathRandom(lua_State* lua) {
   const double drawn = Draw(ScriptState::Of(lua));
   const int count = lua_gettop(lua);
   if (count > 2) return luaL_error(lua, "wrong number of arguments");
@@ -264,7 +264,7 @@ void PushRedisLibrary(lua_State* lua) {
 
 void ReplaceRandom(lua_State* lua) {
   lua_getglobal(lua, "math");
-  lua_pushcfunction(lua, Random);
+  lua_pushcfunction(lua, MathRandom);
   lua_setfield(lua, -2, "random");
   lua_pushcfunction(lua, SeedRandom);
   lua_setfield(lua, -2, "randomseed");

@@ -10,11 +10,11 @@ namespace {
 
 constexpr uint8_t kReadsOfWanted = CompressedTrailer::kReadsMax;
 constexpr size_t kWantedMax = 1024;
-constexpr size_t kBytesAUnit = 256;         // that are compressed in a microsecond
-constexpr size_t kVisitsAUnit = 8;          // entries that are looked at in a microsecond
-constexpr size_t kQueuedAhead = 4;          // whose buckets are prefetched
-constexpr TimeMs kPassesAnIdleTime = 8;     // at most
-constexpr uint64_t kVisitsAPauseMs = 1000;  // the pause behind a pass is several times its walk
+constexpr size_t kCompressedBytesAUnit = 256;  // that are compressed in a microsecond
+constexpr size_t kVisitsAUnit = 8;             // entries that are looked at in a microsecond
+constexpr size_t kQueuedAhead = 4;             // whose buckets are prefetched
+constexpr TimeMs kPassesAnIdleTime = 8;        // at most
+constexpr uint64_t kVisitsAPauseMs = 1000;     // the pause behind a pass is several times its walk
 
 /// Whether the entry's type and size allow to compress it.
 bool MayCompress(const Entry& entry) {
@@ -121,7 +121,7 @@ size_t IdleCompressor::ExpandWanted(size_t& room_bytes) {
   table->Expand(key, entry, KeptOf(*entry));
   ++expanded_for_good_;
   ++keys_.changes;
-  return 1 + size / kBytesAUnit / 2;
+  return 1 + size / kCompressedBytesAUnit / 2;
 }
 
 // A pass
@@ -266,7 +266,7 @@ size_t IdleCompressor::CompressQueued(TimeMs now) {
   kinds_.Offer(kind, entry->value().substr(idle->kept));
   entry = table->Compress(key(), entry, idle->kept, *dictionary);
   kinds_.Note(kind, plain_bytes, entry->value_size() - idle->kept);
-  return 1 + plain_bytes / kBytesAUnit + neighbours / kVisitsAUnit;
+  return 1 + plain_bytes / kCompressedBytesAUnit + neighbours / kVisitsAUnit;
 }
 
 bool IdleCompressor::Step(TimeMs now, size_t budget, size_t room_bytes) {

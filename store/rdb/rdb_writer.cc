@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-void AppendOpcode(std::string& out, RdbOpcode opcode) { out.push_back(static_cast<char>(opcode)); }
+void PutOpcode(std::string& out, RdbOpcode opcode) { out.push_back(static_cast<char>(opcode)); }
 
 void AppendInt64(std::string& out, uint64_t value) {
   char bytes[sizeof value];
@@ -38,16 +38,16 @@ RdbWriter::RdbWriter(RdbOutput& output, const Origin& origin)
 }
 
 void RdbWriter::Aux(std::string_view name, std::string_view value) {
-  AppendOpcode(buffer_, RdbOpcode::kAux);
+  PutOpcode(buffer_, RdbOpcode::kAux);
   AppendRdbString(buffer_, name);
   AppendRdbString(buffer_, value);
 }
 
 void RdbWriter::SelectDb(uint32_t db, uint64_t keys, uint64_t with_deadline) {
   CHECK(fields_left_ == 0);
-  AppendOpcode(buffer_, RdbOpcode::kSelectDb);
+  PutOpcode(buffer_, RdbOpcode::kSelectDb);
   AppendRdbLength(buffer_, db);
-  AppendOpcode(buffer_, RdbOpcode::kResizeDb);
+  PutOpcode(buffer_, RdbOpcode::kResizeDb);
   AppendRdbLength(buffer_, keys);
   AppendRdbLength(buffer_, with_deadline);
 }
@@ -81,7 +81,7 @@ void RdbWriter::Field(std::string_view field, std::string_view value) {
 void RdbWriter::Head(uint8_t type, std::string_view key, TimeMs deadline) {
   CHECK(fields_left_ == 0);
   if (deadline != kNoDeadline) {
-    AppendOpcode(buffer_, RdbOpcode::kDeadlineMs);
+    PutOpcode(buffer_, RdbOpcode::kDeadlineMs);
     AppendInt64(buffer_, static_cast<uint64_t>(ToWall(deadline, ahead_ms_)));
   }
   buffer_.push_back(static_cast<char>(type));
@@ -90,7 +90,7 @@ void RdbWriter::Head(uint8_t type, std::string_view key, TimeMs deadline) {
 
 Result<void> RdbWriter::Finish() {
   CHECK(fields_left_ == 0);
-  AppendOpcode(buffer_, RdbOpcode::kEof);
+  PutOpcode(buffer_, RdbOpcode::kEof);
   AppendInt64(buffer_, Crc64(checksum_, buffer_));
   Flush();
   return written_;

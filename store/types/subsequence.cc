@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kWordBits = 64;
+constexpr size_t kLimbBits = 64;
 
 /// The table of the usual dynamic program, with one bit for each cell. Row i is about the first i
 /// bytes of `first`. Its bit j is 0 if byte j of `second` makes the common subsequence longer. A
@@ -14,13 +14,13 @@ constexpr size_t kWordBits = 64;
 class Steps {
  public:
   Steps(std::string_view first, std::string_view second)
-      : words_((second.size() + kWordBits - 1) / kWordBits),
+      : words_((second.size() + kLimbBits - 1) / kWordBits),
         rows_((first.size() + 1) * words_, ~uint64_t{0}) {
     std::array<std::vector<uint64_t>, 256> places;  // where each byte of `first` is in `second`
     for (const char c : first) places[static_cast<uint8_t>(c)].resize(words_);
     for (size_t j = 0; j < second.size(); ++j)
       if (auto& of_byte = places[static_cast<uint8_t>(second[j])]; !of_byte.empty())
-        of_byte[j / kWordBits] |= uint64_t{1} << j % kWordBits;
+        of_byte[j / kLimbBits] |= uint64_t{1} << j % kWordBits;
     for (size_t i = 0; i < first.size(); ++i) {
       const std::vector<uint64_t>& equal = places[static_cast<uint8_t>(first[i])];
       uint64_t carry = 0;
@@ -35,7 +35,7 @@ class Steps {
   }
 
   [[nodiscard]] bool Lengthens(size_t row, size_t j) const {
-    return (rows_[row * words_ + j / kWordBits] >> j % kWordBits & 1) == 0;
+    return (rows_[row * words_ + j / kLimbBits] >> j % kWordBits & 1) == 0;
   }
 
  private:

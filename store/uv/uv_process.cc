@@ -1,5 +1,6 @@
 #include "store/uv/uv_process.h"
 
+#include <jemalloc/jemalloc.h>
 #include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -13,10 +14,8 @@
 #include "store/uv/cgroup.h"
 
 // Functions of jemalloc, if the program is linked with it. A build with a sanitizer is not.
-extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
-                                             void* new_value, size_t new_size);
-extern "C" __attribute__((weak)) void malloc_stats_print(void (*write)(void*, const char*),
-                                                         void* out, const char* options);
+extern "C" __attribute__((weak)) decltype(mallctl) mallctl;
+extern "C" __attribute__((weak)) decltype(malloc_stats_print) malloc_stats_print;
 
 namespace cloakroom {
 namespace {

@@ -81,8 +81,8 @@ struct WorldName {
     return std::array{"Simulated", "Libuv", "TlsSimulated", "TlsLibuv"}[index];
   }
 };
-using Worlds = testing::Types<SimWorld, UvWorld, TlsWorld<SimWorld>, TlsWorld<UvWorld>>;
-TYPED_TEST_SUITE(NetworkContract, Worlds, WorldName);
+using NetworkWorlds = testing::Types<SimWorld, UvWorld, TlsWorld<SimWorld>, TlsWorld<UvWorld>>;
+TYPED_TEST_SUITE(NetworkContract, NetworkWorlds, WorldName);
 
 TYPED_TEST(NetworkContract, KnowsWhoIsThere) {
   const Stream::Info info = this->stream->info();

@@ -4,7 +4,7 @@ add_custom_target(fuzz_targets)
 set(CLOAKROOM_FUZZ_SECONDS 120 CACHE STRING "How long each fuzz target runs")
 function(cloakroom_fuzz name)
   add_executable(${name}_fuzz ${name}_fuzz.cc)
-  target_link_libraries(${name}_fuzz PRIVATE cloakroom_support)
+  target_link_libraries(${name}_fuzz PRIVATE cloakroom_server cloakroom_support)
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
   add_dependencies(fuzz_targets ${name}_fuzz)
   add_test(NAME fuzz_${name}

@@ -355,7 +355,7 @@ void SimCluster::Machine::FireTimers() {
   std::sort(due.begin(), due.end());
   for (const auto& [at_us, id] : due) {
     const auto found = std::find_if(timers_.begin(), timers_.end(),
-                                    [&](const SimTimer* each) { return each->id == id; });
+                                    [id = id](const SimTimer* each) { return each->id == id; });
     if (found == timers_.end() || (*found)->due_us != at_us) continue;
     (*found)->due_us.reset();
     const auto fire = (*found)->fire;  // it may destroy the timer

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kAskAgainUs = 100'000;
+constexpr int64_t kSearchAgainUs = 100'000;
 
 }  // namespace
 
@@ -18,7 +18,7 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
   const TimeMs known_ms = (now_us - known_us_) / 1000;
   const TimeMs missed_ms = std::min(silent_ms.value_or(known_ms), known_ms);
   searches_ = missed_ms > kSilentMs;
-  if (now_us - asked_us_ < kAskAgainUs) return;
+  if (now_us - asked_us_ < kSearchAgainUs) return;
   asked_us_ = now_us;
   // A primary talks to the voters by itself, but not while it waits for the leases of former voters
   // to end. Then they must ask it for a sign of life, as other nodes always do.

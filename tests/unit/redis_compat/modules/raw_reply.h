@@ -7,6 +7,9 @@
 
 namespace cloakroom {
 
+inline constexpr std::string_view kNil = "$-1\r\n";
+inline constexpr std::string_view kOk = "+OK\r\n";
+
 /// What tests of the families write and read of raw replies.
 
 inline constexpr std::string_view kWrongType =

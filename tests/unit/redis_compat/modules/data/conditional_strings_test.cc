@@ -4,13 +4,10 @@
 
 #include "redis_compat/modules/all_modules.h"
 #include "tests/support/harness.h"
+#include "tests/unit/redis_compat/modules/raw_reply.h"
 
 namespace cloakroom {
 namespace {
-
-constexpr std::string_view kNil = "$-1\r\n";
-constexpr std::string_view kOk = "+OK\r\n";
-constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
 
 class ConditionalStringsTest : public testing::Test {
  protected:

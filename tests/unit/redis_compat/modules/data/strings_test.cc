@@ -4,13 +4,11 @@
 
 #include "redis_compat/modules/all_modules.h"
 #include "tests/support/harness.h"
+#include "tests/unit/redis_compat/modules/raw_reply.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr std::string_view kNil = "$-1\r\n";
-constexpr std::string_view kOk = "+OK\r\n";
-constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
 constexpr std::string_view kNotInteger = "-ERR value is not an integer or out of range\r\n";
 constexpr std::string_view kWrongType =
     "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
