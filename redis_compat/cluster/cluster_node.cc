@@ -127,15 +127,15 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .changed = [this] { TopologyChanged(); },
            .detour = [this](ShardId shard, const PeerAddress& via) { TakeDetour(shard, via); },
            .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
-           .heard = [this](const PeerAddress& /*from*/,
-                           const NodeMessage& message) { TakeMessage(message); },
+           .received = [this](const PeerAddress& /*from*/,
+                              const NodeMessage& message) { TakeMessage(message); },
            .change =
                [this](Topology& next) {
                  const bool moves = moves_ != nullptr && moves_->Change(next);
                  const bool tells = logins_ != nullptr && logins_->Change(next);
                  return jobs_.Change(next) || moves || tells;
                },
-           .wind_down = [this] { return logins_->far().WindDown(); },
+           .wind_down = [this] { return logins_->cross_shard().WindDown(); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -212,8 +212,8 @@ void ClusterNode::Accepted(NodeConnection connection) {
   const TopologyShard* const own = newest == nullptr ? nullptr : newest->ShardWith(self());
   if (connection.use == LinkUse::kReplication) {
     // A node that has just left this shard, or will soon be told of it, tries again elsewhere.
-    const bool has_copy = own != nullptr && std::any_of(own->copies.begin(), own->copies.end(),
-                                                        [&connection](const ShardCopy& copy) {
+    const bool has_copy = own != nullptr && std::any_of(own->replicas.begin(), own->replicas.end(),
+                                                        [&connection](const ShardReplica& copy) {
                                                           return copy.node == connection.peer;
                                                         });
     if (has_copy) events_.replica_accepted(std::move(connection.stream));
@@ -272,15 +272,15 @@ void ClusterNode::LearnSlots() {
     shard_->keys().SetOwnSlots(&moves_->own(), &moves_->held());
   else
     shard_->keys().SetOwnSlots(nullptr, nullptr);
-  logins_->Learned();
+  logins_->OnTopologyChanged();
 }
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
   event_relay_.Heard(message);
-  if (message.kind == NodeMessageKind::kMemory) survey_.Heard(message.from, message.payload);
+  if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
   if (moves_ == nullptr) return;
   moves_->Heard(message);
-  logins_->Heard(message);
+  logins_->OnMessage(message);
   env_.scheduler.RequestTurn();
 }
 
@@ -372,7 +372,7 @@ ClusterHealth ClusterNode::Health() {
                       .self = self(),
                       .is_new = admission_.is_new(),
                       .serves = serves(),
-                      .life = member_->life(),
+                      .incarnation = member_->incarnation(),
                       .has_fresh_copy = has_fresh_copy_,
                       .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },
                       .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});

@@ -147,7 +147,9 @@ class ClusterNode final : public ClusterControl {
     if (has_many_) event_relay_.Publish(channel, payload, sharded);
   }
   [[nodiscard]] Moves moves() const override;
-  [[nodiscard]] FarLogins* logins() override { return had_many_ ? &logins_->far() : nullptr; }
+  [[nodiscard]] CrossShardLogins* logins() override {
+    return had_many_ ? &logins_->cross_shard() : nullptr;
+  }
   [[nodiscard]] UserChecks* user_checks() override {
     return has_many_ ? logins_->checks() : nullptr;
   }

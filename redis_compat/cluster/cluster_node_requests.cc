@@ -57,7 +57,7 @@ Result<uint64_t> ClusterNode::Create() {
     return Fail(Code::kUnavailable,
                 "this node has replica-apply-delay and cannot be a primary: found the cluster with "
                 "another node");
-  TRY_VOID(member_->Found());
+  TRY_VOID(member_->Bootstrap());
   return Begin({.change = nullptr, .outcome = [this](const Topology* newest) {
                   // Another node may have joined and taken over by now.
                   const bool ready = serves() || (newest != nullptr && newest->nodes.size() > 1);
@@ -157,8 +157,9 @@ std::string ClusterNode::TroubleOfRemoval(NodeId node) const {
 
 /// Refuses a change that needs a primary of a shard which cannot get one.
 Result<void> ClusterNode::CheckAlive(const TopologyShard& shard) const {
-  const bool has_copy = std::ranges::any_of(
-      shard.copies, [this](const ShardCopy& copy) { return copy.in_step && IsThere(copy.node); });
+  const bool has_copy = std::ranges::any_of(shard.replicas, [this](const ShardReplica& copy) {
+    return copy.in_step && IsThere(copy.node);
+  });
   if (has_copy || !HasSlots(*topology(), shard.id)) return {};
   return Fail(Code::kUnavailable,
               "no node with all data of shard {} can be heard, so nobody can hand it over. Start "
@@ -223,9 +224,9 @@ Result<void> ClusterNode::CheckLost() const {
   std::vector<NodeId> voters;
   std::copy_if(newest->voters.begin(), newest->voters.end(), std::back_inserter(voters), is_there);
   const bool has_copy =
-      std::any_of(shard->copies.begin(), shard->copies.end(),
-                  [&](const ShardCopy& copy) { return copy.in_step && is_there(copy.node); });
-  if (!has_copy || !IsMajority(voters, newest->voters)) return {};
+      std::any_of(shard->replicas.begin(), shard->replicas.end(),
+                  [&](const ShardReplica& copy) { return copy.in_step && is_there(copy.node); });
+  if (!has_copy || !IsQuorum(voters, newest->voters)) return {};
   return Fail(Code::kUnavailable,
               "the cluster is not lost: {} of {} voters and a copy with all data are there. If it "
               "does not go on, stop the nodes that are not to be kept",
@@ -287,7 +288,7 @@ Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
   const TopologyShard* const found = newest->FindShard(shard);
   if (found == nullptr) return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
   if (newest->shards.size() == 1) return Fail(Code::kUnavailable, "this is the only shard");
-  for (const ShardCopy& copy : found->copies)
+  for (const ShardReplica& copy : found->replicas)
     if (IsThere(copy.node))
       return Fail(Code::kUnavailable, "node {} has the data of shard {}, and can be heard: {}",
                   NodeIdText(copy.node), shard,
@@ -371,11 +372,12 @@ Result<uint64_t> ClusterNode::Failover(NodeId node) {
   if (shard == nullptr) return Fail(Code::kUnavailable, "the node has no copy of a shard");
   const std::vector<NodeId> heirs =
       node == kNoNode ? HeirsOf(*topology(), *shard) : std::vector{node};
-  const auto takes_over = [&](const ShardCopy& copy) {
+  const auto takes_over = [&](const ShardReplica& copy) {
     return copy.in_step && copy.node != shard->primary && HasNode(heirs, copy.node);
   };
-  const auto next_primary = std::find_if(shard->copies.begin(), shard->copies.end(), takes_over);
-  if (next_primary == shard->copies.end())
+  const auto next_primary =
+      std::find_if(shard->replicas.begin(), shard->replicas.end(), takes_over);
+  if (next_primary == shard->replicas.end())
     return Fail(Code::kUnavailable, "{}",
                 node == kNoNode          ? "there is no copy that has everything"
                 : node == shard->primary ? "this node is the primary already"

@@ -53,8 +53,8 @@ void EventRelay::Publish(std::string_view channel, std::string_view payload, boo
 void EventRelay::Flush(const TopologyShard* own) {
   const auto has_copy = [own](NodeId node) {
     return own != nullptr &&
-           std::any_of(own->copies.begin(), own->copies.end(),
-                       [node](const ShardCopy& copy) { return copy.node == node; });
+           std::any_of(own->replicas.begin(), own->replicas.end(),
+                       [node](const ShardReplica& copy) { return copy.node == node; });
   };
   for (const auto& [node, until_us] : listeners_) {
     if (!events_.empty()) post_(node, NodeMessageKind::kKeyEvents, events_);

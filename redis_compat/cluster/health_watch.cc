@@ -19,15 +19,16 @@ bool IsHeard(const Facts& facts, NodeId node) {
 bool IsInStep(const Facts& facts, const TopologyShard& shard) {
   // After a restart the topology still tells of the last process.
   if (shard.primary == facts.self) return facts.has_fresh_copy;
-  return std::any_of(shard.copies.begin(), shard.copies.end(), [&facts](const ShardCopy& copy) {
-    return copy.node == facts.self && copy.in_step && copy.life == facts.life;
-  });
+  return std::any_of(
+      shard.replicas.begin(), shard.replicas.end(), [&facts](const ShardReplica& copy) {
+        return copy.node == facts.self && copy.in_step && copy.incarnation == facts.incarnation;
+      });
 }
 
 /// A shard with a copy on a silent node, or nullptr.
 const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
   for (const TopologyShard& shard : facts.topology.shards)
-    for (const ShardCopy& copy : shard.copies)
+    for (const ShardReplica& copy : shard.replicas)
       if (!IsHeard(facts, copy.node)) return &shard;
   return nullptr;
 }
@@ -71,7 +72,7 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
       ++health.voters_heard;
   }
   health.has_quorum = facts.serves || 2 * health.voters_heard > topology.voters.size();
-  health.copies_wanted = ShardRules::Of(topology).copies();
+  health.copies_wanted = ShardRules::Of(topology).replication_factor();
   std::set<ShardId> with_slots;
   for (const SlotRange& range : topology.slots) with_slots.insert(range.shard);
   for (const TopologyShard& shard : topology.shards) {
@@ -81,7 +82,7 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
     // A primary that is heard has no lease if the voters are gone.
     its.is_served =
         shard.primary == facts.self ? facts.serves : health.has_quorum && Reaches(facts, shard);
-    for (const ShardCopy& copy : shard.copies)
+    for (const ShardReplica& copy : shard.replicas)
       if (copy.in_step && IsHeard(facts, copy.node)) ++its.copies_in_step;
   }
   health.why_not_ready = WhyNoAnswers(facts, health);

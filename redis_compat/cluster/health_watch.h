@@ -33,10 +33,10 @@ class HealthWatch {
     const Topology& topology;
     bool is_chosen;  // otherwise no other node has confirmed the topology since the start
     NodeId self;
-    bool is_new;          // this process has joined with an empty directory
-    bool serves;          // it is a primary with a lease
-    uint64_t life;        // of its copy
-    bool has_fresh_copy;  // the copy was level with a primary a moment ago
+    bool is_new;           // this process has joined with an empty directory
+    bool serves;           // it is a primary with a lease
+    uint64_t incarnation;  // of its copy
+    bool has_fresh_copy;   // the copy was level with a primary a moment ago
     SilenceOf silent_ms;
     FunctionRef<bool(ShardId shard)> has_link;  // for forwarding clients to the primary
   };

@@ -18,7 +18,7 @@
 namespace cloakroom {
 
 struct ClusterHealth;
-class FarLogins;
+class CrossShardLogins;
 class UserChecks;
 
 struct SettingChange {
@@ -58,7 +58,7 @@ class ClusterControl {
   };
   [[nodiscard]] virtual Moves moves() const { return {}; }
   /// Logs visitors in whose users belong to other shards. nullptr: there has been only one.
-  [[nodiscard]] virtual FarLogins* logins() { return nullptr; }
+  [[nodiscard]] virtual CrossShardLogins* logins() { return nullptr; }
   /// Asks other shards about the user of a login. nullptr: there is only one shard.
   [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }
   /// Whether this node may execute a command that takes `busy_ms` from now on. If not, it asks the

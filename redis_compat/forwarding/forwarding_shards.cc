@@ -124,7 +124,7 @@ bool Forwarding::IsThere(ShardId shard) const {
   const auto way = shards_.find(shard);
   const TimeMs known_ms =
       way == shards_.end() ? kSilentMsMax : (clock_.MonotonicUs() - way->second.changed_us) / 1000;
-  return std::ranges::any_of(found->copies, [&](const ShardCopy& copy) {
+  return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
     const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
     return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
   });

@@ -59,17 +59,17 @@ enum class Bug : uint8_t {
   kAsksNewVotersAtOnce,  // a primary asks new voters while a lease of the former ones may hold
   kTrustsClocks,         // a lease holds nearly as long as its grants
   kServesLate,           // a primary answers although its lease has ended meanwhile
-  // Copies in step, and the choice of the next primary.
-  kOneCopySuffices,         // a promise needs only one copy
+  // Replicas in step, and the choice of the next primary.
+  kOneReplicaSuffices,      // a promise needs only one replica
   kForgetsStruckOutAtOnce,  // a copy is not awaited as soon as somebody proposes to strike it out
-  kPromisesWithoutLastingCopy,  // a promise needs no copy that stays in step
-  kCountsLostLog,               // a copy that has lost its log counts as complete
-  kAppointsStruckOut,           // a copy that was struck out becomes the primary
-  kKeepsSilentInStep,           // a copy that did not answer stays in step
+  kPromisesWithoutLastingReplica,  // a promise needs no replica that stays in step
+  kCountsLostLog,                  // a copy that has lost its log counts as complete
+  kAppointsStruckOut,              // a copy that was struck out becomes the primary
+  kKeepsSilentInStep,              // a copy that did not answer stays in step
   kServesAfterRestart,  // a process serves that another process with its id was appointed for
-  kIgnoresSeal,         // a sealed copy takes records of earlier epochs
-  kForgetsSeal,         // a seal is not written to disk
-  kKeepsLifeOverSync,   // a copy keeps its life although it gives up its records
+  kIgnoresFence,        // a fenced replica takes records of earlier epochs
+  kForgetsFence,        // a fence is not written to disk
+  kKeepsIncarnation,    // a replica keeps its incarnation although it gives up its records
   // Slots that move between shards.
   kSendsAbsoluteTimes,       // times are not converted between the store times of two shards
   kMovesBeforeCopiesHaveIt,  // slots change their owner before its copies have the data
@@ -84,7 +84,7 @@ enum class Bug : uint8_t {
   kInsertsSuccessorTwice,  // a repeated message makes the user's session again
   // Whole nodes of a cluster.
   kFeedsUnappointed,       // a process that nobody has appointed feeds replicas
-  kTrustsCopiedDirectory,  // a copy keeps its life although its directory was put back
+  kTrustsCopiedDirectory,  // a directory that was put back keeps its incarnation
   kHurriesAfterRestart,    // a copy that has just restarted is appointed without the others' word
   kAdmitsClone,            // a second process with the id of a live node is heard
   kDetourHasNoTarget,      // a detour ends at the primary of another shard, which answers

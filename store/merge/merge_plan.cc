@@ -49,7 +49,8 @@ ShardId ShardOfSource(const MergeSource& source, const Topology* newest) {
 
 bool WasInStep(const MergeSource& source, ShardId id, const Topology* newest) {
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
-  return shard != nullptr && std::ranges::any_of(shard->copies, [&source](const ShardCopy& copy) {
+  return shard != nullptr &&
+         std::ranges::any_of(shard->replicas, [&source](const ShardReplica& copy) {
            return copy.node == source.node && copy.in_step;
          });
 }

@@ -30,7 +30,7 @@ std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots
   const TopologyShard* const shard = newest.FindShard(id);
   if (shard == nullptr) return fmt::format("missing: {}", SlotsText(slots));
   std::vector<std::string> nodes;
-  for (const ShardCopy& copy : shard->copies)
+  for (const ShardReplica& copy : shard->replicas)
     nodes.push_back(
         fmt::format("{}:{}", newest.Find(copy.node)->host, newest.Find(copy.node)->port));
   return fmt::format("missing: shard {}{}. Its nodes were {}", id,

@@ -11,7 +11,7 @@ namespace cloakroom {
 Result<void> ClusterCopy::Begin(ClusterMember& member) {
   member_ = &member;
   return replication_.StartInCluster({.member = member.node(),
-                                      .life = [&member] { return member.life(); },
+                                      .life = [&member] { return member.incarnation(); },
                                       .may_give_up = [this] { return MayGiveUpRecords(); },
                                       .suspend = [&member] { member.Suspend(); }});
 }
@@ -54,8 +54,8 @@ void ClusterCopy::Rest() {
 /// Whether a full sync may replace the records. What this copy has confirmed in its life is counted
 /// on. So it begins a new life, and connects again to say so.
 bool ClusterCopy::MayGiveUpRecords() {
-  if (newest().sequence == 0 || given_up_life_ == member_->life()) return true;
-  if (member_->BeginNewLife()) given_up_life_ = member_->life();
+  if (newest().sequence == 0 || given_up_life_ == member_->incarnation()) return true;
+  if (member_->BeginNewIncarnation()) given_up_life_ = member_->incarnation();
   return false;
 }
 

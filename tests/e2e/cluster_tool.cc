@@ -32,7 +32,7 @@ Topology TwoNodes(const std::vector<int>& ports) {
     node.port = static_cast<uint16_t>(ports[2 * id - 2]);
     node.cluster_client_port = static_cast<uint16_t>(node.port + 1000);
     node.link_port = static_cast<uint16_t>(ports[2 * id - 1]);
-    ShardCopy& copy = shard.copies.emplace_back();
+    ShardReplica& copy = shard.replicas.emplace_back();
     copy.node = id;
     copy.in_step = true;
     topology.voters.push_back(id);

@@ -27,9 +27,9 @@ const TopologyShard& ShardWith(const Topology& topology, ShardId id) {
 std::vector<NodeId> ServersOf(const ClusterView& view, const TopologyShard& shard) {
   std::vector<NodeId> servers;
   if (shard.primary != kNoNode) servers.push_back(shard.primary);
-  for (const ShardCopy& copy : shard.copies)
-    if (copy.node != shard.primary && copy.in_step && view.IsOnline(copy.node))
-      servers.push_back(copy.node);
+  for (const ShardReplica& replica : shard.replicas)
+    if (replica.node != shard.primary && replica.in_step && view.IsOnline(replica.node))
+      servers.push_back(replica.node);
   return servers;
 }
 
@@ -60,11 +60,12 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
     reply.Integer(range.last);
   }
   reply.Bulk("nodes");
-  reply.Array(shard.copies.size());
+  reply.Array(shard.replicas.size());
   for (const bool of_primary : {true, false})
-    for (const ShardCopy& copy : shard.copies)
-      if ((copy.node == shard.primary) == of_primary)
-        WriteShardNode(view, *view.topology().Find(copy.node), of_primary, copy.in_step, reply);
+    for (const ShardReplica& replica : shard.replicas)
+      if ((replica.node == shard.primary) == of_primary)
+        WriteShardNode(view, *view.topology().Find(replica.node), of_primary, replica.in_step,
+                       reply);
 }
 
 /// The line of a node in CLUSTER NODES, without its end.

@@ -55,15 +55,15 @@ std::string ShardText(const ClusterView& view, const TopologyNode& node) {
 
 /// Whether all copies of the node are in step, and there is one.
 bool IsInStep(const Topology& topology, NodeId node) {
-  bool has_copy = false;
+  bool has_replica = false;
   for (const TopologyShard& shard : topology.shards) {
-    for (const ShardCopy& copy : shard.copies) {
-      if (copy.node != node) continue;
-      has_copy = true;
-      if (!copy.in_step) return false;
+    for (const ShardReplica& replica : shard.replicas) {
+      if (replica.node != node) continue;
+      has_replica = true;
+      if (!replica.in_step) return false;
     }
   }
-  return has_copy;
+  return has_replica;
 }
 
 std::string NodeJson(const ClusterView& view, const TopologyNode& node) {
@@ -131,11 +131,11 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
     text += may_go ? ". Start it again, or remove it with `cluster forget`" : ". Start it again";
-    const auto is_there = [&view](const ShardCopy& copy) {
-      return copy.in_step && view.IsOnline(copy.node);
+    const auto is_there = [&view](const ShardReplica& replica) {
+      return replica.in_step && view.IsOnline(replica.node);
     };
     if (can_change && shard != nullptr && shard->primary == kNoNode &&
-        std::ranges::any_of(shard->copies, is_there))
+        std::ranges::any_of(shard->replicas, is_there))
       AppendFormat(
           text,
           ": shard {} waits for it, because the other copies may have lost writes in a "
@@ -148,8 +148,8 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
 void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
                   std::vector<std::string>& warnings) {
   for (const TopologyShard& shard : view.topology().shards) {
-    const auto in_step = std::count_if(shard.copies.begin(), shard.copies.end(),
-                                       [](const ShardCopy& copy) { return copy.in_step; });
+    const auto in_step = std::count_if(shard.replicas.begin(), shard.replicas.end(),
+                                       [](const ShardReplica& replica) { return replica.in_step; });
     std::string text;
     const auto reached = std::ranges::find(health.shards, shard.id, &ClusterHealth::Shard::id);
     if (!view.IsServed(shard) && (reached == health.shards.end() || !reached->is_served))

@@ -72,8 +72,8 @@ const TopologyShard* ClusterView::ShardOf(NodeId node) const {
   const TopologyShard* first = nullptr;
   for (const TopologyShard& shard : topology_->shards) {
     if (shard.primary == node) return &shard;
-    for (const ShardCopy& copy : shard.copies)
-      if (copy.node == node && first == nullptr) first = &shard;
+    for (const ShardReplica& replica : shard.replicas)
+      if (replica.node == node && first == nullptr) first = &shard;
   }
   return first;
 }

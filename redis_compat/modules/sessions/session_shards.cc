@@ -9,7 +9,7 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/await_job.h"
 #include "store/base/hash.h"
-#include "store/cluster/logins/far_logins.h"
+#include "store/cluster/logins/cross_shard_logins.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
@@ -111,7 +111,7 @@ void OtherShards::AddEvicted(MintedSession& minted) {
 }
 
 void OtherShards::FindEarlierLogin(std::string_view token) {
-  FarLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
+  CrossShardLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
   uint64_t& job = ctx_.client.awaited_job;
   if (logins == nullptr || !options_.has(kOptUser) || ctx_.client.in_exec || job != 0) return;
   job = logins->Find(token, options_.user, [this](std::string_view ns) {
@@ -121,7 +121,7 @@ void OtherShards::FindEarlierLogin(std::string_view token) {
 
 std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
                                                            const RotateRequest& request) {
-  FarLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
+  CrossShardLogins* const logins = cluster_ == nullptr ? nullptr : cluster_->logins();
   if (logins == nullptr || !request.user || ctx_.client.in_exec) return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.awaited_job;

@@ -16,7 +16,7 @@ namespace {
 
 constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
-constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a copy that can take over
+constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
 
 /// The entry of a shard, or nullptr.
@@ -29,16 +29,16 @@ TopologyShard* ShardIn(Topology& topology, ShardId id) {
 }  // namespace
 
 void ClusterMember::Tick() {
-  // After a long command, what was received meanwhile comes first. Otherwise the copies would seem
-  // to be late.
+  // After a long command, what was received meanwhile comes first. Otherwise the replicas would
+  // seem to be late.
   const int64_t now_us = env_.clock.BootUs();
   const bool was_held_up = now_us - std::exchange(ticked_us_, now_us) > kHeldUpMs * 1000;
   if (was_held_up && !std::exchange(tick_waits_, true)) {
-    if (copies_) copies_->ExcuseNew();
+    if (replicas_) replicas_->ExcuseNew();
     return tick_->Start(1);
   }
   tick_waits_ = false;
-  // The copy waits for a turn in which it learns that it does not serve any more.
+  // The replica waits for a turn in which it learns that it does not serve any more.
   if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) host_->Wake();
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
@@ -49,15 +49,15 @@ void ClusterMember::Tick() {
   }
   if (newest != nullptr && !proposing_ && !events_.may_be_second()) {
     Topology next = *newest;
-    bool changes = HasNode(next.voters, node()) && succession_->Step(next);
-    if (led_epoch_ != 0 && ChangeCopies(next)) changes = true;
+    bool changes = HasNode(next.voters, node()) && election_->Step(next);
+    if (led_epoch_ != 0 && ChangeReplicas(next)) changes = true;
     if (ChangeMembers(next)) changes = true;
     if (events_.change(next)) changes = true;
     if (changes) Propose(std::move(next));
   }
   if (newest != nullptr) FindDetours(*newest);
   if (IsCalm()) return tick_->StartRound(kCalmTickMs);
-  tick_->Start(Succession::kTickMs);
+  tick_->Start(Election::kTickMs);
 }
 
 /// Whether nothing is to be expected within the next moment.
@@ -89,19 +89,19 @@ void ClusterMember::Propose(Topology next) {
 }
 
 /// The changes that only the primary may make.
-bool ClusterMember::ChangeCopies(Topology& next) {
+bool ClusterMember::ChangeReplicas(Topology& next) {
   TopologyShard* const shard = ShardIn(next, shard_);
   if (shard == nullptr || shard->epoch != led_epoch_) return false;
   const uint64_t newest = host_->newest().sequence;
-  copies_->Wrote(newest);
-  if (host_->IsBusy()) {  // nothing is sent to the copies until the command has ended
-    copies_->Excuse();
+  replicas_->Wrote(newest);
+  if (host_->IsBusy()) {  // nothing is sent to the replicas until the command has ended
+    replicas_->Excuse();
     return false;
   }
   if (leaving_ == Leaving::kProposed) return false;
   if (leaving_ == Leaving::kWaits) return Leave(next, *shard);
   const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
-  const std::vector<NodeId> released = ReleasedCopies(next, *shard, silent_ms);
+  const std::vector<NodeId> released = ReleasedReplicas(next, *shard, silent_ms);
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
   const bool wishes = (hands_over_ || HasNode(released, node())) && !HeirsOf(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
@@ -111,18 +111,18 @@ bool ClusterMember::ChangeCopies(Topology& next) {
     leaving_until_us_ = now_us + kHandOverMs * 1000;
     return Leave(next, *shard);
   }
-  const bool added = AddCopies(next, *shard, newest, silent_ms);
+  const bool added = AddReplicas(next, *shard, newest, silent_ms);
   std::vector<NodeId> delayed;
-  for (const ShardCopy& copy : shard->copies)
-    if (next.Find(copy.node)->delayed) delayed.push_back(copy.node);
-  return copies_->Change(next.version + 1, *shard, released, delayed) || added;
+  for (const ShardReplica& replica : shard->replicas)
+    if (next.Find(replica.node)->delayed) delayed.push_back(replica.node);
+  return replicas_->Change(next.version + 1, *shard, released, delayed) || added;
 }
 
-/// Begins the next epoch if a copy has everything. If that takes too long, this node goes on.
+/// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
   for (const NodeId heir : is_asked ? std::vector{shard.wanted} : HeirsOf(next, shard)) {
-    if (!host_->HasAnswered() || !copies_->Has(heir, host_->newest().sequence)) continue;
+    if (!host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence)) continue;
     ++shard.epoch;
     shard.primary = kNoNode;
     shard.run = 0;

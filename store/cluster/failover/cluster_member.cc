@@ -13,10 +13,10 @@ namespace {
 
 constexpr TimeMs kPatienceMs = 3000;  // after that a change is thought over again
 constexpr TimeMs kAskLongAgainMs = 20;
-// How long the other copies are awaited if this one has been with no primary since its start. Its
+// How long the other replicas are awaited if this one has been with no primary since its start. Its
 // files may have lost records in a way that it cannot notice.
 constexpr TimeMs kRestartedMs = 2000;
-constexpr TimeMs kUnfitMs = 10'000;  // how long a copy that could not lead gives way to others
+constexpr TimeMs kUnfitMs = 10'000;  // how long a replica that could not lead gives way to others
 // How far a recovery raises the epoch. Nobody else can have got there meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
 
@@ -51,8 +51,8 @@ Result<void> ClusterMember::StartRegister() {
           {.directory = options_.directory, .seeds = {}, .patience_ms = kPatienceMs, .boot = boot_},
           {.send = events_.send,
            .changed = [this] { Changed(); },
-           .heard = [this](const PeerAddress& from,
-                           const NodeMessage& message) { Heard(from, message); },
+           .received = [this](const PeerAddress& from,
+                              const NodeMessage& message) { OnMessage(from, message); },
            .failed = events_.failed}));
   lease_ = std::make_unique<Lease>(
       env_.clock, env_.scheduler, run(),
@@ -62,7 +62,7 @@ Result<void> ClusterMember::StartRegister() {
                         [this](ShardId /*shard*/) {
                           if (host_ != nullptr) host_->Wake();
                         }});
-  succession_ = std::make_unique<Succession>(
+  election_ = std::make_unique<Election>(
       env_.clock, leases_, node(),
       [this](NodeId to, const ShardMessage& message) { Send(to, message); });
   tick_->Start(0);
@@ -77,24 +77,24 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
   if (topology() != nullptr) Direct();
 }
 
-/// From now on this node has a copy of `shard`.
-///   lives_on  whether the copy has every record that it has confirmed since the machine was
-///   started
-void ClusterMember::TakeShard(ShardId shard, bool lives_on) {
+/// From now on this node has a replica of `shard`.
+///   same_incarnation  whether the replica has every record that it has confirmed since the machine
+///                     was started
+void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   shard_ = shard;
-  const std::optional<CopyMark> known = register_->CopyOf(shard);
-  mark_ = known.value_or(CopyMark{.shard = shard});
-  // The copy may have followed an epoch for which nobody has sealed it.
-  mark_.sealed_epoch = std::max(mark_.sealed_epoch, PositionHere().epoch);
-  lives_on = lives_on && known && known->boot == boot_;
-  if (!lives_on || mark_.life == 0) mark_.life = DrawId(env_.random);
+  const std::optional<ReplicaMark> known = register_->ReplicaOf(shard);
+  mark_ = known.value_or(ReplicaMark{.shard = shard});
+  // The replica may have followed an epoch for which nobody has fenced it.
+  mark_.fenced_epoch = std::max(mark_.fenced_epoch, PositionHere().epoch);
+  same_incarnation = same_incarnation && known && known->boot == boot_;
+  if (!same_incarnation || mark_.incarnation == 0) mark_.incarnation = DrawId(env_.random);
   mark_.boot = boot_;
-  new_life_ = 0;
+  new_incarnation_ = 0;
   KeepMark();
 }
 
-/// The newest record of the copy. The state may still be that of another shard, of which this node
-/// had a copy before.
+/// The newest record of the replica. The state may still be that of another shard, of which this
+/// node had a replica before.
 ShardHost::Position ClusterMember::PositionHere() const {
   const ShardHost::Position newest = host_->newest();
   return ShardOfEpoch(newest.epoch) == shard_ ? newest : ShardHost::Position();
@@ -112,7 +112,8 @@ void ClusterMember::Join(std::vector<PeerAddress> seeds) {
 }
 
 void ClusterMember::KeepMark() {
-  register_->KeepCopy(mark_, [this, life = mark_.life] { kept_life_ = life; });
+  register_->KeepReplica(
+      mark_, [this, incarnation = mark_.incarnation] { kept_incarnation_ = incarnation; });
 }
 
 /// A cluster with this node as its only one, and the state that it has. The shard keeps the id that
@@ -124,33 +125,34 @@ Topology ClusterMember::Alone(uint64_t epoch) const {
   self.build = kNodeBuild;
   first.nodes = {std::move(self)};
   first.settings = options_.settings;
-  first.shards = {{.id = ShardOfEpoch(epoch),
-                   .epoch = epoch,
-                   .primary = node(),
-                   .run = run(),
-                   .copies = {{.node = node(), .life = mark_.life, .in_step = true}}}};
+  first.shards = {
+      {.id = ShardOfEpoch(epoch),
+       .epoch = epoch,
+       .primary = node(),
+       .run = run(),
+       .replicas = {{.node = node(), .incarnation = mark_.incarnation, .in_step = true}}}};
   first.slots = {{.first = 0, .last = kSlotCount - 1, .shard = ShardOfEpoch(epoch)}};
   return first;
 }
 
-Result<void> ClusterMember::Found() {
+Result<void> ClusterMember::Bootstrap() {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   Topology first = Alone(std::max<uint64_t>(host_->newest().epoch, 1) + 1);
   if (const auto origin = DecodeTopology(std::string(host_->origin())))
     for (const auto& setting : (*origin)->topology.settings)
       if (setting.first.starts_with(kUserSetting)) first.settings.insert(setting);
-  return register_->Found(std::move(first));
+  return register_->Bootstrap(std::move(first));
 }
 
 Result<void> ClusterMember::Recover() {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
-  uint64_t epoch = std::max(mark_.sealed_epoch, host_->newest().epoch);
+  uint64_t epoch = std::max(mark_.fenced_epoch, host_->newest().epoch);
   const Topology* const heard = register_->newest_heard();
   if (const TopologyShard* const shard = heard == nullptr ? nullptr : heard->FindShard(shard_))
     epoch = std::max(epoch, shard->epoch);
   Topology first = Alone(epoch + kRecoveredEpochs);
   if (heard != nullptr) first.settings.insert(heard->settings.begin(), heard->settings.end());
-  return register_->FoundAgain(std::move(first));
+  return register_->ForceNewCluster(std::move(first));
 }
 
 std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {
@@ -206,9 +208,9 @@ void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMes
   register_->Post(to, address, message.kind, EncodeShardPayload(message));
 }
 
-void ClusterMember::Heard(const PeerAddress& from, const NodeMessage& message) {
+void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& message) {
   heard_us_[message.from] = env_.clock.BootUs();
-  if (message.kind > NodeMessageKind::kSealed) return events_.heard(from, message);
+  if (message.kind > NodeMessageKind::kFenced) return events_.received(from, message);
   if (message.kind < NodeMessageKind::kLease) return;
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
   if (!read) {
@@ -237,40 +239,40 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
       return Answer(from, address, answer);
     }
     case NodeMessageKind::kQuiet:
-      succession_->HeardQuiet(from, message);
+      election_->OnQuiet(from, message);
       for (const ShardEntry& entry : message.shards)
         if (const auto finder = detours_.find(entry.id);
             finder != detours_.end() && entry.yes && !HearsPrimary(entry.id))
-          finder->second->HeardFrom(from);
+          finder->second->OnPrimaryHeardBy(from);
       return tick_->Start(0);
-    case NodeMessageKind::kSeal:
+    case NodeMessageKind::kFence:
       for (const ShardEntry& entry : message.shards)
-        if (entry.id == shard_) OnSeal(from, address, entry);
+        if (entry.id == shard_) OnFence(from, address, entry);
       return;
-    case NodeMessageKind::kSealed:
-      succession_->HeardSealed(from, message);
+    case NodeMessageKind::kFenced:
+      election_->OnFenced(from, message);
       return tick_->Start(0);
     default:
       return;
   }
 }
 
-// The role of this node's copy
+// The role of this node's replica
 
 void ClusterMember::Changed() {
   const Topology& newest = *topology();
   was_member_ = was_member_ || newest.Find(node()) != nullptr;
-  leases_.Learned(newest);
-  lease_->Learned(newest);
+  leases_.OnTopologyChanged(newest);
+  lease_->OnTopologyChanged(newest);
   Direct();
   const TopologyShard* const shard = newest.FindShard(shard_);
-  if (copies_ && shard != nullptr && shard->epoch == led_epoch_)
-    copies_->Learned(newest.version, *shard);
+  if (replicas_ && shard != nullptr && shard->epoch == led_epoch_)
+    replicas_->OnTopologyChanged(newest.version, *shard);
   tick_->Start(0);
   events_.changed();
 }
 
-/// Has the copy do what the newest topology says.
+/// Has the replica do what the newest topology says.
 void ClusterMember::Direct() {
   const Topology& newest = *topology();
   if (host_ == nullptr) return;
@@ -285,11 +287,11 @@ void ClusterMember::Direct() {
     Rest();
     TakeShard(shard->id, false);
   }
-  const bool is_sealed = shard->epoch < mark_.sealed_epoch && !InjectBug(Bug::kIgnoresSeal);
+  const bool is_fenced = shard->epoch < mark_.fenced_epoch && !InjectBug(Bug::kIgnoresFence);
   // A process that has restarted since it was appointed may have lost what it had reported.
   const bool is_run = shard->run == run() || InjectBug(Bug::kServesAfterRestart);
   if (shard->primary == node()) {
-    if (!is_run || is_sealed || shard->epoch == ended_epoch_) return Rest();
+    if (!is_run || is_fenced || shard->epoch == ended_epoch_) return Rest();
     followed_epoch_ = 0;
     if (!host_->Lead(shard->epoch)) {
       ended_epoch_ = shard->epoch;
@@ -297,12 +299,12 @@ void ClusterMember::Direct() {
       return;
     }
     led_epoch_ = shard->epoch;
-    copies_ = std::make_unique<CopiesInStep>(env_.clock, *shard, PositionHere().sequence);
+    replicas_ = std::make_unique<ReplicasInStep>(env_.clock, *shard, PositionHere().sequence);
     Log(LogLevel::kNotice, "This node leads shard {} from epoch {} on", shard_,
         EpochNumber(led_epoch_));
     return lease_->Begin(shard_, led_epoch_);
   }
-  if (is_sealed || shard->primary == kNoNode) return Rest();
+  if (is_fenced || shard->primary == kNoNode) return Rest();
   const PeerAddress address = newest.Find(shard->primary)->link_address();
   if (followed_epoch_ == shard->epoch && followed_ == address) return;
   followed_epoch_ = shard->epoch;
@@ -320,14 +322,14 @@ void ClusterMember::StopLeading() {
   ended_epoch_ = std::exchange(led_epoch_, 0);
   hands_over_ = false;
   leaving_ = Leaving::kNo;
-  copies_.reset();
+  replicas_.reset();
   host_->Rest();
   lease_->End(shard_);
 }
 
-void ClusterMember::OnSeal(NodeId from, const PeerAddress& address, const ShardEntry& asked) {
+void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const ShardEntry& asked) {
   if (host_ == nullptr || host_->IsBusy()) return;  // the voter asks again
-  if (asked.epoch < mark_.sealed_epoch || asked.epoch == led_epoch_) return;
+  if (asked.epoch < mark_.fenced_epoch || asked.epoch == led_epoch_) return;
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(shard_);
   const bool decided = shard != nullptr && (shard->epoch > asked.epoch ||
@@ -335,30 +337,30 @@ void ClusterMember::OnSeal(NodeId from, const PeerAddress& address, const ShardE
   if (decided) return;
   if (led_epoch_ != 0) StopLeading();
   Rest();
-  // The position is read after the copy has stopped. What it confirmed later would be missed.
+  // The position is read after the replica has stopped. What it confirmed later would be missed.
   const ShardHost::Position position = PositionHere();
   const bool is_fit = host_->CanWrite() && env_.clock.BootUs() >= unfit_until_us_;
-  ShardMessage answer{.kind = NodeMessageKind::kSealed, .run = run()};
+  ShardMessage answer{.kind = NodeMessageKind::kFenced, .run = run()};
   answer.shards.push_back({.id = shard_,
                            .epoch = asked.epoch,
                            .span_ms = host_->WasCurrent() ? 0 : kRestartedMs,
                            .yes = ended_epoch_ + 1 == asked.epoch || !is_fit,
-                           .life = mark_.life,
+                           .incarnation = mark_.incarnation,
                            .last_epoch = position.epoch,
                            .last_sequence = position.sequence});
-  mark_.sealed_epoch = asked.epoch;
-  if (InjectBug(Bug::kForgetsSeal)) return Answer(from, address, answer);
-  register_->KeepCopy(mark_, [=, this] { Answer(from, address, answer); });
+  mark_.fenced_epoch = asked.epoch;
+  if (InjectBug(Bug::kForgetsFence)) return Answer(from, address, answer);
+  register_->KeepReplica(mark_, [=, this] { Answer(from, address, answer); });
 }
 
-bool ClusterMember::BeginNewLife() {
-  if (InjectBug(Bug::kKeepsLifeOverSync)) return true;
-  if (new_life_ == 0) {
-    new_life_ = mark_.life = DrawId(env_.random);
+bool ClusterMember::BeginNewIncarnation() {
+  if (InjectBug(Bug::kKeepsIncarnation)) return true;
+  if (new_incarnation_ == 0) {
+    new_incarnation_ = mark_.incarnation = DrawId(env_.random);
     KeepMark();
   }
-  if (kept_life_ != new_life_) return false;
-  new_life_ = 0;
+  if (kept_incarnation_ != new_incarnation_) return false;
+  new_incarnation_ = 0;
   return true;
 }
 
@@ -374,17 +376,17 @@ bool ClusterMember::MayServeFor(TimeMs busy_ms) {
 }
 
 std::optional<uint64_t> ClusterMember::Promised() {
-  return copies_ ? copies_->Promised() : std::nullopt;
+  return replicas_ ? replicas_->Promised() : std::nullopt;
 }
 
 void ClusterMember::Await(uint64_t sequence) {
-  if (copies_) copies_->SetAwaited(sequence);
+  if (replicas_) replicas_->SetAwaited(sequence);
 }
 
-void ClusterMember::Confirmed(NodeId node, uint64_t life, uint64_t sequence) {
-  if (!copies_) return;
-  copies_->Confirmed(node, life, sequence);
-  if (leaving_ == Leaving::kWaits || copies_->IsJoinDue()) tick_->Start(0);
+void ClusterMember::Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence) {
+  if (!replicas_) return;
+  replicas_->Confirmed(node, incarnation, sequence);
+  if (leaving_ == Leaving::kWaits || replicas_->IsJoinDue()) tick_->Start(0);
 }
 
 void ClusterMember::HandOver() {

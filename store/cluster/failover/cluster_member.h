@@ -12,14 +12,14 @@
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/cluster/failover/attendance.h"
-#include "store/cluster/failover/copies_in_step.h"
 #include "store/cluster/failover/detour_finder.h"
+#include "store/cluster/failover/election.h"
 #include "store/cluster/failover/lease.h"
 #include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/replicas_in_step.h"
 #include "store/cluster/failover/shard_host.h"
 #include "store/cluster/failover/shard_message.h"
 #include "store/cluster/failover/shard_plan.h"
-#include "store/cluster/failover/succession.h"
 #include "store/cluster/topology/topology_register.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
@@ -30,14 +30,14 @@
 namespace cloakroom {
 
 /// This node's part in a cluster: it votes, replaces primaries that are gone, and tells its own
-/// copy of the shard whether to lead or to follow. It has no sockets. The owner carries the
+/// replica of the shard whether to lead or to follow. It has no sockets. The owner carries the
 /// messages.
 class ClusterMember {
  public:
   struct Options {
     std::string directory;  // see TopologyRegister::Options
     TopologyNode self{};    // how others reach this node; id and build are set here
-    /// The settings with which Found founds a cluster.
+    /// The settings with which Bootstrap founds a cluster.
     std::map<std::string, std::string> settings{};
     /// Is another number after the directory was copied, or put back from a copy.
     uint64_t directory_stamp = 0;
@@ -53,7 +53,7 @@ class ClusterMember {
     /// The primary of `shard` is heard here. Called again and again.
     std::function<void(ShardId shard)> direct = [](ShardId /*shard*/) {};
     /// Another node has sent a message that is not for this object.
-    std::function<void(const PeerAddress& from, const NodeMessage& message)> heard =
+    std::function<void(const PeerAddress& from, const NodeMessage& message)> received =
         [](const PeerAddress& /*from*/, const NodeMessage& /*message*/) {};
     /// Changes `next`, a copy of the newest topology, as people have asked for. Called again and
     /// again, until it returns that nothing is to change.
@@ -74,7 +74,7 @@ class ClusterMember {
   };
 
   /// Starts with what the last process has left on the disk. The node votes from now on, while its
-  /// copy of the shard may still be loading. Blocks.
+  /// replica of the shard may still be loading. Blocks.
   ///   errors  those of TopologyRegister::Start
   [[nodiscard]] static Result<std::unique_ptr<ClusterMember>> Start(const Env& env, Options options,
                                                                     Events events);
@@ -101,22 +101,22 @@ class ClusterMember {
   /// Changes how others reach this node. The other nodes are told.
   void SetSelf(const TopologyNode& self) { options_.self = self; }
 
-  /// Directs this node's copy of the shard from now on.
-  ///   state_is_whole  whether the loaded state has every record that the copy has confirmed since
-  ///                   the machine was started
+  /// Directs this node's replica of the shard from now on.
+  ///   state_is_whole  whether the loaded state has every record that the replica has confirmed
+  ///                   since the machine was started
   void Begin(ShardHost& host, bool state_is_whole);
 
-  /// The copy loads its state again, and has no role until Begin is called again.
+  /// The replica loads its state again, and has no role until Begin is called again.
   void Suspend();
 
   /// Founds a cluster with this node as its only one, and the state that it has.
   ///   precondition  Begin was called
   ///   errors        kUnavailable  this node belongs to a cluster already
-  [[nodiscard]] Result<void> Found();
+  [[nodiscard]] Result<void> Bootstrap();
   /// Founds another cluster with this node and its data, because the old one is lost for good. The
   /// caller has made sure of that.
   ///   precondition  Begin was called
-  ///   errors        see TopologyRegister::FoundAgain
+  ///   errors        see TopologyRegister::ForceNewCluster
   [[nodiscard]] Result<void> Recover();
   /// Joins the cluster of the nodes at `seeds`. Later calls replace the addresses. A node that
   /// belongs to a cluster asks them for news, in case all others have moved.
@@ -129,7 +129,7 @@ class ClusterMember {
 
   // The shard.
 
-  /// The shard whose copy this node has, or had last. kNoShard: it has had none.
+  /// The shard whose replica this node has, or had last. kNoShard: it has had none.
   [[nodiscard]] ShardId shard() const { return shard_; }
   /// The epoch in which this process is the primary. 0: it is not.
   [[nodiscard]] uint64_t led_epoch() const { return led_epoch_; }
@@ -149,29 +149,29 @@ class ClusterMember {
   }
   /// Whether this process is the primary, with or without a lease at this moment.
   [[nodiscard]] bool leads() const { return led_epoch_ != 0; }
-  /// Up to which record all copies in step have confirmed everything. An answer that promises a
-  /// replica waits for it. No value: there is no such copy besides the primary.
+  /// Up to which record all replicas in step have confirmed everything. An answer that promises a
+  /// second replica waits for it. No value: there is no such replica besides the primary.
   [[nodiscard]] std::optional<uint64_t> Promised();
   /// An answer waits until record `sequence` is promised.
   void Await(uint64_t sequence);
-  /// A copy has confirmed all records up to `sequence`, in its present `life`.
-  void Confirmed(NodeId node, uint64_t life, uint64_t sequence);
+  /// A replica has confirmed all records up to `sequence`, in its present `incarnation`.
+  void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
 
-  /// The life of this node's copy. Acknowledgements tell it to the primary.
-  [[nodiscard]] uint64_t life() const { return mark_.life; }
-  /// Called before this copy gives up records that it has confirmed.
-  ///   returns  whether the new life is on disk, and the records may go. If not, call it again
-  [[nodiscard]] bool BeginNewLife();
+  /// The incarnation of this node's replica. Acknowledgements tell it to the primary.
+  [[nodiscard]] uint64_t incarnation() const { return mark_.incarnation; }
+  /// Called before this replica gives up records that it has confirmed.
+  ///   returns  whether the new incarnation is on disk, and the records may go. If not, call again
+  [[nodiscard]] bool BeginNewIncarnation();
 
-  /// Hands the primary's role to any copy in step, because this node cannot go on. Until a
-  /// copy has every record, the shard does not serve. If that takes too long, it goes on here.
+  /// Hands the primary's role to any replica in step, because this node cannot go on. Until a
+  /// replica has every record, the shard does not serve. If that takes too long, it goes on here.
   void HandOver();
 
  private:
   ClusterMember(const Env& env, Options options, Events events);
   [[nodiscard]] Result<void> StartRegister();
 
-  void Heard(const PeerAddress& from, const NodeMessage& message);
+  void OnMessage(const PeerAddress& from, const NodeMessage& message);
   void Take(NodeId from, const PeerAddress& address, const ShardMessage& message);
   void Send(NodeId to, const ShardMessage& message);
   void Answer(NodeId to, const PeerAddress& address, const ShardMessage& message);
@@ -181,11 +181,11 @@ class ClusterMember {
 
   void Changed();
   void Direct();
-  void TakeShard(ShardId shard, bool lives_on);
+  void TakeShard(ShardId shard, bool same_incarnation);
   [[nodiscard]] ShardHost::Position PositionHere() const;
   void Rest();
   void StopLeading();
-  void OnSeal(NodeId from, const PeerAddress& address, const ShardEntry& asked);
+  void OnFence(NodeId from, const PeerAddress& address, const ShardEntry& asked);
 
   void KeepMark();
   [[nodiscard]] Topology Alone(uint64_t epoch) const;
@@ -193,20 +193,20 @@ class ClusterMember {
   void Tick();
   [[nodiscard]] bool IsCalm();
   void Propose(Topology next);
-  [[nodiscard]] bool ChangeCopies(Topology& next);
+  [[nodiscard]] bool ChangeReplicas(Topology& next);
   [[nodiscard]] bool Leave(const Topology& next, TopologyShard& shard);
   [[nodiscard]] bool ChangeMembers(Topology& next);
 
   const Env env_;
   const int64_t started_us_;
-  ShardHost* host_ = nullptr;  // nullptr: the copy is loading
+  ShardHost* host_ = nullptr;  // nullptr: the replica is loading
   Options options_;
   const uint64_t boot_;  // names this start of the machine, and this very directory
   const Events events_;
   std::unique_ptr<TopologyRegister> register_;
   LeaseVoter leases_;
   std::unique_ptr<Lease> lease_;
-  std::unique_ptr<Succession> succession_;
+  std::unique_ptr<Election> election_;
   std::map<ShardId, std::unique_ptr<DetourFinder>> detours_;
   std::unique_ptr<Timer> tick_;
   std::unique_ptr<Timer> to_itself_timer_;
@@ -220,19 +220,19 @@ class ClusterMember {
   Attendance attendance_{env_.clock};
   PlanState plan_;
 
-  // This node's copy.
+  // This node's replica.
   ShardId shard_ = kNoShard;
-  CopyMark mark_;
-  uint64_t kept_life_ = 0;       // the life that is on disk
-  uint64_t new_life_ = 0;        // drawn by BeginNewLife, which has not succeeded yet
-  uint64_t led_epoch_ = 0;       // 0: this process does not lead
-  uint64_t ended_epoch_ = 0;     // in which this process has stopped leading for good
-  uint64_t followed_epoch_ = 0;  // 0: this copy follows nobody
-  int64_t unfit_until_us_ = 0;   // this copy could not lead a moment ago
-  bool role_is_due_ = false;     // Direct could not act, because the copy was busy
-  int64_t asked_long_us_ = 0;    // when a long lease was asked for last
+  ReplicaMark mark_;
+  uint64_t kept_incarnation_ = 0;  // the incarnation that is on disk
+  uint64_t new_incarnation_ = 0;   // drawn by BeginNewIncarnation, which has not succeeded yet
+  uint64_t led_epoch_ = 0;         // 0: this process does not lead
+  uint64_t ended_epoch_ = 0;       // in which this process has stopped leading for good
+  uint64_t followed_epoch_ = 0;    // 0: this replica follows nobody
+  int64_t unfit_until_us_ = 0;     // this replica could not lead a moment ago
+  bool role_is_due_ = false;       // Direct could not act, because the replica was busy
+  int64_t asked_long_us_ = 0;      // when a long lease was asked for last
   PeerAddress followed_;
-  std::unique_ptr<CopiesInStep> copies_;  // while this process leads
+  std::unique_ptr<ReplicasInStep> replicas_;  // while this process leads
   enum class Leaving : uint8_t { kNo, kWaits, kProposed };
   Leaving leaving_ = Leaving::kNo;  // handing over
   bool hands_over_ = false;         // HandOver was called

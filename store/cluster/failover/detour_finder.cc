@@ -34,7 +34,7 @@ void DetourFinder::Ask(NodeId node, const TopologyShard& shard) {
   send_(node, question);
 }
 
-void DetourFinder::HeardFrom(NodeId node) {
+void DetourFinder::OnPrimaryHeardBy(NodeId node) {
   if (searches_ && node != self_ && node != primary_) found_(node);
 }
 

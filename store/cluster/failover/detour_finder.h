@@ -31,7 +31,7 @@ class DetourFinder {
   ///   silent_ms  for how long nothing was heard of the primary of `shard`; nullopt: never heard
   void Step(const Topology& newest, const TopologyShard& shard, std::optional<TimeMs> silent_ms);
   /// Another node has heard the primary just now.
-  void HeardFrom(NodeId node);
+  void OnPrimaryHeardBy(NodeId node);
 
  private:
   void Ask(NodeId node, const TopologyShard& shard);

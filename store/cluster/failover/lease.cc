@@ -13,7 +13,7 @@ Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
       events_(std::move(events)),
       timer_(scheduler.MakeTimer([this] { Ask(LeaseVoter::kGrantMs); })) {}
 
-void Lease::Learned(const Topology& newest) {
+void Lease::OnTopologyChanged(const Topology& newest) {
   version_ = newest.version;
   if (newest.list == list_) return;
   list_ = newest.list;
@@ -111,7 +111,7 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     }
     std::vector<NodeId>& granted = round.granted[entry.id];
     if (!HasNode(granted, voter)) granted.push_back(voter);
-    if (!IsMajority(granted, round.voters)) continue;
+    if (!IsQuorum(granted, round.voters)) continue;
     Held& held = found->second;
     const bool held_before = clock_.BootUs() < held.until_us;
     const TimeMs hold_ms = InjectBug(Bug::kTrustsClocks) ? LeaseVoter::kGrantMs : kHoldMs;

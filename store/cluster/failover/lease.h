@@ -16,7 +16,7 @@
 
 namespace cloakroom {
 
-/// A primary's right to serve. It holds for a moment, and a majority of the voters must renew it
+/// A primary's right to serve. It holds for a moment, and a quorum of the voters must renew it
 /// again and again. So a primary that is cut off stops by itself before another one can begin.
 /// PROTOCOL.md has the rules.
 class Lease {
@@ -40,7 +40,7 @@ class Lease {
   Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events);
 
   /// Notes the newest topology.
-  void Learned(const Topology& newest);
+  void OnTopologyChanged(const Topology& newest);
 
   /// Begins to ask for the lease of `shard`, whose primary this process is in `epoch`.
   void Begin(ShardId shard, uint64_t epoch);
@@ -55,7 +55,7 @@ class Lease {
   /// waits for no more than kGrantMs. So it must be renewed after the command. The next question
   /// asks for ordinary grants again.
   void Stretch(TimeMs busy_ms);
-  /// Whether a majority replaces this primary of `shard` at the earliest in `busy_ms`.
+  /// Whether a quorum replaces this primary of `shard` at the earliest in `busy_ms`.
   [[nodiscard]] bool SparedFor(ShardId shard, TimeMs busy_ms) const;
   /// Whether the lease has ended, and the voters may renew it nevertheless.
   [[nodiscard]] bool IsRenewable(ShardId shard) const;

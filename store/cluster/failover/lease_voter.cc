@@ -16,7 +16,7 @@ LeaseVoter::Grant& LeaseVoter::Of(ShardId shard) {
   return found->second;
 }
 
-void LeaseVoter::Learned(const Topology& newest) {
+void LeaseVoter::OnTopologyChanged(const Topology& newest) {
   // After a change of the voters, a primary without a lease has to wait before it asks for one.
   const bool waits = std::exchange(known_list_, newest.list) != newest.list;
   for (const TopologyShard& shard : newest.shards) {

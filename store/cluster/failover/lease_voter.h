@@ -23,7 +23,7 @@ class LeaseVoter {
   explicit LeaseVoter(Clock& clock) : clock_(clock), started_us_(clock.BootUs()) {}
 
   /// Notes the newest topology.
-  void Learned(const Topology& newest);
+  void OnTopologyChanged(const Topology& newest);
 
   /// Answers a kLease. `heard` is the newest document that this node has heard of, chosen or not.
   [[nodiscard]] ShardMessage Answer(const ShardMessage& request, const Topology& heard);

@@ -9,18 +9,18 @@
 namespace cloakroom {
 namespace {
 
-/// Whether a node that has a copy of `shard` is to give it up.
+/// Whether a node that has a replica of `shard` is to give it up.
 bool Goes(const TopologyNode& node, const TopologyShard& shard) {
   return node.leaves || (node.shard != kNoShard && node.shard != shard.id);
 }
 
-/// How many nodes that stay have a copy of `shard` that counts, or can get one at once.
+/// How many nodes that stay have a replica of `shard` that counts, or can get one at once.
 ///   hurries  whether people wait, so that a silent node is not waited for
-size_t CopiesInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms,
-                     bool hurries) {
+size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms,
+                       bool hurries) {
   return static_cast<size_t>(std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     if (!Serves(node) || Goes(node, shard)) return false;
-    if (std::ranges::binary_search(shard.copies, node.id, {}, &ShardCopy::node))
+    if (std::ranges::binary_search(shard.replicas, node.id, {}, &ShardReplica::node))
       return !(hurries ? IsSilent : IsLost)(silent_ms(node.id));
     const bool may_come = node.shard == shard.id || topology.shards.size() == 1;
     return may_come && topology.ShardWith(node.id) == nullptr && !IsSilent(silent_ms(node.id));
@@ -52,34 +52,36 @@ bool RemoveLeftNodes(Topology& next) {
          }) > 0;
 }
 
-bool AddCopies(const Topology& topology, TopologyShard& shard, uint64_t newest,
-               SilenceOf silent_ms) {
-  const size_t before = shard.copies.size();
+bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest,
+                 SilenceOf silent_ms) {
+  const size_t before = shard.replicas.size();
   for (const TopologyNode& node : topology.nodes) {
     if (node.shard != shard.id || shard.leaves || node.leaves || node.witness) continue;
     if (topology.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) continue;
-    // The new copy has nothing that anybody was promised so far.
-    shard.copies.insert(std::ranges::lower_bound(shard.copies, node.id, {}, &ShardCopy::node),
-                        {.node = node.id, .out_epoch = shard.epoch, .out_sequence = newest});
+    // The new replica has nothing that anybody was promised so far.
+    shard.replicas.insert(
+        std::ranges::lower_bound(shard.replicas, node.id, {}, &ShardReplica::node),
+        {.node = node.id, .out_epoch = shard.epoch, .out_sequence = newest});
   }
-  return shard.copies.size() > before;
+  return shard.replicas.size() > before;
 }
 
-std::vector<NodeId> ReleasedCopies(const Topology& topology, const TopologyShard& shard,
-                                   SilenceOf silent_ms) {
-  const auto ready = static_cast<size_t>(std::ranges::count_if(shard.copies, [&](const auto& copy) {
-    return copy.in_step && !Goes(*topology.Find(copy.node), shard) &&
-           !IsSilent(silent_ms(copy.node));
-  }));
+std::vector<NodeId> ReleasedReplicas(const Topology& topology, const TopologyShard& shard,
+                                     SilenceOf silent_ms) {
+  const auto ready =
+      static_cast<size_t>(std::ranges::count_if(shard.replicas, [&](const auto& replica) {
+        return replica.in_step && !Goes(*topology.Find(replica.node), shard) &&
+               !IsSilent(silent_ms(replica.node));
+      }));
   std::vector<NodeId> released;
-  for (const ShardCopy& copy : shard.copies) {
-    const TopologyNode& node = *topology.Find(copy.node);
+  for (const ShardReplica& replica : shard.replicas) {
+    const TopologyNode& node = *topology.Find(replica.node);
     if (!Goes(node, shard)) continue;
-    size_t needed = ShardRules::Of(topology).copies();
+    size_t needed = ShardRules::Of(topology).replication_factor();
     // Among several shards, a node that leaves is replaced, or else its shard leaves.
     if (!node.leaves || topology.shards.size() == 1)
       needed =
-          std::clamp<size_t>(CopiesInSight(topology, shard, silent_ms, node.leaves), 1, needed);
+          std::clamp<size_t>(ReplicasInSight(topology, shard, silent_ms, node.leaves), 1, needed);
     if (node.delayed || IsSilent(silent_ms(node.id)) || (!shard.leaves && ready >= needed))
       released.push_back(node.id);
   }
@@ -89,12 +91,12 @@ std::vector<NodeId> ReleasedCopies(const Topology& topology, const TopologyShard
 std::vector<NodeId> HeirsOf(const Topology& topology, const TopologyShard& shard) {
   std::vector<NodeId> heirs;
   std::pair best(true, true);
-  for (const ShardCopy& copy : shard.copies) {
-    const TopologyNode& node = *topology.Find(copy.node);
+  for (const ShardReplica& replica : shard.replicas) {
+    const TopologyNode& node = *topology.Find(replica.node);
     const std::pair flaws(Goes(node, shard), node.no_failover);
-    if (!copy.in_step || copy.node == shard.primary || flaws > best) continue;
+    if (!replica.in_step || replica.node == shard.primary || flaws > best) continue;
     if (std::exchange(best, flaws) != flaws) heirs.clear();
-    heirs.push_back(copy.node);
+    heirs.push_back(replica.node);
   }
   return heirs;
 }

@@ -39,7 +39,7 @@ std::optional<std::map<ShardId, NodeMemory>> MemorySurvey::Ask(const Topology& t
   return shards;
 }
 
-void MemorySurvey::Heard(NodeId from, std::string_view payload) {
+void MemorySurvey::OnMessage(NodeId from, std::string_view payload) {
   if (!payload.empty()) {
     if (const Result<NodeMemory> read = DecodeNodeMemory(payload))
       answers_[from] = {clock_.MonotonicUs(), *read};

@@ -43,7 +43,7 @@ class MemorySurvey {
   [[nodiscard]] std::optional<std::map<ShardId, NodeMemory>> Ask(const Topology& topology,
                                                                  NodeId self, int64_t since_us);
   /// Takes a message of the kind kMemory.
-  void Heard(NodeId from, std::string_view payload);
+  void OnMessage(NodeId from, std::string_view payload);
 
  private:
   Clock& clock_;

@@ -21,11 +21,11 @@ constexpr size_t kHelpersMax = 8;   // nodes of third shards that are tried for 
 
 /// What is wrong with the nodes of shards. Earlier parts outweigh later ones.
 enum Part : uint8_t {
-  kLacking,        // the square of the number of needed copies that a shard lacks
+  kLacking,        // the square of the number of needed replicas that a shard lacks
   kComingLacking,  // the same of the shard that is about to be made
-  kZonePairs,      // pairs of needed copies in one zone
+  kZonePairs,      // pairs of needed replicas in one zone
   kMachinePairs,
-  kFurther,  // the same three of all copies that a shard takes
+  kFurther,  // the same three of all replicas that a shard takes
   kFurtherZonePairs,
   kFurtherMachinePairs,
   kParts,
@@ -45,7 +45,7 @@ bool IsGain(const Cost& change) { return change < Cost{}; }
 
 struct Group;
 
-/// A node that stays, is not lost, and can have a copy that counts.
+/// A node that stays, is not lost, and can have a replica that counts.
 struct Member {
   /// What is given up if it goes to another shard, the least first.
   enum class Role : uint8_t { kFree, kBehind, kInStep, kPrimary };
@@ -65,7 +65,7 @@ struct Group {
   Cost cost{};
   size_t alive = 0;
   bool is_served = true;
-  bool awaits = false;   // a member still has the copy of another shard
+  bool awaits = false;   // a member still has the replica of another shard
   bool is_whole = true;  // all members are alive and in step
 };
 
@@ -101,7 +101,7 @@ class Placer {
     std::optional<Move> move = BestMove(chosen, kFurther);
     for (Group* const group : chosen)
       if (!move && repairs_) move = BeginExchange(*group);
-    if (!move && options_.further_copies) move = BestMove(chosen, kParts);
+    if (!move && options_.further_replicas) move = BestMove(chosen, kParts);
     if (move) return Make(*move);
     if (PlaceDelayed() || (is_modern_ && MakeSpare())) return Placing::kMoved;
     turn += count;
@@ -115,26 +115,27 @@ class Placer {
   }
 
   void Gather() {
-    std::vector<std::pair<const TopologyShard*, const ShardCopy*>> copies(next_.nodes.size());
+    std::vector<std::pair<const TopologyShard*, const ShardReplica*>> replicas(next_.nodes.size());
     for (const TopologyShard& shard : next_.shards) {
-      for (const ShardCopy& copy : shard.copies)
-        copies[static_cast<size_t>(next_.Find(copy.node) - next_.nodes.data())] = {&shard, &copy};
+      for (const ShardReplica& replica : shard.replicas)
+        replicas[static_cast<size_t>(next_.Find(replica.node) - next_.nodes.data())] = {&shard,
+                                                                                        &replica};
       if (shard.leaves) continue;
       groups_.push_back({.id = shard.id, .shard = &shard, .is_served = shard.primary != kNoNode});
     }
     if (options_.coming != kNoShard) groups_.push_back({.id = options_.coming});
     std::ranges::sort(groups_, {}, &Group::id);
     members_.reserve(next_.nodes.size());
-    for (size_t i = 0; i < copies.size(); ++i)
-      Enter(next_.nodes[i], copies[i].first, copies[i].second);
+    for (size_t i = 0; i < replicas.size(); ++i)
+      Enter(next_.nodes[i], replicas[i].first, replicas[i].second);
     for (Group& group : groups_) group.cost = CostOf(group, nullptr, nullptr);
     for (Member& member : members_)
       if (member.may_move && (member.group == nullptr || CanSpare(*member.group)))
         spares_.push_back(&member);
   }
 
-  /// `has` and `copy` are those of the node now, or nullptr.
-  void Enter(TopologyNode& node, const TopologyShard* has, const ShardCopy* copy) {
+  /// `has` and `replica` are those of the node now, or nullptr.
+  void Enter(TopologyNode& node, const TopologyShard* has, const ShardReplica* replica) {
     const std::optional<TimeMs> silent = silent_ms_(node.id);
     Group* const group = GroupOf(node.shard == kNoShard && has != nullptr ? has->id : node.shard);
     if (node.witness || node.leaves || (group == nullptr && has != nullptr)) return;
@@ -145,7 +146,8 @@ class Placer {
     if (node.delayed) return delayed_.push_back({&node, group});
     Member& member = members_.emplace_back(
         Member{.node = &node, .place = PlaceOf(node), .group = group, .is_alive = IsAlive(silent)});
-    if (has != nullptr) member.role = copy->in_step ? Member::Role::kInStep : Member::Role::kBehind;
+    if (has != nullptr)
+      member.role = replica->in_step ? Member::Role::kInStep : Member::Role::kBehind;
     member.may_move = member.is_alive && (group == nullptr || group->is_served);
     if (options_.only_free && (has != nullptr || node.shard != kNoShard)) member.may_move = false;
     if (has != nullptr && has->primary == node.id) {
@@ -157,13 +159,13 @@ class Placer {
     group->members.push_back(&member);
     if (member.is_alive) ++group->alive;
     if (has != nullptr && has != group->shard) group->awaits = true;
-    if (!member.is_alive || has == nullptr || has != group->shard || !copy->in_step)
+    if (!member.is_alive || has == nullptr || has != group->shard || !replica->in_step)
       group->is_whole = false;
   }
 
   /// Whether a group can give a node away and lose nothing that it needs.
   [[nodiscard]] bool CanSpare(const Group& group) const {
-    return group.shard == nullptr || group.alive > rules_.copies();
+    return group.shard == nullptr || group.alive > rules_.replication_factor();
   }
 
   /// The cost of a group without `out` and with `in`. Either may be nullptr. The members that count
@@ -179,13 +181,13 @@ class Placer {
     };
     const bool exists = group.shard != nullptr;
     Cost cost{};
-    cost[exists ? kLacking : kComingLacking] = lacking(rules_.copies());
-    cost[kFurther] = lacking(rules_.copies_max());
-    for (size_t taken = 0; taken < rules_.copies_max() && !rest_.empty(); ++taken) {
+    cost[exists ? kLacking : kComingLacking] = lacking(rules_.replication_factor());
+    cost[kFurther] = lacking(rules_.replication_factor_max());
+    for (size_t taken = 0; taken < rules_.replication_factor_max() && !rest_.empty(); ++taken) {
       const auto best = std::ranges::min_element(rest_, {}, &Candidate::shared);
       const Candidate chosen = *best;
       rest_.erase(best);
-      const bool is_needed = taken < rules_.copies();
+      const bool is_needed = taken < rules_.replication_factor();
       cost[is_needed ? kZonePairs : kFurtherZonePairs] += chosen.shared.first;
       cost[is_needed ? kMachinePairs : kFurtherMachinePairs] += chosen.shared.second;
       for (Candidate& other : rest_) {
@@ -260,12 +262,13 @@ class Placer {
     if (given->group != &group || CanSpare(group)) return Move{given, taken->group};
     if (CanSpare(*taken->group)) return Move{taken, &group};
     if (!helpers.empty()) return Move{helpers.front(), &group};  // then it can spare one
-    // One shard must do without a copy for a while. It is the one that is at risk anyway.
+    // One shard must do without a replica for a while. It is the one that is at risk anyway.
     return MayRisk(group) ? std::optional(Move{given, taken->group}) : std::nullopt;
   }
 
   [[nodiscard]] bool IsSound(const Group& group) const {
-    return group.is_served && group.alive == group.members.size() && group.alive >= rules_.copies();
+    return group.is_served && group.alive == group.members.size() &&
+           group.alive >= rules_.replication_factor();
   }
 
   /// Some spare nodes from outside of `group`, at different places, that nobody would miss.
@@ -284,7 +287,7 @@ class Placer {
     return helpers;
   }
 
-  /// Whether nothing else is wrong or under way, so that `group` may lack a copy for a while.
+  /// Whether nothing else is wrong or under way, so that `group` may lack a replica for a while.
   [[nodiscard]] bool MayRisk(const Group& group) const {
     const bool are_whole = std::ranges::all_of(
         groups_, [this](const Group& each) { return each.is_whole && IsSound(each); });
@@ -292,7 +295,7 @@ class Placer {
       const ShardId to = shard.transfer.to;
       return shard.leaves || to == group.id || (to != kNoShard && shard.id == group.id);
     });
-    return are_whole && !is_busy && options_.further_copies &&
+    return are_whole && !is_busy && options_.further_replicas &&
            std::ranges::all_of(next_.voters, [this](NodeId id) { return IsAlive(silent_ms_(id)); });
   }
 
@@ -334,7 +337,8 @@ class Placer {
       return true;
     }
     for (const Group& group : groups_) {
-      if (!options_.further_copies || !group.is_whole || group.alive <= rules_.copies_max())
+      if (!options_.further_replicas || !group.is_whole ||
+          group.alive <= rules_.replication_factor_max())
         continue;
       for (Member* const member : group.members) {
         if (member->role == Member::Role::kPrimary || ChangeOf(&group, member, nullptr) != Cost{})

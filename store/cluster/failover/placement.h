@@ -22,20 +22,20 @@ struct Place {
 /// Whether all nodes know the rules of placement. Older builds would undo a repair.
 [[nodiscard]] bool AllKnowPlacement(const Topology& topology);
 
-/// Whether the node can have a copy that counts.
+/// Whether the node can have a replica that counts.
 [[nodiscard]] inline bool Serves(const TopologyNode& node) {
   return !node.witness && !node.leaves && !node.delayed;
 }
 
-/// As TopologyNode::shard: the node is to give up its copy, and becomes a spare.
+/// As TopologyNode::shard: the node is to give up its replica, and becomes a spare.
 inline constexpr ShardId kSpare = kNoShard - 1;
 
 struct PlacementOptions {
-  /// A shard that is about to be made. The nodes that are meant for it have no copy of it yet.
+  /// A shard that is about to be made. The nodes that are meant for it have no replica of it yet.
   ShardId coming = kNoShard;
   /// Whether shards take more nodes than they need. If a new shard is to be expected, these would
   /// be filled in vain.
-  bool further_copies = true;
+  bool further_replicas = true;
   /// Only nodes without any shard are placed. For a node that does not decide for all.
   bool only_free = false;
 };
@@ -47,7 +47,7 @@ enum class Placing : uint8_t {
 };
 
 /// Takes one step towards the best arrangement of nodes in shards: it sets TopologyNode::shard. The
-/// primaries then add and release copies: see membership.h. PLACEMENT.md has the cost that each
+/// primaries then add and release replicas: see membership.h. PLACEMENT.md has the cost that each
 /// step lowers.
 ///   turn  kept between calls. In a large cluster, a call looks at shards that lack nodes, and at a
 ///         few others in turn

@@ -17,9 +17,9 @@ constexpr size_t kShardsNamedMax = 8;
 /// A machine or a zone.
 struct Domain {
   std::string name;
-  size_t nodes = 0;  // that can have a copy
+  size_t nodes = 0;  // that can have a replica
   size_t votes = 0;
-  std::vector<ShardId> crowded{};  // shards with too many copies here
+  std::vector<ShardId> crowded{};  // shards with too many replicas here
 };
 using Domains = std::map<uint64_t, Domain>;
 
@@ -31,7 +31,7 @@ class Review {
         silent_ms_(silent_ms),
         of_zones_(of_zones),
         kind_(of_zones ? "zone" : "machine"),
-        copies_(ShardRules::Of(topology).copies()) {
+        replicas_(ShardRules::Of(topology).replication_factor()) {
     for (const TopologyNode& node : topology.nodes) {
       if (!Counts(node)) continue;
       Domain& domain = domains_[KeyOf(node)];
@@ -49,7 +49,7 @@ class Review {
         }))
       return;
     WarnOfVotes(warnings);
-    WarnOfCopies(warnings);
+    WarnOfReplicas(warnings);
   }
 
  private:
@@ -81,16 +81,16 @@ class Review {
     }
   }
 
-  /// A machine should have one copy of a shard, and a zone not all of them.
-  void WarnOfCopies(std::vector<std::string>& warnings) {
-    const size_t apart = of_zones_ ? std::min<size_t>(copies_, 2) : copies_;
+  /// A machine should have one replica of a shard, and a zone not all of them.
+  void WarnOfReplicas(std::vector<std::string>& warnings) {
+    const size_t apart = of_zones_ ? std::min<size_t>(replicas_, 2) : replicas_;
     size_t shards = 0;
     for (const TopologyShard& shard : topology_.shards) {
       if (shard.leaves) continue;
       ++shards;
       std::map<uint64_t, size_t> counts;
-      for (const ShardCopy& copy : shard.copies)
-        if (const TopologyNode& node = *topology_.Find(copy.node); Serves(node) && Counts(node))
+      for (const ShardReplica& replica : shard.replicas)
+        if (const TopologyNode& node = *topology_.Find(replica.node); Serves(node) && Counts(node))
           ++counts[KeyOf(node)];
       for (const auto& [key, count] : counts)
         if (count > 1 && counts.size() < apart) domains_[key].crowded.push_back(shard.id);
@@ -105,7 +105,7 @@ class Review {
       if (domain.crowded.empty() || domain.name.empty()) continue;
       std::string& text = warnings.emplace_back();
       AppendFormat(text, "The {} {} has {} copies of shard", kind_, domain.name,
-                   of_zones_ || copies_ == 2 ? "all" : "several");
+                   of_zones_ || replicas_ == 2 ? "all" : "several");
       for (size_t i = 0; i < std::min(domain.crowded.size(), kShardsNamedMax); ++i)
         AppendFormat(text, "{} {}", i == 0 ? "" : ",", domain.crowded[i]);
       if (domain.crowded.size() > kShardsNamedMax) text += " and others";
@@ -121,7 +121,7 @@ class Review {
   const SilenceOf silent_ms_;
   const bool of_zones_;
   const std::string_view kind_;
-  const size_t copies_;
+  const size_t replicas_;
   Domains domains_;
   std::string_view hindrance_;  // why the cluster does not do what it could
 };
@@ -131,9 +131,9 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;
   for (const TopologyShard& shard : topology.shards)
-    for (const ShardCopy& copy : shard.copies)
-      if (shard.weight == 0) drained.push_back(copy.node);
-  if (!IsMajority(drained, topology.voters)) return;
+    for (const ShardReplica& replica : shard.replicas)
+      if (shard.weight == 0) drained.push_back(replica.node);
+  if (!IsQuorum(drained, topology.voters)) return;
   const auto others = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     return !node.leaves && !IsSilent(silent_ms(node.id)) && !HasNode(drained, node.id);
   });

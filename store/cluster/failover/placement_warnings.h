@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// Tells people of copies and votes that would be lost together, and that the cluster cannot move
+/// Tells people of replicas and votes that would be lost together, and that the cluster cannot move
 /// apart by itself. Says nothing of machines if there is only one, nor of zones if there is only
 /// one: then nobody expects to survive its loss.
 [[nodiscard]] std::vector<std::string> PlacementWarnings(const Topology& topology,

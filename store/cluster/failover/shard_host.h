@@ -8,8 +8,8 @@
 
 namespace cloakroom {
 
-/// This node's copy of a shard, as a ClusterMember directs it. It does what it is told, and decides
-/// nothing about its role by itself.
+/// This node's replica of a shard, as a ClusterMember directs it. It does what it is told, and
+/// decides nothing about its role by itself.
 class ShardHost {
  public:
   virtual ~ShardHost() = default;
@@ -19,20 +19,20 @@ class ShardHost {
     uint64_t sequence = 0;
     friend auto operator<=>(const Position&, const Position&) = default;
   };
-  /// The newest record that this copy has.
+  /// The newest record that this replica has.
   [[nodiscard]] virtual Position newest() const = 0;
 
   /// The topology of the cluster from which the state comes, encoded. Empty: it is not known.
   [[nodiscard]] virtual std::string_view origin() const { return {}; }
 
   /// Whether a command is under way that pauses for the events of the loop. Until it has ended, the
-  /// copy cannot change its role, and newest() may lack what the command has written.
+  /// replica cannot change its role, and newest() may lack what the command has written.
   [[nodiscard]] virtual bool IsBusy() const { return false; }
 
   /// Whether this process has had all that a primary had, at some moment.
   [[nodiscard]] virtual bool WasCurrent() const { return true; }
 
-  /// Whether the copy could make records. If it cannot, another one should lead.
+  /// Whether the replica could make records. If it cannot, another one should lead.
   [[nodiscard]] virtual bool CanWrite() const { return true; }
 
   /// Whether no reply waits any more until a record is kept as promised.
@@ -40,7 +40,7 @@ class ShardHost {
 
   /// Leads the shard in `epoch`. Until the next call it may make records and answer clients, but
   /// only while ClusterMember::Serves says so.
-  ///   returns  false: the disk has failed, and another copy must lead
+  ///   returns  false: the disk has failed, and another replica must lead
   [[nodiscard]] virtual bool Lead(uint64_t epoch) = 0;
   /// Follows the primary of `epoch`, and takes no records of earlier epochs.
   virtual void Follow(NodeId primary, const PeerAddress& address, uint64_t epoch) = 0;

@@ -14,7 +14,7 @@ void AppendEntry(std::string& out, const ShardEntry& entry) {
   AppendVarint(part, entry.epoch);
   AppendVarint(part, static_cast<uint64_t>(entry.span_ms));
   AppendInt(part, static_cast<uint8_t>(entry.yes));
-  AppendInt(part, entry.life);
+  AppendInt(part, entry.incarnation);
   AppendVarint(part, entry.last_epoch);
   AppendInt(part, entry.last_sequence);
   AppendSized(out, part);
@@ -27,7 +27,7 @@ ShardEntry ReadEntry(std::string_view part, ByteReader& all) {
   entry.epoch = in.Varint();
   const uint64_t span_ms = in.Varint();
   entry.yes = in.Int<uint8_t>() != 0;
-  entry.life = in.Int<uint64_t>();
+  entry.incarnation = in.Int<uint64_t>();
   entry.last_epoch = in.Varint();
   entry.last_sequence = in.Int<uint64_t>();
   if (!in.ok() || id >= kNoShard || entry.epoch == 0 || span_ms > uint64_t{kSpanMsMax}) all.Fail();

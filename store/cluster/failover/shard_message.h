@@ -18,7 +18,7 @@ struct ShardEntry {
   uint64_t epoch = 0;
   TimeMs span_ms = 0;
   bool yes = false;
-  uint64_t life = 0;
+  uint64_t incarnation = 0;
   uint64_t last_epoch = 0;
   uint64_t last_sequence = 0;
 };
@@ -34,10 +34,10 @@ struct ShardEntry {
 ///   kEnded     a primary has stopped for good. run; for each shard: its epoch
 ///   kAskQuiet  asks a voter whether it hears of the primaries of these shards
 ///   kQuiet     answer to kAskQuiet. span_ms: for how long it has heard of none
-///   kSeal      asks a copy to take no more records of earlier epochs. For each shard: the epoch
-///   kSealed    answer to kSeal. run of the copy's process; for each shard: the epoch, the life of
-///              the copy, its newest record, and yes, if it was the primary of the epoch before;
-///              span_ms: how long other copies in step are awaited before this one is trusted
+///   kFence     asks a replica to refuse records of earlier epochs. For each shard: the epoch
+///   kFenced    answer to kFence. run of the replica's process; for each shard: the epoch, the
+///              replica's incarnation and newest record, and yes, if it led the epoch before;
+///              span_ms: how long other replicas in step are awaited before this one is trusted
 struct ShardMessage {
   NodeMessageKind kind{};
   uint64_t run = 0;

@@ -43,16 +43,17 @@ bool HasNodesForAnother(const Topology& topology, SilenceOf silent_ms) {
   const auto nodes = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     return Serves(node) && IsAlive(silent_ms(node.id));
   });
-  return static_cast<size_t>(nodes) >= (shards + 1) * rules.copies();
+  return static_cast<size_t>(nodes) >= (shards + 1) * rules.replication_factor();
 }
 
-/// How many copies of a shard are on nodes that stay there and are not lost.
+/// How many replicas of a shard are on nodes that stay there and are not lost.
 size_t NodesOf(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms) {
-  return static_cast<size_t>(std::ranges::count_if(shard.copies, [&](const ShardCopy& copy) {
-    const TopologyNode& node = *topology.Find(copy.node);
-    const bool is_meant = node.shard == kNoShard || node.shard == shard.id;
-    return Serves(node) && is_meant && !IsLost(silent_ms(node.id));
-  }));
+  return static_cast<size_t>(
+      std::ranges::count_if(shard.replicas, [&](const ShardReplica& replica) {
+        const TopologyNode& node = *topology.Find(replica.node);
+        const bool is_meant = node.shard == kNoShard || node.shard == shard.id;
+        return Serves(node) && is_meant && !IsLost(silent_ms(node.id));
+      }));
 }
 
 /// Whether a shard has slots, or is about to get some.
@@ -66,9 +67,9 @@ bool IsUsed(const Topology& topology, ShardId shard) {
 bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
   for (TopologyShard& shard : next.shards) {
     if (shard.leaves || shard.primary != kNoNode || HasSlots(next, shard.id)) continue;
-    const bool is_vain = std::ranges::any_of(shard.copies, [&](const ShardCopy& copy) {
-      const std::optional<TimeMs> silent = silent_ms(copy.node);
-      if (next.Find(copy.node)->leaves) return !IsAlive(silent);
+    const bool is_vain = std::ranges::any_of(shard.replicas, [&](const ShardReplica& replica) {
+      const std::optional<TimeMs> silent = silent_ms(replica.node);
+      if (next.Find(replica.node)->leaves) return !IsAlive(silent);
       return shard.epoch == FirstEpochOf(shard.id) && IsLost(silent);  // it never had one
     });
     if (is_vain) return shard.leaves = true;
@@ -77,16 +78,16 @@ bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
 }
 
 /// Lets a leaving shard stay if nodes have come for it, or if no other can take its slots. An empty
-/// shard gets slots only with all its copies, and it may be waiting for the nodes of the leaving
+/// shard gets slots only with all its replicas, and it may be waiting for the nodes of the leaving
 /// one. Then the empty shards leave.
 bool Reprieve(Topology& next, SilenceOf silent_ms) {
   if (Staying(next) == next.shards.size()) return false;
   if (AllKnowPlacement(next) && HasNodesForAnother(next, silent_ms))
     for (TopologyShard& shard : next.shards)
       if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
-  const size_t copies = ShardRules::Of(next).copies();
+  const size_t replicas = ShardRules::Of(next).replication_factor();
   const bool is_stuck = std::ranges::none_of(next.shards, [&](const TopologyShard& shard) {
-    return !shard.leaves && (IsUsed(next, shard.id) || NodesOf(next, shard, silent_ms) >= copies);
+    return !shard.leaves && (IsUsed(next, shard.id) || NodesOf(next, shard, silent_ms) >= replicas);
   });
   if (!is_stuck) return false;
   for (TopologyShard& shard : next.shards) shard.leaves = !HasSlots(next, shard.id);
@@ -104,7 +105,7 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
     if (!Serves(node)) return false;
     return !IsLost(silent_ms(node.id)) || (!is_asked && next.ShardWith(node.id) != nullptr);
   });
-  size_t allowed = std::max<size_t>(static_cast<size_t>(nodes) / rules.copies(), 1);
+  size_t allowed = std::max<size_t>(static_cast<size_t>(nodes) / rules.replication_factor(), 1);
   if (rules.shards_max != 0) allowed = std::min(allowed, rules.shards_max);
   const size_t staying = Staying(next);
   for (size_t left = staying; left > allowed; --left) {
@@ -113,8 +114,8 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
     const auto rank_of = [&](const TopologyShard& shard) {
       const bool is_last_taker = takers == 1 && shard.weight > 0;
       const bool is_dead = shard.primary == kNoNode && HasSlots(next, shard.id) &&
-                           std::ranges::all_of(shard.copies, [&](const ShardCopy& copy) {
-                             return IsSilent(silent_ms(copy.node));
+                           std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
+                             return IsSilent(silent_ms(replica.node));
                            });
       return std::tuple(shard.leaves, is_last_taker, is_dead, NodesOf(next, shard, silent_ms),
                         shard.weight > 0, kNoShard - shard.id);
@@ -150,23 +151,23 @@ bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
 }
 
 /// Makes the shard `id`, once the nodes that are meant for it are free.
-bool Found(Topology& next, ShardId id, SilenceOf silent_ms) {
+bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
   for (const TopologyNode& node : next.nodes) {
     if (node.shard != id) continue;
     if (next.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) return false;
-    shard.copies.push_back({.node = node.id});
+    shard.replicas.push_back({.node = node.id});
   }
-  if (shard.copies.size() < ShardRules::Of(next).copies()) return false;
-  Log(LogLevel::kNotice, "Shard {} is made, with {} copies", id, shard.copies.size());
+  if (shard.replicas.size() < ShardRules::Of(next).replication_factor()) return false;
+  Log(LogLevel::kNotice, "Shard {} is made, with {} copies", id, shard.replicas.size());
   next.settings[std::string(kMadeSetting)] = std::to_string(id + 1);
   next.shards.push_back(std::move(shard));
   return true;
 }
 
-/// Whether a node that is left over should get a copy. In a cluster of several shards, one that has
-/// just joined may be the first of a new shard.
-bool WantsFurtherCopies(const Topology& next, SilenceOf silent_ms, const PlanState& state) {
+/// Whether a node that is left over should get a replica. In a cluster of several shards, one that
+/// has just joined may be the first of a new shard.
+bool WantsFurtherReplicas(const Topology& next, SilenceOf silent_ms, const PlanState& state) {
   return !(state.expects_more && next.shards.size() > 1) && !HasNodesForAnother(next, silent_ms);
 }
 
@@ -211,14 +212,15 @@ bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
   if (FreeNodes(next, coming, silent_ms) || has_removed) return true;
   const Placing placing = PlaceNodes(
       next, silent_ms,
-      {.coming = coming, .further_copies = WantsFurtherCopies(next, silent_ms, state)}, state.turn);
+      {.coming = coming, .further_replicas = WantsFurtherReplicas(next, silent_ms, state)},
+      state.turn);
   if (placing != Placing::kRests) return placing == Placing::kMoved;
   const bool are_served = std::ranges::count(next.shards, kNoNode, &TopologyShard::primary) == 0;
-  return grows && are_served && Found(next, id, silent_ms);
+  return grows && are_served && MakeShard(next, id, silent_ms);
 }
 
 bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state) {
-  const PlacementOptions options{.further_copies = WantsFurtherCopies(next, silent_ms, state),
+  const PlacementOptions options{.further_replicas = WantsFurtherReplicas(next, silent_ms, state),
                                  .only_free = true};
   return PlaceNodes(next, silent_ms, options, state.turn) == Placing::kMoved;
 }

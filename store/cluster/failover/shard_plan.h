@@ -11,8 +11,8 @@
 
 namespace cloakroom {
 
-/// How many shards a cluster has, and how many copies each. The topology's settings say it, so that
-/// all nodes follow the same rules.
+/// How many shards a cluster has, and how many replicas each. The topology's settings say it, so
+/// that all nodes follow the same rules.
 struct ShardRules {
   static constexpr std::string_view kReplicasSetting = "cluster-replicas";
   static constexpr std::string_view kShardsSetting = "cluster-shards";
@@ -27,10 +27,12 @@ struct ShardRules {
   /// The settings of a new cluster with these rules.
   [[nodiscard]] static std::map<std::string, std::string> SettingsOf(size_t replicas,
                                                                      size_t shards_max);
-  /// The copies of one shard that count for its safety.
-  [[nodiscard]] size_t copies() const { return replicas + 1; }
-  /// How many copies a shard takes if there are nodes for no further shard.
-  [[nodiscard]] size_t copies_max() const { return std::max<size_t>(3, copies() + 1); }
+  /// The replicas of one shard that count for its safety, that of the primary included.
+  [[nodiscard]] size_t replication_factor() const { return replicas + 1; }
+  /// How many replicas a shard takes if there are nodes for no further shard.
+  [[nodiscard]] size_t replication_factor_max() const {
+    return std::max<size_t>(3, replication_factor() + 1);
+  }
 };
 
 [[nodiscard]] bool HasSlots(const Topology& topology, ShardId shard);

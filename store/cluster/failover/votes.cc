@@ -45,9 +45,9 @@ using Flaws = std::array<size_t, kFlaws>;
 /// Whether people may stop all nodes of the shard, or soon will.
 bool IsDrained(const TopologyShard& shard) { return shard.weight == 0 || shard.leaves; }
 
-class Election {
+class VoterChoice {
  public:
-  Election(const Topology& topology, NodeId self, SilenceOf silent_ms)
+  VoterChoice(const Topology& topology, NodeId self, SilenceOf silent_ms)
       : self_(self),
         wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted),
         spreads_(AllKnowPlacement(topology)) {
@@ -60,9 +60,9 @@ class Election {
     if (first != topology.shards.end()) leader_ = first->primary;
     for (const TopologyShard& shard : topology.shards) {
       if (topology.shards.size() == 1) break;  // without its only shard, a cluster has no use
-      for (const ShardCopy& copy : shard.copies) {
-        Seat& seat = all_[static_cast<size_t>(topology.Find(copy.node) - topology.nodes.data())];
-        seat.ties[kShard] = shard.copies.front().node;
+      for (const ShardReplica& replica : shard.replicas) {
+        Seat& seat = all_[static_cast<size_t>(topology.Find(replica.node) - topology.nodes.data())];
+        seat.ties[kShard] = shard.replicas.front().node;
         seat.is_drained = IsDrained(shard);
       }
     }
@@ -187,7 +187,7 @@ bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
 
 bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
   const auto silence = [&](NodeId node) { return node == self ? 0 : silent_ms(node); };
-  std::optional<std::vector<NodeId>> better = Election(next, self, silence).Step();
+  std::optional<std::vector<NodeId>> better = VoterChoice(next, self, silence).Step();
   if (!better) return false;
   next.voters = *std::move(better);
   return true;

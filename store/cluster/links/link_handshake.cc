@@ -60,17 +60,17 @@ void LinkHandshake::Begin(StreamPtr plain) {
     stream_ =
         env_.tls.Secure(std::move(stream_), side_, *self_.tls, [this](const Result<TlsPeer>& peer) {
           if (peer)
-            SayHello();
+            SendHello();
           else
             Lose(peer.error().message);
         });
   stream_->SetEvents(this);
   stream_->StartReading();
-  if (!self_.tls) SayHello();
+  if (!self_.tls) SendHello();
 }
 
 /// The side that has connected speaks first.
-void LinkHandshake::SayHello() {
+void LinkHandshake::SendHello() {
   if (side_ == TlsSide::kServer) return;
   out_ = EncodeLinkHello({.use = target_.use,
                           .node = self_.node,

@@ -76,7 +76,7 @@ class LinkHandshake final : private StreamEvents {
   void Written() override;
 
   void Begin(StreamPtr plain);
-  void SayHello();
+  void SendHello();
   void Hear();
   [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run);
   [[nodiscard]] Result<void> CheckHello(const LinkHello& hello);

@@ -14,7 +14,7 @@ constexpr size_t kQueueMax = 4096;  // the senders ask again
 
 }  // namespace
 
-void LoginArrivals::Heard(const NodeMessage& message) {
+void LoginArrivals::OnMessage(const NodeMessage& message) {
   if (queue_.size() < kQueueMax) queue_.push_back({message.from, std::string(message.payload)});
 }
 

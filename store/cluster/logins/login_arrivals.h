@@ -30,7 +30,7 @@ class LoginArrivals {
         serves_(std::move(serves)) {}
 
   /// Takes a message of the kind kLogin.
-  void Heard(const NodeMessage& message);
+  void OnMessage(const NodeMessage& message);
   /// Does what the messages ask, and answers when no failover can lose it. Called in each turn in
   /// which this node serves and no command is under way.
   ///   safe  up to which record that is so

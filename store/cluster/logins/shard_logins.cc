@@ -11,22 +11,22 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
                          const SlotMoves& moves, const std::function<void()>& settled)
     : member_(member),
       moves_(moves),
-      far_(clock, random, shard,
-           {.send =
-                [this](uint32_t slot, std::string_view payload) {
-                  if (const TopologyShard* const owner = member_.topology()->OwnerOf(slot))
-                    Post(owner->primary, NodeMessageKind::kLogin, payload);
-                },
-            .serves = [this](uint32_t slot) { return Serves(slot); },
-            .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
-            .settled = settled,
-            .wound_down = [this] { member_.Consider(); },
-            .all_know_namespaces =
-                [this] {
-                  return std::ranges::all_of(
-                      member_.topology()->nodes,
-                      [](const TopologyNode& node) { return node.build >= 4; });
-                }}),
+      cross_shard_(clock, random, shard,
+                   {.send =
+                        [this](uint32_t slot, std::string_view payload) {
+                          if (const TopologyShard* const owner = member_.topology()->OwnerOf(slot))
+                            Post(owner->primary, NodeMessageKind::kLogin, payload);
+                        },
+                    .serves = [this](uint32_t slot) { return Serves(slot); },
+                    .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
+                    .settled = settled,
+                    .wound_down = [this] { member_.Consider(); },
+                    .all_know_namespaces =
+                        [this] {
+                          return std::ranges::all_of(
+                              member_.topology()->nodes,
+                              [](const TopologyNode& node) { return node.build >= 4; });
+                        }}),
       arrivals_(
           shard,
           [this](NodeId to, std::string_view payload) {
@@ -49,12 +49,12 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
 /// Slots may have moved since a login began, so that this node is the other one, too.
 void ShardLogins::Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
   if (to == member_.node())
-    Heard({.kind = kind, .from = to, .payload = payload});
+    OnMessage({.kind = kind, .from = to, .payload = payload});
   else
     member_.Post(to, kind, payload);
 }
 
-void ShardLogins::Learned() {
+void ShardLogins::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
   if (newest == nullptr || !member_.Serves()) return;
   if (newest->shards.size() < 2 && !ShardRules::HasHadMany(*newest)) return;
@@ -62,36 +62,36 @@ void ShardLogins::Learned() {
   if (is_new) searched_.reset();
   const SlotSet before = std::exchange(searched_, moves_.own());
   const SlotSet gained = moves_.own() & ~before;
-  if (is_new || gained.any()) far_.Begin(member_.shard(), epoch_, gained);
-  far_.SendAgain();
+  if (is_new || gained.any()) cross_shard_.Begin(member_.shard(), epoch_, gained);
+  cross_shard_.SendAgain();
   all_answer_ = std::all_of(newest->nodes.begin(), newest->nodes.end(),
                             [](const TopologyNode& node) { return node.build >= 2; });
-  checks_.Learned(epoch_);
-  answers_.Learned(member_.shard(), OwnersNumber(*newest));
+  checks_.OnTopologyChanged(epoch_);
+  answers_.OnTopologyChanged(member_.shard(), OwnersNumber(*newest));
 }
 
 bool ShardLogins::Change(Topology& next) const {
   bool changes = false;
-  for (const std::string& ns : far_.scattered())
+  for (const std::string& ns : cross_shard_.scattered())
     if (next.settings.try_emplace(std::string(kScatteredSetting) + ns, "yes").second)
       changes = true;
   return changes;
 }
 
 void ShardLogins::Stop() {
-  far_.Stop();
+  cross_shard_.Stop();
   arrivals_.Stop();
   checks_.Stop();
   answers_.Stop();
   epoch_ = 0;
 }
 
-void ShardLogins::Heard(const NodeMessage& message) {
+void ShardLogins::OnMessage(const NodeMessage& message) {
   if (epoch_ == 0) return;
-  if (message.kind == NodeMessageKind::kLogin) arrivals_.Heard(message);
-  if (message.kind == NodeMessageKind::kLoginAnswer) far_.Heard(message);
-  if (message.kind == NodeMessageKind::kUser) answers_.Heard(message);
-  if (message.kind == NodeMessageKind::kUserAnswer) checks_.Heard(message);
+  if (message.kind == NodeMessageKind::kLogin) arrivals_.OnMessage(message);
+  if (message.kind == NodeMessageKind::kLoginAnswer) cross_shard_.OnMessage(message);
+  if (message.kind == NodeMessageKind::kUser) answers_.OnMessage(message);
+  if (message.kind == NodeMessageKind::kUserAnswer) checks_.OnMessage(message);
 }
 
 bool ShardLogins::Step() {
@@ -101,7 +101,7 @@ bool ShardLogins::Step() {
   if (!checks_.idle()) checks_.Step();
   if (!answers_.idle()) answers_.Step(safe);
   // A node with clients has turns enough for the search.
-  const bool searches = far_.Step(safe) && !moves_.has_clients();
+  const bool searches = cross_shard_.Step(safe) && !moves_.has_clients();
   return searches || answers_.is_asked() || checks_.is_answered();
 }
 

@@ -5,7 +5,7 @@
 
 #include "store/base/slot_set.h"
 #include "store/cluster/failover/cluster_member.h"
-#include "store/cluster/logins/far_logins.h"
+#include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/login_arrivals.h"
 #include "store/cluster/logins/user_answers.h"
 #include "store/cluster/logins/user_checks.h"
@@ -24,25 +24,27 @@ class ShardLogins {
   ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMember& member,
               const SlotMoves& moves, const std::function<void()>& settled);
 
-  [[nodiscard]] FarLogins& far() { return far_; }
+  [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
   /// nullptr: some node has a build that cannot answer.
   [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
   /// Called when the topology has changed, and when this node begins to serve.
-  void Learned();
+  void OnTopologyChanged();
   /// Adds to `next` what all nodes must know: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next) const;
   /// Called when this node ceases to serve.
   void Stop();
   /// Takes a message of the kinds kLogin and kUser, or an answer to one. Others are ignored.
-  void Heard(const NodeMessage& message);
+  void OnMessage(const NodeMessage& message);
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   returns  whether there is more to do at once
   bool Step();
-  /// See FarLogins::IsUnderWay.
-  [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const { return far_.IsUnderWay(slots); }
+  /// See CrossShardLogins::IsUnderWay.
+  [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const {
+    return cross_shard_.IsUnderWay(slots);
+  }
   /// Whether nothing is under way.
   [[nodiscard]] bool idle() const {
-    return far_.idle() && arrivals_.idle() && checks_.idle() && answers_.idle();
+    return cross_shard_.idle() && arrivals_.idle() && checks_.idle() && answers_.idle();
   }
 
  private:
@@ -53,12 +55,12 @@ class ShardLogins {
 
   ClusterMember& member_;
   const SlotMoves& moves_;
-  FarLogins far_;
+  CrossShardLogins cross_shard_;
   LoginArrivals arrivals_;
   UserChecks checks_;
   UserAnswers answers_;
   bool all_answer_ = false;
-  SlotSet searched_;    // where far_ has looked for sessions that wait
+  SlotSet searched_;    // where cross_shard_ has looked for sessions that wait
   uint64_t epoch_ = 0;  // in which it did; 0: this node does not serve
 };
 

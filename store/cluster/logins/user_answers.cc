@@ -14,7 +14,7 @@ constexpr int64_t kBetweenUs = 2000;
 
 }  // namespace
 
-void UserAnswers::Learned(ShardId shard, uint64_t owners) {
+void UserAnswers::OnTopologyChanged(ShardId shard, uint64_t owners) {
   self_ = shard;
   owners_ = owners;
 }
@@ -25,7 +25,7 @@ void UserAnswers::Stop() {
   locks_.clear();
 }
 
-void UserAnswers::Heard(const NodeMessage& message) {
+void UserAnswers::OnMessage(const NodeMessage& message) {
   if (queue_.size() < kAskedMax) queue_.push_back({message.from, std::string(message.payload)});
 }
 

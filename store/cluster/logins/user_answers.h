@@ -29,11 +29,11 @@ class UserAnswers {
       : clock_(clock), shard_(shard), send_(std::move(send)) {}
 
   /// This node serves `shard`, and `owners` names the owners of all slots.
-  void Learned(ShardId shard, uint64_t owners);
+  void OnTopologyChanged(ShardId shard, uint64_t owners);
   /// This node is not the primary any more.
   void Stop();
   /// Takes a message of the kind kUser.
-  void Heard(const NodeMessage& message);
+  void OnMessage(const NodeMessage& message);
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   safe  up to which record no failover can lose anything
   void Step(uint64_t safe);

@@ -15,7 +15,7 @@ constexpr int64_t kKeptUs = 6'000'000;
 
 }  // namespace
 
-void UserChecks::Learned(uint64_t epoch) {
+void UserChecks::OnTopologyChanged(uint64_t epoch) {
   if (epoch != epoch_) Stop();
   epoch_ = epoch;
   const uint64_t owners = OwnersNumber(events_.topology());

@@ -44,7 +44,7 @@ class UserChecks {
       : clock_(clock), shard_(shard), events_(std::move(events)) {}
 
   /// This node serves in `epoch`, and the topology may be another one.
-  void Learned(uint64_t epoch);
+  void OnTopologyChanged(uint64_t epoch);
   /// This node is not the primary any more.
   void Stop();
 
@@ -58,7 +58,7 @@ class UserChecks {
   std::vector<SessionHandle> End(uint64_t client);
 
   /// Takes a message of the kind kUserAnswer.
-  void Heard(const NodeMessage& message) { answers_.emplace_back(message.payload); }
+  void OnMessage(const NodeMessage& message) { answers_.emplace_back(message.payload); }
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   void Step();
   /// Whether Step has something to do at once.

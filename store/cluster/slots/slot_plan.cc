@@ -23,7 +23,7 @@ uint64_t Rounded(uint64_t mib) {
 /// The MiB of the shard's smallest node. 0: not known.
 uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
   uint64_t least = UINT64_MAX;
-  for (const ShardCopy& copy : shard.copies) {
+  for (const ShardReplica& copy : shard.replicas) {
     const TopologyNode* const node = topology.Find(copy.node);
     if (!node->delayed) least = std::min<uint64_t>(least, node->memory_mib);
   }
@@ -33,9 +33,9 @@ uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
 bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_slots) {
   if (shard.leaves || shard.weight == 0) return false;
   const auto in_step =
-      static_cast<size_t>(std::count_if(shard.copies.begin(), shard.copies.end(),
-                                        [](const ShardCopy& copy) { return copy.in_step; }));
-  return has_slots || in_step >= ShardRules::Of(topology).copies();
+      static_cast<size_t>(std::count_if(shard.replicas.begin(), shard.replicas.end(),
+                                        [](const ShardReplica& copy) { return copy.in_step; }));
+  return has_slots || in_step >= ShardRules::Of(topology).replication_factor();
 }
 
 /// The moves that level the cluster. There are none if no shard gets slots.

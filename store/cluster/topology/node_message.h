@@ -32,14 +32,15 @@ enum class NodeMessageKind : uint8_t {
   kEnded = 10,
   kAskQuiet = 11,
   kQuiet = 12,
-  kSeal = 13,
-  kSealed = 14,
+  kFence = 13,
+  kFenced = 14,
   // Slots that move between shards: see store/cluster/slots/slot_message.h.
   // 15 was kSlots of build 1.
   kSlotsAnswer = 16,
   kSlots = 23,
   kSlotsReport = 24,
-  // Logins of visitors whose users belong to other shards: see store/cluster/logins/login_message.h.
+  // Logins of visitors whose users belong to other shards: see
+  // store/cluster/logins/login_message.h.
   kLogin = 17,
   kLoginAnswer = 18,
   // Key events for subscribers at other nodes: see redis_compat/cluster/event_relay.h.

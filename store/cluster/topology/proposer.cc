@@ -84,21 +84,21 @@ void Proposer::Decide() {
   if (found_ == nullptr) return;
   const Topology& found = found_->topology;
   if (newest_ && found.version <= newest_->topology.version) {
-    // A majority of its voters has accepted the newest document. So any majority tells of it.
+    // A quorum of its voters has accepted the newest document. So any quorum tells of it.
     Ask(newest_->topology, newest_->topology.voters);
     if (!found_->Is(*newest_)) return;
-    if (!IsMajority(answered_, newest_->topology.voters)) return;
+    if (!IsQuorum(answered_, newest_->topology.voters)) return;
     if (next_ && next_->topology.version == found.version + 1) return Propose(next_);
     Finish();
     return events_.idle(true);
   }
   if (InjectBug(Bug::kCountsOwnVoters) && newest_) {
-    if (IsMajority(answered_, newest_->topology.voters)) Propose(found_);
+    if (IsQuorum(answered_, newest_->topology.voters)) Propose(found_);
     return;
   }
   Ask(found, found.voters);
   Ask(found, found.voters_before);
-  if (!IsMajority(answered_, found.voters) || !IsMajority(answered_, found.voters_before)) return;
+  if (!IsQuorum(answered_, found.voters) || !IsQuorum(answered_, found.voters_before)) return;
   if (InjectBug(Bug::kBuildsOnUnfinished) && next_) {
     auto next = SuccessorOf(found, next_->topology, next_->topology.author);
     if (next) return Propose(*next);
@@ -121,19 +121,19 @@ void Proposer::Propose(TopologyDocumentPtr document) {
                  {.kind = NodeMessageKind::kAccept, .ballot = ballot_, .document = proposed_});
 }
 
-// Why both majorities: the former voters keep two histories apart, since each successor of the
+// Why both quorums: the former voters keep two histories apart, since each successor of the
 // version before needs them. The present ones must have the document, because the former ones may
 // be switched off next.
 bool Proposer::IsChosen() const {
   const Topology& topology = proposed_->topology;
-  return (IsMajority(answered_, topology.voters_before) || InjectBug(Bug::kIgnoresFormerVoters)) &&
-         (IsMajority(answered_, topology.voters) || InjectBug(Bug::kIgnoresNewVoters));
+  return (IsQuorum(answered_, topology.voters_before) || InjectBug(Bug::kIgnoresFormerVoters)) &&
+         (IsQuorum(answered_, topology.voters) || InjectBug(Bug::kIgnoresNewVoters));
 }
 
 bool Proposer::CanBeChosen() const {
   const Topology& topology = proposed_->topology;
-  return IsMajority(Without(topology.voters, refused_), topology.voters) &&
-         IsMajority(Without(topology.voters_before, refused_), topology.voters_before);
+  return IsQuorum(Without(topology.voters, refused_), topology.voters) &&
+         IsQuorum(Without(topology.voters_before, refused_), topology.voters_before);
 }
 
 void Proposer::Accepted(NodeId from, const RegisterMessage& message) {
@@ -159,11 +159,11 @@ void Proposer::Refused(NodeId from, const RegisterMessage& message) {
   if (message.ballot != ballot_) return;
   AddTo(refused_, from);
   // A refused Prepare means that the whole attempt came too late. A proposed document may still get
-  // its majorities from the others.
+  // its quorums from the others.
   if (phase_ == Phase::kAsks || (phase_ == Phase::kProposes && !CanBeChosen())) Pause();
 }
 
-void Proposer::Learned(TopologyDocumentPtr newest) {
+void Proposer::OnTopologyChanged(TopologyDocumentPtr newest) {
   newest_ = std::move(newest);
   // A pause leaves time to another proposer, which has succeeded now.
   const bool overtaken =

@@ -22,7 +22,8 @@ class Proposer {
   struct Events {
     /// Sends a message to a node, which may be this one. Never calls the proposer back at once.
     std::function<void(const TopologyNode& to, RegisterMessage message)> send;
-    /// The voters have chosen `document`. The proposer is idle. The owner must call Learned.
+    /// The voters have chosen `document`. The proposer is idle. The owner must call
+    /// OnTopologyChanged.
     std::function<void(Ballot ballot, TopologyDocumentPtr document)> chosen;
     /// An attempt has ended without that, and the pause after it is over. `nothing_found`: the
     /// voters have nothing newer than what this node knows as chosen.
@@ -52,7 +53,7 @@ class Proposer {
 
   /// A newer document is known to be chosen. An attempt that this has overtaken ends, and so does a
   /// pause.
-  void Learned(TopologyDocumentPtr newest);
+  void OnTopologyChanged(TopologyDocumentPtr newest);
   /// A ballot has been seen. Later attempts will be above it.
   void Saw(const Ballot& ballot);
 

@@ -74,14 +74,14 @@ Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard)
 Result<void> CheckShard(const Topology& topology, const TopologyShard& shard) {
   if (shard.id == kNoShard || shard.epoch == 0)
     return Fail(Code::kInvalid, "shard {} has no id or no epoch", shard.id);
-  if (!Ascends(shard.copies, [](const ShardCopy& copy) { return copy.node; }))
+  if (!Ascends(shard.replicas, [](const ShardReplica& replica) { return replica.node; }))
     return Fail(Code::kInvalid, "the copies of shard {} do not ascend by node", shard.id);
   bool has_primary = shard.primary == kNoNode;
-  for (const ShardCopy& copy : shard.copies) {
-    if (topology.Find(copy.node) == nullptr)
+  for (const ShardReplica& replica : shard.replicas) {
+    if (topology.Find(replica.node) == nullptr)
       return Fail(Code::kInvalid, "shard {} has a copy on {:016x}, which is not one of the nodes",
-                  shard.id, copy.node);
-    has_primary = has_primary || (copy.node == shard.primary && copy.in_step);
+                  shard.id, replica.node);
+    has_primary = has_primary || (replica.node == shard.primary && replica.in_step);
   }
   if (!has_primary)
     return Fail(Code::kInvalid, "the primary of shard {}, {:016x}, has no copy in step", shard.id,
@@ -124,8 +124,8 @@ const TopologyShard* Topology::FindShard(ShardId id) const {
 
 const TopologyShard* Topology::ShardWith(NodeId node) const {
   for (const TopologyShard& shard : shards)
-    for (const ShardCopy& copy : shard.copies)
-      if (copy.node == node) return &shard;
+    for (const ShardReplica& replica : shard.replicas)
+      if (replica.node == node) return &shard;
   return nullptr;
 }
 
@@ -188,7 +188,7 @@ bool HasNode(std::span<const NodeId> ids, NodeId id) {
   return std::find(ids.begin(), ids.end(), id) != ids.end();
 }
 
-bool IsMajority(std::span<const NodeId> some, std::span<const NodeId> all) {
+bool IsQuorum(std::span<const NodeId> some, std::span<const NodeId> all) {
   const auto count =
       std::count_if(all.begin(), all.end(), [some](NodeId id) { return HasNode(some, id); });
   return 2 * static_cast<size_t>(count) > all.size();

@@ -49,15 +49,15 @@ struct TopologyNode {
   uint16_t port = 0;                 // for clients
   uint16_t link_port = 0;            // for other nodes
   uint16_t cluster_client_port = 0;  // for clients that are to be redirected; 0: there is none
-  bool witness = false;              // it votes, and has no copy of any shard
+  bool witness = false;              // it votes, and has no replica of any shard
   bool leaves = false;               // it is to be removed once others do what it did
-  bool delayed = false;              // its copies stay behind, and none becomes the primary
+  bool delayed = false;              // its replicas stay behind, and none becomes the primary
   uint32_t build = 0;                // see kNodeBuild
   uint32_t memory_mib = 0;           // how much it has for data; 0: not known
-  ShardId shard = kNoShard;          // whose copy it shall have; kNoShard: any
+  ShardId shard = kNoShard;          // whose replica it shall have; kNoShard: any
   std::string zone{};                // machines that may fail together; empty: not known
   std::string link_host{};           // where other nodes reach it; empty: at `host`
-  bool no_failover = false;          // it becomes the primary only if no other copy can
+  bool no_failover = false;          // it becomes the primary only if no other replica can
   uint16_t clear_client_port = 0;    // in place of cluster_client_port for clients without TLS
   uint16_t tls_client_port = 0;      // and for those with it; 0: nothing takes its place
   std::string later{};
@@ -74,18 +74,18 @@ struct TopologyNode {
   }
 };
 
-/// One node's copy of a shard's state.
-struct ShardCopy {
+/// One node's copy of a shard's state. The primary has a replica, too.
+struct ShardReplica {
   NodeId node = kNoNode;
-  /// Drawn anew whenever the copy may have lost records that it had confirmed. 0: not known.
-  uint64_t life = 0;
-  /// Whether the copy has every record whose answer promised a replica.
+  /// Drawn anew whenever the replica may have lost records that it had confirmed. 0: not known.
+  uint64_t incarnation = 0;
+  /// Whether the replica has every record whose answer promised a second replica.
   bool in_step = false;
-  /// If the copy was struck out of those in step: the shard's newest record of that moment.
+  /// If the replica was struck out of those in step: the shard's newest record of that moment.
   uint64_t out_epoch = 0;
   uint64_t out_sequence = 0;
   std::string later{};
-  friend bool operator==(const ShardCopy&, const ShardCopy&) = default;
+  friend bool operator==(const ShardReplica&, const ShardReplica&) = default;
 };
 
 /// The slots from `first` to `last`, both included.
@@ -109,7 +109,7 @@ struct TopologyShard {
   NodeId primary = kNoNode;  // kNoNode: the next one is not appointed yet
   uint64_t run = 0;          // the process that may serve as primary, by its random number
   NodeId wanted = kNoNode;   // whom the primary shall hand its role to; kNoNode: nobody
-  std::vector<ShardCopy> copies{};
+  std::vector<ShardReplica> replicas{};
   Weight weight = kWeightOne;  // multiplies the share that its memory gives it; 0: it gets no slots
   bool leaves = false;         // it is to be removed once others have its slots
   SlotTransfer transfer{};
@@ -147,7 +147,7 @@ struct Topology {
   [[nodiscard]] const TopologyShard* FindShard(ShardId id) const;
   /// The shard that owns a slot, or nullptr.
   [[nodiscard]] const TopologyShard* OwnerOf(uint32_t slot) const;
-  /// The shard of which the node has a copy, or nullptr. A node has at most one.
+  /// The shard of which the node has a replica, or nullptr. A node has at most one.
   [[nodiscard]] const TopologyShard* ShardWith(NodeId node) const;
   /// Whether the voters are those of the version before. If not, the former voters may still be
   /// needed to go on from this version.
@@ -182,7 +182,7 @@ inline constexpr std::string_view kMovesSetting = "slots-move";
 
 [[nodiscard]] bool HasNode(std::span<const NodeId> ids, NodeId id);
 
-/// Whether `some` holds more than half of `all`. Neither has an id twice.
-[[nodiscard]] bool IsMajority(std::span<const NodeId> some, std::span<const NodeId> all);
+/// Whether `some` is a quorum: more than half of `all`. Neither has an id twice.
+[[nodiscard]] bool IsQuorum(std::span<const NodeId> some, std::span<const NodeId> all);
 
 }  // namespace cloakroom

@@ -74,12 +74,12 @@ void AppendNode(std::string& out, const TopologyNode& node) {
   AppendVarint(out, node.tls_client_port);
 }
 
-void AppendCopy(std::string& out, const ShardCopy& copy) {
-  AppendInt(out, copy.node);
-  AppendInt(out, copy.life);
-  AppendVarint(out, copy.in_step ? 1 : 0);
-  AppendVarint(out, copy.out_epoch);
-  AppendVarint(out, copy.out_sequence);
+void AppendReplica(std::string& out, const ShardReplica& replica) {
+  AppendInt(out, replica.node);
+  AppendInt(out, replica.incarnation);
+  AppendVarint(out, replica.in_step ? 1 : 0);
+  AppendVarint(out, replica.out_epoch);
+  AppendVarint(out, replica.out_sequence);
 }
 
 /// Appends spans or ranges of slots, each with what `append` says.
@@ -101,7 +101,7 @@ void AppendShard(std::string& out, const TopologyShard& shard) {
   AppendInt(out, shard.primary);
   AppendInt(out, shard.run);
   AppendInt(out, shard.wanted);
-  AppendParts(out, shard.copies, AppendCopy);
+  AppendParts(out, shard.replicas, AppendReplica);
   const bool is_plain =
       shard.weight == kWeightOne && !shard.leaves && shard.transfer == SlotTransfer();
   if (is_plain && shard.later.empty()) return;
@@ -186,14 +186,14 @@ TopologyNode ReadNode(ByteReader& in) {
   return node;
 }
 
-ShardCopy ReadCopy(ByteReader& in) {
-  ShardCopy copy;
-  copy.node = in.Int<NodeId>();
-  copy.life = in.Int<uint64_t>();
-  copy.in_step = in.Varint() != 0;
-  copy.out_epoch = in.Varint();
-  copy.out_sequence = in.Varint();
-  return copy;
+ShardReplica ReadReplica(ByteReader& in) {
+  ShardReplica replica;
+  replica.node = in.Int<NodeId>();
+  replica.incarnation = in.Int<uint64_t>();
+  replica.in_step = in.Varint() != 0;
+  replica.out_epoch = in.Varint();
+  replica.out_sequence = in.Varint();
+  return replica;
 }
 
 TopologyShard ReadShard(ByteReader& in) {
@@ -203,7 +203,7 @@ TopologyShard ReadShard(ByteReader& in) {
   shard.primary = in.Int<NodeId>();
   shard.run = in.Int<uint64_t>();
   shard.wanted = in.Int<NodeId>();
-  shard.copies = ReadParts<ShardCopy>(in, ReadCopy);
+  shard.replicas = ReadParts<ShardReplica>(in, ReadReplica);
   if (in.left() == 0) return shard;
   shard.weight = SmallVarint<Weight>(in);
   shard.leaves = (in.Varint() & kShardLeaves) != 0;

@@ -79,8 +79,10 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
   const Topology& topology = vote.document->topology;
   const bool alone = topology.voters == std::vector{vote.node} && topology.IsSettled();
   if (alone) {
-    const auto is_current = [this](const CopyMark& copy) { return copy.boot == options_.boot; };
-    const bool is_sure = vote.copies.empty() || std::ranges::any_of(vote.copies, is_current);
+    const auto is_current = [this](const ReplicaMark& replica) {
+      return replica.boot == options_.boot;
+    };
+    const bool is_sure = vote.replicas.empty() || std::ranges::any_of(vote.replicas, is_current);
     upkeep_->Start(is_sure ? 0 : kHearGrownMs);
     return;
   }
@@ -133,7 +135,7 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
     return Fail(Code::kRefused, "a message of cluster {:016x}; this node is of cluster {:016x}",
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
-  if (events_.heard && !asks && !joins) events_.heard(from, frame);
+  if (events_.received && !asks && !joins) events_.received(from, frame);
   if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
   if (frame.kind > NodeMessageKind::kNews) return {};  // not the register's own
   TRY(const RegisterMessage read, DecodeRegisterPayload(frame.kind, frame.payload));
@@ -219,7 +221,7 @@ RegisterMessage TopologyRegister::News() const {
   return {.kind = NodeMessageKind::kNews, .version = newest_ ? newest_->topology.version : 0};
 }
 
-/// Tells a node that has moved where the others are that have moved, too. Without a majority of
+/// Tells a node that has moved where the others are that have moved, too. Without a quorum of
 /// the voters it cannot enter its new address in the document.
 void TopologyRegister::TellAddresses(NodeId to, const PeerAddress& address) {
   const Topology* const known = newest_heard();
@@ -275,9 +277,9 @@ const Topology* TopologyRegister::newest_heard() const {
   return HasNewerVote() ? &voter_.vote().document->topology : newest();
 }
 
-std::optional<CopyMark> TopologyRegister::CopyOf(ShardId shard) const {
-  for (const CopyMark& copy : voter_.vote().copies)
-    if (copy.shard == shard) return copy;
+std::optional<ReplicaMark> TopologyRegister::ReplicaOf(ShardId shard) const {
+  for (const ReplicaMark& replica : voter_.vote().replicas)
+    if (replica.shard == shard) return replica;
   return std::nullopt;
 }
 
@@ -296,7 +298,7 @@ void TopologyRegister::Learn(Ballot ballot, const TopologyDocumentPtr& document)
   }
   if (!document->topology.IsSettled() && HasNode(document->topology.voters, node()))
     upkeep_->Start(kSettleMs + static_cast<TimeMs>(random_.Below(kSettleSpreadMs)));
-  proposer_.Learned(document);
+  proposer_.OnTopologyChanged(document);
   events_.changed();
   loop_->Start(0);
 }
@@ -309,14 +311,14 @@ void TopologyRegister::Chosen(Ballot ballot, const TopologyDocumentPtr& document
   Learn(ballot, document);
 }
 
-Result<void> TopologyRegister::Found(Topology first) {
+Result<void> TopologyRegister::Bootstrap(Topology first) {
   if (voter_.vote().cluster != kNoCluster)
     return Fail(Code::kUnavailable, "this node belongs to cluster {:016x} already",
                 voter_.vote().cluster);
   return Write(std::move(first), 1);
 }
 
-Result<void> TopologyRegister::FoundAgain(Topology first) {
+Result<void> TopologyRegister::ForceNewCluster(Topology first) {
   const Topology* const heard = newest_heard();
   return Write(std::move(first), heard == nullptr ? 1 : heard->version + 1);
 }

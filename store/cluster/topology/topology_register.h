@@ -36,7 +36,7 @@ class TopologyRegister {
     std::string directory;
     std::vector<PeerAddress> seeds;  // nodes to ask while this one knows no document
     TimeMs patience_ms = 10'000;     // after this time a Replace ends with kUnknown
-    /// CopyMark::boot of this start. If no mark has it, the files may have gone back in time.
+    /// ReplicaMark::boot of this start. If no mark has it, the files may have gone back in time.
     uint64_t boot = 0;
   };
   /// None of these is called from within a call to the register, except for `send` and, from
@@ -49,7 +49,7 @@ class TopologyRegister {
     std::function<void()> changed;
     /// Another node of this cluster has sent a message, of any kind. The register takes those of
     /// its own kinds afterwards. `from` is where an answer can be sent.
-    std::function<void(const PeerAddress& from, const NodeMessage& message)> heard{};
+    std::function<void(const PeerAddress& from, const NodeMessage& message)> received{};
     /// The disk has failed to sync. The process must stop at once.
     std::function<void(const Error& error)> failed;
   };
@@ -92,12 +92,12 @@ class TopologyRegister {
   /// follows once the document is on disk.
   ///   errors  kUnavailable  this node belongs to a cluster already
   ///           kInvalid      see CheckTopology
-  [[nodiscard]] Result<void> Found(Topology first);
+  [[nodiscard]] Result<void> Bootstrap(Topology first);
 
   /// Founds another cluster, though this node belongs to one, whose voters are lost for good. The
   /// nodes of the old cluster and the new one refuse each other.
   ///   errors  kInvalid  see CheckTopology
-  [[nodiscard]] Result<void> FoundAgain(Topology first);
+  [[nodiscard]] Result<void> ForceNewCluster(Topology first);
 
   /// Replaces version `version`, which newest() has returned, by `next`. Its version, author, list
   /// and former voters are set here. Changes wait for those before them, so of several that replace
@@ -117,11 +117,11 @@ class TopologyRegister {
   /// Sends a message that is not the register's own to another node, which is at `address`.
   void Post(NodeId to, const PeerAddress& address, NodeMessageKind kind, std::string_view payload);
 
-  /// What this node knows of its copy of `shard`. Without a value it has never had one.
-  [[nodiscard]] std::optional<CopyMark> CopyOf(ShardId shard) const;
-  /// Replaces what is known of a copy. Calls `kept` from the loop once that is on disk.
-  void KeepCopy(const CopyMark& copy, std::function<void()> kept) {
-    voter_.KeepCopy(copy, std::move(kept));
+  /// What this node knows of its replica of `shard`. Without a value it has never had one.
+  [[nodiscard]] std::optional<ReplicaMark> ReplicaOf(ShardId shard) const;
+  /// Replaces what is known of a replica. Calls `kept` from the loop once that is on disk.
+  void KeepReplica(const ReplicaMark& replica, std::function<void()> kept) {
+    voter_.KeepReplica(replica, std::move(kept));
   }
 
   /// Takes a message that has come from `from`, where an answer can be sent.

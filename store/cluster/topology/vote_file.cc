@@ -13,11 +13,11 @@ namespace {
 
 constexpr std::string_view kVoteMagic = "CLOAKTOP";
 constexpr size_t kVoteSizeAt = 12;
-constexpr size_t kVoteHeadBytes = 76;  // all before the copies
-constexpr size_t kCopyMarkBytes = 28;
-constexpr size_t kCopyMarksMax = 1024;
+constexpr size_t kVoteHeadBytes = 76;  // all before the replicas
+constexpr size_t kReplicaMarkBytes = 28;
+constexpr size_t kReplicaMarksMax = 1024;
 constexpr size_t kVoteBytesMax =
-    kVoteHeadBytes + kCopyMarksMax * kCopyMarkBytes + kTopologyBytesMax + sizeof(uint32_t);
+    kVoteHeadBytes + kReplicaMarksMax * kReplicaMarkBytes + kTopologyBytesMax + sizeof(uint32_t);
 
 void AppendVoteBallot(std::string& out, const Ballot& ballot) {
   AppendInt(out, ballot.counter);
@@ -75,13 +75,13 @@ std::string EncodeVote(const Vote& vote, uint64_t serial) {
   AppendInt(out, vote.cluster);
   AppendVoteBallot(out, vote.promised);
   AppendVoteBallot(out, vote.accepted);
-  AppendInt(out, static_cast<uint32_t>(vote.copies.size()));
+  AppendInt(out, static_cast<uint32_t>(vote.replicas.size()));
   DCHECK(out.size() == kVoteHeadBytes);
-  for (const CopyMark& copy : vote.copies) {
-    AppendInt(out, copy.shard);
-    AppendInt(out, copy.life);
-    AppendInt(out, copy.sealed_epoch);
-    AppendInt(out, copy.boot);
+  for (const ReplicaMark& replica : vote.replicas) {
+    AppendInt(out, replica.shard);
+    AppendInt(out, replica.incarnation);
+    AppendInt(out, replica.fenced_epoch);
+    AppendInt(out, replica.boot);
   }
   if (vote.document) out.append(vote.document->bytes);
   StoreInt(out.data() + kVoteSizeAt, static_cast<uint32_t>(out.size() + sizeof(uint32_t)));
@@ -110,14 +110,14 @@ Result<StoredVote> DecodeVote(std::string_view bytes) {
   stored.vote.cluster = in.Int<ClusterId>();
   stored.vote.promised = ReadVoteBallot(in);
   stored.vote.accepted = ReadVoteBallot(in);
-  const auto copies = in.Int<uint32_t>();
-  if (copies > kCopyMarksMax) return damaged();
-  for (uint32_t i = 0; i < copies; ++i) {
-    CopyMark& copy = stored.vote.copies.emplace_back();
-    copy.shard = in.Int<ShardId>();
-    copy.life = in.Int<uint64_t>();
-    copy.sealed_epoch = in.Int<uint64_t>();
-    copy.boot = in.Int<uint64_t>();
+  const auto replicas = in.Int<uint32_t>();
+  if (replicas > kReplicaMarksMax) return damaged();
+  for (uint32_t i = 0; i < replicas; ++i) {
+    ReplicaMark& replica = stored.vote.replicas.emplace_back();
+    replica.shard = in.Int<ShardId>();
+    replica.incarnation = in.Int<uint64_t>();
+    replica.fenced_epoch = in.Int<uint64_t>();
+    replica.boot = in.Int<uint64_t>();
   }
   if (!in.ok()) return damaged();
   if (in.left() > 0) {

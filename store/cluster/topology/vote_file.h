@@ -18,13 +18,13 @@
 
 namespace cloakroom {
 
-/// What a node must not forget about its copy of a shard.
-struct CopyMark {
+/// What a node must not forget about its replica of a shard.
+struct ReplicaMark {
   ShardId shard = kNoShard;
-  uint64_t life = 0;          // see ShardCopy::life
-  uint64_t sealed_epoch = 0;  // the copy takes no records of earlier epochs
-  uint64_t boot = 0;          // names the start of the machine in which `life` was last in use
-  friend bool operator==(const CopyMark&, const CopyMark&) = default;
+  uint64_t incarnation = 0;   // see ShardReplica::incarnation
+  uint64_t fenced_epoch = 0;  // the replica takes no records of earlier epochs
+  uint64_t boot = 0;  // names the start of the machine in which `incarnation` was last in use
+  friend bool operator==(const ReplicaMark&, const ReplicaMark&) = default;
 };
 
 /// What a node must not forget. All its answers to other nodes follow from it.
@@ -34,7 +34,7 @@ struct Vote {
   Ballot promised{};               // never below `accepted`
   Ballot accepted{};               // the ballot of `document`
   TopologyDocumentPtr document = nullptr;
-  std::vector<CopyMark> copies{};
+  std::vector<ReplicaMark> replicas{};
 };
 
 /// Keeps a Vote on disk, in two files that are written in turn. If a write is cut off, the other

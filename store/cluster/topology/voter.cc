@@ -49,13 +49,14 @@ std::optional<Ballot> Voter::Accept(Ballot ballot, TopologyDocumentPtr document,
   return std::nullopt;
 }
 
-void Voter::KeepCopy(const CopyMark& copy, std::function<void()> kept) {
-  const auto known = std::find_if(vote_.copies.begin(), vote_.copies.end(),
-                                  [&](const CopyMark& each) { return each.shard == copy.shard; });
-  if (known == vote_.copies.end())
-    vote_.copies.push_back(copy);
+void Voter::KeepReplica(const ReplicaMark& replica, std::function<void()> kept) {
+  const auto known =
+      std::find_if(vote_.replicas.begin(), vote_.replicas.end(),
+                   [&](const ReplicaMark& each) { return each.shard == replica.shard; });
+  if (known == vote_.replicas.end())
+    vote_.replicas.push_back(replica);
   else
-    *known = copy;
+    *known = replica;
   Keep(std::move(kept));
 }
 

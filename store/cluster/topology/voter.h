@@ -35,8 +35,8 @@ class Voter {
   [[nodiscard]] std::optional<Ballot> Accept(Ballot ballot, TopologyDocumentPtr document,
                                              std::function<void()> accepted);
 
-  /// Replaces what is known of one copy. Calls `kept` once that is on disk.
-  void KeepCopy(const CopyMark& copy, std::function<void()> kept);
+  /// Replaces what is known of one replica. Calls `kept` once that is on disk.
+  void KeepReplica(const ReplicaMark& replica, std::function<void()> kept);
 
   /// Makes this a node of `cluster`. That is written with the next vote.
   void Join(ClusterId cluster) { vote_.cluster = cluster; }

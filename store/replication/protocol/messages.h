@@ -54,7 +54,7 @@ struct Hello {
   std::string host{};      // the address for others, if not that of the connection
   uint64_t held_back = 0;  // how many of its records it has not applied yet
   uint64_t member = 0;     // its node id in a cluster; 0: it belongs to none
-  uint64_t life = 0;       // the life of its copy, if it belongs to a cluster: see ShardCopy
+  uint64_t life = 0;       // the life of its copy, if it belongs to a cluster: see ShardReplica
   std::optional<TakeOver> take_over = std::nullopt;
 };
 

@@ -120,7 +120,7 @@ class Nemesis {
     if (!world_.has_log || shard == nullptr) return;
     Note("kill after a cut", host);
     const std::string id = std::to_string(shard->id);
-    for (const ShardCopy& copy : shard->copies)
+    for (const ShardReplica& copy : shard->replicas)
       if (const Host* const other = world_.HostOf(copy.node)) world_.Cut(host, *other, 1200);
     if (world_.Chance(50)) {  // slots come or go meanwhile
       RespClient client(world_);
@@ -217,13 +217,13 @@ class Nemesis {
       return false;
     const Topology& topology = world_.topology();
     const TopologyShard* const shard = topology.ShardWith(host.id);
-    const auto stays = [&](const ShardCopy& copy) {
+    const auto stays = [&](const ShardReplica& copy) {
       const TopologyNode& node = *topology.Find(copy.node);
       return copy.node != host.id && world_.HostOf(node.id)->use == Host::Use::kNode &&
              (node.shard == kNoShard || node.shard == shard->id);
     };
     return topology.voters.size() >= 3 &&
-           (shard == nullptr || std::ranges::any_of(shard->copies, stays));
+           (shard == nullptr || std::ranges::any_of(shard->replicas, stays));
   }
 
   /// Kills a server, has `damage` done to its machine, and starts it again. The other copies may be
@@ -236,7 +236,7 @@ class Nemesis {
     const TopologyShard* const shard = world_.topology().ShardWith(host.id);
     if (shard != nullptr && world_.Chance(60)) {
       const int64_t others_ms = world_.Chance(70) ? cut_ms : cut_ms / 4;
-      for (const ShardCopy& copy : shard->copies)
+      for (const ShardReplica& copy : shard->replicas)
         if (copy.node != host.id) CutAround(*world_.HostOf(copy.node), others_ms);
       world_.forgot_ms = world_.now_ms() + cut_ms;
     }

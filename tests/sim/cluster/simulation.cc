@@ -13,7 +13,7 @@ namespace {
 
 constexpr int64_t kServesMs = 10'000;  // after the faults
 
-void Found(World& world) {
+void Bootstrap(World& world) {
   for (size_t nodes = 3 + world.random().Below(4); nodes > 0; --nodes) {
     Host& host = *world.Unused();
     host.use = Host::Use::kNode;
@@ -73,7 +73,7 @@ void CheckCopies(World& world) {
   RespClient client(world);
   const auto are_equal = [&](const TopologyShard& shard) {
     std::set<std::string> digests;
-    for (const ShardCopy& copy : shard.copies) {
+    for (const ShardReplica& copy : shard.replicas) {
       if (const Host* const host = world.HostOf(copy.node)) client.GoTo(*host);
       digests.insert(client.Ask({"DEBUG", "DIGEST"}).text);
     }
@@ -85,7 +85,7 @@ void CheckCopies(World& world) {
 }
 
 void Direct(World& world, const ClusterOptions& options) {
-  Found(world);
+  Bootstrap(world);
   if (!world.good()) return;
   if (!options.only_shared_keys) SpawnClients(world);
   if (world.weather != World::Weather::kFaults) UseSharedKeys(world);

@@ -153,7 +153,7 @@ void World::Watch(const Topology& newest) {
     if (before == nullptr && shard.id != 0) Count("shard made");
     if (before != nullptr && before->epoch != shard.epoch) Count("failover");
     text += fmt::format(", shard {} epoch {}", shard.id, EpochNumber(shard.epoch));
-    for (const ShardCopy& copy : shard.copies) {
+    for (const ShardReplica& copy : shard.replicas) {
       const Host* const host = HostOf(copy.node);
       text += fmt::format(" {}{}", host == nullptr ? "lost" : std::to_string(host->number),
                           copy.node == shard.primary ? "*" : (copy.in_step ? "" : "-"));
@@ -239,7 +239,7 @@ bool World::IsWhole() {
   const auto is_safe = [this](const TopologyShard& shard) {
     Host* const primary = HostOf(shard.primary);
     return primary != nullptr && primary->server().cluster()->serves() &&
-           std::ranges::all_of(shard.copies, &ShardCopy::in_step);
+           std::ranges::all_of(shard.replicas, &ShardReplica::in_step);
   };
   return cuts_ == 0 && members.size() == topology_.nodes.size() && topology_.IsSettled() &&
          std::ranges::all_of(members, is_there) && std::ranges::all_of(topology_.shards, is_safe);

@@ -29,7 +29,7 @@ class ShardSimulator : public SimRun {
       MakeDirectory(node);
       Start(i);
     }
-    if (!nodes_[0]->member->Found()) Problem("cannot found a cluster");
+    if (!nodes_[0]->member->Bootstrap()) Problem("cannot found a cluster");
     Await("a cluster of all nodes", [this] {
       const Topology* const topology = nodes_[0]->member->topology();
       const TopologyShard* const shard = topology ? topology->FindShard(0) : nullptr;
@@ -67,8 +67,9 @@ class ShardSimulator : public SimRun {
  private:
   [[nodiscard]] double Part() { return static_cast<double>(random_.Below(1'000'000)) / 1e6; }
   static size_t InStep(const TopologyShard& shard) {
-    return static_cast<size_t>(std::count_if(shard.copies.begin(), shard.copies.end(),
-                                             [](const ShardCopy& copy) { return copy.in_step; }));
+    return static_cast<size_t>(
+        std::count_if(shard.replicas.begin(), shard.replicas.end(),
+                      [](const ShardReplica& copy) { return copy.in_step; }));
   }
 
   // Processes
@@ -146,8 +147,11 @@ class ShardSimulator : public SimRun {
       const auto& member = nodes_[other]->member;
       if (!member || other == i) continue;
       voters += HasNode(newest->voters, member->node()) ? 1 : 0;
-      for (const ShardCopy& copy : shard.copies)
-        whole += copy.node == member->node() && copy.in_step && copy.life == member->life() ? 1 : 0;
+      for (const ShardReplica& copy : shard.replicas)
+        whole +=
+            copy.node == member->node() && copy.in_step && copy.incarnation == member->incarnation()
+                ? 1
+                : 0;
     }
     return shard.primary != kNoNode && whole >= 1 && 2 * voters > newest->voters.size();
   }
@@ -233,10 +237,10 @@ class ShardSimulator : public SimRun {
              epoch = primary.epoch, log = primary.log](ShardNode& copy) {
               if (copy.follows != id || copy.epoch != epoch || !Take(copy, log, epoch)) return;
               Later(to, i,
-                    [=, this, node = copy.member->node(), life = copy.member->life(),
+                    [=, this, node = copy.member->node(), incarnation = copy.member->incarnation(),
                      sequence = copy.newest().sequence](ShardNode& asker) {
                       if (asker.member->run() == run && asker.leads && asker.epoch == epoch)
-                        asker.member->Confirmed(node, life, sequence);
+                        asker.member->Confirmed(node, incarnation, sequence);
                     });
             });
     }
@@ -249,7 +253,7 @@ class ShardSimulator : public SimRun {
     if (common != copy.log && (copy.gives_up || Chance(50))) {
       copy.gives_up = true;  // it may have to ask again
       // There is no image from before the fork. So the copy gives up all records and gets an image.
-      if (!copy.member->BeginNewLife()) return false;
+      if (!copy.member->BeginNewIncarnation()) return false;
       ++result_.new_lives;
       copy.log = copy.synced = RecordTree::kEmpty;
       copy.gives_up = false;

@@ -131,7 +131,7 @@ class TopologySimulator {
     const auto goes_on = [&](const std::vector<NodeId>& voters) {
       std::vector<NodeId> left = voters;
       std::erase_if(left, [&](NodeId voter) { return voter == id || lost_.contains(voter); });
-      return IsMajority(left, voters);
+      return IsQuorum(left, voters);
     };
     const Topology& newest = machines_.chosen.rbegin()->second;
     return goes_on(newest.voters) && goes_on(newest.voters_before) &&

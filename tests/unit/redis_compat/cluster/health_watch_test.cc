@@ -16,13 +16,14 @@ using testing::HasSubstr;
 /// Nodes 1 and 2 have shard 0, and nodes 3 and 4 shard 1. Node 5 is a spare. The first three vote.
 class HealthWatchTest : public testing::Test {
  protected:
-  static constexpr uint64_t kLife = 7;
+  static constexpr uint64_t kIncarnation = 7;
 
   HealthWatchTest() {
     topology.voters = {1, 2, 3};
     for (NodeId id = 1; id <= 5; ++id) topology.nodes.emplace_back().id = id;
-    topology.shards = {{.id = 0, .primary = 1, .copies = {{1, kLife, true}, {2, kLife, true}}},
-                       {.id = 1, .primary = 3, .copies = {{3, kLife, true}, {4, kLife, true}}}};
+    topology.shards = {
+        {.id = 0, .primary = 1, .replicas = {{1, kIncarnation, true}, {2, kIncarnation, true}}},
+        {.id = 1, .primary = 3, .replicas = {{3, kIncarnation, true}, {4, kIncarnation, true}}}};
     topology.slots = {{0, 99, 0}, {100, 16383, 1}};
   }
   ClusterHealth Look() {
@@ -32,7 +33,7 @@ class HealthWatchTest : public testing::Test {
          .self = self,
          .is_new = is_new,
          .serves = serves,
-         .life = life,
+         .incarnation = incarnation,
          .has_fresh_copy = is_fresh,
          .silent_ms = [this](NodeId id) { return silent.contains(id) ? 60'000 : TimeMs{10}; },
          .has_link = [this](ShardId) { return has_links; }});
@@ -48,7 +49,7 @@ class HealthWatchTest : public testing::Test {
 
   Topology topology;
   NodeId self = 2;
-  uint64_t life = kLife;
+  uint64_t incarnation = kIncarnation;
   bool is_chosen = true, is_new = false, serves = false, is_fresh = true, has_links = true;
   std::set<NodeId> silent;
   ManualClock clock;
@@ -103,11 +104,11 @@ TEST_F(HealthWatchTest, AfterARestartACopyMustProveThatItIsInStep) {
   is_fresh = false;
   EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
   is_fresh = true;
-  life = kLife + 1;
+  incarnation = kIncarnation + 1;
   EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
-  topology.shards[0].copies[1].life = life;
+  topology.shards[0].replicas[1].incarnation = incarnation;
   EXPECT_EQ(WhyAfter(), "");
-  topology.shards[0].copies[1].in_step = false;
+  topology.shards[0].replicas[1].in_step = false;
   EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
   topology.nodes[1].delayed = true;
   EXPECT_EQ(WhyAfter(), "") << "it never will be";
@@ -130,9 +131,9 @@ TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
   is_new = true;
   silent = {2};
   EXPECT_THAT(WhyAfter(60'000), HasSubstr("silent copy of shard 0"));
-  topology.shards[0].copies[1] = {.node = self};
+  topology.shards[0].replicas[1] = {.node = self};
   EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
-  topology.shards[0].copies[1] = {self, kLife, true};
+  topology.shards[0].replicas[1] = {self, kIncarnation, true};
   EXPECT_THAT(WhyAfter(), HasSubstr("silent voter"));
   topology.voters = {1, 3, 5};
   EXPECT_EQ(WhyAfter(), "");
@@ -142,9 +143,9 @@ TEST_F(HealthWatchTest, ANewNodeInAnotherShardWaitsForThatOfItsPredecessor) {
   is_new = true;
   silent = {4};
   EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
-  topology.shards[1].copies[1] = {.node = 5};
+  topology.shards[1].replicas[1] = {.node = 5};
   EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
-  topology.shards[1].copies[1].in_step = true;
+  topology.shards[1].replicas[1].in_step = true;
   EXPECT_EQ(WhyAfter(), "");
 }
 

@@ -22,7 +22,7 @@ class SlotRouterTest : public testing::Test {
     for (const ShardId shard : {0U, 1U}) {
       topology.nodes.push_back({.id = shard + 1, .host = "n"});
       topology.shards.push_back(
-          {.id = shard, .primary = shard + 1, .copies = {{.node = shard + 1}}});
+          {.id = shard, .primary = shard + 1, .replicas = {{.node = shard + 1}}});
     }
     topology.slots = {{0, 8191, 0}, {8192, 16383, 1}};
     router.Learn(topology, 2);

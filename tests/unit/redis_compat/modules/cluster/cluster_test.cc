@@ -1,4 +1,5 @@
-// CLUSTER on a node of a cluster. tests/e2e/cluster/cluster_test.py compares the forms with redis-server.
+// CLUSTER on a node of a cluster. tests/e2e/cluster/cluster_test.py compares the forms with
+// redis-server.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -49,7 +50,7 @@ class ClusterFamilyTest : public testing::Test {
     shard.primary = kOne;
     shard.run = 1;
     for (const NodeId id : topology.voters) {
-      ShardCopy& copy = shard.copies.emplace_back();
+      ShardReplica& copy = shard.replicas.emplace_back();
       copy.node = id;
       copy.in_step = true;
     }
@@ -112,7 +113,7 @@ TEST_F(ClusterFamilyTest, SlotsNameThePrimaryFirstAndThenItsReplicas) {
 // A client that reads from replicas must not get old data, or wait for a dead node.
 TEST_F(ClusterFamilyTest, SlotsLeaveOutReplicasThatAreSilentOrBehind) {
   Topology& topology = ThreeNodes();
-  topology.shards[0].copies[1].in_step = false;
+  topology.shards[0].replicas[1].in_step = false;
   cluster.heard[kThree].silent_ms = 60'000;
   EXPECT_THAT(BulksIn(h.Run("CLUSTER", "SLOTS")), ElementsAre("10.0.0.1", one));
 }
@@ -121,14 +122,14 @@ TEST_F(ClusterFamilyTest, SlotsLeaveOutReplicasThatAreSilentOrBehind) {
 TEST_F(ClusterFamilyTest, DuringAFailoverACopyInStepStandsForThePrimary) {
   Topology& topology = ThreeNodes();
   topology.shards[0].primary = kNoNode;
-  topology.shards[0].copies[0].in_step = false;
+  topology.shards[0].replicas[0].in_step = false;
   EXPECT_THAT(BulksIn(h.Run("CLUSTER", "SLOTS")), ElementsAre("10.0.0.2", two, "10.0.0.3", three));
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO")).front(), "cluster_state:fail");
 }
 
 TEST_F(ClusterFamilyTest, ShardsTellOfEachNode) {
   Topology& topology = ThreeNodes();
-  topology.shards[0].copies[2].in_step = false;
+  topology.shards[0].replicas[2].in_step = false;
   cluster.heard[kTwo].silent_ms = -1;
   const auto node = [](std::string_view host, const std::string& id, std::string_view role,
                        const char* newest, std::string_view health) {
@@ -165,7 +166,7 @@ TEST_F(ClusterFamilyTest, NodesAreLinesAsInRedis) {
 // A node that keeps no data looks to clients like a primary without slots.
 TEST_F(ClusterFamilyTest, ANodeWithoutACopyHasNoSlots) {
   Topology& topology = ThreeNodes();
-  topology.shards[0].copies.pop_back();
+  topology.shards[0].replicas.pop_back();
   EXPECT_EQ(Lines(h.Run("CLUSTER", "NODES"))[2], three + " 10.0.0.3:7379@16379 master - 0 " +
                                                      std::to_string(h.clock.WallMs() - 20) +
                                                      " 0 connected");
@@ -230,7 +231,7 @@ TEST_F(ClusterFamilyTest, AChangeIsAnsweredWhenItIsDone) {
   EXPECT_GT(h.server.wake_ms, h.shard.steady()) << "somebody has to look at the job again";
   topology.voters.pop_back();
   topology.nodes.pop_back();
-  topology.shards[0].copies.pop_back();
+  topology.shards[0].replicas.pop_back();
   cluster.outcome = Result<void>();
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", three), "+OK\r\n");
   EXPECT_THAT(cluster.requests, ElementsAre("remove " + std::to_string(kThree)));
@@ -326,7 +327,7 @@ TEST_F(ClusterFamilyTest, ReadOnlyLastsUntilReadWriteOrReset) {
 TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
   Topology& topology = ThreeNodes();
   topology.nodes[1].host = "a\"b\\c";
-  topology.shards[0].copies[2].in_step = false;
+  topology.shards[0].replicas[2].in_step = false;
   cluster.heard[kThree].silent_ms = -1;
   cluster.heard[kOne].epoch = 2;
   const nlohmann::json status = Status();
@@ -372,7 +373,7 @@ TEST_F(ClusterFamilyTest, StatusWarnsOfWhatAPersonShouldDo) {
   topology.voters.pop_back();
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("fewer than 3 voters, so nothing fails over")));
   topology.voters.push_back(kThree);
-  topology.shards[0].copies[1].in_step = topology.shards[0].copies[2].in_step = false;
+  topology.shards[0].replicas[1].in_step = topology.shards[0].replicas[2].in_step = false;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Only the primary has all data of shard 0")));
   topology.shards[0].primary = kNoNode;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Shard 0 has no primary")));

@@ -19,7 +19,7 @@
 namespace cloakroom {
 namespace {
 
-struct Copy final : ShardHost {
+struct Replica final : ShardHost {
   [[nodiscard]] Position newest() const override { return {.epoch = 5, .sequence = 100}; }
   [[nodiscard]] bool IsBusy() const override { return busy; }
   [[nodiscard]] bool Lead(uint64_t /*epoch*/) override { return leads = true; }
@@ -45,11 +45,11 @@ class ClusterMemberTest : public testing::Test {
     Start();
     topology = ClusterTopology();
     topology.nodes[2].id = topology.voters[2] = topology.voters_before[2] =
-        topology.shards[0].copies[2].node = member->node();
+        topology.shards[0].replicas[2].node = member->node();
   }
 
   void Start() {
-    copy = {};
+    replica = {};
     auto started = ClusterMember::Start(
         {clock, loop, disk, random},
         {.directory = "/data", .self = {.host = "m3", .link_port = 7000}},
@@ -59,7 +59,7 @@ class ClusterMemberTest : public testing::Test {
          .failed = [](const Error& error) { FAIL() << error.message; }});
     ASSERT_TRUE(started) << started.error().message;
     member = *std::move(started);
-    member->Begin(copy, true);
+    member->Begin(replica, true);
     Pass(5);
   }
   void Restart() {
@@ -95,15 +95,15 @@ class ClusterMemberTest : public testing::Test {
                                    .ballot = {.counter = topology.version, .run = 101},
                                    .document = *document}));
   }
-  void Seal(uint64_t epoch) {
-    ShardMessage seal{.kind = NodeMessageKind::kSeal};
-    seal.shards.push_back({.id = 0, .epoch = epoch});
-    Receive(NodeMessageKind::kSeal, EncodeShardPayload(seal));
+  void Fence(uint64_t epoch) {
+    ShardMessage fence{.kind = NodeMessageKind::kFence};
+    fence.shards.push_back({.id = 0, .epoch = epoch});
+    Receive(NodeMessageKind::kFence, EncodeShardPayload(fence));
   }
-  /// Whether the node has answered that it is sealed.
-  [[nodiscard]] bool HasSealed() const {
+  /// Whether the node has answered that it is fenced.
+  [[nodiscard]] bool HasFenced() const {
     return std::any_of(sent.begin(), sent.end(), [](const std::string& message) {
-      return DecodeNodeMessage(message)->kind == NodeMessageKind::kSealed;
+      return DecodeNodeMessage(message)->kind == NodeMessageKind::kFenced;
     });
   }
 
@@ -111,7 +111,7 @@ class ClusterMemberTest : public testing::Test {
   SimNetwork loop{clock};
   SimDisk disk{clock, 1};
   SeededRandom random{1};
-  Copy copy;
+  Replica replica;
   std::vector<std::string> sent;
   std::unique_ptr<ClusterMember> member;
   Topology topology;
@@ -119,63 +119,63 @@ class ClusterMemberTest : public testing::Test {
 
 TEST_F(ClusterMemberTest, FollowsThePrimaryOfTheNewestTopology) {
   Tell();
-  EXPECT_EQ(copy.follows, 1U);
+  EXPECT_EQ(replica.follows, 1U);
   ++topology.version;
   ++topology.shards[0].epoch;
   topology.shards[0].primary = 2;
   Tell();
-  EXPECT_EQ(copy.follows, 2U);
+  EXPECT_EQ(replica.follows, 2U);
 }
 
 // Otherwise it could confirm a record that the next primary lacks.
-TEST_F(ClusterMemberTest, ASealOutlastsTheProcess) {
+TEST_F(ClusterMemberTest, AFenceOutlastsTheProcess) {
   Tell();
-  Seal(6);
-  EXPECT_TRUE(HasSealed());
-  EXPECT_EQ(copy.follows, kNoNode);
+  Fence(6);
+  EXPECT_TRUE(HasFenced());
+  EXPECT_EQ(replica.follows, kNoNode);
   Restart();
   Tell();
-  EXPECT_EQ(copy.follows, kNoNode);
+  EXPECT_EQ(replica.follows, kNoNode);
   ++topology.version;
   topology.shards[0].epoch = 6;
   Tell();
-  EXPECT_EQ(copy.follows, 1U);
+  EXPECT_EQ(replica.follows, 1U);
 }
 
-// Its primary counts on what it has confirmed in its life.
-TEST_F(ClusterMemberTest, ACopyThatGivesUpItsRecordsBeginsANewLife) {
+// Its primary counts on what it has confirmed in its incarnation.
+TEST_F(ClusterMemberTest, AReplicaThatGivesUpItsRecordsBeginsANewIncarnation) {
   Tell();
-  const uint64_t life = member->life();
-  while (!member->BeginNewLife()) Pass(1);
-  EXPECT_NE(member->life(), life);
-  const uint64_t next = member->life();
+  const uint64_t incarnation = member->incarnation();
+  while (!member->BeginNewIncarnation()) Pass(1);
+  EXPECT_NE(member->incarnation(), incarnation);
+  const uint64_t next = member->incarnation();
   Restart();
-  EXPECT_EQ(member->life(), next);
+  EXPECT_EQ(member->incarnation(), next);
 }
 
-TEST_F(ClusterMemberTest, ABusyCopyKeepsItsRoleUntilItsCommandHasEnded) {
+TEST_F(ClusterMemberTest, ABusyReplicaKeepsItsRoleUntilItsCommandHasEnded) {
   Tell();
-  copy.busy = true;
-  Seal(6);
+  replica.busy = true;
+  Fence(6);
   ++topology.version;
   topology.shards[0].epoch = 6;
   topology.shards[0].primary = 2;
   Tell();
-  EXPECT_FALSE(HasSealed());
-  EXPECT_EQ(copy.follows, 1U);
-  copy.busy = false;
+  EXPECT_FALSE(HasFenced());
+  EXPECT_EQ(replica.follows, 1U);
+  replica.busy = false;
   Pass(100);
-  EXPECT_EQ(copy.follows, 2U);
+  EXPECT_EQ(replica.follows, 2U);
 }
 
 TEST_F(ClusterMemberTest, ANodeWithoutItsClusterFoundsAnotherOne) {
   Tell();
-  EXPECT_FALSE(member->Found());
+  EXPECT_FALSE(member->Bootstrap());
   ASSERT_TRUE(member->Recover());
   Pass(1000);
   EXPECT_NE(member->topology()->cluster, topology.cluster);
   EXPECT_GT(member->topology()->shards[0].epoch, 1'000'000U);
-  EXPECT_TRUE(copy.leads);
+  EXPECT_TRUE(replica.leads);
   EXPECT_TRUE(member->Serves());
   Restart();
   Pass(1000);

@@ -8,8 +8,8 @@
 
 namespace cloakroom {
 
-/// A topology of the nodes 1 to `nodes`. The first three of them vote and have copies in step, and
-/// node 1 is the primary with run 101.
+/// A topology of the nodes 1 to `nodes`. The first three of them vote and have replicas in step,
+/// and node 1 is the primary with run 101.
 inline Topology ClusterTopology(NodeId nodes = 3) {
   Topology topology;
   topology.cluster = 1;
@@ -21,9 +21,9 @@ inline Topology ClusterTopology(NodeId nodes = 3) {
                       .epoch = 5,
                       .primary = 1,
                       .run = 101,
-                      .copies = {{.node = 1, .life = 11, .in_step = true},
-                                 {.node = 2, .life = 12, .in_step = true},
-                                 {.node = 3, .life = 13, .in_step = true}}}};
+                      .replicas = {{.node = 1, .incarnation = 11, .in_step = true},
+                                   {.node = 2, .incarnation = 12, .in_step = true},
+                                   {.node = 3, .incarnation = 13, .in_step = true}}}};
   topology.slots = {{.first = 0, .last = kSlotCount - 1, .shard = 0}};
   return topology;
 }

@@ -21,7 +21,7 @@ class DetourFinderTest : public testing::Test {
     finder.Step(topology, topology.shards[0], silent_ms);
   }
   void Hear(NodeId from, bool hears_primary) {
-    if (hears_primary) finder.HeardFrom(from);
+    if (hears_primary) finder.OnPrimaryHeardBy(from);
   }
 
   ManualClock clock;

@@ -22,7 +22,7 @@ class LeaseTest : public testing::Test {
     clock.Advance(1000);
     for (NodeId id = 1; id <= 3; ++id) voters.push_back(std::make_unique<LeaseVoter>(clock));
     Pass(LeaseVoter::kGrantMs);
-    lease.Learned(topology);
+    lease.OnTopologyChanged(topology);
     Pass(LeaseVoter::kGrantMs);
   }
 
@@ -63,7 +63,7 @@ class LeaseTest : public testing::Test {
        .gained = [](ShardId /*shard*/) {}}};
 };
 
-TEST_F(LeaseTest, HoldsWhileAMajorityGrantsIt) {
+TEST_F(LeaseTest, HoldsWhileAQuorumGrantsIt) {
   EXPECT_FALSE(lease.Holds(0));
   lease.Begin(0, 5);
   Pass(5);
@@ -141,7 +141,7 @@ TEST_F(LeaseTest, AfterItsEndAnotherProcessGetsTheLeaseAtOnce) {
 // Former voters may have granted a lease that still holds.
 TEST_F(LeaseTest, APrimaryWaitsBeforeItAsksNewVoters) {
   topology.version = topology.list = 2;
-  lease.Learned(topology);
+  lease.OnTopologyChanged(topology);
   lease.Begin(0, 5);
   Pass(LeaseVoter::kGrantMs - 1);
   EXPECT_FALSE(lease.Holds(0));
@@ -149,7 +149,7 @@ TEST_F(LeaseTest, APrimaryWaitsBeforeItAsksNewVoters) {
   EXPECT_TRUE(lease.Holds(0));
   // A lease that is held is renewed by the new voters without a gap.
   topology.version = topology.list = 3;
-  lease.Learned(topology);
+  lease.OnTopologyChanged(topology);
   for (int i = 0; i < 500; ++i) {
     Pass(1);
     ASSERT_TRUE(lease.Holds(0)) << i;

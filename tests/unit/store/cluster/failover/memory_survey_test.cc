@@ -21,11 +21,11 @@ TEST(MemorySurveyTest, OnlyFreshAnswersCountAndSilentPrimariesAreLeftOut) {
   MemorySurvey primary(clock, {.send = [&](NodeId, std::string_view bytes) { answer = bytes; },
                                .measure = [&used] { return used; }});
   const auto send = [&primary](NodeId to, std::string_view bytes) {
-    if (to == 1) primary.Heard(2, bytes);
+    if (to == 1) primary.OnMessage(2, bytes);
   };
   MemorySurvey survey(clock, {.send = send, .measure = [] { return NodeMemory{5, 6}; }});
   EXPECT_FALSE(survey.Ask(topology, 2, clock.MonotonicUs()));
-  survey.Heard(1, answer);
+  survey.OnMessage(1, answer);
   using Answers = std::map<ShardId, NodeMemory>;
   EXPECT_EQ(survey.Ask(topology, 2, clock.MonotonicUs()), (Answers{{0, used}, {1, {5, 6}}}));
 
@@ -34,7 +34,7 @@ TEST(MemorySurveyTest, OnlyFreshAnswersCountAndSilentPrimariesAreLeftOut) {
   topology.shards.push_back({.id = 2, .primary = 3});
   const int64_t since_us = clock.MonotonicUs();
   EXPECT_FALSE(survey.Ask(topology, 2, since_us));
-  survey.Heard(1, answer);
+  survey.OnMessage(1, answer);
   EXPECT_FALSE(survey.Ask(topology, 2, since_us));
   clock.Advance(MemorySurvey::kPatienceMs);
   EXPECT_EQ(survey.Ask(topology, 2, since_us), (Answers{{0, used}, {1, {5, 6}}}));

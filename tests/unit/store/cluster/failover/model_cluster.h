@@ -20,7 +20,7 @@
 namespace cloakroom {
 
 /// A cluster that is only its topology. In a random order, the deciding voter plans, primaries
-/// follow the plan, copies catch up, and slots move.
+/// follow the plan, replicas catch up, and slots move.
 class ModelCluster {
  public:
   explicit ModelCluster(size_t replicas = 1, size_t shards_max = 0, uint64_t seed = 1)
@@ -40,7 +40,7 @@ class ModelCluster {
     if (topology.nodes.size() > 1) return id;
     topology.voters = topology.voters_before = {id};
     topology.shards = {
-        {.id = 0, .primary = id, .run = 1, .copies = {{.node = id, .in_step = true}}}};
+        {.id = 0, .primary = id, .run = 1, .replicas = {{.node = id, .in_step = true}}}};
     topology.slots = {{0, kSlotCount - 1, 0}};
     return id;
   }
@@ -84,7 +84,7 @@ class ModelCluster {
     std::vector<std::string> shards;
     for (const TopologyShard& shard : topology.shards) {
       std::string& hosts = shards.emplace_back();
-      for (const ShardCopy& copy : shard.copies) hosts += topology.Find(copy.node)->host;
+      for (const ShardReplica& replica : shard.replicas) hosts += topology.Find(replica.node)->host;
       std::ranges::sort(hosts);
     }
     std::ranges::sort(shards);
@@ -103,7 +103,7 @@ class ModelCluster {
   Topology topology;
   std::map<NodeId, TimeMs> silent_ms;  // of the nodes that are dead
   bool slots_move = true;
-  size_t risks = 0;  // how often a shard has given up a living copy that it needed
+  size_t risks = 0;  // how often a shard has given up a living replica that it needed
 
  private:
   static constexpr size_t kChangesMax = 1000;
@@ -136,10 +136,10 @@ class ModelCluster {
 
   bool FailOver(TopologyShard& shard) {
     const bool is_new = shard.epoch == FirstEpochOf(shard.id) && shard.primary == kNoNode;
-    const auto heir = std::ranges::find_if(shard.copies, [&](const ShardCopy& copy) {
-      return (copy.in_step || is_new) && !silent_ms.contains(copy.node);
+    const auto heir = std::ranges::find_if(shard.replicas, [&](const ShardReplica& replica) {
+      return (replica.in_step || is_new) && !silent_ms.contains(replica.node);
     });
-    const bool found = heir != shard.copies.end();
+    const bool found = heir != shard.replicas.end();
     if (!found && shard.primary == kNoNode) return false;
     ++shard.epoch;
     shard.primary = found ? heir->node : kNoNode;
@@ -149,34 +149,36 @@ class ModelCluster {
   }
 
   [[nodiscard]] size_t InStep(const TopologyShard& shard) const {
-    return static_cast<size_t>(std::ranges::count_if(shard.copies, [this](const ShardCopy& copy) {
-      return copy.in_step && !silent_ms.contains(copy.node);
-    }));
+    return static_cast<size_t>(
+        std::ranges::count_if(shard.replicas, [this](const ShardReplica& replica) {
+          return replica.in_step && !silent_ms.contains(replica.node);
+        }));
   }
 
   bool Lead(TopologyShard& shard) {
     const auto silence = [this](NodeId id) { return SilentMs(id); };
-    const std::vector<NodeId> released = ReleasedCopies(topology, shard, silence);
+    const std::vector<NodeId> released = ReleasedReplicas(topology, shard, silence);
     if (HasNode(released, shard.primary)) {
       shard.primary = HeirsOf(topology, shard).at(0);
       return true;
     }
     const size_t before = InStep(shard);
-    std::erase_if(shard.copies, [&](const auto& copy) { return HasNode(released, copy.node); });
-    if (InStep(shard) < std::min(before, ShardRules::Of(topology).copies())) {
+    std::erase_if(shard.replicas,
+                  [&](const auto& replica) { return HasNode(released, replica.node); });
+    if (InStep(shard) < std::min(before, ShardRules::Of(topology).replication_factor())) {
       ++risks;
       for (const TopologyShard& other : topology.shards)
         EXPECT_TRUE(&other == &shard || !silent_ms.empty() ||
-                    InStep(other) >= ShardRules::Of(topology).copies())
+                    InStep(other) >= ShardRules::Of(topology).replication_factor())
             << "two shards are at risk";
     }
-    return AddCopies(topology, shard, 1, silence) || !released.empty();
+    return AddReplicas(topology, shard, 1, silence) || !released.empty();
   }
 
   bool CatchUp(TopologyShard& shard) {
-    return std::ranges::any_of(shard.copies, [this](ShardCopy& copy) {
-      const bool follows = !silent_ms.contains(copy.node) && !node(copy.node).delayed;
-      return std::exchange(copy.in_step, follows) != follows;
+    return std::ranges::any_of(shard.replicas, [this](ShardReplica& replica) {
+      const bool follows = !silent_ms.contains(replica.node) && !node(replica.node).delayed;
+      return std::exchange(replica.in_step, follows) != follows;
     });
   }
 
@@ -184,7 +186,7 @@ class ModelCluster {
   bool MoveSlots(const TopologyShard& to) {
     if (!slots_move || to.leaves || to.primary == kNoNode) return false;
     if (!HasSlots(topology, to.id)) {
-      if (InStep(to) < ShardRules::Of(topology).copies()) return false;
+      if (InStep(to) < ShardRules::Of(topology).replication_factor()) return false;
       const uint16_t slot = topology.slots.front().last--;
       topology.slots.insert(topology.slots.begin() + 1, {slot, slot, to.id});
       return true;

@@ -25,7 +25,8 @@ using testing::IsEmpty;
 void Rehost(ModelCluster& cluster, std::string_view machines) {
   size_t at = 0;
   for (const TopologyShard& shard : cluster.topology.shards)
-    for (const ShardCopy& copy : shard.copies) cluster.node(copy.node).host = {machines.at(at++)};
+    for (const ShardReplica& replica : shard.replicas)
+      cluster.node(replica.node).host = {machines.at(at++)};
 }
 
 TEST(PlacementTest, MachinesThatJoinOneByOneShareAllShards) {
@@ -40,7 +41,7 @@ TEST(PlacementTest, MachinesThatJoinOneByOneShareAllShards) {
   EXPECT_EQ(triples.risks, 0U);
 }
 
-TEST(PlacementTest, WithoutASpareOneShardAtATimeLacksACopy) {
+TEST(PlacementTest, WithoutASpareOneShardAtATimeLacksAReplica) {
   ModelCluster cluster;
   cluster.Grow("aaaaaaaa");
   Rehost(cluster, "aabbccdd");
@@ -50,7 +51,7 @@ TEST(PlacementTest, WithoutASpareOneShardAtATimeLacksACopy) {
   EXPECT_EQ(cluster.risks, 2U);
 }
 
-TEST(PlacementTest, NoCopyIsRiskedWhileANodeIsSilent) {
+TEST(PlacementTest, NoReplicaIsRiskedWhileANodeIsSilent) {
   ModelCluster cluster;
   cluster.Grow("aaaaaa");
   Rehost(cluster, "aabbcd");
@@ -102,19 +103,19 @@ TEST(PlacementTest, ANewNodeTakesThePlaceAndTheVoteOfALostOne) {
   }
 }
 
-TEST(PlacementTest, ASpareOnAnotherMachineReplacesAFurtherCopy) {
+TEST(PlacementTest, ASpareOnAnotherMachineReplacesAFurtherReplica) {
   ModelCluster cluster(1, 1);
   cluster.Grow("aabbc");
   EXPECT_EQ(cluster.Text(), "abc");
 }
 
-TEST(PlacementTest, DelayedNodesGetCopiesBesidesTheOthers) {
+TEST(PlacementTest, DelayedNodesGetReplicasBesidesTheOthers) {
   ModelCluster cluster;
   cluster.Grow("abcd");
   for (const char* const host : {"e", "f"}) cluster.node(cluster.Join(host)).delayed = true;
   cluster.Settle();
   ASSERT_EQ(cluster.topology.shards.size(), 2U);
-  for (const TopologyShard& shard : cluster.topology.shards) EXPECT_EQ(shard.copies.size(), 3U);
+  for (const TopologyShard& shard : cluster.topology.shards) EXPECT_EQ(shard.replicas.size(), 3U);
 }
 
 TEST(PlacementTest, APrimaryHandsOverToANodeThatStaysAndDoesNotAvoidIt) {
@@ -162,7 +163,7 @@ TEST(PlacementTest, OneCrowdedShardOfAThousandIsFound) {
     for (const NodeId node : {2 * id + 1, 2 * id + 2}) {
       const std::string host = id == 40 ? "crowded" : std::to_string(node);
       topology.nodes.push_back({.id = node, .host = host, .build = kNodeBuild});
-      shard.copies.push_back({.node = node, .in_step = true});
+      shard.replicas.push_back({.node = node, .in_step = true});
       shard.primary = node;
     }
   }
@@ -190,10 +191,10 @@ void ForEachChoice(const Places& places, size_t count, Visit visit) {
   }
 }
 
-/// The fewest pairs that `shards` shards of `copies` nodes each can have.
+/// The fewest pairs that `shards` shards of `replicas` nodes each can have.
 class BestSpread {
  public:
-  explicit BestSpread(size_t copies) : copies_(copies) {}
+  explicit BestSpread(size_t replicas) : replicas_(replicas) {}
   Pairs Of(const Places& places, size_t shards) {
     if (shards == 0) return {};
     std::vector<uint64_t> key{shards};
@@ -201,7 +202,7 @@ class BestSpread {
     std::ranges::sort(key);
     if (const auto found = known_.find(key); found != known_.end()) return found->second;
     Pairs best(SIZE_MAX, SIZE_MAX);
-    ForEachChoice(places, copies_, [&](const Places& chosen, const Places& rest) {
+    ForEachChoice(places, replicas_, [&](const Places& chosen, const Places& rest) {
       Pairs pairs = Of(rest, shards - 1);
       for (size_t i = 0; i < chosen.size(); ++i) {
         for (size_t j = 0; j < i; ++j) {
@@ -215,7 +216,7 @@ class BestSpread {
   }
 
  private:
-  size_t copies_;
+  size_t replicas_;
   std::map<std::vector<uint64_t>, Pairs> known_;
 };
 
@@ -232,7 +233,7 @@ std::pair<bool, bool> WeaknessOf(const Places& voters) {
 
 void ExpectBestSpread(const ModelCluster& cluster) {
   const Topology& topology = cluster.topology;
-  const size_t copies = ShardRules::Of(topology).copies();
+  const size_t replicas = ShardRules::Of(topology).replication_factor();
   Places all, voters;
   for (const TopologyNode& node : topology.nodes) {
     EXPECT_FALSE(node.leaves);
@@ -246,14 +247,14 @@ void ExpectBestSpread(const ModelCluster& cluster) {
       EXPECT_LE(WeaknessOf(voters), WeaknessOf(chosen));
     });
   }
-  if (all.size() < topology.shards.size() * copies) return;
-  BestSpread best(copies);
+  if (all.size() < topology.shards.size() * replicas) return;
+  BestSpread best(replicas);
   Pairs pairs;
   for (const TopologyShard& shard : topology.shards) {
     Places places;
-    for (const ShardCopy& copy : shard.copies)
-      if (copy.in_step) places.push_back(PlaceOf(*topology.Find(copy.node)));
-    ASSERT_GE(places.size(), copies) << cluster.Text();
+    for (const ShardReplica& replica : shard.replicas)
+      if (replica.in_step) places.push_back(PlaceOf(*topology.Find(replica.node)));
+    ASSERT_GE(places.size(), replicas) << cluster.Text();
     const Pairs own = best.Of(places, 1);
     pairs = {pairs.first + own.first, pairs.second + own.second};
   }
@@ -285,7 +286,7 @@ TEST(PlacementTest, AnyHistoryEndsWithTheBestSpread) {
         const NodeId node = living[random.Below(living.size())];
         const TopologyShard* const shard = cluster.topology.ShardWith(node);
         const bool may_die =
-            !shard || std::ranges::count(shard->copies, true, &ShardCopy::in_step) > 1;
+            !shard || std::ranges::count(shard->replicas, true, &ShardReplica::in_step) > 1;
         if (kind == 6) cluster.node(node).leaves = true;
         if (kind == 7) place(cluster.node(node));
         if (kind == 8 && may_die) cluster.silent_ms[node] = kLostMs;
@@ -294,7 +295,7 @@ TEST(PlacementTest, AnyHistoryEndsWithTheBestSpread) {
       cluster.Settle();
       ExpectBestSpread(cluster);
       const Topology& topology = cluster.topology;
-      const size_t needed = topology.shards.size() * ShardRules::Of(topology).copies();
+      const size_t needed = topology.shards.size() * ShardRules::Of(topology).replication_factor();
       if (kind >= 7 && topology.nodes.size() - cluster.silent_ms.size() > needed) {
         EXPECT_EQ(cluster.risks, risks) << "there was a node to spare";
       }

@@ -8,12 +8,12 @@ namespace cloakroom {
 namespace {
 
 TEST(ShardMessageTest, KeepsAllFields) {
-  ShardMessage message{.kind = NodeMessageKind::kSealed, .run = 7, .round = 300, .version = 12};
+  ShardMessage message{.kind = NodeMessageKind::kFenced, .run = 7, .round = 300, .version = 12};
   message.shards.push_back({.id = 0,
                             .epoch = 5,
                             .span_ms = 400,
                             .yes = true,
-                            .life = 0xe1,
+                            .incarnation = 0xe1,
                             .last_epoch = 4,
                             .last_sequence = 1'000'000});
   message.shards.push_back({.id = 9, .epoch = 1});
@@ -29,7 +29,7 @@ TEST(ShardMessageTest, KeepsAllFields) {
     EXPECT_EQ(entry.epoch, 5U);
     EXPECT_EQ(entry.span_ms, 400);
     EXPECT_TRUE(entry.yes);
-    EXPECT_EQ(entry.life, 0xe1U);
+    EXPECT_EQ(entry.incarnation, 0xe1U);
     EXPECT_EQ(entry.last_epoch, 4U);
     EXPECT_EQ(entry.last_sequence, 1'000'000U);
     EXPECT_EQ(read.shards[1].id, 9U);

@@ -25,7 +25,7 @@ TEST_F(ShardPlanTest, EnoughNodesMakeAShard) {
   ASSERT_EQ(Shards(), 2U);
   EXPECT_EQ(topology.shards[1].id, 1U);
   EXPECT_EQ(ShardOfEpoch(topology.shards[1].epoch), 1U);
-  EXPECT_EQ(topology.shards[1].copies.size(), 2U);
+  EXPECT_EQ(topology.shards[1].replicas.size(), 2U);
 }
 
 TEST_F(ShardPlanTest, SilentNodesDoNotCount) {
@@ -46,7 +46,7 @@ TEST_F(ShardPlanTest, PeopleLimitTheShards) {
   EXPECT_EQ(Shards(), 1U);
 }
 
-TEST_F(ShardPlanTest, ANodeThatLeavesKeepsItsCopyUntilTheSlotsHaveMoved) {
+TEST_F(ShardPlanTest, ANodeThatLeavesKeepsItsReplicaUntilTheSlotsHaveMoved) {
   cluster.Grow("d");
   const NodeId leaving = cluster.ReplicaOf(0);
   cluster.node(leaving).leaves = true;
@@ -65,7 +65,7 @@ TEST_F(ShardPlanTest, ANodeThatLeavesTheOnlyShardDoesNotWaitForASilentOne) {
   cluster.silent_ms[HeirsOf(topology, topology.shards[0]).at(1)] = kAliveMs;
   cluster.node(leaving).leaves = true;
   const auto silence = [this](NodeId id) { return cluster.SilentMs(id); };
-  EXPECT_EQ(ReleasedCopies(topology, topology.shards[0], silence), std::vector{leaving});
+  EXPECT_EQ(ReleasedReplicas(topology, topology.shards[0], silence), std::vector{leaving});
 }
 
 TEST_F(ShardPlanTest, ALeavingShardStaysIfANodeComesForIt) {
@@ -103,7 +103,8 @@ TEST_F(ShardPlanTest, ADeadShardWithoutSlotsEndsWhenItsNodeIsForgotten) {
   cluster.slots_move = false;
   cluster.Grow("de");
   const NodeId forgotten = topology.shards[1].primary;
-  for (const ShardCopy& copy : topology.shards[1].copies) cluster.silent_ms[copy.node] = kAliveMs;
+  for (const ShardReplica& replica : topology.shards[1].replicas)
+    cluster.silent_ms[replica.node] = kAliveMs;
   topology.voters = topology.voters_before = {topology.shards[0].primary};
   cluster.node(forgotten).leaves = true;
   EXPECT_EQ(Shards(), 1U);

@@ -70,7 +70,7 @@ TEST_F(VotesTest, ANodeThatLeavesIsReplacedAndThenRemoved) {
   EXPECT_NE(topology.Find(2), nullptr) << "it may be needed as a former voter";
   Settle();
   EXPECT_FALSE(Mend(1)) << "it has a copy";
-  topology.shards[0].copies.erase(topology.shards[0].copies.begin() + 1);
+  topology.shards[0].replicas.erase(topology.shards[0].replicas.begin() + 1);
   ASSERT_TRUE(Mend(1));
   EXPECT_EQ(topology.Find(2), nullptr);
 }
@@ -144,9 +144,9 @@ TEST_F(VotesTest, ADrainedShardGivesUpItsMajority) {
     shard.weight = 0;
     EXPECT_THAT(cluster.Warnings(), testing::IsEmpty());
     cluster.Settle();
-    EXPECT_EQ(std::ranges::count_if(shard.copies,
-                                    [&cluster](const ShardCopy& copy) {
-                                      return HasNode(cluster.topology.voters, copy.node);
+    EXPECT_EQ(std::ranges::count_if(shard.replicas,
+                                    [&cluster](const ShardReplica& replica) {
+                                      return HasNode(cluster.topology.voters, replica.node);
                                     }),
               1);
     shard.weight = kWeightOne;

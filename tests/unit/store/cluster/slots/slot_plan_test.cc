@@ -22,7 +22,7 @@ class SlotPlanTest : public testing::Test {
     const NodeId node = id + 1;
     topology.nodes.push_back({.id = node, .host = "n", .memory_mib = memory_mib});
     topology.shards.push_back(
-        {.id = id, .primary = node, .copies = {{.node = node, .in_step = true}}});
+        {.id = id, .primary = node, .replicas = {{.node = node, .in_step = true}}});
     if (topology.slots.empty()) topology.slots = {{0, kSlotCount - 1, id}};
   }
 
@@ -116,7 +116,7 @@ TEST_F(SlotPlanTest, AShardWithoutItsReplicasGetsNothing) {
   AddShard();
   EXPECT_EQ(SlotPlan::Left(topology), 0U);
   topology.nodes.push_back({.id = 9, .host = "n"});
-  topology.shards[1].copies.push_back({.node = 9, .in_step = true});
+  topology.shards[1].replicas.push_back({.node = 9, .in_step = true});
   EXPECT_EQ(SlotPlan::Left(topology), kSlotCount / 2);
 }
 

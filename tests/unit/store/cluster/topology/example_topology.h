@@ -17,12 +17,13 @@ inline Topology ExampleTopology() {
   topology.nodes = {
       {.id = 0xa1, .host = "n1", .port = 6379, .link_port = 7000, .cluster_client_port = 7379},
       {.id = 0xa2, .host = "n2", .port = 6379, .link_port = 7000}};
-  topology.shards = {{.id = 0,
-                      .epoch = 2,
-                      .primary = 0xa1,
-                      .run = 0xb3,
-                      .copies = {{.node = 0xa1, .life = 0xe1, .in_step = true},
-                                 {.node = 0xa2, .life = 0xe2, .out_epoch = 2, .out_sequence = 7}}}};
+  topology.shards = {
+      {.id = 0,
+       .epoch = 2,
+       .primary = 0xa1,
+       .run = 0xb3,
+       .replicas = {{.node = 0xa1, .incarnation = 0xe1, .in_step = true},
+                    {.node = 0xa2, .incarnation = 0xe2, .out_epoch = 2, .out_sequence = 7}}}};
   topology.slots = {{.first = 0, .last = 16383, .shard = 0}};
   topology.settings = {{"a", "b"}};
   return topology;
@@ -34,7 +35,7 @@ inline Vote ExampleVote() {
           .promised = {.counter = 9, .run = 0xb1},
           .accepted = {.counter = 8, .run = 0xb2},
           .document = *EncodeTopology(ExampleTopology()),
-          .copies = {{.shard = 0, .life = 0xe1, .sealed_epoch = 2, .boot = 0xf5}}};
+          .replicas = {{.shard = 0, .incarnation = 0xe1, .fenced_epoch = 2, .boot = 0xf5}}};
 }
 
 }  // namespace cloakroom

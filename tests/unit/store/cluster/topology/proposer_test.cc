@@ -79,7 +79,7 @@ class ProposerTest : public testing::Test {
 };
 
 TEST_F(ProposerTest, ReplacesTheDocumentThatItKnows) {
-  proposer.Learned(base);
+  proposer.OnTopologyChanged(base);
   const TopologyDocumentPtr next = After(base, {1, 2, 4}, 11);
   proposer.Begin(next, nullptr);
   EXPECT_THAT(Asked(), ElementsAre(1, 2, 3));
@@ -100,7 +100,7 @@ TEST_F(ProposerTest, ReplacesTheDocumentThatItKnows) {
 
 // It may be chosen already, so nobody may put another one in its place.
 TEST_F(ProposerTest, FinishesWhatAnotherHasBegun) {
-  proposer.Learned(base);
+  proposer.OnTopologyChanged(base);
   const TopologyDocumentPtr theirs = After(base, {4, 5, 6}, 12);
   proposer.Begin(After(base, {1, 2, 3}, 11), nullptr);
   EXPECT_THAT(Asked(), ElementsAre(1, 2, 3));
@@ -123,7 +123,7 @@ TEST_F(ProposerTest, FindsTheDocumentWithoutKnowingAny) {
 
 TEST_F(ProposerTest, WaitsForMoreWhenOneVoterIsBehind) {
   const TopologyDocumentPtr newest = After(base, {1, 2, 3}, 11);
-  proposer.Learned(newest);
+  proposer.OnTopologyChanged(newest);
   proposer.Begin(nullptr, nullptr);
   Promise(1, 4, base);
   Promise(2, 5, nullptr);
@@ -134,7 +134,7 @@ TEST_F(ProposerTest, WaitsForMoreWhenOneVoterIsBehind) {
 // Many that want to change something must not refuse each other for ever, and a slow disk must not
 // be given up each time just before it answers.
 TEST_F(ProposerTest, WaitsLongerEachTime) {
-  proposer.Learned(base);
+  proposer.OnTopologyChanged(base);
   for (const TimeMs limit : {250, 500, 1000, 2000, 4000, 5000, 5000}) {
     proposer.Begin(nullptr, nullptr);
     const Ballot before = ballot;
@@ -154,7 +154,7 @@ TEST_F(ProposerTest, WaitsLongerEachTime) {
 }
 
 TEST_F(ProposerTest, EndsAnAttemptThatCannotSucceed) {
-  proposer.Learned(base);
+  proposer.OnTopologyChanged(base);
   const TopologyDocumentPtr next = After(base, {1, 2, 3}, 11);
   proposer.Begin(next, nullptr);
   Refuse(3);

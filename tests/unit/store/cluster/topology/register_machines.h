@@ -108,7 +108,7 @@ class RegisterMachines {
     Topology first;
     for (size_t i = 0; i < size(); ++i) first.nodes.push_back(EntryOf(i));
     Sort(first);
-    if (!machines_[0]->node->Found(first)) Problem("cannot found a cluster");
+    if (!machines_[0]->node->Bootstrap(first)) Problem("cannot found a cluster");
     Pass(500);
     if (voters == 1) return;
     Topology next = *machines_[0]->node->newest();
@@ -182,7 +182,7 @@ class RegisterMachines {
 
   [[nodiscard]] bool Chance(uint64_t in_1000) { return random_.Below(1000) < in_1000; }
 
-  /// Checks a document when a node first says that it is chosen: it must have its majorities. And
+  /// Checks a document when a node first says that it is chosen: it must have its quorums. And
   /// of two chosen documents, the one of the higher ballot is not older.
   void Watch(const NodeMessage& message) {
     if (message.kind != NodeMessageKind::kAccepted && message.kind != NodeMessageKind::kChosen)
@@ -197,7 +197,7 @@ class RegisterMachines {
     if (message.kind == NodeMessageKind::kAccepted) return;
     const Topology topology =
         DecodeRegisterPayload(message.kind, message.payload)->document->topology;
-    if (!IsMajority(voters, topology.voters) || !IsMajority(voters, topology.voters_before))
+    if (!IsQuorum(voters, topology.voters) || !IsQuorum(voters, topology.voters_before))
       Problem("version {} is taken for chosen without its majorities", topology.version);
     const auto at = chosen_in_.emplace(ballot, topology.version).first;
     if ((at != chosen_in_.begin() && std::prev(at)->second > topology.version) ||

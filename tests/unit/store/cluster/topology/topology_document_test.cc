@@ -36,7 +36,7 @@ TEST(TopologyDocumentTest, LaterFieldsSurviveAChange) {
   newer.nodes[0].link_host = "10.0.0.1";
   newer.nodes[0].no_failover = true;
   newer.shards[0].later = "x";
-  newer.shards[0].copies[0].later = "y";
+  newer.shards[0].replicas[0].later = "y";
   Topology changed = (*DecodeTopology((*EncodeTopology(newer))->bytes))->topology;
   EXPECT_EQ(changed, newer);
   changed.shards[0].epoch = 3;
@@ -59,7 +59,7 @@ TEST(TopologyDocumentTest, ATooLargeOneIsRefused) {
   EXPECT_EQ(EncodeTopology(topology).error().code, Code::kOutOfRange);
 }
 
-// The largest cluster that is expected: a thousand shards of three copies, and slots in small
+// The largest cluster that is expected: a thousand shards of three replicas, and slots in small
 // pieces.
 TEST(TopologyDocumentTest, ALargeClusterFitsEasily) {
   Topology topology = ExampleTopology();
@@ -67,8 +67,8 @@ TEST(TopologyDocumentTest, ALargeClusterFitsEasily) {
   for (ShardId id = 0; id < 1000; ++id)
     topology.shards.push_back({.id = id,
                                .epoch = 1000,
-                               .copies = {{.node = 0xa1, .life = 1, .in_step = true},
-                                          {.node = 0xa2, .life = 2, .in_step = true}}});
+                               .replicas = {{.node = 0xa1, .incarnation = 1, .in_step = true},
+                                            {.node = 0xa2, .incarnation = 2, .in_step = true}}});
   topology.slots.clear();
   for (uint16_t slot = 0; slot < 16384; slot += 2)
     topology.slots.push_back(

@@ -51,7 +51,8 @@ TEST_F(TopologyRegisterTest, AnOnlyVoterWhoseFilesMayBeOldFirstListensToOthers) 
   machines.Form(1);
   machines.passes = [](const RegisterMachines::Message& /*message*/) { return false; };
   for (const bool is_same_boot : {true, false}) {
-    machines[0].node->KeepCopy({.shard = 0, .life = 1, .boot = is_same_boot ? 0U : 7U}, [] {});
+    machines[0].node->KeepReplica({.shard = 0, .incarnation = 1, .boot = is_same_boot ? 0U : 7U},
+                                  [] {});
     machines.Pass(100);
     machines.Kill(0);
     machines.Start(0);
@@ -94,7 +95,7 @@ TEST_F(TopologyRegisterTest, AWrongDocumentIsRefusedWithTheReason) {
   EXPECT_THAT(taken.error().message, HasSubstr("0 voters"));
 }
 
-TEST_F(TopologyRegisterTest, WithoutAMajorityTheOutcomeIsUnknown) {
+TEST_F(TopologyRegisterTest, WithoutAQuorumTheOutcomeIsUnknown) {
   machines.Form(3);
   machines.Kill(1);
   machines.Kill(2);
@@ -155,8 +156,8 @@ TEST_F(TopologyRegisterTest, ANodeWithoutItsDiskIsAnotherNode) {
 
 TEST_F(TopologyRegisterTest, AClusterIsFoundedOnce) {
   machines.Form(3);
-  EXPECT_EQ(machines[0].node->Found({}).error().code, Code::kUnavailable);
-  EXPECT_EQ(machines[4].node->Found({}).error().code, Code::kUnavailable);
+  EXPECT_EQ(machines[0].node->Bootstrap({}).error().code, Code::kUnavailable);
+  EXPECT_EQ(machines[4].node->Bootstrap({}).error().code, Code::kUnavailable);
 }
 
 TEST_F(TopologyRegisterTest, OtherClustersAreRefused) {

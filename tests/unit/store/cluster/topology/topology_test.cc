@@ -34,7 +34,7 @@ TEST(TopologyTest, TheCheckNamesWhatIsWrong) {
               HasSubstr("host of node 00000000000000a1"));
   EXPECT_THAT(fault([](Topology& t) { t.nodes[0].link_port = 0; }), HasSubstr("no port"));
   EXPECT_THAT(fault([](Topology& t) { t.shards[0].epoch = 0; }), HasSubstr("no epoch"));
-  EXPECT_THAT(fault([](Topology& t) { t.shards[0].copies[1].node = 0xa3; }),
+  EXPECT_THAT(fault([](Topology& t) { t.shards[0].replicas[1].node = 0xa3; }),
               HasSubstr("copy on 00000000000000a3"));
   EXPECT_THAT(fault([](Topology& t) { t.shards[0].primary = 0xa2; }), HasSubstr("no copy in step"));
   EXPECT_THAT(fault([](Topology& t) { t.shards[0].run = 0; }), HasSubstr("without its run"));
@@ -46,12 +46,12 @@ TEST(TopologyTest, TheCheckNamesWhatIsWrong) {
   EXPECT_THAT(fault([](Topology& t) { t.settings[""] = "x"; }), HasSubstr("name of a setting"));
 }
 
-TEST(TopologyTest, AMajorityIsMoreThanHalf) {
+TEST(TopologyTest, AQuorumIsMoreThanHalf) {
   const std::vector<NodeId> four = {1, 2, 3, 4};
-  EXPECT_FALSE(IsMajority(std::vector<NodeId>{1, 2}, four));
-  EXPECT_FALSE(IsMajority(std::vector<NodeId>{1, 2, 5, 6}, four)) << "others do not count";
-  EXPECT_TRUE(IsMajority(std::vector<NodeId>{4, 2, 1}, four));
-  EXPECT_FALSE(IsMajority({}, std::vector<NodeId>{1}));
+  EXPECT_FALSE(IsQuorum(std::vector<NodeId>{1, 2}, four));
+  EXPECT_FALSE(IsQuorum(std::vector<NodeId>{1, 2, 5, 6}, four)) << "others do not count";
+  EXPECT_TRUE(IsQuorum(std::vector<NodeId>{4, 2, 1}, four));
+  EXPECT_FALSE(IsQuorum({}, std::vector<NodeId>{1}));
 }
 
 }  // namespace

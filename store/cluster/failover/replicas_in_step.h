@@ -12,54 +12,54 @@
 
 namespace cloakroom {
 
-/// The primary's knowledge of which copies of its shard have every record that was promised to a
-/// client. Any of these copies may become the next primary. Exists while this process is the
+/// The primary's knowledge of which replicas of its shard have every record that was promised to a
+/// client. Any of these replicas may become the next primary. Exists while this process is the
 /// primary of one epoch. PROTOCOL.md has the rules.
-class CopiesInStep {
+class ReplicasInStep {
  public:
-  /// How late a copy may confirm a record before it is struck out.
+  /// How late a replica may confirm a record before it is struck out.
   static constexpr TimeMs kLateMs = 1000;
   static constexpr TimeMs kLateWhileAwaitedMs = 200;  // while an answer waits for it
 
   /// `shard` names this node as its primary. `newest` is the newest record before the epoch.
-  CopiesInStep(Clock& clock, const TopologyShard& shard, uint64_t newest);
+  ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_t newest);
 
   /// Notes the newest topology, as far as it is about this shard.
-  void Learned(uint64_t version, const TopologyShard& shard);
+  void OnTopologyChanged(uint64_t version, const TopologyShard& shard);
 
   /// Notes the newest record. Called at least every 50 ms.
   void Wrote(uint64_t newest);
-  /// The primary could not send records until now, so no copy is late because of them.
+  /// The primary could not send records until now, so no replica is late because of them.
   void Excuse() { excused_us_ = clock_.BootUs(); }
-  /// Excuses the copies for the records alone that were made since the last call.
+  /// Excuses the replicas for the records alone that were made since the last call.
   void ExcuseNew();
-  /// A copy has confirmed all records up to `sequence`, in its present `life`. `sequence` is of
-  /// this epoch's history.
-  void Confirmed(NodeId node, uint64_t life, uint64_t sequence);
+  /// A replica has confirmed all records up to `sequence`, in its present `incarnation`. `sequence`
+  /// is of this epoch's history.
+  void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
 
-  /// Up to which record every copy in step has confirmed everything. No value: there is no copy in
-  /// step besides the primary, so nothing can be promised.
+  /// Up to which record every replica in step has confirmed everything. No value: there is no
+  /// replica in step besides the primary, so nothing can be promised.
   [[nodiscard]] std::optional<uint64_t> Promised();
-  /// Whether a copy in step besides the primary has confirmed record `sequence`. `wanted`: only
-  /// this copy counts; kNoNode: any.
+  /// Whether a replica in step besides the primary has confirmed record `sequence`. `wanted`: only
+  /// this replica counts; kNoNode: any.
   [[nodiscard]] bool Has(NodeId wanted, uint64_t sequence) const;
   /// An answer waits until record `sequence` is promised.
   void SetAwaited(uint64_t sequence) { awaited_ = sequence; }
 
-  /// Changes the copies of `next`, the shard in the next topology, if a copy is late, has caught
-  /// up, or is on one of the `leaving` nodes. Or repeats a change whose outcome is not known.
-  /// Copies on `delayed` nodes are never in step.
+  /// Changes the replicas of `next`, the shard in the next topology, if a replica is late, has
+  /// caught up, or is on one of the `leaving` nodes. Or repeats a change whose outcome is not
+  /// known. Replicas on `delayed` nodes are never in step.
   ///   returns  whether anything is to change. Then the caller must propose `next` in `version`, or
   ///            the change is made by nobody
   [[nodiscard]] bool Change(uint64_t version, TopologyShard& next,
                             const std::vector<NodeId>& leaving,
                             const std::vector<NodeId>& delayed = {});
-  /// Whether answers wait for a copy that Change can take in now.
+  /// Whether answers wait for a replica that Change can take in now.
   [[nodiscard]] bool IsJoinDue() const;
 
  private:
-  struct Copy {
-    uint64_t life = 0;  // 0: it has not confirmed anything in this epoch
+  struct Replica {
+    uint64_t incarnation = 0;  // 0: it has not confirmed anything in this epoch
     uint64_t confirmed = 0;
     int64_t heard_us = 0;
   };
@@ -68,9 +68,9 @@ class CopiesInStep {
     uint64_t newest;
   };
   [[nodiscard]] std::vector<NodeId> Awaited() const;
-  [[nodiscard]] bool IsLate(const Copy& copy, bool is_last) const;
-  [[nodiscard]] bool MayJoin(const Copy& copy);
-  [[nodiscard]] bool HasCaughtUp(const Copy& copy) const;
+  [[nodiscard]] bool IsLate(const Replica& replica, bool is_last) const;
+  [[nodiscard]] bool MayJoin(const Replica& replica);
+  [[nodiscard]] bool HasCaughtUp(const Replica& replica) const;
 
   Clock& clock_;
   const NodeId self_;
@@ -81,23 +81,23 @@ class CopiesInStep {
   uint64_t awaited_ = 0;
   int64_t excused_us_ = 0;      // when Excuse was called last
   int64_t excused_new_us_ = 0;  // when ExcuseNew was called last
-  std::map<NodeId, Copy> copies_;
+  std::map<NodeId, Replica> replicas_;
   std::deque<Sample> samples_;   // when records were made; the oldest ones that matter first
   std::vector<NodeId> in_step_;  // of the newest topology, with the primary
 
   // A change that was proposed and whose outcome is not known. Meanwhile both lists count.
   struct Proposal {
     uint64_t version;
-    std::vector<ShardCopy> copies;
+    std::vector<ShardReplica> replicas;
   };
   std::optional<Proposal> proposed_;
-  /// The first copy is about to be in step, and must have everything up to `sequence` before.
+  /// The first replica is about to be in step, and must have everything up to `sequence` before.
   struct Joining {
     uint64_t sequence;
     int64_t since_us;
   };
   std::optional<Joining> joining_;
-  uint64_t answered_alone_ = 0;  // the last record that was answered while no copy was in step
+  uint64_t answered_alone_ = 0;  // the last record that was answered while no replica was in step
 };
 
 }  // namespace cloakroom

@@ -1,4 +1,4 @@
-#include "store/cluster/failover/succession.h"
+#include "store/cluster/failover/election.h"
 
 #include <algorithm>
 #include <tuple>
@@ -29,7 +29,7 @@ TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
 
 }  // namespace
 
-bool Succession::Step(Topology& next) {
+bool Election::Step(Topology& next) {
   bool changes = false;
   for (TopologyShard& shard : next.shards) {
     Shard& state = shards_[shard.id];
@@ -47,10 +47,10 @@ bool Succession::Step(Topology& next) {
       if (state.epoch != shard.epoch) {
         state.epoch = shard.epoch;
         state.since_us = clock_.BootUs();
-        state.sealed_us = 0;
+        state.fenced_us = 0;
         state.reports.clear();
       }
-      Seal(state, shard);
+      Fence(state, shard);
       const TimeMs waited_ms = (clock_.BootUs() - state.since_us) / 1000;
       if (waited_ms < RankOf(next, self_, state.former) * kRankMs || !Appoint(next, shard))
         continue;
@@ -60,16 +60,16 @@ bool Succession::Step(Topology& next) {
   return changes;
 }
 
-/// Whether a majority of the voters has not heard of the shard's primary for long. Asks them if
+/// Whether a quorum of the voters has not heard of the shard's primary for long. Asks them if
 /// this node has not.
-bool Succession::IsGone(const Topology& topology, const TopologyShard& shard) {
+bool Election::IsGone(const Topology& topology, const TopologyShard& shard) {
   Shard& state = shards_[shard.id];
   const TimeMs rank_ms = RankOf(topology, self_, shard.primary) * kRankMs;
   if (leases_.QuietMs(shard.id) <= kQuietMs + rank_ms) {
     state.quiet.clear();
     return false;
   }
-  if (IsMajority(state.quiet, topology.voters)) return true;
+  if (IsQuorum(state.quiet, topology.voters)) return true;
   const int64_t now_us = clock_.BootUs();
   if (now_us - state.asked_us < kAskAgainUs) return false;
   state.asked_us = now_us;
@@ -80,30 +80,30 @@ bool Succession::IsGone(const Topology& topology, const TopologyShard& shard) {
   return false;
 }
 
-void Succession::HeardQuiet(NodeId voter, const ShardMessage& answer) {
+void Election::OnQuiet(NodeId voter, const ShardMessage& answer) {
   for (const ShardEntry& entry : answer.shards) {
     Shard& state = shards_[entry.id];
     if (entry.span_ms > kQuietMs && !HasNode(state.quiet, voter)) state.quiet.push_back(voter);
   }
 }
 
-/// Asks the copies that have not answered yet to take no records of earlier epochs.
-void Succession::Seal(Shard& state, const TopologyShard& shard) {
+/// Asks the replicas that have not answered yet to take no records of earlier epochs.
+void Election::Fence(Shard& state, const TopologyShard& shard) {
   const int64_t now_us = clock_.BootUs();
-  if (state.sealed_us != 0 && now_us - state.sealed_us < kAskAgainUs) return;
-  state.sealed_us = now_us;
-  ShardMessage question{.kind = NodeMessageKind::kSeal};
+  if (state.fenced_us != 0 && now_us - state.fenced_us < kAskAgainUs) return;
+  state.fenced_us = now_us;
+  ShardMessage question{.kind = NodeMessageKind::kFence};
   question.shards.push_back({.id = shard.id, .epoch = shard.epoch});
-  for (const ShardCopy& copy : shard.copies)
-    if (!state.reports.contains(copy.node)) send_(copy.node, question);
+  for (const ShardReplica& replica : shard.replicas)
+    if (!state.reports.contains(replica.node)) send_(replica.node, question);
 }
 
-void Succession::HeardSealed(NodeId node, const ShardMessage& answer) {
+void Election::OnFenced(NodeId node, const ShardMessage& answer) {
   for (const ShardEntry& entry : answer.shards) {
     Shard& state = shards_[entry.id];
     if (state.epoch != entry.epoch) continue;
     state.reports[node] = {.run = answer.run,
-                           .life = entry.life,
+                           .incarnation = entry.incarnation,
                            .last_epoch = entry.last_epoch,
                            .last_sequence = entry.last_sequence,
                            .doubt_ms = InjectBug(Bug::kHurriesAfterRestart) ? 0 : entry.span_ms,
@@ -111,93 +111,96 @@ void Succession::HeardSealed(NodeId node, const ShardMessage& answer) {
   }
 }
 
-/// Names the next primary, if enough copies have answered.
-bool Succession::Appoint(const Topology& topology, TopologyShard& shard) {
+/// Names the next primary, if enough replicas have answered.
+bool Election::Appoint(const Topology& topology, TopologyShard& shard) {
   Shard& state = shards_[shard.id];
-  const auto report_of = [&state](const ShardCopy& copy) -> const Report* {
-    const auto found = state.reports.find(copy.node);
+  const auto report_of = [&state](const ShardReplica& replica) -> const Report* {
+    const auto found = state.reports.find(replica.node);
     return found == state.reports.end() ? nullptr : &found->second;
   };
-  // Of equally advanced copies, one that is not delayed becomes the primary: the one that somebody
-  // has asked for, or else one that was not the primary before. That one may have handed its role
-  // over. Then comes one that does not avoid failover.
-  const auto avoids = [&](const ShardCopy& copy) {
-    const TopologyNode* const node = topology.Find(copy.node);
-    return node != nullptr && node->no_failover && copy.node != shard.wanted;
+  // Of equally advanced replicas, one that is not delayed becomes the primary: the one that
+  // somebody has asked for, or else one that was not the primary before. That one may have handed
+  // its role over. Then comes one that does not avoid failover.
+  const auto avoids = [&](const ShardReplica& replica) {
+    const TopologyNode* const node = topology.Find(replica.node);
+    return node != nullptr && node->no_failover && replica.node != shard.wanted;
   };
-  const auto rank_of = [&](const ShardCopy& copy) {
-    const Report& report = *report_of(copy);
-    const TopologyNode* const node = topology.Find(copy.node);
+  const auto rank_of = [&](const ShardReplica& replica) {
+    const Report& report = *report_of(replica);
+    const TopologyNode* const node = topology.Find(replica.node);
     const bool is_delayed = node != nullptr && node->delayed;
     return std::tuple(report.last_epoch, report.last_sequence, !is_delayed,
-                      copy.node == shard.wanted, !report.led, !avoids(copy));
+                      replica.node == shard.wanted, !report.led, !avoids(replica));
   };
-  // A copy in step that has kept its life has every promised record.
+  // A replica in step that has kept its incarnation has every promised record.
   bool sure = false;
   bool lacks_in_step = false;
   TimeMs others_ms = INT32_MAX;  // how long those are awaited
-  ShardCopy* best_in_step = nullptr;
-  ShardCopy* best = nullptr;
-  for (ShardCopy& copy : shard.copies) {
-    const Report* const report = report_of(copy);
+  ShardReplica* best_in_step = nullptr;
+  ShardReplica* best = nullptr;
+  for (ShardReplica& replica : shard.replicas) {
+    const Report* const report = report_of(replica);
     if (report == nullptr) {
-      lacks_in_step = lacks_in_step || copy.in_step;
+      lacks_in_step = lacks_in_step || replica.in_step;
       continue;
     }
-    if (best == nullptr || rank_of(*best) < rank_of(copy)) best = &copy;
-    if (!copy.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
-    if (report->life == copy.life || InjectBug(Bug::kCountsLostLog)) {
+    if (best == nullptr || rank_of(*best) < rank_of(replica)) best = &replica;
+    if (!replica.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
+    if (report->incarnation == replica.incarnation || InjectBug(Bug::kCountsLostLog)) {
       sure = true;
       others_ms = std::min(others_ms, std::max(report->doubt_ms, kOthersMs));
     }
-    if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(copy)) best_in_step = &copy;
+    if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(replica))
+      best_in_step = &replica;
   }
   if (best == nullptr) return false;
-  // If only a copy that avoids failover has the newest records, it brings them to this one.
+  // If only a replica that avoids failover has the newest records, it brings them to this one.
   NodeId heir = kNoNode;
   if (sure) {
     const bool waited = clock_.BootUs() - state.since_us >= others_ms * 1000;
     if (lacks_in_step && !waited) return false;
-    // The copy that somebody has asked for is alive, so it gets more time.
+    // The replica that somebody has asked for is alive, so it gets more time.
     const auto wanted = state.reports.find(shard.wanted);
     bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
-    // So does one that can stand in for a copy that avoids failover.
-    for (const ShardCopy& copy : shard.copies) {
-      if (!avoids(*best_in_step) || !copy.in_step || avoids(copy)) continue;
-      const Report* const report = report_of(copy);
-      if (report == nullptr && copy.node != state.former) waits = true;
-      if (report != nullptr && report->life == copy.life && !report->led) heir = copy.node;
+    // So does one that can stand in for a replica that avoids failover.
+    for (const ShardReplica& replica : shard.replicas) {
+      if (!avoids(*best_in_step) || !replica.in_step || avoids(replica)) continue;
+      const Report* const report = report_of(replica);
+      if (report == nullptr && replica.node != state.former) waits = true;
+      if (report != nullptr && report->incarnation == replica.incarnation && !report->led)
+        heir = replica.node;
     }
     waits = waits && heir == kNoNode;
     if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
     best = best_in_step;
   } else {
-    // Any copy may have records that were promised and that others have lost. One that was struck
-    // out cannot have any if the best one has what there was at that moment. People end the wait
-    // for a node that is gone by having it forgotten.
+    // Any replica may have records that were promised and that others have lost. One that was
+    // struck out cannot have any if the best one has what there was at that moment. People end the
+    // wait for a node that is gone by having it forgotten.
     const Report& most = *report_of(*best);
     const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
-    for (const ShardCopy& copy : shard.copies) {
+    for (const ShardReplica& replica : shard.replicas) {
       const bool needed =
-          copy.out_epoch == 0 || std::tuple(copy.out_epoch, copy.out_sequence) >
-                                     std::tuple(most.last_epoch, most.last_sequence);
-      const TopologyNode* const node = topology.Find(copy.node);
+          replica.out_epoch == 0 || std::tuple(replica.out_epoch, replica.out_sequence) >
+                                        std::tuple(most.last_epoch, most.last_sequence);
+      const TopologyNode* const node = topology.Find(replica.node);
       const bool is_forgotten = is_late && node != nullptr && node->leaves;
-      if (report_of(copy) == nullptr && needed && !is_forgotten) return false;
+      if (report_of(replica) == nullptr && needed && !is_forgotten) return false;
     }
   }
   const Report& chosen = *report_of(*best);
-  for (ShardCopy& copy : shard.copies) {
-    const bool stays = copy.in_step && sure && report_of(copy) != nullptr;
-    if (&copy == best || !copy.in_step || stays || InjectBug(Bug::kKeepsSilentInStep)) continue;
-    copy.in_step = false;
-    copy.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
-    copy.out_sequence = chosen.last_sequence;
+  for (ShardReplica& replica : shard.replicas) {
+    const bool stays = replica.in_step && sure && report_of(replica) != nullptr;
+    if (&replica == best || !replica.in_step || stays || InjectBug(Bug::kKeepsSilentInStep))
+      continue;
+    replica.in_step = false;
+    replica.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
+    replica.out_sequence = chosen.last_sequence;
   }
   shard.primary = best->node;
   shard.run = chosen.run;
   shard.wanted = heir;
-  best->life = chosen.life;
+  best->incarnation = chosen.incarnation;
   best->in_step = true;
   best->out_epoch = best->out_sequence = 0;
   Log(LogLevel::kNotice, "Shard {}: node {:016x} becomes the primary of epoch {} after record {}",

@@ -1,4 +1,4 @@
-#include "store/cluster/logins/far_logins.h"
+#include "store/cluster/logins/cross_shard_logins.h"
 
 #include <algorithm>
 #include <utility>
@@ -20,7 +20,7 @@ Result<MintedSession> TryAgain(std::string_view why) {
 
 }  // namespace
 
-void FarLogins::Begin(ShardId shard, uint64_t epoch, const SlotSet& slots) {
+void CrossShardLogins::Begin(ShardId shard, uint64_t epoch, const SlotSet& slots) {
   if (epoch != epoch_) Stop();
   unsearched_ |= slots;
   self_ = shard;
@@ -29,7 +29,7 @@ void FarLogins::Begin(ShardId shard, uint64_t epoch, const SlotSet& slots) {
   cursor_ = 0;
 }
 
-void FarLogins::Stop() {
+void CrossShardLogins::Stop() {
   const bool any = !jobs_.empty();
   for (auto& [number, job] : jobs_) {
     GoTo(job, Stage::kOver);
@@ -44,7 +44,7 @@ void FarLogins::Stop() {
   if (any) events_.settled();
 }
 
-bool FarLogins::WindDown() {
+bool CrossShardLogins::WindDown() {
   if (epoch_ == 0 || InjectBug(Bug::kLosesLoginAtHandOver)) return true;
   const int64_t now_us = clock_.MonotonicUs();
   if (!winding_) winding_ = {.since_us = now_us};
@@ -53,7 +53,7 @@ bool FarLogins::WindDown() {
 }
 
 /// Called after the commands of a turn, in which clients have fetched the outcomes of the last one.
-void FarLogins::StepWinding() {
+void CrossShardLogins::StepWinding() {
   if (clock_.MonotonicUs() - winding_->asked_us > kWindDownUs) {  // the role stays here
     winding_.reset();
     return events_.settled();
@@ -64,7 +64,7 @@ void FarLogins::StepWinding() {
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
 }
 
-Result<void> FarLogins::CheckSize(const SessionKey& key) const {
+Result<void> CrossShardLogins::CheckSize(const SessionKey& key) const {
   SessionSpace::Placed described;
   if (!std::as_const(shard_).keys().sessions().PlaceOf(key, shard_.now(), SlotSet(), described))
     return {};
@@ -77,21 +77,21 @@ Result<void> FarLogins::CheckSize(const SessionKey& key) const {
               kSessionBytesMax, op.bytes().size());
 }
 
-uint64_t FarLogins::Start(Request request) {
+uint64_t CrossShardLogins::Start(Request request) {
   Job& job = jobs_[++last_];
   job.request = std::move(request);
   job.began_us = clock_.MonotonicUs();
   return last_;
 }
 
-std::string FarLogins::NameOf(std::string_view token, std::string_view user) {
+std::string CrossShardLogins::NameOf(std::string_view token, std::string_view user) {
   std::string name(token);
   name += '\0';
   return name += user;
 }
 
-uint64_t FarLogins::Find(std::string_view token, std::string_view user,
-                         FunctionRef<bool(std::string_view ns)> may_use) const {
+uint64_t CrossShardLogins::Find(std::string_view token, std::string_view user,
+                                FunctionRef<bool(std::string_view ns)> may_use) const {
   for (const auto& [number, job] : jobs_)
     if (!job.outcome && job.request.token == token && job.request.user == user)
       return may_use(job.request.ns) ? number : 0;
@@ -99,14 +99,14 @@ uint64_t FarLogins::Find(std::string_view token, std::string_view user,
   return found != succeeded_.end() && may_use(ended_.at(found->second).ns) ? found->second : 0;
 }
 
-std::optional<Result<MintedSession>> FarLogins::OutcomeOf(uint64_t number) const {
+std::optional<Result<MintedSession>> CrossShardLogins::OutcomeOf(uint64_t number) const {
   if (const auto job = jobs_.find(number); job != jobs_.end()) return job->second.outcome;
   const auto ended = ended_.find(number);
   return ended == ended_.end() ? TryAgain("this login was too long ago") : ended->second.outcome;
 }
 
 /// Forgets jobs that are over, but for a while not what they have led to.
-void FarLogins::PutAway() {
+void CrossShardLogins::PutAway() {
   const int64_t now_us = clock_.MonotonicUs();
   std::erase_if(jobs_, [this, now_us](auto& each) {
     auto& [number, job] = each;
@@ -128,28 +128,28 @@ void FarLogins::PutAway() {
   }
 }
 
-void FarLogins::GoTo(Job& job, Stage stage) {
+void CrossShardLogins::GoTo(Job& job, Stage stage) {
   job.stage = stage;
   job.sent_us = 0;
 }
 
-void FarLogins::Settle(Job& job, Result<MintedSession> outcome) {
+void CrossShardLogins::Settle(Job& job, Result<MintedSession> outcome) {
   if (job.outcome) return;
   job.outcome = std::move(outcome);
   events_.settled();
 }
 
-uint64_t FarLogins::Commit() {
+uint64_t CrossShardLogins::Commit() {
   const uint64_t record = batch_.empty() ? shard_.newest().sequence : shard_.Commit(batch_);
   shard_.copies().awaited = std::max(shard_.copies().awaited, record);
   return record;
 }
 
-void FarLogins::SendAgain() {
+void CrossShardLogins::SendAgain() {
   for (auto& [number, job] : jobs_) job.sent_us = 0;
 }
 
-bool FarLogins::IsUnderWay(const SlotSet& slots) const {
+bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
   // The next owner would learn too late that a namespace is scattered.
   if (searches_ && (unsearched_ & slots).any()) return true;
   const int64_t now_us = clock_.MonotonicUs();
@@ -164,7 +164,7 @@ bool FarLogins::IsUnderWay(const SlotSet& slots) const {
   });
 }
 
-bool FarLogins::Step(uint64_t safe) {
+bool CrossShardLogins::Step(uint64_t safe) {
   if (epoch_ == 0) return false;
   if (winding_) StepWinding();
   if (searches_) Search();
@@ -181,7 +181,7 @@ bool FarLogins::Step(uint64_t safe) {
   return searches_;
 }
 
-void FarLogins::Advance(uint64_t number, Job& job, uint64_t safe) {
+void CrossShardLogins::Advance(uint64_t number, Job& job, uint64_t safe) {
   if (job.stage == Stage::kOver) return;
   if (job.stage == Stage::kNew) return Park(job);
   const bool is_late = clock_.MonotonicUs() - job.began_us > kPatienceUs;
@@ -219,7 +219,7 @@ void FarLogins::Advance(uint64_t number, Job& job, uint64_t safe) {
 }
 
 /// Has the session wait.
-void FarLogins::Park(Job& job) {
+void CrossShardLogins::Park(Job& job) {
   const ShownToken token = job.request.token;
   if (!events_.owns(token.key.slot())) {
     Settle(job, TryAgain("the visitor's session has moved to another shard"));
@@ -251,7 +251,7 @@ void FarLogins::Park(Job& job) {
   GoTo(job, Stage::kParked);
 }
 
-void FarLogins::Send(uint64_t number, Job& job) {
+void CrossShardLogins::Send(uint64_t number, Job& job) {
   const int64_t now_us = clock_.MonotonicUs();
   if (job.sent_us != 0 && now_us - job.sent_us < kAgainUs) return;
   LoginMessage message;
@@ -285,7 +285,7 @@ void FarLogins::Send(uint64_t number, Job& job) {
   events_.send(job.leaving.next.slot(), Encode(message));
 }
 
-void FarLogins::Take(std::string_view bytes) {
+void CrossShardLogins::Take(std::string_view bytes) {
   const Result<LoginAnswer> answer = DecodeLoginAnswer(bytes);
   if (!answer || answer->epoch != epoch_) return;
   const auto found = jobs_.find(answer->number);
@@ -297,7 +297,7 @@ void FarLogins::Take(std::string_view bytes) {
   Answered(job, *answer);
 }
 
-void FarLogins::Answered(Job& job, const LoginAnswer& answer) {
+void CrossShardLogins::Answered(Job& job, const LoginAnswer& answer) {
   const bool is_made = answer.state == LoginAnswer::State::kMade;
   if (job.stage == Stage::kRefuses) {
     if (!is_made && !answer.refusal) Undo(job);
@@ -326,7 +326,7 @@ void FarLogins::Answered(Job& job, const LoginAnswer& answer) {
 }
 
 /// Makes the old token valid again.
-void FarLogins::Undo(Job& job) {
+void CrossShardLogins::Undo(Job& job) {
   batch_.Clear();
   UndoLeaving(std::as_const(shard_).keys().sessions(), job.leaving, shard_.now(), batch_);
   static_cast<void>(Commit());
@@ -335,7 +335,7 @@ void FarLogins::Undo(Job& job) {
 
 /// Looks for sessions that wait, and whose jobs are lost. Only the node that has begun a job can
 /// compute the new token, so these sessions stay here.
-void FarLogins::Search() {
+void CrossShardLogins::Search() {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   std::vector<LeavingSession> lost;
   cursor_ = sessions.ScanSlots(unsearched_, cursor_, [&](const SessionKey& key) {

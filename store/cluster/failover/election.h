@@ -17,22 +17,22 @@ namespace cloakroom {
 /// A voter's part in replacing a primary that is gone. Every voter may do each step, and goes on
 /// where another one has stopped:
 ///
-///   1. No voter has granted a lease for kQuietMs, and a majority confirms it.
+///   1. No voter has granted a lease for kQuietMs, and a quorum confirms it.
 ///   2. The epoch rises by one, and names no primary.
-///   3. All copies are sealed: they take no more records of earlier epochs, and say what they have.
-///   4. The most advanced copy in step becomes the primary.
+///   3. All replicas are fenced: they refuse records of earlier epochs, and say what they have.
+///   4. The most advanced replica in step becomes the primary.
 ///
 /// PROTOCOL.md has the rules, and why they are as they are.
-class Succession {
+class Election {
  public:
   static constexpr TimeMs kQuietMs = 500;
-  /// How long the copies in step are awaited once one of them is known to be complete.
+  /// How long the replicas in step are awaited once one of them is known to be complete.
   static constexpr TimeMs kOthersMs = 50;
 
   /// Sends a message to a node, which may be this one.
   using Send = std::function<void(NodeId to, const ShardMessage& message)>;
 
-  Succession(Clock& clock, LeaseVoter& leases, NodeId self, Send send)
+  Election(Clock& clock, LeaseVoter& leases, NodeId self, Send send)
       : clock_(clock), leases_(leases), self_(self), send_(std::move(send)) {}
 
   /// Does what is due, and changes `next`, a copy of the newest topology, where a shard needs
@@ -42,14 +42,14 @@ class Succession {
   static constexpr TimeMs kTickMs = 10;
 
   /// Takes a kQuiet.
-  void HeardQuiet(NodeId voter, const ShardMessage& answer);
-  /// Takes a kSealed.
-  void HeardSealed(NodeId node, const ShardMessage& answer);
+  void OnQuiet(NodeId voter, const ShardMessage& answer);
+  /// Takes a kFenced.
+  void OnFenced(NodeId node, const ShardMessage& answer);
 
  private:
   struct Report {
     uint64_t run = 0;
-    uint64_t life = 0;
+    uint64_t incarnation = 0;
     uint64_t last_epoch = 0;
     uint64_t last_sequence = 0;
     TimeMs doubt_ms = 0;  // how long the others in step are awaited if it alone is complete
@@ -63,13 +63,13 @@ class Succession {
     // While there is none.
     uint64_t epoch = 0;  // that of the reports
     int64_t since_us = 0;
-    int64_t sealed_us = 0;  // when the copies were asked last
+    int64_t fenced_us = 0;  // when the replicas were asked last
     std::map<NodeId, Report> reports{};
   };
 
   [[nodiscard]] bool IsGone(const Topology& topology, const TopologyShard& shard);
   [[nodiscard]] bool Appoint(const Topology& topology, TopologyShard& shard);
-  void Seal(Shard& state, const TopologyShard& shard);
+  void Fence(Shard& state, const TopologyShard& shard);
 
   Clock& clock_;
   LeaseVoter& leases_;

@@ -24,7 +24,7 @@ namespace cloakroom {
 
 /// Logs visitors in whose users belong to other shards: SESSION.ROTATE with USER. A job brings the
 /// session there, and ends by itself, whether the client waits or not.
-class FarLogins {
+class CrossShardLogins {
  public:
   struct Request {
     std::string token;
@@ -50,7 +50,7 @@ class FarLogins {
     std::function<bool()> all_know_namespaces;
   };
 
-  FarLogins(Clock& clock, Random& random, Shard& shard, Events events)
+  CrossShardLogins(Clock& clock, Random& random, Shard& shard, Events events)
       : clock_(clock), random_(random), shard_(shard), events_(std::move(events)) {}
 
   /// This node has become the primary of `shard`, or the shard has got slots. Jobs of other nodes
@@ -83,7 +83,7 @@ class FarLogins {
   [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number) const;
 
   /// Takes a message of the kind kLoginAnswer.
-  void Heard(const NodeMessage& message) {
+  void OnMessage(const NodeMessage& message) {
     if (epoch_ != 0) answers_.emplace_back(message.payload);
   }
   /// Does what is due. Called in each turn in which this node serves and no command is under way.

@@ -1,0 +1,195 @@
+#include "store/cluster/failover/replicas_in_step.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kSampleEachUs = 25'000;
+constexpr size_t kSamplesMax = 100;        // enough for more than kLateMs
+constexpr int64_t kPresentUs = 1'500'000;  // a replica confirms something at least once a second
+constexpr int64_t kNearlyUs = 100'000;     // how late a replica may be that is taken in
+constexpr int64_t kAbsentUs = 5'000'000;   // a leaving replica does not wait for an absent one
+
+std::vector<NodeId> InStepOf(const std::vector<ShardReplica>& replicas) {
+  std::vector<NodeId> nodes;
+  for (const ShardReplica& replica : replicas)
+    if (replica.in_step) nodes.push_back(replica.node);
+  return nodes;
+}
+
+}  // namespace
+
+ReplicasInStep::ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_t newest)
+    : clock_(clock),
+      self_(shard.primary),
+      epoch_(shard.epoch),
+      began_us_(clock.BootUs()),
+      newest_(newest),
+      promised_(newest),
+      in_step_(InStepOf(shard.replicas)) {
+  samples_.push_back({clock.BootUs(), newest});
+}
+
+void ReplicasInStep::OnTopologyChanged(uint64_t version, const TopologyShard& shard) {
+  in_step_ = InStepOf(shard.replicas);
+  if (proposed_ && version >= proposed_->version) proposed_.reset();
+}
+
+void ReplicasInStep::Wrote(uint64_t newest) {
+  if (newest == newest_) return;
+  newest_ = newest;
+  const int64_t now_us = clock_.BootUs();
+  if (now_us - samples_.back().at_us < kSampleEachUs && samples_.size() > 1)
+    samples_.back().newest = newest;
+  else
+    samples_.push_back({now_us, newest});
+  if (samples_.size() > kSamplesMax) samples_.pop_front();
+}
+
+void ReplicasInStep::Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence) {
+  Replica& replica = replicas_[node];
+  if (replica.incarnation != incarnation) replica = {.incarnation = incarnation};
+  replica.confirmed = std::max(replica.confirmed, sequence);
+  replica.heard_us = clock_.BootUs();
+}
+
+/// The replicas whose confirmations count. While a change of them is under way, those are the
+/// replicas of both lists.
+std::vector<NodeId> ReplicasInStep::Awaited() const {
+  std::vector<NodeId> nodes = in_step_;
+  if (proposed_)
+    for (const NodeId node : InStepOf(proposed_->replicas))
+      if (!HasNode(nodes, node)) nodes.push_back(node);
+  std::erase(nodes, self_);
+  return nodes;
+}
+
+void ReplicasInStep::ExcuseNew() {
+  const int64_t now_us = clock_.BootUs();
+  for (Sample& sample : samples_)
+    if (sample.at_us > excused_new_us_) sample.at_us = now_us;
+  excused_new_us_ = now_us;
+}
+
+std::optional<uint64_t> ReplicasInStep::Promised() {
+  std::vector<NodeId> awaited = Awaited();
+  if (awaited.empty()) return joining_ ? std::optional(promised_) : std::nullopt;
+  std::vector<NodeId> proposed = proposed_ ? InStepOf(proposed_->replicas) : in_step_;
+  std::erase(proposed, self_);
+  const bool lasting = std::any_of(in_step_.begin(), in_step_.end(),
+                                   [&](NodeId node) { return HasNode(proposed, node); });
+  // Until it is known who stays in step, nothing more can be promised.
+  if (!lasting && !InjectBug(Bug::kPromisesWithoutLastingReplica)) return promised_;
+  if (InjectBug(Bug::kForgetsStruckOutAtOnce)) awaited = proposed;
+  uint64_t all = UINT64_MAX;
+  for (const NodeId node : awaited) {
+    const auto replica = replicas_.find(node);
+    const uint64_t confirmed = replica == replicas_.end() ? 0 : replica->second.confirmed;
+    if (InjectBug(Bug::kOneReplicaSuffices) && confirmed == newest_) return newest_;
+    all = std::min(all, confirmed);
+  }
+  promised_ = std::max(promised_, all);
+  return all;
+}
+
+bool ReplicasInStep::Has(NodeId wanted, uint64_t sequence) const {
+  return std::any_of(in_step_.begin(), in_step_.end(), [&](NodeId node) {
+    const auto replica = replicas_.find(node);
+    return node != self_ && (wanted == kNoNode || wanted == node) && replica != replicas_.end() &&
+           replica->second.confirmed >= sequence;
+  });
+}
+
+/// Whether the replica is late with a record that was made long ago.
+bool ReplicasInStep::IsLate(const Replica& replica, bool is_last) const {
+  const auto lacking =
+      std::find_if(samples_.begin(), samples_.end(),
+                   [&replica](const Sample& sample) { return sample.newest > replica.confirmed; });
+  if (lacking == samples_.end()) return false;
+  // Without the last replica besides the primary, one death would stop the shard.
+  const bool hurries = awaited_ > replica.confirmed && !is_last;
+  const TimeMs patience_ms = hurries ? kLateWhileAwaitedMs : kLateMs;
+  return clock_.BootUs() - std::max(lacking->at_us, excused_us_) > patience_ms * 1000;
+}
+
+bool ReplicasInStep::HasCaughtUp(const Replica& replica) const {
+  const int64_t now_us = clock_.BootUs();
+  if (replica.incarnation == 0 || now_us - replica.heard_us > kPresentUs ||
+      replica.confirmed < std::max(promised_, answered_alone_))
+    return false;
+  const auto lacking =
+      std::find_if(samples_.begin(), samples_.end(),
+                   [&replica](const Sample& sample) { return sample.newest > replica.confirmed; });
+  return lacking == samples_.end() || now_us - lacking->at_us < kNearlyUs;
+}
+
+/// Whether a replica that has caught up has all that was answered while no replica was in step.
+/// Such answers count as safe, because no other node could take over. If it has not, further
+/// answers wait for it.
+bool ReplicasInStep::MayJoin(const Replica& replica) {
+  if (!Awaited().empty()) return true;
+  if (!joining_) joining_ = {.sequence = newest_, .since_us = clock_.BootUs()};
+  if (replica.confirmed < joining_->sequence) return false;
+  answered_alone_ = joining_->sequence;
+  return true;
+}
+
+bool ReplicasInStep::IsJoinDue() const {
+  return joining_ && std::any_of(replicas_.begin(), replicas_.end(), [this](const auto& each) {
+           return each.second.confirmed >= joining_->sequence;
+         });
+}
+
+bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
+                            const std::vector<NodeId>& leaving,
+                            const std::vector<NodeId>& delayed) {
+  const auto never = [&](NodeId node) { return HasNode(leaving, node) || HasNode(delayed, node); };
+  if (joining_ && clock_.BootUs() - joining_->since_us > 2 * kNearlyUs) joining_.reset();
+  // A replica that leaves is struck out first, like any other.
+  bool changes = !proposed_ && std::erase_if(next.replicas, [&](const ShardReplica& replica) {
+                                 return !replica.in_step && HasNode(leaving, replica.node);
+                               }) > 0;
+  if (proposed_) {
+    for (ShardReplica& replica : next.replicas)
+      for (const ShardReplica& wanted : proposed_->replicas)
+        if (wanted.node == replica.node) replica = wanted;
+    changes = true;
+  } else {
+    size_t others = in_step_.size() - (HasNode(in_step_, self_) ? 1 : 0);
+    const bool nobody_stays =
+        std::all_of(next.replicas.begin(), next.replicas.end(), [&](const ShardReplica& replica) {
+          const int64_t heard_us = std::max(replicas_[replica.node].heard_us, began_us_);
+          return replica.node == self_ || never(replica.node) ||
+                 clock_.BootUs() - heard_us > kAbsentUs;
+        });
+    for (ShardReplica& replica : next.replicas) {
+      if (replica.node == self_) continue;
+      const Replica& known = replicas_[replica.node];
+      const bool same_incarnation =
+          known.incarnation == 0 || known.incarnation == replica.incarnation;
+      const bool leaves = never(replica.node) && (others > 1 || nobody_stays);
+      if (replica.in_step && (leaves || !same_incarnation || IsLate(known, others == 1))) {
+        --others;
+        replica.in_step = false;
+        replica.out_epoch = epoch_;
+        replica.out_sequence = newest_;
+      } else if (!replica.in_step && !never(replica.node) && HasCaughtUp(known) && MayJoin(known)) {
+        replica.in_step = true;
+        replica.incarnation = known.incarnation;
+        replica.out_epoch = replica.out_sequence = 0;
+      } else {
+        continue;
+      }
+      changes = true;
+    }
+  }
+  if (changes) proposed_ = {.version = version, .replicas = next.replicas};
+  if (!Awaited().empty()) joining_.reset();
+  return changes;
+}
+
+}  // namespace cloakroom
