@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures cloakroom-server side by side with redis-server and writes bench/RESULTS.md."""
+"""Measures cloakroom-server side by side with redis-server, for docs/performance.md."""
 
 import argparse
 import os
@@ -18,6 +18,7 @@ import figures
 import memory_rows
 import neighbour_rows
 import pack_rows
+import page
 import pause_rows
 import peers
 import replication_rows
@@ -33,8 +34,8 @@ ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, nei
              pause_rows, durability_rows, replication_rows, cluster_rows, shard_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 7
-REPORT = peers.ROOT / "bench" / "RESULTS.md"
-ASIDE = peers.ROOT / "build" / "bench" / "RESULTS.md"
+REPORT = peers.ROOT / "docs" / "performance.md"
+ASIDE = peers.ROOT / "build" / "bench" / "figures.md"
 
 
 def parse_arguments(arguments):
@@ -42,7 +43,7 @@ def parse_arguments(arguments):
         prog="./dev bench",
         description=__doc__,
         epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the micro benches. "
-               "Rows that are not measured now keep their last figures in RESULTS.md.")
+               "Rows that are not measured keep their figures.")
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure (default: all)")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
                         help="one more server to measure, started with redis-server's options")
@@ -50,9 +51,9 @@ def parse_arguments(arguments):
     parser.add_argument("--scale", type=float, default=1.0,
                         help="share of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
-                        help="the report; results/ and plots/ are written beside it (default: "
-                             "bench/RESULTS.md, or build/bench/RESULTS.md for a quick look and "
-                             "for a tree with changes)")
+                        help="the page for the figures, with the raw results beside it (default: "
+                             "docs/performance.md, or build/bench/figures.md for a quick look and "
+                             "for a tree with changes; raw results in build/bench)")
     parser.add_argument("--quiet", action="store_true", help="print the figures only")
     options = parser.parse_args(arguments)
     known = {row.name: row for row in ROWS}
@@ -72,15 +73,19 @@ def parse_arguments(arguments):
             print(f"{unfit}. So this report is {ASIDE.relative_to(peers.ROOT)}", file=sys.stderr)
     elif unfit and options.out.resolve() == REPORT:
         parser.error(f"{unfit}; name another report with --out")
+    options.raw = (ASIDE if options.out.resolve() == REPORT else options.out).parent
+    if options.out.exists() and not (
+            options.out.is_file() and page.HEAD in options.out.read_text("utf-8", "replace")):
+        parser.error(f"{options.out} has no table of figures")
     return options
 
 
 def unfit_for_report(scale):
-    """Why the figures must not go into RESULTS.md; empty when they may."""
+    """Why the figures must not go into docs/performance.md; empty when they may."""
     if scale != 1:
-        return f"--scale {scale:g}: bench/RESULTS.md keeps figures of full size only"
+        return f"--scale {scale:g}: docs/performance.md keeps figures of full size only"
     if wrong := results.unfit_tree(peers.ROOT):
-        return f"{wrong}: nobody could tell later what bench/RESULTS.md says was measured"
+        return f"{wrong}: nobody could tell later what docs/performance.md says was measured"
     return ""
 
 
@@ -168,7 +173,6 @@ def main(arguments):
     # Also when it is told to end, no server must be left behind.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     options = parse_arguments(arguments)
-    store = results.Store(options.out)
     if peers.SERVER_CORE is None:
         print("one core, or no taskset: nothing is pinned", file=sys.stderr)
     context = Context(options.peers, options.runs, options.scale, options.quiet)
@@ -187,8 +191,9 @@ def main(arguments):
                 failed += 1
                 continue
             print_row(row, measured, time.monotonic() - began)
-            store.save(row, measured, curves, {"command": command_of(options, row), **conditions})
-            store.render(ROWS)
+            stored = results.save(options.raw, row, measured, curves,
+                                  {"command": command_of(options, row), **conditions})
+            page.write(options.out, row, ROWS, stored)
     finally:
         context.close()
     return 1 if failed else 0

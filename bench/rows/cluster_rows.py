@@ -19,9 +19,10 @@ DEFAULT_KILLS = 3  # a Sentinel waits for 30 s by default
 # The fastest settings that do not take a busy machine for a dead one.
 FAST = (f"down-after-milliseconds {SentinelSite.NAME} 500",
         f"failover-timeout {SentinelSite.NAME} 3000")
-WORDS = {"p50_ms": "longest wait for a write, median, ms", "p95_ms": "p95, ms",
-         "most_ms": "most, ms", "lost": "writes lost that WAIT 1 had confirmed",
-         "errors": "errors"}
+WORDS = {"p50_ms": "longest wait for a write, median, ms",
+         "p95_ms": "longest wait for a write, p95, ms",
+         "most_ms": "longest wait for a write, most, ms",
+         "lost": "writes lost that WAIT 1 had confirmed", "errors": "errors"}
 
 
 class Client(threading.Thread):
@@ -284,15 +285,15 @@ ROWS = [
                                Goal("errors", "own", 0, "errors")]),
     Row("cluster-forward", "GET of 150 B, 50 clients, through a node that is not the primary: CPU "
         "of all nodes, times that of a GET sent to the primary", run_forwarded,
-        {"p1_times": "one at a time", "p16_times": "pipeline 16", "p1_us": "one at a time, us",
-         "p16_us": "pipeline 16, us"},
+        {"p1_times": "one at a time, times", "p16_times": "pipeline 16, times",
+         "p1_us": "one at a time, us", "p16_us": "pipeline 16, us"},
         [Goal("p1_times", "own", 2.5, "one at a time"),
          Goal("p16_times", "own", 2.5, "pipeline 16")]),
     Row("cluster-logout", "a client ends sessions of 100 B, one at a time: SESSION.DESTROY, "
         "which waits for the copies in step, against DEL with WAIT 1", run_logout,
         {"stays_us": "change of a field, which does not wait, median, us",
          "ends_us": "end of a session, median, us", "ends_p99_us": "p99, us"},
-        []),
+        [], shown=("ends_us",)),
     Row("cluster-idle", "three servers without clients: CPU of each (Redis: with its Sentinel)",
         run_idle, {"percent": "% of a core"}, [Goal("percent", "own", 0.5, "% of a core")]),
 ]

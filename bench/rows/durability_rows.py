@@ -40,7 +40,7 @@ def log_row(name, title, sync, clients, pipeline, requests, goals):
 
     return Row(name, title, run,
                {"cpu_us": "server CPU of all threads, us a command",
-                "us_a_request": "time a request, us (the inverse of the next)",
+                "us_a_request": "time a request, us",
                 "throughput": "requests a second", "p50_us": "p50, us", "p99_us": "p99, us",
                 "p99.9_us": "p99.9, us"}, goals)
 

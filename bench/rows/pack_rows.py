@@ -29,8 +29,7 @@ GET_METRICS = {"get_us": "server CPU a GET of a plain value, us",
                "get_extra_us": "what a GET of a packed value takes more, us"}
 COST_GOALS = [Goal("pack_cpu_s", "own", 6, "CPU to pack a million, s"),
               Goal("slice_ms", "own", 0.5, "longest slice, ms")]
-NOTE = ("The sessions are made up: see bench/rows/blobs.py. "
-        "`--peer valkey=PATH` adds the ratio to Valkey.")
+SHOWN = ("plain_rss_mib", "stall_ms")
 
 
 def cpu_seconds(server: peers.Running) -> float:
@@ -138,8 +137,9 @@ ROWS = [
         run_strings, {**METRICS, **GET_METRICS},
         [Goal("rss_mib", "ratio", 0.40, "RSS, to Valkey", "valkey"),
          Goal("rss_mib", "ratio", 0.36, "RSS"),
-         Goal("get_extra_us", "own", 1.2, "CPU more for a packed GET, us"), *COST_GOALS], NOTE),
+         Goal("get_extra_us", "own", 1.2, "CPU more for a packed GET, us"), *COST_GOALS],
+        shown=SHOWN),
     Row("pack-sessions", "1M idle sessions of 20 fields, two a user: SESSION.* against HSET+EXPIRE",
         run_sessions, METRICS,
-        [Goal("rss_mib", "ratio", 0.20, "RSS, to Valkey", "valkey"), *COST_GOALS], NOTE),
+        [Goal("rss_mib", "ratio", 0.20, "RSS, to Valkey", "valkey"), *COST_GOALS], shown=SHOWN),
 ]

@@ -11,7 +11,7 @@ from turn_samples import TurnSamples
 
 METRICS = {
     "sampled_ms": "longest turn of the event loop, by samples, ms",
-    "process_ms": "the same with what other threads of the server ran on its core meanwhile, ms",
+    "process_ms": "longest turn, by samples, with the server's other threads on its core, ms",
     "pause_ms": "longest pause by the clock, ms (the server's own account; where it keeps none, "
                 "the probe's)",
     "probe_ms": "longest wait that the probe saw, ms",

@@ -19,7 +19,8 @@ class Goal:
 class Row:
     """One named line of the table. run(context) returns ({peer: {metric: [value of each run]}},
     {peer: latency curve, or nothing}); `metrics` are the figures it has, with what they are called,
-    and `note` what a reader of its goals must know besides.
+    and `note` what a reader of its goals must know besides. docs/performance.md has the metrics
+    with a goal, and those of `shown`.
     """
     name: str
     title: str
@@ -27,3 +28,4 @@ class Row:
     metrics: dict
     goals: list
     note: str = ""
+    shown: tuple = ()

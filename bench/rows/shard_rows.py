@@ -178,13 +178,13 @@ JOINS = f"a fourth shard joins three, each of two nodes, under {RATE:,} commands
 
 ROWS = [
     Row("shards-join", f"{JOINS} the mix on {SESSIONS:,} sessions of 149 B, from 50 clients of one "
-        "node", run_join, JOIN_FIGURES, JOIN_GOALS),
+        "node", run_join, JOIN_FIGURES, JOIN_GOALS, shown=("took_s",)),
     Row("shards-join-aware", f"{JOINS} GET and SET on {SESSIONS:,} keys of 150 B, from one client "
-        "that knows Redis Cluster", run_join_aware, JOIN_FIGURES, JOIN_GOALS),
+        "that knows Redis Cluster", run_join_aware, JOIN_FIGURES, JOIN_GOALS, shown=("took_s",)),
     Row("shards-move", f"half of {MOVED_SESSIONS:,} sessions of {SESSION_BYTES:,} B move to a new "
         "shard, without replicas or clients. Redis: strings, by redis-cli --cluster reshard with a "
         "pipeline of 100. Valkey: by CLUSTER MIGRATESLOTS", run_move,
-        {"seconds": "s", "mb_per_s": "MB of values a second"},
+        {"seconds": "time to move, s", "mb_per_s": "MB of values a second"},
         [Goal("seconds", "ratio", 0.3, "s"), Goal("seconds", "ratio", 1, "s, Valkey", "valkey")]),
     Row("shards-owner", "50 clients GET one key of 150 B at the node that owns it, in a cluster of "
         "three: CPU, times that of the same server alone", run_owner,

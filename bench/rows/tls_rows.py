@@ -47,7 +47,7 @@ def command_row(pipeline: int, requests: int) -> Row:
 
     return Row(f"tls-get-p{pipeline}",
                f"GET of 150 B over TLS 1.3, {CLIENTS} clients, pipeline {pipeline}", run, METRICS,
-               [])
+               [], shown=("cpu_us",))
 
 
 def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "X25519") -> Row:
@@ -56,7 +56,7 @@ def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "
                        "--group", group, *amount(context, 2000))
 
     return Row(name, f"a new connection with TLS 1.3 for each GET, RSA-2048, {group}, {how}",
-               run, CONNECTION_METRICS, [])
+               run, CONNECTION_METRICS, [], shown=("cpu_us",))
 
 
 ROWS = [

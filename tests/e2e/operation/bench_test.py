@@ -3,9 +3,11 @@
 neither rots. What they measure here means nothing; that the counts add up does."""
 
 import contextlib
+import dataclasses
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -23,8 +25,10 @@ from replicas import info
 LOAD = servers.ROOT / "bench" / "rows"
 sys.path.insert(0, str(LOAD))
 
+import bench  # noqa: E402
 import curves  # noqa: E402
 import figures  # noqa: E402
+import page  # noqa: E402
 import peers  # noqa: E402
 import results  # noqa: E402
 import throughput_rows  # noqa: E402
@@ -329,22 +333,61 @@ class Tool(unittest.TestCase):
             self.assertEqual(wrong.returncode, 1)
 
 
-class Report(unittest.TestCase):
+class Page(unittest.TestCase):
+    """Rows are written into a copy of docs/performance.md."""
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.page = pathlib.Path(shutil.copy(bench.REPORT, self.folder))
+        self.rows = {row.name: row for row in bench.ROWS}
+
+    def write(self, name, rows=bench.ROWS, kernel="k", **others):
+        """Enters a ratio of 0.7, and returns the page."""
+        row = next(row for row in rows if row.name == name)
+        measured = {"cloakroom": {"cpu_us": [7]}, "redis": {"cpu_us": [10]}, **others}
+        page.write(self.page, row, rows, results.save(
+            self.folder / "raw", row, measured, {"cloakroom": [[1, 5.0]]},
+            {"commit": "c0ffee", "versions": {"kernel": kernel}, "runs": 1, "scale": 1}))
+        return self.page.read_text("utf-8")
+
+    def test_the_page_has_only_rows_that_exist_and_each_once(self):
+        names = re.findall(r"^\| \*\*(.*?)\*\*", self.page.read_text("utf-8"), re.MULTILINE)
+        self.assertEqual(sorted(names), sorted(self.rows.keys() & names))
+
+    def test_a_row_replaces_its_own_lines_and_no_others(self):
+        before = self.page.read_text("utf-8").splitlines()
+        after = self.write("get-p1").splitlines()
+        self.assertTrue(after.pop(-2).endswith(": kernel: k"), "the last of the setups")
+        changed = [new for old, new in zip(before, after, strict=True) if old != new]
+        self.assertEqual(len(changed), 2)
+        self.assertRegex(changed[0], r"^\| \*\*get-p1\*\* .*\(1 run, c0ffee, setup \d+\)")
+        self.assertIn("| 7.00 | 10.0 | 0.700 | ratio ≤ 0.88 |", changed[1])
+
+    def test_what_a_row_had_from_its_last_run_goes(self):
+        text = self.write("get-p1", kernel="old", other={"cpu_us": [14]})
+        self.assertIn("| against other |  | 14.0 | 0.500 |", text)
+        self.assertNotRegex(self.write("get-p1"), "against other|kernel: old")
+
+    def test_a_new_row_follows_the_one_before_it(self):
+        first = self.rows["get-p1"]
+        text = self.write("new", [first, dataclasses.replace(first, name="new")])
+        self.assertRegex(text, r"\*\*get-p1\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p1\*\*")
+
+    def test_only_the_plots_that_the_page_shows_are_drawn_beside_it(self):
+        self.write("get-p1")
+        self.write("set-p1")
+        self.assertEqual(os.listdir(self.folder / "plots"), ["get-p1.svg"])
+
     # A goal that was set for one form of a flow stands beside other forms of it too.
     def test_a_row_says_which_form_its_goal_is_meant_for(self):
-        with tempfile.TemporaryDirectory() as folder:
-            store = results.Store(pathlib.Path(folder, "RESULTS.md"))
-            flows = [row for row in throughput_rows.ROWS if row.name.startswith("login-flow")]
-            self.assertEqual(len(flows), 3)
-            for row in flows:
-                store.save(row, {"cloakroom": {"cpu_us": [7]}, "redis": {"cpu_us": [10]}}, {},
-                           {"command": "x", "commit": "y", "versions": {}, "runs": 1, "scale": 1})
-            store.render(flows)
-            text = store.report.read_text("utf-8")
-            self.assertEqual(text.count("| 0.35 | no |"), 3, "what is not met is said")
-            for row in flows:
-                self.assertIn("0.35 is meant", row.note)
-                self.assertIn(row.note, text)
+        self.page.unlink()
+        flows = [row for row in throughput_rows.ROWS if row.name.startswith("login-flow")]
+        self.assertEqual(len(flows), 3)
+        for row in flows:
+            text = self.write(row.name)
+            self.assertIn("0.35 is meant", row.note)
+            self.assertIn(row.note, text)
+        self.assertEqual(text.count("0.35, **missed**"), 3, "what is not met is said")
 
 
 class Peers(unittest.TestCase):
@@ -375,22 +418,22 @@ class Orchestrator(unittest.TestCase):
 
     def test_rows_are_measured_kept_and_rendered(self):
         with tempfile.TemporaryDirectory() as folder:
-            report = pathlib.Path(folder, "RESULTS.md")
+            report = pathlib.Path(folder, "figures.md")
             for row in ("get-p16", "rss-sessions", "full-sync", "tls-resume-mutual"):
                 done = self.run_bench(row, "--runs", 1, "--scale", 0.001, "--out", report)
                 self.assertEqual(done.returncode, 0, done.stderr)
-            stored = json.loads((report.parent / "results" / "get-p16.json").read_text("utf-8"))
+            stored = json.loads((report.parent / "get-p16.json").read_text("utf-8"))
             self.assertEqual(sorted(stored["measured"]), ["cloakroom", "redis"])
             self.assertEqual(len(stored["measured"]["redis"]["cpu_us"]), 1)
-            ElementTree.parse(report.parent / "plots" / "get-p16.svg")
+            ElementTree.parse(report.parent / "get-p16.svg")
             self.assertRegex(stored["commit"], "^([0-9a-f]{10}(-dirty)?|unknown)$")
             text = report.read_text("utf-8")
-            for expected in ("| [get-p16](#get-p16)", "| [rss-sessions](#rss-sessions)",
-                             "plots/get-p16.svg", "redis-server", "./dev bench get-p16",
-                             "1 run at commit " + stored["commit"]):
+            self.assertIn("./dev bench get-p16", stored["command"])
+            for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
+                             f"(1 run at scale 0.001, {stored['commit']}, setup 1)"):
                 self.assertIn(expected, text)
 
-    # What RESULTS.md says was measured must be found again later: by a commit that stays.
+    # What the page says was measured must be found again later: by a commit that stays.
     def test_only_commits_of_main_are_fit_to_be_named(self):
         with tempfile.TemporaryDirectory() as folder:
             def git(*words):
@@ -399,14 +442,14 @@ class Orchestrator(unittest.TestCase):
 
             self.assertEqual(results.unfit_tree(folder), "", "an unpacked archive")
             git("init", "-q", "-b", "main")
-            for name in ("code", "bench/RESULTS.md"):
+            for name in ("code", "docs/performance.md"):
                 path = pathlib.Path(folder, name)
                 path.parent.mkdir(exist_ok=True)
                 path.write_text("1", "utf-8")
             git("add", ".")
             git("commit", "-q", "-m", "one")
             self.assertEqual(results.unfit_tree(folder), "")
-            pathlib.Path(folder, "bench/RESULTS.md").write_text("2", "utf-8")
+            pathlib.Path(folder, "docs/performance.md").write_text("2", "utf-8")
             self.assertEqual(results.unfit_tree(folder), "", "its own figures do not count")
             pathlib.Path(folder, "code").write_text("2", "utf-8")
             self.assertIn("-dirty", results.unfit_tree(folder))
@@ -418,8 +461,9 @@ class Orchestrator(unittest.TestCase):
         for arguments, words in [(("nonsense",), "no row is called"),
                                  (("--runs", "0"), "at least 1"),
                                  (("--scale", "2"), "up to 1"),
-                                 (("--scale", "0.5", "--out", LOAD.parent / "RESULTS.md"),
+                                 (("--scale", "0.5", "--out", bench.REPORT),
                                   "name another report with --out"),
+                                 (("--out", LOAD / "README.md"), "no table of figures"),
                                  (("--peer", "x"), "NAME=BINARY"),
                                  (("--peer", "redis=/bin/true"), "taken"),
                                  (("--peer", "other=/nowhere"), "cannot run"),

@@ -1,0 +1,78 @@
+"""Writes the figures of a row into the tables of a page, and leaves the rest of the page alone.
+
+A row has one line that says how it was measured, and below it one line for each figure. It stays
+in the table in which it stands, so people arrange the tables and write the text between them."""
+
+import pathlib
+import re
+import typing
+
+import figures
+import results
+from peers import OURS, REDIS  # type: ignore[attr-defined]  # see tls_rows.py
+from row import Row
+
+HEAD = "| row | figure | Cloakroom | other server | ratio | goal |\n|---|---|---|---|---|---|\n"
+SETUPS = re.compile(r"(?<=<!-- setups -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
+EMPTY = f"# Figures\n\n{HEAD}\n<!-- setups -->\n<!-- end -->\n"
+
+Stored = dict[str, typing.Any]  # what results.save returns
+
+
+def figure_line(row: Row, metric: str, peer: str, stored: Stored) -> str:
+    """The line that compares Cloakroom with `peer`. That of redis-server also has our figure."""
+    measured = stored["measured"]
+    ours, theirs = (measured.get(name, {}).get(metric, []) for name in (OURS, peer))
+    if not (ours if peer == REDIS else theirs):
+        return ""
+    goals = [goal for goal in row.goals if goal.metric == metric]
+    is_absolute = goals and all(goal.kind == "own" for goal in goals)
+    limits = [f"{'ratio ' * (goal.kind == 'ratio')}≤ {goal.limit:g}"
+              + ", **missed**" * (results.verdict(goal, measured) == "no")
+              for goal in goals if goal.peer == peer]
+    cells = [row.metrics[metric] if peer == REDIS else f"against {peer}",
+             figures.spread_text(ours) if peer == REDIS else "",
+             figures.spread_text(theirs),
+             "" if is_absolute else figures.spread_text(figures.ratios(ours, theirs)),
+             "; ".join(limits)]
+    return "| | " + " | ".join(cells) + " |\n"
+
+
+def lines_of(row: Row, stored: Stored, setup: int) -> str:
+    runs = f"{stored['runs']} run{'s' * (stored['runs'] != 1)}"
+    scale = "" if stored["scale"] == 1 else f" at scale {stored['scale']:g}"
+    method = " ".join(filter(None, [f"{row.title}.", row.note,
+                                    f"({runs}{scale}, {stored['commit']}, setup {setup})"]))
+    shown = {*row.shown, *(goal.metric for goal in row.goals)}
+    others = [REDIS, *(name for name in stored["measured"] if name not in (OURS, REDIS))]
+    return f"| **{row.name}** | {method} | | | | |\n" + "".join(
+        figure_line(row, metric, peer, stored)
+        for metric in row.metrics if metric in shown for peer in others)
+
+
+def place_of(text: str, row: Row, rows: list[Row]) -> tuple[int, int]:
+    """Where the lines of `row` begin and end. A new row follows the one before it in `rows`."""
+    for each in rows[rows.index(row)::-1]:
+        lines = rf"^\| \*\*{re.escape(each.name)}\*\* \|.*\n(?:\| \| .*\n)*"
+        if found := re.search(lines, text, re.MULTILINE):
+            return found.span() if each is row else (found.end(), found.end())
+    first = text.index(HEAD) + len(HEAD)
+    return first, first
+
+
+def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None:
+    """Enters `row`, which is one of `rows`, and its setup. Draws its plot if the page shows it."""
+    text = page.read_text("utf-8") if page.exists() else EMPTY
+    listed = re.findall(r"^- Setup (\d+): (.*)$", text, re.MULTILINE)
+    setups = {words: int(number) for number, words in listed}
+    # The row names the commit, so the version of Cloakroom is no part of the setup.
+    setup = "; ".join(f"{what}: {version}" for what, version in sorted(stored["versions"].items())
+                      if what != OURS)
+    setups.setdefault(setup, max(setups.values(), default=0) + 1)
+    begin, end = place_of(text, row, rows)
+    text = text[:begin] + lines_of(row, stored, setups[setup]) + text[end:]
+    used = "".join(f"- Setup {number}: {words}\n" for words, number in setups.items()
+                   if f", setup {number})" in text)
+    page.write_text(SETUPS.sub(lambda _: used, text), "utf-8")
+    if f"(plots/{row.name}.svg)" in text:
+        results.draw(page.parent / "plots", stored)
