@@ -18,6 +18,7 @@ import examples
 import servers
 
 DOCS = servers.ROOT / "docs"
+ARCHITECTURE = DOCS / "architecture.md"
 COMPATIBILITY = DOCS / "redis-compatibility.md"
 CONFIGURATION = DOCS / "configuration.md"
 SESSIONS = DOCS / "sessions.md"
@@ -167,8 +168,13 @@ def dead_links(page: pathlib.Path) -> list[str]:
         target = page.parent / path if path else page
         if "://" not in path and not (
                 target.exists() and (not anchor or anchor in anchors_of(target))):
-            dead.append(f"{page.name}: {path}#{anchor}")
+            dead.append(f"{page}: {path}#{anchor}")
     return dead
+
+
+def pages_of_the_code(pattern: str) -> list[pathlib.Path]:
+    return [page for folder in ("bench", "client", "redis_compat", "store")
+            for page in sorted((servers.ROOT / folder).rglob(pattern))]
 
 
 def plain(value: str) -> str:
@@ -180,10 +186,16 @@ def plain(value: str) -> str:
 
 
 class Docs(unittest.TestCase):
-    pages = (servers.ROOT / "README.md", *sorted(DOCS.glob("*.md")))
+    pages = (*sorted(servers.ROOT.glob("*.md")), *sorted(DOCS.glob("*.md")))
 
     def test_links_lead_somewhere(self) -> None:
-        self.assertEqual([link for page in self.pages for link in dead_links(page)], [])
+        pages = (*self.pages, *pages_of_the_code("*.md"))
+        self.assertEqual([link for page in pages for link in dead_links(page)], [])
+
+    def test_the_architecture_links_all_protocols_and_formats(self) -> None:
+        text = ARCHITECTURE.read_text("utf-8")
+        for page in (*pages_of_the_code("PROTOCOL.md"), *pages_of_the_code("FORMAT.md")):
+            self.assertIn(f"(../{page.relative_to(servers.ROOT)})", text)
 
     def test_examples_do_what_the_pages_say(self) -> None:
         for page in self.pages:
