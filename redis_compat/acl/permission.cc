@@ -34,11 +34,11 @@ const Permissions::Facts& Permissions::FactsOf(const Command& command) {
   if (spec.group == "session") {
     const bool names_one = spec.syntax.starts_with("ns") || spec.syntax.starts_with("[ns");
     facts.subject = names_one ? Subject::kNamespace : Subject::kSomeNamespaces;
-  } else if (HasWord("publish spublish", command.full_name)) {
+  } else if ((spec.flags & kNamesChannel) != 0) {
     facts.subject = Subject::kChannel;
-  } else if (HasWord("subscribe ssubscribe", command.full_name)) {
+  } else if ((spec.flags & kNamesChannels) != 0) {
     facts.subject = Subject::kChannels;
-  } else if (command.full_name == "psubscribe") {
+  } else if ((spec.flags & kNamesPatterns) != 0) {
     facts.subject = Subject::kPatterns;
   } else if (keys.empty() || keys[0].flags == "not_key") {
     facts.subject = Subject::kNothing;

@@ -154,8 +154,7 @@ void Turn::Admit(Connection& connection, size_t first_item) {
   const auto first = items_.begin() + static_cast<std::ptrdiff_t>(first_item);
   const bool follows = std::all_of(first, items_.end(), [](const Item& item) {
     const Command* const command = item.prepared.command;
-    return command != nullptr &&
-           (command->full_name == "replicate" || command->full_name == "auth");
+    return command != nullptr && (command->spec->flags & kAboveMaxClients) != 0;
   });
   if (follows) return;
   items_.erase(first, items_.end());

@@ -45,7 +45,7 @@ void Turn::NoteLease(const Item& item) {
   if (item.prepared.command == nullptr) return;
   const CommandSpec& spec = *item.prepared.command->spec;
   // The queue of EXEC may have commands for the primary.
-  if (NeedsPrimary(spec) || spec.name == "exec") item.connection->leased = true;
+  if (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0) item.connection->leased = true;
 }
 
 /// Leaves room for a kWriteMark before the reply to `command`, and returns where. npos: the command

@@ -39,6 +39,12 @@ Result<int64_t> Args::Integer(size_t i, std::string_view message) const {
 
 bool Args::Is(size_t i, std::string_view word) const { return EqualsIgnoreCase(words_[i], word); }
 
+bool Args::Has(size_t first, std::string_view word) const {
+  for (size_t i = first; i < size(); ++i)
+    if (Is(i, word)) return true;
+  return false;
+}
+
 bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
   const size_t size = a.size();
   if (size != b.size()) return false;

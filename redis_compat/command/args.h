@@ -31,6 +31,8 @@ class Args {
 
   /// Whether word `i` is `word`, which is in upper case. Case does not matter in word `i`.
   [[nodiscard]] bool Is(size_t i, std::string_view word) const;
+  /// Whether Is holds for any word from `first` on.
+  [[nodiscard]] bool Has(size_t first, std::string_view word) const;
 
  private:
   std::span<const std::string_view> words_;

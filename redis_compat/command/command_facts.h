@@ -9,8 +9,7 @@
 
 namespace cloakroom {
 
-/// Facts about commands that COMMAND shows or ACL needs, and that their rows do not have: the use
-/// of keys, and tips for proxies.
+// What COMMAND shows and ACL needs, as it follows from the row of a command.
 
 /// A key specification: which words are keys, and how the command uses them.
 struct KeySpec {
@@ -25,9 +24,6 @@ struct KeySpec {
 
 /// How the command uses the key at args[word], as the flags of a KeySpec.
 [[nodiscard]] std::string_view KeyUseOf(const Command& command, Args args, size_t word);
-
-/// Tips, separated by blanks. Empty if there are none.
-[[nodiscard]] std::string_view TipsOf(const Command& command);
 
 /// Names of the command's flags, in Redis's order.
 [[nodiscard]] std::vector<std::string_view> FlagNames(const Command& command);

@@ -22,7 +22,7 @@ struct CommandContext;
 using Handler = Result<void> (*)(CommandContext& ctx, Args args, Reply& reply);
 
 /// Properties of commands. COMMAND shows them under Redis's names.
-enum CommandFlag : uint32_t {
+enum CommandFlag : uint64_t {
   kWrite = 1 << 0,
   kReadonly = 1 << 1,
   kDenyOom = 1 << 2,
@@ -53,32 +53,95 @@ enum CommandFlag : uint32_t {
   kPrimaryOnly = 1 << 24,
   kEndsSessions = 1 << 25,  // in a cluster, its reply waits for the copies in step
   // In a cluster of several shards, a command needs keys of one slot, unless it has one of these.
-  kSplitsKeys = 1 << 26,      // each shard gets the keys of its slots
-  kAsksAllShards = 1 << 27,   // all shards answer it together
-  kHasCursor = 1 << 28,       // the shard answers at which its cursor continues
-  kOfUserAnywhere = 1 << 29,  // all shards, if the namespace has sessions far from their users
+  kSplitsKeys = 1 << 26,         // each shard gets the keys of its slots
+  kAsksAllShards = 1 << 27,      // all shards answer it together
+  kHasCursor = 1 << 28,          // the shard answers at which its cursor continues
+  kOfUserAnywhere = 1 << 29,     // all shards, if the namespace has sessions far from their users
+  kCursorFirst = 1 << 30,        // its cursor is word 1, not behind CURSOR; goes with kHasCursor
+  kShowsSlots = 1ULL << 31,      // tells who owns the slots, so it waits for the topology
+  kEndsWhereBegun = 1ULL << 32,  // its job stays on this node, whoever owns the slot meanwhile
+  kAwaitsWrites = 1ULL << 33,    // is about the client's earlier writes, also the forwarded ones
+  // Transactions.
+  kNotQueued = 1ULL << 34,  // runs at once inside MULTI
+  kEndsQueue = 1ULL << 35,  // leaves no queue, so it needs no memory; goes with kNotQueued
+  kRunsQueue = 1ULL << 36,  // executes the queued commands, and has their properties
+  kWatches = 1ULL << 37,
+  kUnwatches = 1ULL << 38,         // ends the watches outside MULTI
+  kUnwatchesInMulti = 1ULL << 39,  // ends them inside MULTI
+  kSelectsDb = 1ULL << 40,         // word 1 is the database of the commands that follow
+  // Room in memory and in the log.
+  kMayGrow = 1ULL << 41,       // may need memory, although it has no kDenyOom
+  kCopiesValues = 1ULL << 42,  // may log far more than its own words
+  kStoresUnion = 1ULL << 43,   // its first key gets at most the members of all the others
+  kStoresSubset = 1ULL << 44,  // its first key gets at most the members of the second
+  // What ACL checks besides keys.
+  kNamesChannel = 1ULL << 45,     // word 1 is a channel
+  kNamesChannels = 1ULL << 46,    // all words from 1 on are channels
+  kNamesPatterns = 1ULL << 47,    // all words from 1 on are patterns of channels
+  kAboveMaxClients = 1ULL << 48,  // a connection above maxclients may send it: replicas do
+  kFloatIncrement = 1ULL << 49,   // COMMAND DOCS shows its argument "increment" as a double
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
-inline constexpr uint32_t kAnytime = kLoading | kStale;
+inline constexpr uint64_t kAnytime = kLoading | kStale;
 
-/// The positions of a command's keys, as COMMAND shows them. `last` counts from the end if it is
-/// negative. No keys: all 0.
+/// The positions and the use of a command's keys, as COMMAND shows them. `last` counts from the end
+/// if it is negative. No keys: all 0.
 struct KeyRange {
   int first = 0;
   int last = 0;
   int step = 0;
+  /// How the keys are used, as the flags of a key specification of Redis: "RW insert". ACL derives
+  /// from it which rights they need. Empty: "RW access update" with kWrite, or else "RO access".
+  std::string_view use{};
+  /// How the keys after the first are used. Empty: like the first.
+  std::string_view use_of_rest{};
+  /// The use that depends on the words, for a `use` with "variable_flags".
+  std::string_view (*use_in)(Args args) = nullptr;
+  /// The word that says how many keys follow it, `counted_step` words apart. 0: there is none.
+  int count_word = 0;
+  int counted_step = 1;
+
+  /// The same positions with another use.
+  [[nodiscard]] constexpr KeyRange As(std::string_view its_use,
+                                      std::string_view of_rest = {}) const {
+    return {first, last, step, its_use, of_rest};
+  }
 };
 inline constexpr KeyRange kNoKeys{};
 inline constexpr KeyRange kFirstKey{1, 1, 1};
 inline constexpr KeyRange kFirstTwoKeys{1, 2, 1};
+
+// Common values of CommandSpec::tips.
+inline constexpr std::string_view kTipVaries = "nondeterministic_output";
+inline constexpr std::string_view kTipUnordered = "nondeterministic_output_order";
+inline constexpr std::string_view kTipAllNodes =
+    "request_policy:all_nodes response_policy:all_succeeded";
+inline constexpr std::string_view kTipAllShards =
+    "request_policy:all_shards response_policy:all_succeeded";
+inline constexpr std::string_view kTipShardReports =
+    "nondeterministic_output request_policy:all_shards response_policy:special";
+
+/// How the replies of several shards become one.
+enum class ReplyMerge : uint8_t {
+  kByType,  // numbers add up, arrays are joined, and of other replies any one that is not null
+  kSumOfAttempts,   // numbers add up, also those of attempts that had to be repeated
+  kLeast,           // the least number
+  kEachSum,         // the numbers at each place of the arrays add up
+  kEachLeast,       // the least number at each place of the arrays
+  kByKeys,          // the elements in the order of the command's keys
+  kSortedUnion,     // all elements, sorted, each once
+  kAnySuccess,      // a reply that is no error, if there is one
+  kSamePolicy,      // the policy of a namespace, which all shards must agree on
+  kNewestSessions,  // a list of sessions, last seen first, with a cursor for each shard
+};
 
 /// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL
 /// categories, slot routing and help derive from it.
 struct CommandSpec {
   std::string_view name;  // lower case; of a subcommand "id", not "client|id"
   int arity;              // number of words with the name; negative: at least so many
-  uint32_t flags;         // CommandFlag
+  uint64_t flags;         // CommandFlag
   KeyRange keys;
   std::string_view categories;  // ACL categories that the flags do not imply: "string", "hash", ...
   std::string_view group;       // COMMAND DOCS group: "string", "hash", "connection", "session"
@@ -89,6 +152,10 @@ struct CommandSpec {
   ///   "key value [NX | XX] [EX seconds | PX milliseconds] [field value ...]"
   std::string_view syntax;
   Handler handler;
+  /// The tips for proxies that COMMAND shows, separated by blanks.
+  std::string_view tips{};
+  /// For kSplitsKeys, kAsksAllShards and kOfUserAnywhere.
+  ReplyMerge merge = ReplyMerge::kByType;
   std::span<const CommandSpec> subcommands = {};
   /// Appends the indexes of the key words. Returns false if `args` are wrong. For kMovableKeys.
   bool (*find_keys)(Args args, std::vector<size_t>& keys) = nullptr;
@@ -98,7 +165,20 @@ struct CommandSpec {
   /// The key of the session whose token is the command's first key, or nullptr if that is no token.
   /// For kSessionKeys. The turn computes it once, and prefetches the session.
   SessionKey (*token_key)(std::string_view token) = nullptr;
+  /// Puts into ctx.batch what the command may write if earlier commands of a transaction change its
+  /// keys. The handler has just filled the batch, and has succeeded if `done`. nullptr: no more
+  /// than the handler has written.
+  void (*possible_ops)(CommandContext& ctx, Args args, bool done) = nullptr;
 };
+
+/// The row of a command that only has subcommands.
+[[nodiscard]] constexpr CommandSpec ContainerRow(std::string_view name, std::string_view group,
+                                                 std::string_view since, std::string_view summary,
+                                                 std::span<const CommandSpec> subcommands) {
+  CommandSpec row{name, -2, 0, kNoKeys, "", group, since, summary, "", nullptr};
+  row.subcommands = subcommands;
+  return row;
+}
 
 /// Whether a command with this arity takes `words` words.
 [[nodiscard]] inline bool ArityFits(int arity, size_t words) {
@@ -108,7 +188,7 @@ struct CommandSpec {
 /// Whether only the primary of a cluster can answer the command. Other commands concern the node or
 /// the connection. MULTI, EXEC and DISCARD concern the connection, too: see Forwarding.
 [[nodiscard]] inline bool NeedsPrimary(const CommandSpec& spec) {
-  constexpr uint32_t kOfPrimary = kWrite | kReadonly | kMayReplicate | kRunsScripts | kPrimaryOnly;
+  constexpr uint64_t kOfPrimary = kWrite | kReadonly | kMayReplicate | kRunsScripts | kPrimaryOnly;
   return (spec.flags & kOfPrimary) != 0;
 }
 

@@ -64,7 +64,7 @@ std::optional<Error> Dispatcher::Impl::Refusal(const ClientState& client, Args a
                  fmt::format("wrong number of arguments for '{}' command", command->full_name)};
   if (!misroute.empty()) [[unlikely]]
     return Error{Code::kVerbatim, misroute};
-  const uint32_t flags = command->spec->flags;
+  const uint64_t flags = command->spec->flags;
   if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server.PasswordRequired())
       [[unlikely]]
     return Error{Code::kNoAuth, ""};
@@ -106,7 +106,7 @@ std::optional<Error> Dispatcher::Impl::RoleRefusal(const ClientState& client, Ar
   if (lag.cut_off && (command.spec->flags & kStale) == 0) return Error{Code::kPrimaryLost, ""};
   const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
   if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
-      ((command.spec->flags & kReadonly) != 0 || command.spec->name == "exec"))
+      (command.spec->flags & (kReadonly | kRunsQueue)) != 0)
     return Error{Code::kVerbatim,
                  fmt::format("STALE This replica is further behind its primary than {} allows.",
                              client.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
@@ -119,7 +119,7 @@ void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error
   if (client.in_multi) client.multi_broken = true;
   if (command != nullptr) {
     ++command->stats.rejected;
-    if (command->spec->name == "exec") {
+    if ((command->spec->flags & kRunsQueue) != 0) {
       const bool says_err = error.code == Code::kInvalid;
       error = Error{Code::kExecAbort, "Transaction discarded because of: " +
                                           (says_err ? error.message : ErrorLine(error))};
@@ -335,7 +335,7 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
     client.reply_mode = ReplyMode::kSkip;
   if (command != nullptr) client.last_command = command->full_name;
 
-  if (!refusal && (!client.in_multi || RunsInsideMulti(*command))) [[likely]] {
+  if (!refusal && (!client.in_multi || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
     if (!Impl::MayRunScripts(client, *command)) [[likely]] {
       impl.Call(client, args, *command, prepared, out);
     } else if (impl.Scripts().Begin(client, args, *command, prepared.first_key)) {

@@ -20,13 +20,11 @@ class ScriptRunner;
 /// About how much a record holds beside the words of a command: for each word, and for the command.
 inline constexpr uint64_t kLoggedBesidesWord = 32;
 inline constexpr uint64_t kLoggedBesidesCommand = 128;
-/// Whether the command may log far more than its own words, because it copies values of keys.
-[[nodiscard]] bool CopiesValues(const CommandSpec& spec);
-/// Whether the command may need more memory.
-[[nodiscard]] bool MayGrow(const CommandSpec& spec);
 
-/// Whether MULTI executes the command at once instead of queueing it.
-[[nodiscard]] bool RunsInsideMulti(const Command& command);
+/// Whether the command may need more memory.
+[[nodiscard]] inline bool MayGrow(const CommandSpec& spec) {
+  return (spec.flags & (kDenyOom | kMayGrow)) != 0;
+}
 
 /// Whether a command of `words` words may change anything.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
@@ -90,7 +88,7 @@ struct Dispatcher::Impl {
   /// Whether `command`, called by `client`, may run a script.
   [[nodiscard]] static bool MayRunScripts(const ClientState& client, const Command& command) {
     return (command.spec->flags & kRunsScripts) != 0 ||
-           (client.queue_runs_scripts && command.spec->name == "exec");
+           (client.queue_runs_scripts && (command.spec->flags & kRunsQueue) != 0);
   }
   /// Whether the script that EVAL or EVALSHA names declares that it only reads.
   [[nodiscard]] bool ScriptOnlyReads(Args args) const;
@@ -113,7 +111,8 @@ struct Dispatcher::Impl {
   /// Whether `is` holds for `command`, or for any queued command if `command` is EXEC.
   [[nodiscard]] bool AnyOf(const ClientState& client, Args args, const Command& command,
                            IsSo is) const {
-    return command.spec->name == "exec" ? AnyQueued(client, is) : is(*command.spec, args.size());
+    return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, is)
+                                                   : is(*command.spec, args.size());
   }
   void Queue(ClientState& client, Args args, const Command& command, std::string& out);
   void Call(ClientState& client, Args args, const Command& command, const Prepared& prepared,

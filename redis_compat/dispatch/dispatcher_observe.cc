@@ -52,7 +52,7 @@ const LatencyHistograms& Dispatcher::latency_histograms() const {
 
 void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
                                const Command& command, int64_t duration_us) {
-  const uint32_t flags = command.spec->flags;
+  const uint64_t flags = command.spec->flags;
   const int64_t threshold_us = server.SlowLogThresholdUs();
   const bool is_slow =
       threshold_us >= 0 && duration_us >= threshold_us && (flags & kSkipSlowlog) == 0;

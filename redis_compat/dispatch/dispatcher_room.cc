@@ -17,20 +17,6 @@ constexpr int kRunsMax = 3;  // how often a handler runs again while memory is s
 
 }  // namespace
 
-bool CopiesValues(const CommandSpec& spec) {
-  constexpr std::string_view kNames[] = {"bitop", "copy", "sdiffstore", "sinterstore",
-                                         "sunionstore"};
-  return std::find(std::begin(kNames), std::end(kNames), spec.name) != std::end(kNames);
-}
-
-/// RENAME and SESSION.SET may need memory, although they have no kDenyOom. RENAME may set a longer
-/// name, and Redis does not flag it. SESSION.SET may set fields, or only delete some.
-bool MayGrow(const CommandSpec& spec) {
-  constexpr std::string_view kNames[] = {"rename", "renamenx", "session.set"};
-  return (spec.flags & kDenyOom) != 0 ||
-         std::find(std::begin(kNames), std::end(kNames), spec.name) != std::end(kNames);
-}
-
 /// Whether the log accepts what the command may write.
 bool Dispatcher::Impl::TakesWrite(const ClientState& client, Args args,
                                   const Command& command) const {
@@ -55,10 +41,10 @@ bool Dispatcher::Impl::RefusesMemory(const ClientState& client, const Command& c
   if (!budget.IsOver()) [[likely]]
     return false;
   if (client.queues_for_primary) return false;
-  const std::string_view name = command.full_name;
-  bool grows = (command.spec->flags & kDenyOom) != 0 || (name == "exec" && client.queue_denies_oom);
-  if (client.in_multi && !grows)
-    grows = name != "exec" && name != "discard" && name != "quit" && name != "reset";
+  const uint64_t flags = command.spec->flags;
+  const bool grows = (flags & kDenyOom) != 0 ||
+                     ((flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
+                     (client.in_multi && (flags & kEndsQueue) == 0);
   if (!grows || server.paused() != PauseMode::kOff) return false;
   (void)Begin();  // the time for evicting counts as the command's
   return !shard.MakeRoom();

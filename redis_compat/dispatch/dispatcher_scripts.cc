@@ -64,7 +64,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   if (refusal) {
     client.EndWait();
     impl.Refuse(client, command, *std::move(refusal), out);
-  } else if (client.in_multi && !RunsInsideMulti(*command)) {
+  } else if (client.in_multi && (command->spec->flags & kNotQueued) == 0) {
     impl.Queue(client, args, *command, out);
   } else {
     // The paused script continues with its own values of these.

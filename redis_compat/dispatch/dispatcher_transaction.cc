@@ -10,11 +10,6 @@
 
 namespace cloakroom {
 
-bool RunsInsideMulti(const Command& command) {
-  constexpr std::string_view kNames[] = {"exec", "discard", "multi", "watch", "quit", "reset"};
-  return std::find(std::begin(kNames), std::end(kNames), command.full_name) != std::end(kNames);
-}
-
 void Dispatcher::Impl::Queue(ClientState& client, Args args, const Command& command,
                              std::string& out) {
   // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
@@ -32,7 +27,7 @@ void Dispatcher::Impl::Queue(ClientState& client, Args args, const Command& comm
     }
     client.queue_denies_oom = client.queue_denies_oom || (command.spec->flags & kDenyOom) != 0;
     client.queue_grows = client.queue_grows || MayGrow(*command.spec);
-    client.queue_copies = client.queue_copies || CopiesValues(*command.spec);
+    client.queue_copies = client.queue_copies || (command.spec->flags & kCopiesValues) != 0;
     client.queue_runs_scripts =
         client.queue_runs_scripts || (command.spec->flags & kRunsScripts) != 0;
   }

@@ -7,45 +7,18 @@
 
 #include "redis_compat/dispatch/dispatcher_impl.h"
 #include "store/base/check.h"
-#include "store/base/number.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr size_t kFar = size_t{1} << 50;  // sums stop here, so that they do not overflow
 
-/// The database that COPY or MOVE names. The handler must have accepted the words.
-uint32_t OtherDatabase(const CommandContext& ctx, Args args, bool copies) {
-  int64_t db = ctx.db();
-  for (size_t i = 3; copies && i + 1 < args.size(); ++i)
-    if (args.Is(i, "DB")) CHECK(ParseInteger(args[i + 1], db));
-  if (!copies) CHECK(ParseInteger(args[2], db));
-  return static_cast<uint32_t>(db);
-}
-
-/// Adds what a command may write if earlier commands of the queue change its keys. COPY, MOVE and
-/// RENAME may then find a source, or their destination free. APPEND may append to a longer value.
-void AddPossibleOps(CommandContext& ctx, Args args, bool done) {
-  const std::string_view name = ctx.command.spec->name;
-  if (name == "append") {
-    ctx.batch.Clear();
-    ctx.batch.AppendString(ctx.db(), ctx.Ref(args[1]), 0, args[2]);
-  }
-  if (!ctx.batch.empty()) return;
-  if (name == "rename" || name == "renamenx")
-    ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), ctx.db(), ctx.Ref(args[2]));
-  else if (name == "copy" && done)
-    ctx.batch.Copy(ctx.db(), ctx.Ref(args[1]), OtherDatabase(ctx, args, true), ctx.Ref(args[2]));
-  else if (name == "move" && done)
-    ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), OtherDatabase(ctx, args, false), ctx.Ref(args[1]));
-}
-
 /// Plans a command that stores a combination of sets, if the queue changes one of the sets before.
 /// A union holds at most all their members, any other result at most those of the first set.
 ///   returns  about how much is stored; 0: the ops of the command tell
 size_t PlanStore(const CommandContext& ctx, Args args, Keyspace::RoomPlan& plan) {
-  const std::string_view name = ctx.command.spec->name;
-  if (name != "sunionstore" && name != "sinterstore" && name != "sdiffstore") return 0;
+  const uint64_t flags = ctx.command.spec->flags;
+  if ((flags & (kStoresUnion | kStoresSubset)) == 0) return 0;
   std::vector<KeyRef> sets;
   bool changes = false;
   for (const std::string_view word : args.From(2)) {
@@ -58,7 +31,7 @@ size_t PlanStore(const CommandContext& ctx, Args args, Keyspace::RoomPlan& plan)
     plan.Add(before.bytes(), before.positions());
     return 0;
   }
-  if (name != "sunionstore") sets.resize(1);
+  if ((flags & kStoresSubset) != 0) sets.resize(1);
   return plan.Unite(ctx.db(), ctx.Ref(args[1]), sets);
 }
 
@@ -81,14 +54,14 @@ QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& ran
     CHECK(command != nullptr);  // it was found when it was queued
     const CommandSpec& spec = *command->spec;
     const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);
-    if (!counts && spec.name != "select") continue;
+    if (!counts && (spec.flags & kSelectsDb) == 0) continue;
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol);
     CommandContext ctx(shard.keys(), batch, shard.now(), shard.ahead(), client, random, server,
                        dispatcher, *command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
-    if (plan != nullptr) AddPossibleOps(ctx, args, done);
+    if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
     if (plan != nullptr && stored == 0) plan->Add(batch.bytes(), batch.positions());
     probe.log_bytes += std::max(stored, batch.bytes().size());

@@ -255,7 +255,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command
   if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
-  const uint32_t flags = command->spec->flags;
+  const uint64_t flags = command->spec->flags;
   if ((flags & kNoScript) != 0)
     return Error{Code::kInvalid, "This Redis command is not allowed from script"};
   if (caller_->rights != nullptr) [[unlikely]]

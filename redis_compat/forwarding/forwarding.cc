@@ -216,7 +216,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (std::exchange(misroutes_, false)) [[unlikely]]
     dispatcher_.SetMisroute({});
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
-    return RunHere(connection, command->spec->name == "exec" ? command : nullptr, false);
+    return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   if (!is_here_ && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
@@ -224,9 +224,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
                     "UNCERTAIN The primary was lost: the login may or may not have been made");
     const bool is_blind = router_.moves() == 0 && control_.cluster()->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
-    const bool is_map =
-        command->full_name == "cluster|slots" || command->full_name == "cluster|shards";
-    if (is_blind && (NeedsPrimary(spec) || spec.name == "exec" || is_map) &&
+    if (is_blind && (NeedsPrimary(spec) || (spec.flags & (kRunsQueue | kShowsSlots)) != 0) &&
         (client.authenticated || !control_.PasswordRequired()))
       return AwaitTopology(connection, *command);
   }
@@ -234,13 +232,13 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
       client.is_forwarded || (client.cluster_aware && !HasNoPlace(client, command, words));
   if (is_bound) return TakeBound(connection, command, words, first_key);
   if (client.in_multi) [[unlikely]] {
-    if (command != nullptr && command->spec->name == "exec")
+    if (command != nullptr && (command->spec->flags & kRunsQueue) != 0)
       return TakeExec(connection, *command, words);
     return RunHere(connection, command, router_.has_many() || !is_here_);
   }
   if (connection.route != nullptr && command != nullptr) {
     if (!IsRepeatable(*command->spec)) connection.route->NoteWrite();
-    if (command->spec->name.starts_with("wait") && !connection.route->BeforeWait(is_here_))
+    if ((command->spec->flags & kAwaitsWrites) != 0 && !connection.route->BeforeWait(is_here_))
       return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
@@ -285,7 +283,7 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
   const CommandSpec& spec = *command->spec;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
-  if ((spec.flags & kPubsub) == 0 && !spec.name.starts_with("session.")) return false;
+  if ((spec.flags & kPubsub) == 0 && spec.group != "session") return false;
   const Kind kind = router_.Find(spec, words, {}).kind;
   if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
   return kind == Kind::kAll || kind == Kind::kHome;
@@ -308,7 +306,7 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
     route.ContinueAt(route.unanswered() / 2);
     return Verdict::kWait;
   }
-  if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec.name);
+  if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
   channel.Forward(
       bytes,
       {.silent = !WantsReply(connection.client), .repeatable = IsRepeatable(spec), .slot = slot});
@@ -324,7 +322,7 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
   const ClientState& client = connection.client;
   if (!router_.has_many() && ReadsHere(connection, spec)) return false;
   // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
-  if (client.watch_dirty && (spec.name == "watch" || spec.name == "unwatch")) return false;
+  if (client.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
                           (!client.authenticated && control_.PasswordRequired());
   return !is_refused;

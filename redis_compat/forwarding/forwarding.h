@@ -99,7 +99,7 @@ class Forwarding {
   /// no reply must come before its own. Otherwise Take decides.
   [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
                                    const KeyRef& first_key) const {
-    constexpr uint32_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
+    constexpr uint64_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
     const ClientState& client = connection.client;
     const uint32_t slot = first_key.position.slot;
     return held_ != nullptr && is_here_ && !misroutes_ && (spec.flags & kSpecial) == 0 &&
@@ -182,7 +182,7 @@ class Forwarding {
   void ExamineSlot(const Command& command, Args words, Transaction& transaction) const;
   /// Whether this node has begun a login. It ends here, whoever owns the slot meanwhile.
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
-    return client.awaited_job != 0 && command.spec->name == "session.rotate";
+    return client.awaited_job != 0 && (command.spec->flags & kEndsWhereBegun) != 0;
   }
   /// Whether the command changes nothing and sends no message. To execute it twice does no harm.
   [[nodiscard]] static bool IsRepeatable(const CommandSpec& spec);

@@ -100,7 +100,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
 void Forwarding::GatherKeys(Connection& connection, const Command& command, Args words) {
   ClientRoute& route = RouteOf(connection);
   route.NoteMoves(router_.moves());
-  route.Gather(std::make_unique<Gathering>(command.full_name, 0, !WantsReply(connection.client)));
+  route.Gather(std::make_unique<Gathering>(command.spec->merge, 0, !WantsReply(connection.client)));
   std::string bytes;
   for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
     bytes.clear();
@@ -135,7 +135,7 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
                            bool silent) {
   ClientRoute& route = RouteOf(connection);
   route.NoteMoves(router_.moves());
-  auto gathering = std::make_unique<Gathering>(command.full_name, random_.Draw(), silent);
+  auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
   gathering->until_us = clock_.MonotonicUs() + kWaitMs * 1000;
@@ -161,7 +161,7 @@ void Forwarding::GatherAll(Connection& connection, const Command& command, Args 
     };
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
     bytes.clear();
-    AppendCommand(bytes, Gathering::WordsFor(shard, command.full_name, words));
+    AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
     // To flush or to revoke twice does no harm.
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
@@ -213,7 +213,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return Verdict::kHere;
   const CommandSpec& spec = *command->spec;
   SlotRouter::Route to;
-  if (spec.name == "exec" && client.in_multi) {
+  if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
     const Transaction transaction = Examine(connection);
     if (!transaction.error.empty()) {
       Misroute(transaction.error);
@@ -312,7 +312,7 @@ Forwarding::Transaction Forwarding::Examine(const Connection& connection) const 
       if (router_.has_many()) ExamineSlot(*command, Args(words), transaction);
     } else if ((spec.flags & kNoScript) != 0) {
       transaction.is_mixed = true;  // it changes the connection, or administers the node
-    } else if (spec.name == "select") {
+    } else if ((spec.flags & kSelectsDb) != 0) {
       int64_t db = 0;
       if (ParseInteger(words[1], db) && db >= 0 && db < int64_t{settings_.databases})
         transaction.db = static_cast<int32_t>(db);

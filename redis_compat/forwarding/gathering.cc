@@ -58,7 +58,7 @@ void Gathering::Continue(const Gathering& last) {
   until_us = last.until_us;
   attempts_ = last.attempts_ + 1;
   // Each attempt ends sessions, and the client wants to know how many there were.
-  if (command_ != "session.revokeall") return;
+  if (merge_ != ReplyMerge::kSumOfAttempts) return;
   before_ = last.before_;
   for (const Part* const part : last.Answers())
     if (part->reply.front() == ':') before_ += NumberOf(part->reply);
@@ -93,7 +93,7 @@ bool Gathering::needs_another() const {
 /// The error that tells how the policies of the shards differ. Empty: they do not, or the command
 /// is another one.
 std::string Gathering::PolicyDifference() const {
-  if (command_ != "session.policy") return {};
+  if (merge_ != ReplyMerge::kSamePolicy) return {};
   const auto text = [](std::string_view element) {
     element.remove_prefix(element.front() == ':' ? 1 : element.find('\n') + 1);
     return element.substr(0, element.size() - 2);
@@ -138,20 +138,19 @@ std::string Gathering::Reply() const {
   if (fails) return Errors();
   if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
   const std::string& first = answers.front()->reply;
-  if (command_ == "mget") return InOrder();
-  if (command_ == "session.stats" || command_ == "script|exists" || command_ == "waitaof")
-    return Pairs();
-  if (command_ == "session.policy") {
+  if (merge_ == ReplyMerge::kByKeys) return InOrder();
+  if (merge_ == ReplyMerge::kEachSum || merge_ == ReplyMerge::kEachLeast) return Pairs();
+  if (merge_ == ReplyMerge::kSamePolicy) {
     const std::string difference = PolicyDifference();
     return difference.empty() ? first : difference;
   }
-  if (command_ == "session.list") return Newest();
+  if (merge_ == ReplyMerge::kNewestSessions) return Newest();
   switch (first.front()) {
     case ':':
-      return Sum(command_ == "wait");
+      return Sum(merge_ == ReplyMerge::kLeast);
     case '*':
     case '~':
-      return Join(command_ == "session.namespaces");
+      return Join(merge_ == ReplyMerge::kSortedUnion);
     default:
       break;
   }
@@ -169,7 +168,7 @@ std::string Gathering::Errors() const {
   const Part& failed = **std::find_if(answers.begin(), answers.end(), fails);
   if (std::all_of(answers.begin(), answers.end(), fails)) return failed.reply;
   // SCRIPT KILL finds its script in one shard.
-  if (command_ == "script|kill")
+  if (merge_ == ReplyMerge::kAnySuccess)
     for (const Part* const part : answers)
       if (!fails(part)) return part->reply;
   return "-PARTIAL Some shards have answered, but shard " + std::to_string(failed.shard) +
@@ -215,10 +214,9 @@ std::string Gathering::InOrder() const {
 
 // The cursor of a list of several shards has "shard:cursor" for each that has more, with commas
 // between them.
-std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, std::string_view command,
-                                                  Args words) {
+std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, ReplyMerge merge, Args words) {
   std::vector<std::string_view> its(words.words().begin(), words.words().end());
-  for (size_t i = 3; i + 1 < its.size() && command == "session.list"; i += 2) {
+  for (size_t i = 3; i + 1 < its.size() && merge == ReplyMerge::kNewestSessions; i += 2) {
     if (!words.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
     const std::string name = std::to_string(shard) + ":";
     std::string_view rest = its[i + 1];
@@ -274,7 +272,7 @@ std::string Gathering::Pairs() const {
   for (const Part* const part : answers) replies.push_back(ElementsOf(part->reply));
   const std::string& first = answers.front()->reply;
   std::string reply = first.substr(0, first.find('\n') + 1);
-  const bool least = command_ != "session.stats";  // what not all shards have does not count
+  const bool least = merge_ == ReplyMerge::kEachLeast;  // what not all shards have does not count
   for (size_t i = 0; i < replies.front().size(); ++i) {
     if (replies.front()[i].front() != ':') {
       reply += replies.front()[i];

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/command/args.h"
+#include "redis_compat/command/registry.h"
 
 namespace cloakroom {
 
@@ -18,13 +19,11 @@ class Gathering {
       "TRYAGAIN Other shards have just got sessions of this namespace: the command was not "
       "executed";
 
-  /// `command` is the full name of the command. `draw` is a random number, for commands that answer
-  /// something random.
+  /// `draw` is a random number, for commands that answer something random.
   ///   silent  the client gets no reply
-  Gathering(std::string_view command, uint64_t draw, bool silent)
-      : command_(command), draw_(draw), silent_(silent) {}
+  Gathering(ReplyMerge merge, uint64_t draw, bool silent)
+      : merge_(merge), draw_(draw), silent_(silent) {}
   [[nodiscard]] bool silent() const { return silent_; }
-  [[nodiscard]] const std::string& command() const { return command_; }
   /// Goes on after `last`, in which the shards did not agree on the same command.
   void Continue(const Gathering& last);
 
@@ -32,8 +31,8 @@ class Gathering {
   /// which slot while they execute it. Otherwise a slot that moves could be left out.
   std::vector<std::string> words{};
   /// The words for one shard. They differ if a list goes on: its cursor has a part for each shard.
-  [[nodiscard]] static std::vector<std::string_view> WordsFor(uint32_t shard,
-                                                              std::string_view command, Args words);
+  [[nodiscard]] static std::vector<std::string_view> WordsFor(uint32_t shard, ReplyMerge merge,
+                                                              Args words);
   int64_t until_us = 0;  // for how long it is sent again
   /// Adds a reply that tells what a shard knows of the owners. It is no part of the client's reply.
   [[nodiscard]] size_t ExpectOwners();
@@ -85,7 +84,7 @@ class Gathering {
   [[nodiscard]] std::string Errors() const;
   [[nodiscard]] std::string PolicyDifference() const;
 
-  const std::string command_;
+  const ReplyMerge merge_;
   const uint64_t draw_;
   const bool silent_;
   std::vector<Part> parts_;

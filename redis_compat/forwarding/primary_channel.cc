@@ -64,18 +64,16 @@ void PrimaryChannel::Add(ForwardedRequests::Request request) {
   if (!std::exchange(flushing_, true)) forwarding_.NeedsFlush(*this);
 }
 
-void PrimaryChannel::NoteWatch(std::string_view command) {
-  if (command == "watch") watches_ = true;
-  if (command == "unwatch") watches_ = false;
+void PrimaryChannel::NoteWatch(const CommandSpec& spec) {
+  if ((spec.flags & kWatches) != 0) watches_ = true;
+  if ((spec.flags & kUnwatches) != 0) watches_ = false;
 }
 
 void PrimaryChannel::BeforeHere(const Command* command) {
   differs_ = true;
   if (!watches_ || command == nullptr) return;
-  const std::string_view name = command->full_name;
-  const bool ends_watches =
-      connection_.client.in_multi ? name == "exec" || name == "discard" : name == "unwatch";
-  if (!ends_watches && name != "reset") return;
+  const uint64_t ends_watches = connection_.client.in_multi ? kUnwatchesInMulti : kUnwatches;
+  if ((command->spec->flags & ends_watches) == 0) return;
   watches_ = false;
   Tell({"UNWATCH"});
 }

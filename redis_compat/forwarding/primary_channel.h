@@ -54,7 +54,7 @@ class PrimaryChannel final : public StreamEvents {
   /// Forwards the client's queue as one transaction.
   void ForwardQueue(ForwardedRequests::Request request);
   /// Notes WATCH and UNWATCH, which are being forwarded.
-  void NoteWatch(std::string_view command);
+  void NoteWatch(const CommandSpec& spec);
   /// Called before a request is executed here. All before it are answered.
   void BeforeHere(const Command* command);
 

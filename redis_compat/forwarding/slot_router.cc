@@ -17,8 +17,8 @@ constexpr unsigned kSlotOfCursorShift = 39;
 /// Where a scan continues. SCAN has its cursor first, others have it behind the word CURSOR.
 uint32_t SlotOfCursor(const CommandSpec& spec, Args words) {
   int64_t cursor = 0;
-  if (spec.name == "scan" && words.size() > 1) (void)ParseInteger(words[1], cursor);
-  for (size_t i = 2; spec.name != "scan" && i + 1 < words.size(); ++i)
+  if ((spec.flags & kCursorFirst) != 0 && words.size() > 1) (void)ParseInteger(words[1], cursor);
+  for (size_t i = 2; (spec.flags & kCursorFirst) == 0 && i + 1 < words.size(); ++i)
     if (words.Is(i, "CURSOR")) (void)ParseInteger(words[i + 1], cursor);
   const uint64_t slot = static_cast<uint64_t>(cursor) >> kSlotOfCursorShift;
   return slot < kSlotCount ? static_cast<uint32_t>(slot) : 0;

@@ -13,7 +13,9 @@ inline CommandSpec IdleCommand(std::string_view name, std::span<const CommandSpe
                             Reply& /*reply*/) -> Result<void> {
     return Fail(Code::kInvalid, "not for calling");
   };
-  return {name, -1, 0, {}, "", "", "", "", "", refuse, below};
+  CommandSpec row{name, -1, 0, {}, "", "", "", "", "", refuse};
+  row.subcommands = below;
+  return row;
 }
 
 /// A registry with a few such commands, for tests of rename-command.

@@ -87,6 +87,24 @@ Result<void> InCluster(CommandContext& ctx, Args args, Reply& reply) {
   return kHandler(ctx, args, reply);
 }
 
+/// Refuses a subcommand of Redis that has no use here, and says what to use instead.
+template <const std::string_view& kInstead>
+Result<void> Unneeded(CommandContext& /*ctx*/, Args args, Reply& /*reply*/) {
+  return Fail(Code::kUnavailable, "CLUSTER {} is not available: {}", args[1], kInstead);
+}
+
+constexpr std::string_view kSlotsInstead =
+    "CLUSTER CREATE assigns all slots, and CLUSTER SLOTS tells which node has which";
+constexpr std::string_view kEpochInstead = "CLUSTER FAILOVER raises the epoch";
+constexpr std::string_view kStatusInstead =
+    "CLUSTER STATUS tells how long each node has been silent";
+constexpr std::string_view kMeetInstead =
+    "a node becomes a replica when CLUSTER MEET adds it to the cluster";
+constexpr std::string_view kForgetInstead =
+    "use CLUSTER FORGET on another node, and start this one with an empty directory";
+constexpr std::string_view kNothingInstead =
+    "each change of the cluster is on disk before it counts; see CLUSTER STATUS";
+
 Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(
       reply, "CLUSTER",
@@ -111,12 +129,13 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"STATUS", "The state of the cluster in JSON, with warnings."}});
 }
 
-constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading;
+constexpr uint64_t kChange = kAdmin | kStale | kNoAsyncLoading;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, std::string_view since,
-                          std::string_view summary, std::string_view syntax, Handler handler) {
-  return {name, arity, flags, {}, "", "cluster", since, summary, syntax, handler};
+constexpr CommandSpec Row(std::string_view name, int arity, uint64_t flags, std::string_view since,
+                          std::string_view summary, std::string_view syntax, Handler handler,
+                          std::string_view tips = {}) {
+  return {name, arity, flags, {}, "", "cluster", since, summary, syntax, handler, tips};
 }
 
 const CommandSpec kClusterSubcommands[] = {
@@ -124,38 +143,42 @@ const CommandSpec kClusterSubcommands[] = {
         "Removes a shard whose nodes and data are gone for good.", "shard",
         InCluster<ClusterAbandon>),
     Row("addslots", -3, kChange, "3.0.0", "Gives slots to this node.", "slot [slot ...]",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kSlotsInstead>>),
     Row("addslotsrange", -4, kChange, "7.0.0", "Gives ranges of slots to this node.",
-        "start-slot end-slot [start-slot end-slot ...]", InCluster<ClusterUnneeded>),
-    Row("bumpepoch", 2, kChange, "3.0.0", "Raises the epoch.", "", InCluster<ClusterUnneeded>),
+        "start-slot end-slot [start-slot end-slot ...]", InCluster<Unneeded<kSlotsInstead>>),
+    Row("bumpepoch", 2, kChange, "3.0.0", "Raises the epoch.", "",
+        InCluster<Unneeded<kEpochInstead>>, kTipVaries),
     Row("count-failure-reports", 3, kAdmin | kStale, "3.0.0",
-        "Counts who reports a node as failed.", "node-id", InCluster<ClusterUnneeded>),
+        "Counts who reports a node as failed.", "node-id", InCluster<Unneeded<kStatusInstead>>,
+        kTipVaries),
     Row("countkeysinslot", 3, kStale, "3.0.0", "Counts the keys of a slot.", "slot",
         CountKeysInSlot),
     Row("create", 2, kChange | kNoScript | kNoMulti, "7.0.0", "Founds a cluster with this node.",
         "", InCluster<ClusterCreate>),
     Row("delslots", -3, kChange, "3.0.0", "Takes slots from this node.", "slot [slot ...]",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kSlotsInstead>>),
     Row("delslotsrange", -4, kChange, "7.0.0", "Takes ranges of slots from this node.",
-        "start-slot end-slot [start-slot end-slot ...]", InCluster<ClusterUnneeded>),
+        "start-slot end-slot [start-slot end-slot ...]", InCluster<Unneeded<kSlotsInstead>>),
     Row("epochs", 2, kStale, "7.0.0", "Tells a number that changes when any shard fails over.", "",
         InCluster<ClusterEpochs>),
     Row("failover", -2, kChange, "3.0.0", "Makes a replica the primary.",
         "[FORCE | TAKEOVER | TO node-id]", InCluster<ClusterFailover>),
     Row("flushslots", 2, kChange, "3.0.0", "Takes all slots from this node.", "",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kSlotsInstead>>),
     Row("forget", 3, kChange, "3.0.0", "Removes a node.", "node-id", InCluster<ClusterForget>),
-    Row("getkeysinslot", 4, kStale, "3.0.0", "Lists keys of a slot.", "slot count", GetKeysInSlot),
+    Row("getkeysinslot", 4, kStale, "3.0.0", "Lists keys of a slot.", "slot count", GetKeysInSlot,
+        kTipVaries),
     Row("help", 2, kLoading | kStale, "5.0.0", "Lists the subcommands of CLUSTER.", "",
         InCluster<ClusterHelp>),
-    Row("info", 2, kStale, "3.0.0", "Tells the state of the cluster.", "", InCluster<ClusterInfo>),
+    Row("info", 2, kStale, "3.0.0", "Tells the state of the cluster.", "", InCluster<ClusterInfo>,
+        kTipVaries),
     Row("keyslot", 3, kStale, "3.0.0", "Tells the slot of a key.", "key", KeySlot),
-    Row("links", 2, kStale, "7.0.0", "Lists the links to other nodes.", "",
-        InCluster<ClusterLinks>),
+    Row("links", 2, kStale, "7.0.0", "Lists the links to other nodes.", "", InCluster<ClusterLinks>,
+        kTipVaries),
     Row("meet", -4, kChange, "3.0.0", "Introduces another node.", "ip port [cluster-bus-port]",
         InCluster<ClusterMeet>),
     Row("myid", 2, kStale, "3.0.0", "Tells the id of this node.", "", InCluster<ClusterMyId>),
-    Row("nodes", 2, kStale, "3.0.0", "Lists the nodes.", "", InCluster<ClusterNodes>),
+    Row("nodes", 2, kStale, "3.0.0", "Lists the nodes.", "", InCluster<ClusterNodes>, kTipVaries),
     Row("owners", 2, kStale, "7.0.0",
         "Tells a number that names the owners of all slots, as this node knows them.", "",
         InCluster<ClusterOwners>),
@@ -163,44 +186,34 @@ const CommandSpec kClusterSubcommands[] = {
         "Founds a new cluster with this node and its data, after the old one was lost.", "",
         InCluster<ClusterRecover>),
     Row("replicas", 3, kAdmin | kStale, "5.0.0", "Lists the replicas of a node.", "node-id",
-        InCluster<ClusterReplicas>),
+        InCluster<ClusterReplicas>, kTipVaries),
     Row("replicate", 3, kChange, "3.0.0", "Makes this node a replica of another.", "node-id",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kMeetInstead>>),
     Row("reset", -2, kAdmin | kNoScript | kStale, "3.0.0", "Makes this node forget the cluster.",
-        "[HARD | SOFT]", InCluster<ClusterUnneeded>),
+        "[HARD | SOFT]", InCluster<Unneeded<kForgetInstead>>),
     Row("reweigh", 4, kChange | kNoScript | kNoMulti, "7.0.0",
         "Changes how many slots a shard gets.", "shard weight", InCluster<ClusterReweigh>),
     Row("saveconfig", 2, kChange, "3.0.0", "Writes the state of the cluster to disk.", "",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kNothingInstead>>),
     Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes the rules for all shards.",
         "<REPLICAS count | SHARDS count | MOVES <YES | NO>>", InCluster<ClusterSet>),
     Row("set-config-epoch", 3, kChange, "3.0.0", "Sets the epoch of a new node.", "config-epoch",
-        InCluster<ClusterUnneeded>),
+        InCluster<Unneeded<kEpochInstead>>),
     Row("setslot", -4, kChange, "3.0.0", "Sets what becomes of a slot.",
         "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
-        InCluster<ClusterUnneeded>),
-    Row("shards", 2, kStale, "7.0.0", "Lists the shards and their slots.", "",
-        InCluster<ClusterShards>),
+        InCluster<Unneeded<kSlotsInstead>>),
+    Row("shards", 2, kStale | kShowsSlots, "7.0.0", "Lists the shards and their slots.", "",
+        InCluster<ClusterShards>, kTipVaries),
     Row("slaves", 3, kAdmin | kStale, "3.0.0", "Lists the replicas of a node.", "node-id",
-        InCluster<ClusterReplicas>),
-    Row("slots", 2, kStale, "3.0.0", "Lists which nodes have which slots.", "",
-        InCluster<ClusterSlots>),
+        InCluster<ClusterReplicas>, kTipVaries),
+    Row("slots", 2, kStale | kShowsSlots, "3.0.0", "Lists which nodes have which slots.", "",
+        InCluster<ClusterSlots>, kTipVaries),
     Row("status", 2, kLoading | kStale, "7.0.0",
         "Tells the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
 };
 
 const CommandSpec kCluster[] = {
-    {"cluster",
-     -2,
-     0,
-     {},
-     "",
-     "cluster",
-     "3.0.0",
-     "Asks about slots and nodes.",
-     "",
-     nullptr,
-     kClusterSubcommands},
+    ContainerRow("cluster", "cluster", "3.0.0", "Asks about slots and nodes.", kClusterSubcommands),
     {"readonly",
      1,
      kLoading | kStale | kFast,

@@ -44,8 +44,6 @@ Result<void> ClusterMeet(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterForget(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER FAILOVER [TO node-id] makes this node the primary, or the named one.
 Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply);
-/// Refuses a subcommand of Redis that has no use here, and says what to use instead.
-Result<void> ClusterUnneeded(CommandContext& ctx, Args args, Reply& reply);
 
 /// CLUSTER ABANDON shard removes a shard whose nodes and data are gone for good; in
 /// cluster_shards.cc.

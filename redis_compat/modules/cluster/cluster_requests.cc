@@ -28,30 +28,6 @@ Result<PeerAddress> ReadMember(Args args) {
   return PeerAddress{std::string(args[2]), static_cast<uint16_t>(link_port)};
 }
 
-struct UnneededSubcommand {
-  std::string_view name;
-  std::string_view instead;
-};
-
-constexpr std::string_view kSlotsInstead =
-    "CLUSTER CREATE assigns all slots, and CLUSTER SLOTS tells which node has which";
-constexpr std::string_view kEpochInstead = "CLUSTER FAILOVER raises the epoch";
-
-constexpr UnneededSubcommand kUnneeded[] = {
-    {"addslots", kSlotsInstead},
-    {"addslotsrange", kSlotsInstead},
-    {"bumpepoch", kEpochInstead},
-    {"count-failure-reports", "CLUSTER STATUS tells how long each node has been silent"},
-    {"delslots", kSlotsInstead},
-    {"delslotsrange", kSlotsInstead},
-    {"flushslots", kSlotsInstead},
-    {"replicate", "a node becomes a replica when CLUSTER MEET adds it to the cluster"},
-    {"reset", "use CLUSTER FORGET on another node, and start this one with an empty directory"},
-    {"saveconfig", "each change of the cluster is on disk before it counts; see CLUSTER STATUS"},
-    {"set-config-epoch", kEpochInstead},
-    {"setslot", kSlotsInstead},
-};
-
 }  // namespace
 
 Result<void> ClusterCreate(CommandContext& ctx, Args /*args*/, Reply& reply) {
@@ -100,13 +76,6 @@ Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply) {
     if (!is_replica) return Fail(Code::kInvalid, "You should send CLUSTER FAILOVER to a replica");
     return ctx.server.cluster()->Failover(next);
   });
-}
-
-Result<void> ClusterUnneeded(CommandContext& ctx, Args args, Reply& /*reply*/) {
-  for (const UnneededSubcommand& row : kUnneeded)
-    if (row.name == ctx.command.spec->name)
-      return Fail(Code::kUnavailable, "CLUSTER {} is not available: {}", args[1], row.instead);
-  return Fail(Code::kUnavailable, "CLUSTER {} is not available", args[1]);
 }
 
 Result<void> ReadOnly(CommandContext& ctx, Args /*args*/, Reply& reply) {

@@ -250,22 +250,27 @@ Result<void> BitFieldCommand(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-constexpr uint32_t kWritesBits = kWrite | kDenyOom;
+std::string_view KeyUseOfBitField(Args args) {
+  return args.Has(2, "SET") || args.Has(2, "INCRBY") ? "RW access update" : "RO access";
+}
+
+constexpr KeyRange kKeyOfBitField{1, 1, 1, "RW access update variable_flags", "", KeyUseOfBitField};
+constexpr uint64_t kWritesBits = kWrite | kDenyOom;
 constexpr KeyRange kFromSecondWord{2, -1, 1};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kBitmaps[] = {
     {"bitcount", -2, kReadonly, kFirstKey, "bitmap", "bitmap", "2.6.0",
      "Counts the bits of a string that are set", "key [start end [BYTE | BIT]]", BitCount},
-    {"bitfield", -2, kWritesBits, kFirstKey, "bitmap", "bitmap", "3.2.0",
+    {"bitfield", -2, kWritesBits, kKeyOfBitField, "bitmap", "bitmap", "3.2.0",
      "Reads, sets and adds to integers inside a string",
      "key [<GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | "
      "OVERFLOW <WRAP | SAT | FAIL>> ...]",
      BitFieldCommand},
     {"bitfield_ro", -2, kReadonly | kFast, kFirstKey, "bitmap", "bitmap", "6.0.0",
      "Reads integers inside a string", "key [<GET encoding offset> ...]", BitFieldCommand},
-    {"bitop", -4, kWritesBits, kFromSecondWord, "bitmap", "bitmap", "2.6.0",
-     "Combines the bits of strings, and stores the result",
+    {"bitop", -4, kWritesBits | kCopiesValues, kFromSecondWord.As("OW update", "RO access"),
+     "bitmap", "bitmap", "2.6.0", "Combines the bits of strings, and stores the result",
      "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destination key [key ...]", BitOp},
     {"bitpos", -3, kReadonly, kFirstKey, "bitmap", "bitmap", "2.8.7",
      "Finds the first bit of a string that is set, or clear", "key bit [start [end [BYTE | BIT]]]",

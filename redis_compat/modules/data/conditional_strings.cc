@@ -119,7 +119,8 @@ const CommandSpec kConditionalStrings[] = {
     {.name = "msetex",
      .arity = -4,
      .flags = kWrite | kDenyOom | kMovableKeys,
-     .keys = {2, 2, 1},
+     .keys =
+         {.first = 2, .last = 2, .step = 1, .use = "OW update", .count_word = 1, .counted_step = 2},
      .categories = "string",
      .group = "string",
      .since = "8.4.0",

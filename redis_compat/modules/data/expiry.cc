@@ -117,27 +117,27 @@ Result<void> Persist(CommandContext& ctx, Args args, Reply& reply) {
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kExpiry[] = {
-    {"expire", -3, kWrite | kFast, kFirstKey, "keyspace", "generic", "1.0.0",
+    {"expire", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "1.0.0",
      "Sets the number of seconds until a key expires", "key seconds [NX | XX | GT | LT]", Expire},
-    {"expireat", -3, kWrite | kFast, kFirstKey, "keyspace", "generic", "1.2.0",
+    {"expireat", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "1.2.0",
      "Sets the second at which a key expires", "key unix-time-seconds [NX | XX | GT | LT]",
      ExpireAt},
     {"expiretime", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "7.0.0",
      "Tells the second at which a key expires", "key", ExpireTime},
-    {"persist", 2, kWrite | kFast, kFirstKey, "keyspace", "generic", "2.2.0",
+    {"persist", 2, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "2.2.0",
      "Removes the expiry of a key", "key", Persist},
-    {"pexpire", -3, kWrite | kFast, kFirstKey, "keyspace", "generic", "2.6.0",
+    {"pexpire", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "2.6.0",
      "Sets the number of milliseconds until a key expires", "key milliseconds [NX | XX | GT | LT]",
      PExpire},
-    {"pexpireat", -3, kWrite | kFast, kFirstKey, "keyspace", "generic", "2.6.0",
+    {"pexpireat", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "2.6.0",
      "Sets the millisecond at which a key expires",
      "key unix-time-milliseconds [NX | XX | GT | LT]", PExpireAt},
     {"pexpiretime", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "7.0.0",
      "Tells the millisecond at which a key expires", "key", PExpireTime},
     {"pttl", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "2.6.0",
-     "Tells how many milliseconds a key has left", "key", PTtl},
+     "Tells how many milliseconds a key has left", "key", PTtl, kTipVaries},
     {"ttl", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "1.0.0",
-     "Tells how many seconds a key has left", "key", Ttl},
+     "Tells how many seconds a key has left", "key", Ttl, kTipVaries},
 };
 
 }  // namespace

@@ -151,46 +151,48 @@ Result<void> HSetEx(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-constexpr uint32_t kFieldWrite = kWrite | kFast;
-constexpr uint32_t kFieldRead = kReadonly | kFast;
+constexpr uint64_t kFieldWrite = kWrite | kFast;
+constexpr uint64_t kFieldRead = kReadonly | kFast;
 constexpr std::string_view kFieldsSyntax = "key FIELDS numfields field [field ...]";
 
 // name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
 constexpr CommandSpec kHashDeadlines[] = {
-    {"hexpire", -6, kFieldWrite, kFirstKey, "hash", "hash", "7.4.0",
+    {"hexpire", -6, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Sets the number of seconds until fields expire",
      "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
      HExpire<ExpiryUnit::kSeconds>},
-    {"hpexpire", -6, kFieldWrite, kFirstKey, "hash", "hash", "7.4.0",
+    {"hpexpire", -6, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Sets the number of milliseconds until fields expire",
      "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
      HExpire<ExpiryUnit::kMillis>},
-    {"hexpireat", -6, kFieldWrite, kFirstKey, "hash", "hash", "7.4.0",
+    {"hexpireat", -6, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Sets the second at which fields expire",
      "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
      HExpire<ExpiryUnit::kUnixSeconds>},
-    {"hpexpireat", -6, kFieldWrite, kFirstKey, "hash", "hash", "7.4.0",
+    {"hpexpireat", -6, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Sets the millisecond at which fields expire",
      "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
      HExpire<ExpiryUnit::kUnixMillis>},
-    {"hpersist", -5, kFieldWrite, kFirstKey, "hash", "hash", "7.4.0",
+    {"hpersist", -5, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Removes the expiry of fields", kFieldsSyntax, HPersist},
     {"httl", -5, kFieldRead, kFirstKey, "hash", "hash", "7.4.0",
-     "Tells how many seconds fields have left", kFieldsSyntax, HTtl<ExpiryUnit::kSeconds>},
+     "Tells how many seconds fields have left", kFieldsSyntax, HTtl<ExpiryUnit::kSeconds>,
+     kTipVaries},
     {"hpttl", -5, kFieldRead, kFirstKey, "hash", "hash", "7.4.0",
-     "Tells how many milliseconds fields have left", kFieldsSyntax, HTtl<ExpiryUnit::kMillis>},
+     "Tells how many milliseconds fields have left", kFieldsSyntax, HTtl<ExpiryUnit::kMillis>,
+     kTipVaries},
     {"hexpiretime", -5, kFieldRead, kFirstKey, "hash", "hash", "7.4.0",
      "Tells the second at which fields expire", kFieldsSyntax, HTtl<ExpiryUnit::kUnixSeconds>},
     {"hpexpiretime", -5, kFieldRead, kFirstKey, "hash", "hash", "7.4.0",
      "Tells the millisecond at which fields expire", kFieldsSyntax, HTtl<ExpiryUnit::kUnixMillis>},
-    {"hgetdel", -5, kFieldWrite, kFirstKey, "hash", "hash", "8.0.0",
+    {"hgetdel", -5, kFieldWrite, kFirstKey.As("RW access delete"), "hash", "hash", "8.0.0",
      "Returns the values of fields, and deletes them", kFieldsSyntax, HGetDel},
     {"hgetex", -5, kFieldWrite, kFirstKey, "hash", "hash", "8.0.0",
      "Returns the values of fields, and sets or removes their expiry",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | "
      "PERSIST] FIELDS numfields field [field ...]",
      HGetEx},
-    {"hsetex", -6, kFieldWrite | kDenyOom, kFirstKey, "hash", "hash", "8.0.0",
+    {"hsetex", -6, kFieldWrite | kDenyOom, kFirstKey.As("RW update"), "hash", "hash", "8.0.0",
      "Sets fields of a hash with an expiry",
      "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
      "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",

@@ -253,46 +253,46 @@ Result<void> HScan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-constexpr uint32_t kHashShrink = kWrite | kFast;
-constexpr uint32_t kHashGrow = kWrite | kDenyOom | kFast;
-constexpr uint32_t kHashRead = kReadonly | kFast;
+constexpr uint64_t kHashShrink = kWrite | kFast;
+constexpr uint64_t kHashGrow = kWrite | kDenyOom | kFast;
+constexpr uint64_t kHashRead = kReadonly | kFast;
 
 // name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
 constexpr CommandSpec kHashes[] = {
-    {"hset", -4, kHashGrow, kFirstKey, "hash", "hash", "2.0.0",
+    {"hset", -4, kHashGrow, kFirstKey.As("RW update"), "hash", "hash", "2.0.0",
      "Sets fields of a hash, and counts the new ones", "key field value [field value ...]", HSet},
-    {"hmset", -4, kHashGrow, kFirstKey, "hash", "hash", "2.0.0", "Sets fields of a hash",
-     "key field value [field value ...]", HMSet},
-    {"hsetnx", 4, kHashGrow, kFirstKey, "hash", "hash", "2.0.0", "Sets a field unless it exists",
-     "key field value", HSetNx},
+    {"hmset", -4, kHashGrow, kFirstKey.As("RW update"), "hash", "hash", "2.0.0",
+     "Sets fields of a hash", "key field value [field value ...]", HMSet},
+    {"hsetnx", 4, kHashGrow, kFirstKey.As("RW insert"), "hash", "hash", "2.0.0",
+     "Sets a field unless it exists", "key field value", HSetNx},
     {"hget", 3, kHashRead, kFirstKey, "hash", "hash", "2.0.0", "Returns the value of a field",
      "key field", HGet},
     {"hmget", -3, kHashRead, kFirstKey, "hash", "hash", "2.0.0",
      "Returns the values of some fields", "key field [field ...]", HMGet},
     {"hgetall", 2, kReadonly, kFirstKey, "hash", "hash", "2.0.0",
-     "Returns all fields of a hash with their values", "key", HGetAll},
-    {"hdel", -3, kHashShrink, kFirstKey, "hash", "hash", "2.0.0",
+     "Returns all fields of a hash with their values", "key", HGetAll, kTipUnordered},
+    {"hdel", -3, kHashShrink, kFirstKey.As("RW delete"), "hash", "hash", "2.0.0",
      "Deletes fields; a hash without fields is deleted", "key field [field ...]", HDel},
-    {"hexists", 3, kHashRead, kFirstKey, "hash", "hash", "2.0.0", "Tells whether a field exists",
-     "key field", HExists},
+    {"hexists", 3, kHashRead, kFirstKey.As("RO"), "hash", "hash", "2.0.0",
+     "Tells whether a field exists", "key field", HExists},
     {"hkeys", 2, kReadonly, kFirstKey, "hash", "hash", "2.0.0", "Returns the names of all fields",
-     "key", HKeys},
+     "key", HKeys, kTipUnordered},
     {"hvals", 2, kReadonly, kFirstKey, "hash", "hash", "2.0.0", "Returns the values of all fields",
-     "key", HVals},
-    {"hlen", 2, kHashRead, kFirstKey, "hash", "hash", "2.0.0", "Returns how many fields there are",
-     "key", HLen},
-    {"hstrlen", 3, kHashRead, kFirstKey, "hash", "hash", "3.2.0",
+     "key", HVals, kTipUnordered},
+    {"hlen", 2, kHashRead, kFirstKey.As("RO"), "hash", "hash", "2.0.0",
+     "Returns how many fields there are", "key", HLen},
+    {"hstrlen", 3, kHashRead, kFirstKey.As("RO"), "hash", "hash", "3.2.0",
      "Returns the length of a field's value", "key field", HStrLen},
     {"hincrby", 4, kHashGrow, kFirstKey, "hash", "hash", "2.0.0", "Adds an integer to a field",
      "key field increment", HIncrBy},
-    {"hincrbyfloat", 4, kHashGrow, kFirstKey, "hash", "hash", "2.6.0",
+    {"hincrbyfloat", 4, kHashGrow | kFloatIncrement, kFirstKey, "hash", "hash", "2.6.0",
      "Adds a floating-point number to a field", "key field increment", HIncrByFloat},
     {"hrandfield", -2, kReadonly, kFirstKey, "hash", "hash", "6.2.0",
      "Returns fields drawn at random; with a negative count they may repeat",
-     "key [count [WITHVALUES]]", HRandField},
+     "key [count [WITHVALUES]]", HRandField, kTipVaries},
     {"hscan", -3, kReadonly, kFirstKey, "hash", "hash", "2.8.0",
      "Returns the fields of a hash, some at each call",
-     "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", HScan},
+     "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", HScan, kTipVaries},
 };
 
 }  // namespace

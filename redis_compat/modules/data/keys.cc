@@ -158,19 +158,53 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
   return chosen == nullptr ? reply.Null() : reply.Bulk(chosen->key());
 }
 
+// By the time that RENAME, COPY or MOVE runs, it may find a source, or its destination free.
+
+void PossibleRename(CommandContext& ctx, Args args, bool /*done*/) {
+  if (ctx.batch.empty()) ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), ctx.db(), ctx.Ref(args[2]));
+}
+
+void PossibleCopy(CommandContext& ctx, Args args, bool done) {
+  if (!done || !ctx.batch.empty()) return;
+  ctx.batch.Copy(ctx.db(), ctx.Ref(args[1]), ParseCopyOptions(ctx, args)->db, ctx.Ref(args[2]));
+}
+
+void PossibleMove(CommandContext& ctx, Args args, bool done) {
+  if (!done || !ctx.batch.empty()) return;
+  ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), *ParseDatabase(ctx, args, 2), ctx.Ref(args[1]));
+}
+
 constexpr KeyRange kAllKeys{1, -1, 1};
+constexpr std::string_view kTipSum = "request_policy:multi_shard response_policy:agg_sum";
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kKeys[] = {
-    {"copy", -3, kWrite | kDenyOom, kFirstTwoKeys, "keyspace", "generic", "6.2.0",
-     "Copies a value, with its expiry, to another key",
-     "source destination [DB destination-db] [REPLACE]", Copy},
-    {"del", -2, kWrite | kSplitsKeys, kAllKeys, "keyspace", "generic", "1.0.0", "Deletes keys",
-     "key [key ...]", Del},
-    {"exists", -2, kReadonly | kFast | kSplitsKeys, kAllKeys, "keyspace", "generic", "1.0.0",
-     "Returns how many of the keys exist", "key [key ...]", Exists},
-    {"move", 3, kWrite | kFast, kFirstKey, "keyspace", "generic", "1.0.0",
-     "Moves a key to another database", "key db", Move},
+    {.name = "copy",
+     .arity = -3,
+     .flags = kWrite | kDenyOom | kCopiesValues,
+     .keys = kFirstTwoKeys.As("RO access", "OW update"),
+     .categories = "keyspace",
+     .group = "generic",
+     .since = "6.2.0",
+     .summary = "Copies a value, with its expiry, to another key",
+     .syntax = "source destination [DB destination-db] [REPLACE]",
+     .handler = Copy,
+     .possible_ops = PossibleCopy},
+    {"del", -2, kWrite | kSplitsKeys, kAllKeys.As("RM delete"), "keyspace", "generic", "1.0.0",
+     "Deletes keys", "key [key ...]", Del, kTipSum},
+    {"exists", -2, kReadonly | kFast | kSplitsKeys, kAllKeys.As("RO"), "keyspace", "generic",
+     "1.0.0", "Returns how many of the keys exist", "key [key ...]", Exists, kTipSum},
+    {.name = "move",
+     .arity = 3,
+     .flags = kWrite | kFast,
+     .keys = kFirstKey,
+     .categories = "keyspace",
+     .group = "generic",
+     .since = "1.0.0",
+     .summary = "Moves a key to another database",
+     .syntax = "key db",
+     .handler = Move,
+     .possible_ops = PossibleMove},
     {"randomkey",
      1,
      kReadonly | kAsksAllShards,
@@ -180,17 +214,38 @@ const CommandSpec kKeys[] = {
      "1.0.0",
      "Returns a random key",
      "",
-     RandomKey},
-    {"rename", 3, kWrite, kFirstTwoKeys, "keyspace", "generic", "1.0.0",
-     "Renames a key, and replaces a key that has the new name", "key newkey", Rename},
-    {"renamenx", 3, kWrite | kFast, kFirstTwoKeys, "keyspace", "generic", "1.0.0",
-     "Renames a key, if no key has the new name", "key newkey", RenameNx},
-    {"touch", -2, kReadonly | kFast | kSplitsKeys, kAllKeys, "keyspace", "generic", "3.2.1",
-     "Returns how many of the keys exist, and marks them as used", "key [key ...]", Touch},
-    {"type", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "1.0.0",
+     RandomKey,
+     "request_policy:all_shards nondeterministic_output"},
+    {.name = "rename",
+     .arity = 3,
+     .flags = kWrite | kMayGrow,
+     .keys = kFirstTwoKeys.As("RW access delete", "OW update"),
+     .categories = "keyspace",
+     .group = "generic",
+     .since = "1.0.0",
+     .summary = "Renames a key, and replaces a key that has the new name",
+     .syntax = "key newkey",
+     .handler = Rename,
+     .possible_ops = PossibleRename},
+    {.name = "renamenx",
+     .arity = 3,
+     .flags = kWrite | kFast | kMayGrow,
+     .keys = kFirstTwoKeys.As("RW access delete", "OW insert"),
+     .categories = "keyspace",
+     .group = "generic",
+     .since = "1.0.0",
+     .summary = "Renames a key, if no key has the new name",
+     .syntax = "key newkey",
+     .handler = RenameNx,
+     .possible_ops = PossibleRename},
+    {"touch", -2, kReadonly | kFast | kSplitsKeys, kAllKeys.As("RO"), "keyspace", "generic",
+     "3.2.1", "Returns how many of the keys exist, and marks them as used", "key [key ...]", Touch,
+     kTipSum},
+    {"type", 2, kReadonly | kFast, kFirstKey.As("RO"), "keyspace", "generic", "1.0.0",
      "Tells the type of a value", "key", Type},
-    {"unlink", -2, kWrite | kFast | kSplitsKeys, kAllKeys, "keyspace", "generic", "4.0.0",
-     "Deletes keys; their memory is freed in the background", "key [key ...]", Del},
+    {"unlink", -2, kWrite | kFast | kSplitsKeys, kAllKeys.As("RM delete"), "keyspace", "generic",
+     "4.0.0", "Deletes keys; their memory is freed in the background", "key [key ...]", Del,
+     kTipSum},
 };
 
 }  // namespace

@@ -80,14 +80,14 @@ Result<void> ObjectHelp(CommandContext&, Args, Reply& reply) {
                     {"REFCOUNT <key>", "How many references the value has."}});
 }
 
-constexpr KeyRange kKey{2, 2, 1};
+constexpr KeyRange kKey{2, 2, 1, "RO"};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kObjectSubcommands[] = {
     {"encoding", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3", "Tells how a value is encoded",
-     "key", ObjectEncoding},
+     "key", ObjectEncoding, kTipVaries},
     {"freq", 3, kReadonly, kKey, "keyspace", "generic", "4.0.0", "Tells how often a key is used",
-     "key", ObjectFreq},
+     "key", ObjectFreq, kTipVaries},
     {"help",
      2,
      kLoading | kStale,
@@ -99,23 +99,13 @@ const CommandSpec kObjectSubcommands[] = {
      "",
      ObjectHelp},
     {"idletime", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
-     "Returns the seconds since the last use of a key", "key", ObjectIdleTime},
+     "Returns the seconds since the last use of a key", "key", ObjectIdleTime, kTipVaries},
     {"refcount", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
-     "Tells how many references a value has", "key", ObjectRefCount},
+     "Tells how many references a value has", "key", ObjectRefCount, kTipVaries},
 };
 
 const CommandSpec kObject[] = {
-    {"object",
-     -2,
-     0,
-     {},
-     "",
-     "generic",
-     "2.2.3",
-     "Shows how a value is stored",
-     "",
-     nullptr,
-     kObjectSubcommands},
+    ContainerRow("object", "generic", "2.2.3", "Shows how a value is stored", kObjectSubcommands),
 };
 
 }  // namespace

@@ -85,17 +85,19 @@ const CommandSpec kScan[] = {
      "1.0.0",
      "Lists all keys that match a pattern",
      "pattern",
-     Keys},
+     Keys,
+     "request_policy:all_shards nondeterministic_output_order"},
     {"scan",
      -2,
-     kReadonly | kHasCursor,
+     kReadonly | kHasCursor | kCursorFirst,
      {},
      "keyspace",
      "generic",
      "2.8.0",
      "Returns the keys, some at each call",
      "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-     Scan},
+     Scan,
+     "nondeterministic_output request_policy:special"},
 };
 
 }  // namespace

@@ -168,51 +168,51 @@ Result<void> SScan(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 constexpr KeyRange kAll = {1, -1, 1};
-constexpr uint32_t kSetShrink = kWrite | kFast;
-constexpr uint32_t kSetGrow = kWrite | kDenyOom | kFast;
-constexpr uint32_t kSetStore = kWrite | kDenyOom;
-constexpr uint32_t kSetRead = kReadonly | kFast;
+constexpr uint64_t kSetShrink = kWrite | kFast;
+constexpr uint64_t kSetGrow = kWrite | kDenyOom | kFast;
+constexpr uint64_t kSetStore = kWrite | kDenyOom | kCopiesValues;
+constexpr uint64_t kSetRead = kReadonly | kFast;
 
 // name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
 constexpr CommandSpec kSets[] = {
-    {"sadd", -3, kSetGrow, kFirstKey, "set", "set", "1.0.0",
+    {"sadd", -3, kSetGrow, kFirstKey.As("RW insert"), "set", "set", "1.0.0",
      "Adds members to a set, and counts the new ones", "key member [member ...]", SAdd},
-    {"srem", -3, kSetShrink, kFirstKey, "set", "set", "1.0.0",
+    {"srem", -3, kSetShrink, kFirstKey.As("RW delete"), "set", "set", "1.0.0",
      "Removes members; a set without members is deleted", "key member [member ...]", SRem},
     {"smembers", 2, kReadonly, kFirstKey, "set", "set", "1.0.0", "Returns all members of a set",
-     "key", SMembers},
-    {"sismember", 3, kSetRead, kFirstKey, "set", "set", "1.0.0",
+     "key", SMembers, kTipUnordered},
+    {"sismember", 3, kSetRead, kFirstKey.As("RO"), "set", "set", "1.0.0",
      "Tells whether a member is in a set", "key member", SIsMember},
     {"smismember", -3, kSetRead, kFirstKey, "set", "set", "6.2.0",
      "Tells for each member whether it is in a set", "key member [member ...]", SMIsMember},
-    {"scard", 2, kSetRead, kFirstKey, "set", "set", "1.0.0", "Returns how many members there are",
-     "key", SCard},
-    {"spop", -2, kSetShrink, kFirstKey, "set", "set", "1.0.0",
-     "Removes members drawn at random, and returns them", "key [count]", SPop},
+    {"scard", 2, kSetRead, kFirstKey.As("RO"), "set", "set", "1.0.0",
+     "Returns how many members there are", "key", SCard},
+    {"spop", -2, kSetShrink, kFirstKey.As("RW access delete"), "set", "set", "1.0.0",
+     "Removes members drawn at random, and returns them", "key [count]", SPop, kTipVaries},
     {"srandmember", -2, kReadonly, kFirstKey, "set", "set", "1.0.0",
      "Returns members drawn at random; with a negative count they may repeat", "key [count]",
-     SRandMember},
-    {"smove", 4, kSetShrink, kFirstTwoKeys, "set", "set", "1.0.0",
-     "Moves a member from one set to another", "source destination member", SMove},
+     SRandMember, kTipVaries},
+    {"smove", 4, kSetShrink, kFirstTwoKeys.As("RW access delete", "RW insert"), "set", "set",
+     "1.0.0", "Moves a member from one set to another", "source destination member", SMove},
     {"sinter", -2, kReadonly, kAll, "set", "set", "1.0.0", "Returns the members that all sets have",
-     "key [key ...]", SInter},
+     "key [key ...]", SInter, kTipUnordered},
     {"sunion", -2, kReadonly, kAll, "set", "set", "1.0.0",
-     "Returns the members of all sets together", "key [key ...]", SUnion},
+     "Returns the members of all sets together", "key [key ...]", SUnion, kTipUnordered},
     {"sdiff", -2, kReadonly, kAll, "set", "set", "1.0.0",
-     "Returns the members that only the first set has", "key [key ...]", SDiff},
-    {"sinterstore", -3, kSetStore, kAll, "set", "set", "1.0.0",
-     "Stores the members that all sets have, and counts them", "destination key [key ...]",
+     "Returns the members that only the first set has", "key [key ...]", SDiff, kTipUnordered},
+    {"sinterstore", -3, kSetStore | kStoresSubset, kAll.As("RW update", "RO access"), "set", "set",
+     "1.0.0", "Stores the members that all sets have, and counts them", "destination key [key ...]",
      SInterStore},
-    {"sunionstore", -3, kSetStore, kAll, "set", "set", "1.0.0",
-     "Stores the members of all sets together, and counts them", "destination key [key ...]",
-     SUnionStore},
-    {"sdiffstore", -3, kSetStore, kAll, "set", "set", "1.0.0",
-     "Stores the members that only the first set has, and counts them", "destination key [key ...]",
-     SDiffStore},
+    {"sunionstore", -3, kSetStore | kStoresUnion, kAll.As("OW update", "RO access"), "set", "set",
+     "1.0.0", "Stores the members of all sets together, and counts them",
+     "destination key [key ...]", SUnionStore},
+    {"sdiffstore", -3, kSetStore | kStoresSubset, kAll.As("OW update", "RO access"), "set", "set",
+     "1.0.0", "Stores the members that only the first set has, and counts them",
+     "destination key [key ...]", SDiffStore},
     {.name = "sintercard",
      .arity = -3,
      .flags = kReadonly | kMovableKeys,
-     .keys = {},
+     .keys = {.count_word = 1},
      .categories = "set",
      .group = "set",
      .since = "7.0.0",
@@ -222,7 +222,7 @@ constexpr CommandSpec kSets[] = {
      .find_keys = FindSInterCardKeys},
     {"sscan", -3, kReadonly, kFirstKey, "set", "set", "2.8.0",
      "Returns the members of a set, some at each call", "key cursor [MATCH pattern] [COUNT count]",
-     SScan},
+     SScan, kTipVaries},
 };
 
 }  // namespace

@@ -291,19 +291,39 @@ Result<void> IncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Bulk(sum);
 }
 
-constexpr uint32_t kStore = kWrite | kDenyOom;
+std::string_view KeyUseOfSet(Args args) {
+  return args.Has(3, "GET") ? "RW access update" : "OW update";
+}
+
+/// The value may be longer by the time that APPEND runs.
+void PossibleAppend(CommandContext& ctx, Args args, bool /*done*/) {
+  ctx.batch.Clear();
+  ctx.batch.AppendString(ctx.db(), ctx.Ref(args[1]), 0, args[2]);
+}
+
+constexpr KeyRange kKeyOfSet{1, 1, 1, "RW access update variable_flags", "", KeyUseOfSet};
+constexpr uint64_t kStore = kWrite | kDenyOom;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kStrings[] = {
-    {"append", 3, kStore | kFast, kFirstKey, "string", "string", "2.0.0",
-     "Appends to a string, or creates it", "key value", Append},
+    {.name = "append",
+     .arity = 3,
+     .flags = kStore | kFast,
+     .keys = kFirstKey.As("RW insert"),
+     .categories = "string",
+     .group = "string",
+     .since = "2.0.0",
+     .summary = "Appends to a string, or creates it",
+     .syntax = "key value",
+     .handler = Append,
+     .possible_ops = PossibleAppend},
     {"decr", 2, kStore | kFast, kFirstKey, "string", "string", "1.0.0",
      "Subtracts one from an integer", "key", Decr},
     {"decrby", 3, kStore | kFast, kFirstKey, "string", "string", "1.0.0",
      "Subtracts from an integer", "key decrement", DecrBy},
     {"get", 2, kReadonly | kFast, kFirstKey, "string", "string", "1.0.0", "Reads a string", "key",
      Get},
-    {"getdel", 2, kWrite | kFast, kFirstKey, "string", "string", "6.2.0",
+    {"getdel", 2, kWrite | kFast, kFirstKey.As("RW access delete"), "string", "string", "6.2.0",
      "Reads a string and deletes it", "key", GetDel},
     {"getex", -2, kWrite | kFast, kFirstKey, "string", "string", "6.2.0",
      "Reads a string and sets or clears its expiry",
@@ -318,7 +338,7 @@ const CommandSpec kStrings[] = {
      "key", Incr},
     {"incrby", 3, kStore | kFast, kFirstKey, "string", "string", "1.0.0", "Adds to an integer",
      "key increment", IncrBy},
-    {"incrbyfloat", 3, kStore | kFast, kFirstKey, "string", "string", "2.6.0",
+    {"incrbyfloat", 3, kStore | kFast | kFloatIncrement, kFirstKey, "string", "string", "2.6.0",
      "Adds to a floating-point number", "key increment", IncrByFloat},
     {"mget",
      -2,
@@ -329,42 +349,46 @@ const CommandSpec kStrings[] = {
      "1.0.0",
      "Reads several strings",
      "key [key ...]",
-     MGet},
+     MGet,
+     "request_policy:multi_shard",
+     ReplyMerge::kByKeys},
     {"mset",
      -3,
      kStore | kSplitsKeys,
-     {1, -1, 2},
+     {1, -1, 2, "OW update"},
      "string",
      "string",
      "1.0.1",
      "Sets several strings",
      "key value [key value ...]",
-     MSet},
+     MSet,
+     "request_policy:multi_shard response_policy:all_succeeded"},
     {"msetnx",
      -3,
      kStore,
-     {1, -1, 2},
+     {1, -1, 2, "OW insert"},
      "string",
      "string",
      "1.0.1",
      "Sets several strings, but only if none of the keys exists",
      "key value [key value ...]",
-     MSetNx},
-    {"psetex", 4, kStore, kFirstKey, "string", "string", "2.6.0",
+     MSetNx,
+     "request_policy:multi_shard response_policy:agg_min"},
+    {"psetex", 4, kStore, kFirstKey.As("OW update"), "string", "string", "2.6.0",
      "Sets a string that expires after some milliseconds", "key milliseconds value", PSetEx},
-    {"set", -3, kStore, kFirstKey, "string", "string", "1.0.0",
+    {"set", -3, kStore, kKeyOfSet, "string", "string", "1.0.0",
      "Sets a string, and replaces a value of any type",
      "key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | "
      "IFDNE ifdne-digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | "
      "PXAT unix-time-milliseconds | KEEPTTL]",
      Set},
-    {"setex", 4, kStore, kFirstKey, "string", "string", "2.0.0",
+    {"setex", 4, kStore, kFirstKey.As("OW update"), "string", "string", "2.0.0",
      "Sets a string that expires after some seconds", "key seconds value", SetEx},
-    {"setnx", 3, kStore | kFast, kFirstKey, "string", "string", "1.0.0",
+    {"setnx", 3, kStore | kFast, kFirstKey.As("OW insert"), "string", "string", "1.0.0",
      "Sets a string, but only if the key does not exist", "key value", SetNx},
-    {"setrange", 4, kStore, kFirstKey, "string", "string", "2.2.0", "Overwrites a part of a string",
-     "key offset value", SetRange},
-    {"strlen", 2, kReadonly | kFast, kFirstKey, "string", "string", "2.2.0",
+    {"setrange", 4, kStore, kFirstKey.As("RW update"), "string", "string", "2.2.0",
+     "Overwrites a part of a string", "key offset value", SetRange},
+    {"strlen", 2, kReadonly | kFast, kFirstKey.As("RO"), "string", "string", "2.2.0",
      "Counts the bytes of a string", "key", StrLen},
     {"substr", 4, kReadonly, kFirstKey, "string", "string", "1.0.0", "Reads a part of a string",
      "key start end", GetRange},

@@ -268,48 +268,40 @@ void RedactAclWords(std::span<std::string> words) {
   for (size_t i = kFrom; i < words.size(); ++i) words[i] = kRedacted;
 }
 
-constexpr CommandSpec AclRow(std::string_view name, int arity, uint32_t flags,
-                             std::string_view summary, std::string_view syntax, Handler handler,
+constexpr CommandSpec AclRow(std::string_view name, int arity, uint64_t flags,
+                             std::string_view since, std::string_view summary,
+                             std::string_view syntax, Handler handler,
                              void (*redact)(std::span<std::string>) = nullptr) {
-  CommandSpec row{name,
-                  arity,
-                  flags | kAnytime,
-                  kNoKeys,
-                  "",
-                  "server",
-                  name == "dryrun" ? "7.0.0" : "6.0.0",
-                  summary,
-                  syntax,
-                  handler};
+  CommandSpec row{name,     arity, flags | kAnytime, kNoKeys, "",
+                  "server", since, summary,          syntax,  handler};
   row.redact = redact;
   return row;
 }
 
-constexpr uint32_t kOfAdmin = kAdmin | kNoScript;
+constexpr uint64_t kOfAdmin = kAdmin | kNoScript;
 
 constexpr CommandSpec kAclCommands[] = {
-    AclRow("cat", -2, kNoScript, "Lists the categories, or the commands of one", "[category]",
-           AclCat),
-    AclRow("deluser", -3, kOfAdmin, "Removes users, and closes their connections",
+    AclRow("cat", -2, kNoScript, "6.0.0", "Lists the categories, or the commands of one",
+           "[category]", AclCat),
+    AclRow("deluser", -3, kOfAdmin, "6.0.0", "Removes users, and closes their connections",
            "username [username ...]", AclDelUser),
-    AclRow("dryrun", -4, kOfAdmin, "Tells whether a user may run a command",
+    AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Tells whether a user may run a command",
            "username command [arg [arg ...]]", AclDryRun, RedactAclWords<4>),
-    AclRow("genpass", -2, kNoScript, "Draws a password", "[bits]", AclGenPass),
-    AclRow("getuser", 3, kOfAdmin, "Shows the rights of a user", "username", AclGetUser),
-    AclRow("help", 2, 0, "Lists the subcommands", "", AclHelp),
-    AclRow("list", 2, kOfAdmin, "Shows all users as rules", "", AclList),
-    AclRow("load", 2, kOfAdmin, "Replaces the users by those of the aclfile", "", AclLoad),
-    AclRow("log", -2, kOfAdmin, "Shows the latest refusals", "[count | RESET]", AclLog),
-    AclRow("save", 2, kOfAdmin, "Writes the users to the aclfile", "", AclSave),
-    AclRow("setuser", -3, kOfAdmin, "Creates or changes a user", "username [rule [rule ...]]",
-           AclSetUser, RedactAclWords<2>),
-    AclRow("users", 2, kOfAdmin, "Lists the names of all users", "", AclUserNames),
-    AclRow("whoami", 2, kNoScript, "Shows the user of the connection", "", AclWhoAmI),
+    AclRow("genpass", -2, kNoScript, "6.0.0", "Draws a password", "[bits]", AclGenPass),
+    AclRow("getuser", 3, kOfAdmin, "6.0.0", "Shows the rights of a user", "username", AclGetUser),
+    AclRow("help", 2, 0, "6.0.0", "Lists the subcommands", "", AclHelp),
+    AclRow("list", 2, kOfAdmin, "6.0.0", "Shows all users as rules", "", AclList),
+    AclRow("load", 2, kOfAdmin, "6.0.0", "Replaces the users by those of the aclfile", "", AclLoad),
+    AclRow("log", -2, kOfAdmin, "6.0.0", "Shows the latest refusals", "[count | RESET]", AclLog),
+    AclRow("save", 2, kOfAdmin, "6.0.0", "Writes the users to the aclfile", "", AclSave),
+    AclRow("setuser", -3, kOfAdmin, "6.0.0", "Creates or changes a user",
+           "username [rule [rule ...]]", AclSetUser, RedactAclWords<2>),
+    AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all users", "", AclUserNames),
+    AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the user of the connection", "", AclWhoAmI),
 };
 
 constexpr CommandSpec kAcl[] = {
-    {"acl", -2, 0, kNoKeys, "", "server", "6.0.0", "Manages users and their rights", "", nullptr,
-     kAclCommands},
+    ContainerRow("acl", "server", "6.0.0", "Manages users and their rights", kAclCommands),
 };
 
 }  // namespace

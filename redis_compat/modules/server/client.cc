@@ -233,11 +233,12 @@ Result<void> ClientHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
       });
 }
 
-constexpr uint32_t kClientAnytime = kNoScript | kLoading | kStale;
+constexpr uint64_t kClientAnytime = kNoScript | kLoading | kStale;
 
-constexpr CommandSpec ClientRow(std::string_view name, int arity, uint32_t flags,
+constexpr CommandSpec ClientRow(std::string_view name, int arity, uint64_t flags,
                                 std::string_view since, std::string_view summary,
-                                std::string_view syntax, Handler handler) {
+                                std::string_view syntax, Handler handler,
+                                std::string_view tips = {}) {
   return {.name = name,
           .arity = arity,
           .flags = flags,
@@ -247,7 +248,8 @@ constexpr CommandSpec ClientRow(std::string_view name, int arity, uint32_t flags
           .since = since,
           .summary = summary,
           .syntax = syntax,
-          .handler = handler};
+          .handler = handler,
+          .tips = tips};
 }
 
 constexpr CommandSpec kClientCommands[] = {
@@ -258,10 +260,11 @@ constexpr CommandSpec kClientCommands[] = {
               ClientSetName),
     ClientRow("setinfo", 4, kClientAnytime, "7.2.0", "Tells which client library this is",
               "<LIB-NAME libname | LIB-VER libver>", ClientSetInfo),
-    ClientRow("info", 2, kClientAnytime, "6.2.0", "Describes the connection", "", ClientInfo),
+    ClientRow("info", 2, kClientAnytime, "6.2.0", "Describes the connection", "", ClientInfo,
+              kTipVaries),
     ClientRow("list", -2, kClientAnytime | kAdmin, "2.4.0", "Describes all connections",
               "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
-              ClientList),
+              ClientList, kTipVaries),
     ClientRow("kill", -3, kClientAnytime | kAdmin, "2.4.0", "Closes connections",
               "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | "
               "[USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME yes/no] | "

@@ -134,8 +134,8 @@ void RedactAskedAbout(std::span<std::string> words) {
 }
 
 constexpr CommandSpec CommandRow(std::string_view name, int arity, std::string_view since,
-                                 std::string_view summary, std::string_view syntax,
-                                 Handler handler) {
+                                 std::string_view summary, std::string_view syntax, Handler handler,
+                                 std::string_view tips = {}) {
   return {.name = name,
           .arity = arity,
           .flags = kAnytime,
@@ -145,7 +145,8 @@ constexpr CommandSpec CommandRow(std::string_view name, int arity, std::string_v
           .since = since,
           .summary = summary,
           .syntax = syntax,
-          .handler = handler};
+          .handler = handler,
+          .tips = tips};
 }
 
 CommandSpec KeysRow(std::string_view name, std::string_view since, std::string_view summary,
@@ -158,13 +159,15 @@ CommandSpec KeysRow(std::string_view name, std::string_view since, std::string_v
 const CommandSpec kCommandCommands[] = {
     CommandRow("count", 2, "2.8.13", "Counts the commands", "", Count),
     CommandRow("docs", -2, "7.0.0", "Describes commands and their arguments", "[command-name ...]",
-               Docs),
+               Docs, kTipUnordered),
     KeysRow("getkeys", "2.8.13", "Finds the keys in a command", CommandGetKeys),
     KeysRow("getkeysandflags", "7.0.0", "Finds the keys in a command and how it uses them",
             CommandGetKeysAndFlags),
-    CommandRow("info", -2, "2.8.13", "Describes commands", "[command-name ...]", InfoOf),
+    CommandRow("info", -2, "2.8.13", "Describes commands", "[command-name ...]", InfoOf,
+               kTipUnordered),
     CommandRow("list", -2, "7.0.0", "Lists the names of commands",
-               "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]", List),
+               "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]", List,
+               kTipUnordered),
     CommandRow("help", 2, "5.0.0", "Lists the subcommands", "", Help),
 };
 
@@ -181,7 +184,8 @@ const Command* FindByFullName(const Registry& registry, std::string_view name) {
 
 void RegisterCommand(Registry& registry) {
   static const CommandSpec kCommand[] = {[] {
-    CommandSpec row = CommandRow("command", -1, "2.8.13", "Describes every command", "", All);
+    CommandSpec row =
+        CommandRow("command", -1, "2.8.13", "Describes every command", "", All, kTipUnordered);
     row.subcommands = kCommandCommands;
     return row;
   }()};

@@ -50,7 +50,7 @@ void WriteArguments(const std::vector<DocArgument>& arguments, Reply& reply) {
 void WriteCommandDocs(const Command& command, Reply& reply) {
   const CommandSpec& spec = *command.spec;
   std::vector<DocArgument> arguments = ParseDocSyntax(spec.syntax);
-  if (spec.name.ends_with("float"))
+  if ((spec.flags & kFloatIncrement) != 0)
     for (DocArgument& argument : arguments)
       if (argument.name == "increment") argument.type = "double";
   static_cast<void>(

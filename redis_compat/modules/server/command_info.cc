@@ -58,9 +58,8 @@ void WriteCommandInfo(const Command& command, Reply& reply) {
   static_cast<void>(reply.Set(categories.size()));
   for (const std::string_view category : categories)
     static_cast<void>(reply.Simple("@" + std::string(category)));
-  const std::string_view tips = TipsOf(command);
-  static_cast<void>(reply.Set(CountWords(tips)));
-  ForEachWord(tips, [&](std::string_view tip) { static_cast<void>(reply.Bulk(tip)); });
+  static_cast<void>(reply.Set(CountWords(spec.tips)));
+  ForEachWord(spec.tips, [&](std::string_view tip) { static_cast<void>(reply.Bulk(tip)); });
   const std::vector<KeySpec> keys = KeySpecsOf(command);
   static_cast<void>(reply.Set(keys.size()));
   for (const KeySpec& key : keys) WriteKeySpec(key, reply);

@@ -86,7 +86,7 @@ Result<void> ConfigHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"REWRITE", "Writes the present options into the config file."}});
 }
 
-constexpr uint32_t kAdmins = kAnytime | kNoScript | kAdmin;
+constexpr uint64_t kAdmins = kAnytime | kNoScript | kAdmin;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
 // subcommands, find_keys, redact.
@@ -101,19 +101,18 @@ const CommandSpec kConfigCommands[] = {
      "Returns the values of options",
      "parameter [parameter ...]",
      ConfigGet},
-    {"set",
-     -4,
-     kAdmins,
-     {},
-     "",
-     "server",
-     "2.0.0",
-     "Sets options",
-     "parameter value [parameter value ...]",
-     ConfigSet,
-     {},
-     nullptr,
-     RedactConfigSet},
+    {.name = "set",
+     .arity = -4,
+     .flags = kAdmins,
+     .keys = {},
+     .categories = "",
+     .group = "server",
+     .since = "2.0.0",
+     .summary = "Sets options",
+     .syntax = "parameter value [parameter value ...]",
+     .handler = ConfigSet,
+     .tips = kTipAllNodes,
+     .redact = RedactConfigSet},
     {"rewrite",
      2,
      kAdmins,

@@ -162,11 +162,12 @@ Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Simple("RESET");
 }
 
-constexpr uint32_t kFastAnytime = kLoading | kStale | kFast;
-constexpr uint32_t kBeforeAuth = kFastAnytime | kNoScript | kNoAuthNeeded | kAllowBusy;
+constexpr uint64_t kFastAnytime = kLoading | kStale | kFast;
+constexpr uint64_t kBeforeAuth = kFastAnytime | kNoScript | kNoAuthNeeded | kAllowBusy;
 
-CommandSpec ConnectionRow(std::string_view name, int arity, uint32_t flags, std::string_view since,
-                          std::string_view summary, std::string_view syntax, Handler handler) {
+CommandSpec ConnectionRow(std::string_view name, int arity, uint64_t flags, std::string_view since,
+                          std::string_view summary, std::string_view syntax, Handler handler,
+                          std::string_view tips = {}) {
   return {.name = name,
           .arity = arity,
           .flags = flags,
@@ -176,7 +177,8 @@ CommandSpec ConnectionRow(std::string_view name, int arity, uint32_t flags, std:
           .since = since,
           .summary = summary,
           .syntax = syntax,
-          .handler = handler};
+          .handler = handler,
+          .tips = tips};
 }
 
 }  // namespace
@@ -185,25 +187,26 @@ void RegisterConnection(Registry& registry) {
   static const std::vector<CommandSpec> kConnection = [] {
     std::vector<CommandSpec> rows = {
         ConnectionRow("ping", -1, kFast | kForSubscribers, "1.0.0", "Returns PONG, or the message",
-                      "[message]", Ping),
+                      "[message]", Ping, kTipAllShards),
         ConnectionRow("echo", 2, kFastAnytime, "1.0.0", "Returns the message", "message", Echo),
-        ConnectionRow("quit", -1, kBeforeAuth | kForSubscribers, "1.0.0", "Closes the connection",
-                      "", Quit),
-        ConnectionRow("select", 2, kFastAnytime, "1.0.0", "Chooses the connection's database",
-                      "index", Select),
-        ConnectionRow("auth", -2, kBeforeAuth, "1.0.0", "Authenticates the connection",
-                      "[username] password", Auth),
+        ConnectionRow("quit", -1, kBeforeAuth | kForSubscribers | kNotQueued | kEndsQueue, "1.0.0",
+                      "Closes the connection", "", Quit),
+        ConnectionRow("select", 2, kFastAnytime | kSelectsDb, "1.0.0",
+                      "Chooses the connection's database", "index", Select),
+        ConnectionRow("auth", -2, kBeforeAuth | kAboveMaxClients, "1.0.0",
+                      "Authenticates the connection", "[username] password", Auth),
         ConnectionRow("hello", -1, kBeforeAuth, "6.0.0",
                       "Chooses the protocol, and introduces the client",
                       "[protover [AUTH username password] [SETNAME clientname]]", Hello),
-        ConnectionRow("reset", 1, kBeforeAuth | kForSubscribers, "6.2.0", "Resets the connection",
-                      "", Reset),
-        ConnectionRow("client", -2, 0, "2.4.0", "Shows and controls connections", "", nullptr),
+        ConnectionRow("reset", 1,
+                      kBeforeAuth | kForSubscribers | kNotQueued | kEndsQueue | kUnwatches |
+                          kUnwatchesInMulti,
+                      "6.2.0", "Resets the connection", "", Reset),
+        ContainerRow("client", "connection", "2.4.0", "Shows and controls connections",
+                     ClientSubcommands()),
     };
     rows[4].redact = RedactAuth;
     rows[5].redact = RedactHello;
-    rows[7].categories = "";
-    rows[7].subcommands = ClientSubcommands();
     return rows;
   }();
   registry.Add(kConnection);

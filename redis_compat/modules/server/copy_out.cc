@@ -96,24 +96,22 @@ void RedactUrl(std::span<std::string> words) {
   for (std::string& word : words.subspan(2)) word = kRedacted;
 }
 
-constexpr uint32_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
+constexpr uint64_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
 // subcommands, find_keys, redact.
 const CommandSpec kCopyOutSubcommands[] = {
-    {"start",
-     -3,
-     kCopyAdmin | kNoAsyncLoading,
-     {},
-     "",
-     "server",
-     "7.0.0",
-     "Copies all data to a Redis, and keeps the copy up to date",
-     "url [REPLACE]",
-     CopyOutStart,
-     {},
-     nullptr,
-     RedactUrl},
+    {.name = "start",
+     .arity = -3,
+     .flags = kCopyAdmin | kNoAsyncLoading,
+     .keys = {},
+     .categories = "",
+     .group = "server",
+     .since = "7.0.0",
+     .summary = "Copies all data to a Redis, and keeps the copy up to date",
+     .syntax = "url [REPLACE]",
+     .handler = CopyOutStart,
+     .redact = RedactUrl},
     {"status",
      2,
      kAdmin | kLoading | kStale,
@@ -136,7 +134,7 @@ const CommandSpec kCopyOutSubcommands[] = {
      CopyOutStop},
     {"wait",
      2,
-     kCopyAdmin,
+     kCopyAdmin | kAwaitsWrites,
      {},
      "",
      "server",
@@ -157,17 +155,7 @@ const CommandSpec kCopyOutSubcommands[] = {
 };
 
 const CommandSpec kCopyOut[] = {
-    {"copyout",
-     -2,
-     0,
-     {},
-     "",
-     "server",
-     "7.0.0",
-     "Copies all data to a Redis",
-     "",
-     nullptr,
-     kCopyOutSubcommands},
+    ContainerRow("copyout", "server", "7.0.0", "Copies all data to a Redis", kCopyOutSubcommands),
 };
 
 }  // namespace

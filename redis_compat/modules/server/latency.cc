@@ -169,34 +169,31 @@ Result<void> LatencyHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"RESET [<event> ...]", "Forgets those events, or all."}});
 }
 
-constexpr CommandSpec LatencyRow(std::string_view name, int arity, std::string_view summary,
-                                 std::string_view syntax, Handler handler) {
-  return {.name = name,
-          .arity = arity,
-          .flags = name == "help" ? kAnytime : kAnytime | kAdmin | kNoScript,
-          .keys = {},
-          .categories = "",
-          .group = "server",
-          .since = name == "histogram" ? "7.0.0" : "2.8.13",
-          .summary = summary,
-          .syntax = syntax,
-          .handler = handler};
-}
+constexpr uint64_t kLatencyAdmin = kAnytime | kAdmin | kNoScript;
+constexpr std::string_view kTipNodeReports =
+    "nondeterministic_output request_policy:all_nodes response_policy:special";
 
 constexpr CommandSpec kLatencyCommands[] = {
-    LatencyRow("doctor", 2, "Explains the latency events", "", LatencyDoctor),
-    LatencyRow("graph", 3, "Draws the samples of an event", "event", LatencyGraph),
-    LatencyRow("histogram", -2, "Returns how long the calls of commands took", "[command ...]",
-               LatencyHistogram),
-    LatencyRow("history", 3, "Returns the samples of an event", "event", LatencyHistory),
-    LatencyRow("latest", 2, "Returns the newest sample of each event", "", LatencyLatest),
-    LatencyRow("reset", -2, "Forgets events", "[event ...]", LatencyReset),
-    LatencyRow("help", 2, "Lists the subcommands", "", LatencyHelp),
+    {"doctor", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Explains the latency events", "",
+     LatencyDoctor, kTipNodeReports},
+    {"graph", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Draws the samples of an event",
+     "event", LatencyGraph, kTipNodeReports},
+    {"histogram", -2, kLatencyAdmin, kNoKeys, "", "server", "7.0.0",
+     "Returns how long the calls of commands took", "[command ...]", LatencyHistogram,
+     kTipNodeReports},
+    {"history", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
+     "Returns the samples of an event", "event", LatencyHistory, kTipNodeReports},
+    {"latest", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
+     "Returns the newest sample of each event", "", LatencyLatest, kTipNodeReports},
+    {"reset", -2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Forgets events", "[event ...]",
+     LatencyReset, kTipAllNodes},
+    {"help", 2, kAnytime, kNoKeys, "", "server", "2.8.13", "Lists the subcommands", "",
+     LatencyHelp},
 };
 
 constexpr CommandSpec kLatency[] = {
-    {"latency", -2, 0, kNoKeys, "", "server", "2.8.13", "Shows what has held the server up", "",
-     nullptr, kLatencyCommands},
+    ContainerRow("latency", "server", "2.8.13", "Shows what has held the server up",
+                 kLatencyCommands),
 };
 
 }  // namespace

@@ -26,13 +26,13 @@ Result<void> ModuleHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(reply, "MODULE", {{"LIST", "The loaded modules. None can be loaded."}});
 }
 
-constexpr uint32_t kModuleAdmin = kAdmin | kNoScript;
-constexpr uint32_t kModuleChange = kModuleAdmin | kNoAsyncLoading;
+constexpr uint64_t kModuleAdmin = kAdmin | kNoScript;
+constexpr uint64_t kModuleChange = kModuleAdmin | kNoAsyncLoading;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kModuleCommands[] = {
     {"list", 2, kModuleAdmin, kNoKeys, "", "server", "4.0.0", "Lists the modules: none", "",
-     ModuleList},
+     ModuleList, kTipUnordered},
     {"load", -3, kModuleChange, kNoKeys, "", "server", "4.0.0",
      "Always fails, because there are no modules", "path [arg ...]", ModuleLoad},
     {"loadex", -3, kModuleChange, kNoKeys, "", "server", "7.0.0",
@@ -43,8 +43,7 @@ constexpr CommandSpec kModuleCommands[] = {
 };
 
 constexpr CommandSpec kModule[] = {
-    {"module", -2, 0, kNoKeys, "", "server", "4.0.0", "Shows that there are no modules", "",
-     nullptr, kModuleCommands},
+    ContainerRow("module", "server", "4.0.0", "Shows that there are no modules", kModuleCommands),
 };
 
 }  // namespace

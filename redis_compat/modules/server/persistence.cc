@@ -65,7 +65,7 @@ Result<void> LastSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(ctx.server.persistence_status().last_save_ms / 1000);
 }
 
-constexpr uint32_t kSaveAdmin = kAdmin | kNoScript | kNoAsyncLoading;
+constexpr uint64_t kSaveAdmin = kAdmin | kNoScript | kNoAsyncLoading;
 
 }  // namespace
 
@@ -111,7 +111,8 @@ void RegisterPersistence(Registry& registry) {
        "1.0.0",
        "Returns the time of the newest save",
        "",
-       LastSave},
+       LastSave,
+       kTipVaries},
       {"backup",
        -2,
        kSaveAdmin | kNoMulti,

@@ -138,12 +138,13 @@ Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"SHARDNUMSUB [<shardchannel> ...]", "Counts those of shard channels."}});
 }
 
-constexpr KeyRange kAllWords{1, -1, 1};
-constexpr uint32_t kPubsubAnytime = kPubsub | kLoading | kStale;
-constexpr uint32_t kSubscriber = kPubsubAnytime | kNoScript | kForSubscribers;
-constexpr uint32_t kPublisher = kPubsubAnytime | kFast | kMayReplicate | kAsksAllShards;
+constexpr KeyRange kAllWords{1, -1, 1, "not_key"};
+constexpr uint64_t kPubsubAnytime = kPubsub | kLoading | kStale;
+constexpr uint64_t kSubscriber = kPubsubAnytime | kNoScript | kForSubscribers;
+constexpr uint64_t kPublisher =
+    kPubsubAnytime | kFast | kMayReplicate | kAsksAllShards | kNamesChannel;
 
-constexpr CommandSpec PubsubRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+constexpr CommandSpec PubsubRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                 std::string_view since, std::string_view summary,
                                 std::string_view syntax, Handler handler) {
   return {.name = name,
@@ -176,13 +177,13 @@ constexpr CommandSpec kPubsubCommands[] = {
 
 // A sharded channel has a slot like a key, so that clients can route by it.
 constexpr CommandSpec kPubSubCommands[] = {
-    PubsubRow("subscribe", -2, kSubscriber, kNoKeys, "2.0.0", "Subscribes to channels",
-              "channel [channel ...]", Subscribe),
-    PubsubRow("psubscribe", -2, kSubscriber, kNoKeys, "2.0.0",
+    PubsubRow("subscribe", -2, kSubscriber | kNamesChannels, kNoKeys, "2.0.0",
+              "Subscribes to channels", "channel [channel ...]", Subscribe),
+    PubsubRow("psubscribe", -2, kSubscriber | kNamesPatterns, kNoKeys, "2.0.0",
               "Subscribes to all channels that match patterns", "pattern [pattern ...]",
               PSubscribe),
-    PubsubRow("ssubscribe", -2, kSubscriber, kAllWords, "7.0.0", "Subscribes to shard channels",
-              "shardchannel [shardchannel ...]", SSubscribe),
+    PubsubRow("ssubscribe", -2, kSubscriber | kNamesChannels, kAllWords, "7.0.0",
+              "Subscribes to shard channels", "shardchannel [shardchannel ...]", SSubscribe),
     PubsubRow("unsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from channels",
               "[channel [channel ...]]", Unsubscribe),
     PubsubRow("punsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from patterns",
@@ -192,20 +193,11 @@ constexpr CommandSpec kPubSubCommands[] = {
               SUnsubscribe),
     PubsubRow("publish", 3, kPublisher, kNoKeys, "2.0.0",
               "Sends a message to the subscribers of a channel", "channel message", Publish),
-    PubsubRow("spublish", 3, kPublisher, KeyRange{1, 1, 1}, "7.0.0",
+    PubsubRow("spublish", 3, kPublisher, {1, 1, 1, "not_key"}, "7.0.0",
               "Sends a message to the subscribers of a shard channel", "shardchannel message",
               SPublish),
-    {.name = "pubsub",
-     .arity = -2,
-     .flags = 0,
-     .keys = {},
-     .categories = "",
-     .group = "pubsub",
-     .since = "2.8.0",
-     .summary = "Lists channels and counts subscribers",
-     .syntax = "",
-     .handler = nullptr,
-     .subcommands = kPubsubCommands},
+    ContainerRow("pubsub", "pubsub", "2.8.0", "Lists channels and counts subscribers",
+                 kPubsubCommands),
 };
 
 }  // namespace

@@ -239,7 +239,8 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(count);
 }
 
-/// REPLICATE version -> the connection switches to the protocol of store/replication/protocol/PROTOCOL.md
+/// REPLICATE version -> the connection switches to the protocol of
+/// store/replication/protocol/PROTOCOL.md
 Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
   TRY(const int64_t version, args.Integer(1));
   if (version < 1) return Fail(Code::kInvalid, "version {} of replication does not exist", version);
@@ -249,7 +250,8 @@ Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return {};
 }
 
-constexpr uint32_t kReplicationAdmin = kAdmin | kNoScript;
+constexpr uint64_t kReplicationAdmin = kAdmin | kNoScript;
+constexpr std::string_view kTipLeast = "request_policy:all_shards response_policy:agg_min";
 
 }  // namespace
 
@@ -298,27 +300,31 @@ void RegisterReplication(Registry& registry) {
        Role},
       {"wait",
        3,
-       kNoScript | kPrimaryOnly | kAsksAllShards,
+       kNoScript | kPrimaryOnly | kAsksAllShards | kAwaitsWrites,
        {},
        "slow connection",
        "generic",
        "3.0.0",
        "Waits until replicas have applied what this client wrote",
        "numreplicas timeout",
-       Wait},
+       Wait,
+       kTipLeast,
+       ReplyMerge::kLeast},
       {"waitaof",
        4,
-       kNoScript | kPrimaryOnly | kAsksAllShards,
+       kNoScript | kPrimaryOnly | kAsksAllShards | kAwaitsWrites,
        {},
        "slow connection",
        "generic",
        "7.2.0",
        "Waits until what this client wrote is on disk, here and on replicas",
        "numlocal numreplicas timeout",
-       WaitAof},
+       WaitAof,
+       kTipLeast,
+       ReplyMerge::kEachLeast},
       {"replicate",
        2,
-       kReplicationAdmin | kNoMulti,
+       kReplicationAdmin | kNoMulti | kAboveMaxClients,
        {},
        "",
        "server",

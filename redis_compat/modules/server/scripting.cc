@@ -118,9 +118,10 @@ Result<void> ScriptHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"LOAD <script>", "Keeps a script for EVALSHA without running it."}});
 }
 
-constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint32_t flags,
-                                std::string_view summary, std::string_view syntax,
-                                Handler handler) {
+constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint64_t flags,
+                                std::string_view summary, std::string_view syntax, Handler handler,
+                                std::string_view tips = {},
+                                ReplyMerge merge = ReplyMerge::kByType) {
   return {.name = name,
           .arity = arity,
           .flags = flags,
@@ -130,29 +131,34 @@ constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint32_t flags
           .since = "2.6.0",
           .summary = summary,
           .syntax = syntax,
-          .handler = handler};
+          .handler = handler,
+          .tips = tips,
+          .merge = merge};
 }
 
 constexpr CommandSpec kScript[] = {
     ScriptRow("load", 3, kNoScript | kStale | kPrimaryOnly | kAsksAllShards,
-              "Keeps a script for EVALSHA", "script", ScriptLoad),
+              "Keeps a script for EVALSHA", "script", ScriptLoad, kTipAllNodes),
     ScriptRow("debug", 3, kNoScript, "Accepts only NO, because there is no debugger",
               "<YES | SYNC | NO>", ScriptDebug),
     ScriptRow("exists", -3, kNoScript | kPrimaryOnly | kAsksAllShards,
-              "Tells which scripts are cached", "sha1 [sha1 ...]", ScriptExists),
+              "Tells which scripts are cached", "sha1 [sha1 ...]", ScriptExists,
+              "request_policy:all_shards response_policy:agg_logical_and", ReplyMerge::kEachLeast),
     ScriptRow("flush", -2, kNoScript | kPrimaryOnly | kAsksAllShards, "Forgets all scripts",
-              "[ASYNC | SYNC]", ScriptFlush),
+              "[ASYNC | SYNC]", ScriptFlush, kTipAllNodes),
     ScriptRow("kill", 2, kNoScript | kAllowBusy | kPrimaryOnly | kAsksAllShards,
-              "Ends a slow script that has changed nothing", "", ScriptKill),
+              "Ends a slow script that has changed nothing", "", ScriptKill,
+              "request_policy:all_shards response_policy:one_succeeded", ReplyMerge::kAnySuccess),
     ScriptRow("help", 2, kLoading | kStale, "Lists the subcommands", "", ScriptHelp),
 };
 
-constexpr CommandSpec Runner(std::string_view name, std::string_view since, uint32_t flags,
+constexpr CommandSpec Runner(std::string_view name, std::string_view since, uint64_t flags,
                              std::string_view summary, std::string_view syntax, Handler handler) {
   CommandSpec row = ScriptRow(
       name, -3,
       flags | kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys | kRunsScripts,
       summary, syntax, handler);
+  row.keys = {.use = (flags & kReadonly) != 0 ? "RO access" : "RW access update", .count_word = 2};
   row.since = since;
   row.find_keys = FindScriptKeys;
   return row;
@@ -169,17 +175,7 @@ constexpr CommandSpec kScripting[] = {
            EvalReadOnly),
     Runner("evalsha_ro", "7.0.0", kReadonly, "Runs a Lua script that only reads, by its SHA-1",
            kShaSyntax, EvalShaReadOnly),
-    {.name = "script",
-     .arity = -2,
-     .flags = 0,
-     .keys = {},
-     .categories = "",
-     .group = "scripting",
-     .since = "2.6.0",
-     .summary = "Manages the cached scripts",
-     .syntax = "",
-     .handler = nullptr,
-     .subcommands = kScript},
+    ContainerRow("script", "scripting", "2.6.0", "Manages the cached scripts", kScript),
 };
 
 }  // namespace

@@ -54,7 +54,7 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
   return {};
 }
 
-constexpr uint32_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
+constexpr uint64_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kSyncCommands[] = {

@@ -61,12 +61,13 @@ Result<void> Unwatch(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Ok();
 }
 
-constexpr uint32_t kTransaction = kNoScript | kLoading | kStale;
+constexpr uint64_t kTransaction = kNoScript | kLoading | kStale;
+constexpr uint64_t kEndsTransaction = kNotQueued | kEndsQueue | kUnwatchesInMulti;
 
 constexpr CommandSpec kTransactions[] = {
     {.name = "multi",
      .arity = 1,
-     .flags = kTransaction | kFast | kAllowBusy,
+     .flags = kTransaction | kFast | kAllowBusy | kNotQueued,
      .keys = {},
      .categories = "transaction",
      .group = "transactions",
@@ -76,7 +77,7 @@ constexpr CommandSpec kTransactions[] = {
      .handler = Multi},
     {.name = "exec",
      .arity = 1,
-     .flags = kTransaction | kSkipSlowlog,
+     .flags = kTransaction | kSkipSlowlog | kEndsTransaction | kRunsQueue,
      .keys = {},
      .categories = "transaction",
      .group = "transactions",
@@ -86,7 +87,7 @@ constexpr CommandSpec kTransactions[] = {
      .handler = Exec},
     {.name = "discard",
      .arity = 1,
-     .flags = kTransaction | kFast | kAllowBusy,
+     .flags = kTransaction | kFast | kAllowBusy | kEndsTransaction,
      .keys = {},
      .categories = "transaction",
      .group = "transactions",
@@ -96,8 +97,8 @@ constexpr CommandSpec kTransactions[] = {
      .handler = Discard},
     {.name = "watch",
      .arity = -2,
-     .flags = kTransaction | kFast | kAllowBusy | kPrimaryOnly,
-     .keys = {1, -1, 1},
+     .flags = kTransaction | kFast | kAllowBusy | kPrimaryOnly | kNotQueued | kWatches,
+     .keys = {1, -1, 1, "RO"},
      .categories = "transaction",
      .group = "transactions",
      .since = "2.2.0",
@@ -106,7 +107,7 @@ constexpr CommandSpec kTransactions[] = {
      .handler = Watch},
     {.name = "unwatch",
      .arity = 1,
-     .flags = kTransaction | kFast | kAllowBusy | kPrimaryOnly,
+     .flags = kTransaction | kFast | kAllowBusy | kPrimaryOnly | kUnwatches,
      .keys = {},
      .categories = "transaction",
      .group = "transactions",

@@ -10,38 +10,37 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint32_t kGrow = kWrite | kDenyOom | kFast;
-constexpr uint32_t kShrink = kWrite | kFast;
-constexpr uint32_t kEnd = kShrink | kEndsSessions;
+constexpr uint64_t kGrow = kWrite | kDenyOom | kFast;
+constexpr uint64_t kShrink = kWrite | kFast;
+constexpr uint64_t kEnd = kShrink | kEndsSessions;
 
 // Clients that route by slot take tokens and users for keys. A minted token has the slot of its
 // user.
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};
 
-constexpr CommandSpec SessionRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
-                                 std::string_view summary, std::string_view syntax,
-                                 Handler handler) {
+constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
+                                 std::string_view summary, std::string_view syntax, Handler handler,
+                                 ReplyMerge merge = ReplyMerge::kByType) {
   CommandSpec row{};
   row.name = name;
   row.arity = arity;
   row.flags = flags;
   row.keys = keys;
-  // No login needs the commands that concern all sessions of a namespace.
-  row.categories =
-      name == "session.scan" || name == "session.revokeall" ? "session dangerous" : "session";
+  row.categories = "session";
   row.group = "session";
   row.since = "0.1.0";
   row.summary = summary;
   row.syntax = syntax;
   row.handler = handler;
+  row.merge = merge;
   row.redact = RedactSession;
   if (keys.first != 0) row.flags |= kSessionKeys;
   return row;
 }
 
 /// A row whose first key is a token.
-constexpr CommandSpec TokenRow(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                std::string_view summary, std::string_view syntax, Handler handler) {
   CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler);
   row.token_key = KeyOfToken;
@@ -59,6 +58,12 @@ constexpr CommandSpec DestroyRow() {
       "session.destroy", -2, kEnd | kUserSessions | kMovableKeys | kSplitsKeys, kTokens,
       "Logs out: ends the sessions of these tokens", "token [token ...] [NS ns]", SessionDestroy);
   row.find_keys = FindDestroyed;
+  return row;
+}
+
+/// For the commands that concern all sessions of a namespace. No login needs them.
+constexpr CommandSpec Dangerous(CommandSpec row) {
+  row.categories = "session dangerous";
   return row;
 }
 
@@ -84,7 +89,7 @@ constexpr CommandSpec kSession[] = {
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
              "[MAXAUTHAGE seconds] [NS ns]",
              SessionGet),
-    TokenRow("session.set", -2, kShrink, kFirstKey,
+    TokenRow("session.set", -2, kShrink | kMayGrow, kFirstKey,
              "Sets and deletes fields of a session, and sets its meta",
              "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
              "[DEL n field [field ...]] [META n name value [name value ...]] "
@@ -95,30 +100,34 @@ constexpr CommandSpec kSession[] = {
     TokenRow("session.touch", -2, kShrink, kFirstKey,
              "Keeps a session alive, and returns the milliseconds that are left",
              "token [IDLE seconds] [NS ns]", SessionTouch),
-    TokenRow("session.rotate", -2, kGrow | kEndsSessions | kUserSessions, kFirstKey,
-             "Gives a session a new token",
+    TokenRow("session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun,
+             kFirstKey, "Gives a session a new token",
              "token [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
              "[MAX n <EVICT | REJECT>] [NS ns]",
              SessionRotate),
     DestroyRow(),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
                "Lists a user's sessions, last seen first, without their tokens",
-               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList),
-    SessionRow("session.scan", -2, kReadonly | kHasCursor, kNoKeys,
-               "Lists the sessions of a namespace, some at each call",
-               "ns [CURSOR cursor] [COUNT count]", SessionScan),
+               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList,
+               ReplyMerge::kNewestSessions),
+    Dangerous(SessionRow("session.scan", -2, kReadonly | kHasCursor, kNoKeys,
+                         "Lists the sessions of a namespace, some at each call",
+                         "ns [CURSOR cursor] [COUNT count]", SessionScan)),
     SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke),
-    SessionRow("session.revokeall", 2, kEnd | kAsksAllShards, kNoKeys,
-               "Ends all sessions of a namespace", "ns", SessionRevokeAll),
+    Dangerous(SessionRow("session.revokeall", 2, kEnd | kAsksAllShards, kNoKeys,
+                         "Ends all sessions of a namespace", "ns", SessionRevokeAll,
+                         ReplyMerge::kSumOfAttempts)),
     SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards, kNoKeys,
                "Shows or sets the rules of a namespace", "ns [SET name value [name value ...]]",
-               SessionPolicyCommand),
+               SessionPolicyCommand, ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
-               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces),
+               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces,
+               ReplyMerge::kSortedUnion),
     SessionRow("session.stats", -1, kReadonly | kAsksAllShards, kNoKeys,
-               "Counts the sessions of one namespace, or of all", "[ns]", SessionStats),
+               "Counts the sessions of one namespace, or of all", "[ns]", SessionStats,
+               ReplyMerge::kEachSum),
 };
 
 }  // namespace

@@ -46,8 +46,8 @@ void RegisterTrial(Registry& registry) {
       {"refuse", 3, kWrite, {1, 1, 1}, "", "", "", "", "", PutAndRefuse},
       {"hush", 2, kNoAuthNeeded, {}, "", "", "", "", "", Hush},
       {"alone", 1, kNoMulti, {}, "", "", "", "", "", Hush},
-      {"box", -2, 0, {}, "", "", "", "", "", nullptr, kSubs},
-      {"secret", 3, kWrite, {1, 1, 1}, "", "", "", "", "", Put, {}, nullptr, HideSecond},
+      ContainerRow("box", "", "", "", kSubs),
+      {"secret", 3, kWrite, {1, 1, 1}, "", "", "", "", "", Put, "", {}, {}, nullptr, HideSecond},
       {"hidden", 3, kWrite | kAdmin | kSkipSlowlog, {1, 1, 1}, "", "", "", "", "", Put},
   };
   registry.Add(kRows);

@@ -7,12 +7,23 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/modules/all_modules.h"
+
 namespace cloakroom {
 namespace {
 
+/// How the replies to a command are merged. `name` is its full name.
+ReplyMerge MergeOf(std::string_view name) {
+  Registry registry;
+  RegisterAllModules(registry);
+  const std::string_view words[] = {name.substr(0, name.find('|')),
+                                    name.substr(name.find('|') + 1)};
+  return registry.Resolve(Args(words))->spec->merge;
+}
+
 /// The client's reply if the shards give these replies.
 std::string Gathered(std::string_view command, const std::vector<std::string>& replies) {
-  Gathering gathering(command, 0, false);
+  Gathering gathering(MergeOf(command), 0, false);
   uint32_t shard = 0;
   for (const std::string& reply : replies) {
     const size_t part = gathering.Expect(shard++);
@@ -46,7 +57,7 @@ TEST(GatheringTest, ListsAreJoined) {
 }
 
 TEST(GatheringTest, ValuesHaveTheOrderOfTheirKeys) {
-  Gathering gathering("mget", 0, false);
+  Gathering gathering(MergeOf("mget"), 0, false);
   const size_t odd = gathering.Expect(0, {1, 3});
   const size_t even = gathering.Expect(1, {0, 2});
   gathering.Append(odd, "*2\r\n$1\r\nb\r\n$-1\r\n");
@@ -65,7 +76,7 @@ TEST(GatheringTest, AShardThatFailsIsNamed) {
 }
 
 TEST(GatheringTest, AShardThatIsRemovedDoesNotCount) {
-  Gathering gathering("dbsize", 0, false);
+  Gathering gathering(MergeOf("dbsize"), 0, false);
   const size_t first = gathering.Expect(0);
   gathering.Drop(gathering.Expect(1));
   gathering.Append(first, ":7\r\n");
@@ -76,7 +87,7 @@ TEST(GatheringTest, AShardThatIsRemovedDoesNotCount) {
 
 // The other shard may have answered before it got the slots.
 TEST(GatheringTest, AllAreAskedAgainIfAShardWithSlotsIsRemoved) {
-  Gathering gathering("dbsize", 0, false);
+  Gathering gathering(MergeOf("dbsize"), 0, false);
   gathering.Settle(gathering.ExpectOwners(), "$1\r\na\r\n");
   gathering.Settle(gathering.Expect(0), ":7\r\n");
   gathering.Drop(gathering.ExpectOwners());
@@ -86,7 +97,7 @@ TEST(GatheringTest, AllAreAskedAgainIfAShardWithSlotsIsRemoved) {
 
 TEST(GatheringTest, ShardsMustAgreeOnTheOwners) {
   for (const std::string_view other : {"$1\r\na\r\n", "$1\r\nb\r\n"}) {
-    Gathering gathering("dbsize", 0, false);
+    Gathering gathering(MergeOf("dbsize"), 0, false);
     for (const std::string_view owners : {std::string_view("$1\r\na\r\n"), other}) {
       const size_t part = gathering.ExpectOwners();
       gathering.Append(part, owners);
@@ -114,7 +125,7 @@ TEST(GatheringTest, SessionsComeLastSeenFirst) {
 }
 
 TEST(GatheringTest, ACursorHasAPartForEachShard) {
-  Gathering gathering("session.list", 0, false);
+  Gathering gathering(MergeOf("session.list"), 0, false);
   const std::string pages[] = {"*2\r\n$4\r\n40-7\r\n*1\r\n" + Listed(50),
                                "*2\r\n$1\r\n0\r\n*1\r\n" + Listed(45), "*2\r\n$3\r\n9-1\r\n*0\r\n"};
   for (uint32_t shard = 0; shard < 3; ++shard) {
@@ -125,9 +136,9 @@ TEST(GatheringTest, ACursorHasAPartForEachShard) {
   EXPECT_EQ(gathering.Reply(), "*2\r\n$12\r\n0:40-7,2:9-1\r\n*2\r\n" + Listed(50) + Listed(45));
   const std::vector<std::string_view> words = {"session.list", "web",         "ana", "COUNT", "5",
                                                "cursor",       "0:40-7,2:9-1"};
-  EXPECT_EQ(Gathering::WordsFor(0, "session.list", Args(words)).back(), "40-7");
-  EXPECT_EQ(Gathering::WordsFor(1, "session.list", Args(words)).back(), "0-0");
-  EXPECT_EQ(Gathering::WordsFor(2, "session.list", Args(words)).back(), "9-1");
+  EXPECT_EQ(Gathering::WordsFor(0, MergeOf("session.list"), Args(words)).back(), "40-7");
+  EXPECT_EQ(Gathering::WordsFor(1, MergeOf("session.list"), Args(words)).back(), "0-0");
+  EXPECT_EQ(Gathering::WordsFor(2, MergeOf("session.list"), Args(words)).back(), "9-1");
 }
 
 }  // namespace
