@@ -165,7 +165,7 @@ Result<void> ImageDecoder::UserMark() {
   if (!in_.ok()) return NotWellFormed();
   ++entries_;
   if (loader_ == nullptr) return {};
-  return loader_->sessions().AddUserMark(ns, user, at, until);
+  return loader_->sessions().AddUserRevoked(ns, user, at, until);
 }
 
 Result<void> ImageDecoder::Entry(bool large) {

@@ -149,7 +149,7 @@ void ImageEncoder::OnTombstone(const SessionKey& key, TimeMs until) {
   EndItem();
 }
 
-void ImageEncoder::OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
+void ImageEncoder::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
   Begin(ItemKind::kUserMark);
   Number(ns);
   AppendSized(items_, user);

@@ -78,7 +78,7 @@ class DigestSink final : public CaptureSink {
   void OnTombstone(const SessionKey& key, TimeMs until) override {
     sum_ += form_.Begin(Part::kTombstone).Text(key.view()).Time(until).sum();
   }
-  void OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
+  void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
     sum_ += form_.Begin(Part::kMark).Text(names_.at(ns)).Text(user).Time(at).Time(until).sum();
   }
   void OnEntry(uint32_t db, const Entry& entry) override;

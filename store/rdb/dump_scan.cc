@@ -147,8 +147,8 @@ void DumpScan::OnTombstone(const SessionKey& key, TimeMs until) {
   if (image_ != nullptr) image_->OnTombstone(key, until);
 }
 
-void DumpScan::OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
-  if (image_ != nullptr) image_->OnUserMark(ns, user, at, until);
+void DumpScan::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
+  if (image_ != nullptr) image_->OnUserRevoked(ns, user, at, until);
 }
 
 /// Whether the hash of a session has this name already. Redis refuses a file that has a key twice.

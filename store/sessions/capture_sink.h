@@ -42,8 +42,8 @@ class CaptureSink {
 
   // These come first, and each thing once.
   virtual void OnSerial(uint64_t serial) = 0;
-  /// Sessions and marks name the namespace by `id`. `policy` is nullptr if the namespace has none
-  /// of its own.
+  /// Sessions and revocations name the namespace by `id`. `policy` is nullptr if the namespace has
+  /// none of its own.
   virtual void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) = 0;
 
   // These come after that, in any order.
@@ -51,7 +51,7 @@ class CaptureSink {
   /// The token of an ended session, which no new session may have until `until`.
   virtual void OnTombstone(const SessionKey& key, TimeMs until) = 0;
   /// All sessions of a user were revoked at `at`, which is remembered until `until`.
-  virtual void OnUserMark(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) = 0;
+  virtual void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) = 0;
   /// A key whose value is stored in its entry: a string, a packed hash or set, or an intset.
   /// A hash whose fields have deadlines comes as a large entry instead, whatever its size.
   virtual void OnEntry(uint32_t db, const Entry& entry) = 0;

@@ -15,8 +15,8 @@ class ChangeObserver {
   virtual ~ChangeObserver() = default;
   /// Called before `op` is applied.
   virtual void WillApply(const Op& op) = 0;
-  /// A session was destroyed, revoked or evicted. If one mark has ended many sessions, they are
-  /// reported over time: see SessionSpace::HasMarked.
+  /// A session was destroyed, revoked or evicted. If one revocation has ended many sessions, they
+  /// are reported over time: see SessionSpace::IsFreeingRevoked.
   virtual void SessionEnded(const SessionKey& key) = 0;
 };
 

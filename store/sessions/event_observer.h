@@ -32,8 +32,8 @@ class EventObserver {
   virtual void FieldsExpired(uint32_t db, std::string_view key, bool key_ends) = 0;
   /// Called on a primary only.
   virtual void KeyEvicted(uint32_t db, std::string_view key) = 0;
-  /// An end is reported when the session is freed. If one mark has ended many sessions, they are
-  /// reported over time.
+  /// An end is reported when the session is freed. If one revocation has ended many sessions, they
+  /// are reported over time.
   virtual void SessionChanged(std::string_view ns, const SessionHandle& handle,
                               SessionChange change) = 0;
 };

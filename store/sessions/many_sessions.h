@@ -17,9 +17,9 @@ namespace cloakroom {
 /// not forty.
 class ManySessions {
  public:
-  /// `made_at` is the newest serial at this moment. A later mark of the namespace covers all
-  /// sessions in here. Whoever adds a session after such a mark must set this object aside and make
-  /// a new one. `heap` stores the nodes, and must outlive this object.
+  /// `made_at` is the newest serial at this moment. A later revocation of the namespace covers all
+  /// sessions in here. Whoever adds a session after such a revocation must set this object aside
+  /// and make a new one. `heap` stores the nodes, and must outlive this object.
   ManySessions(SlabHeap& heap, uint64_t made_at);
   ~ManySessions();
   ManySessions(const ManySessions&) = delete;

@@ -7,12 +7,12 @@
 namespace cloakroom {
 namespace {
 
-const SessionMark* FirstOf(const std::vector<SessionMark>& marks, const SeenSerial& order) {
+const Revocation* FirstOf(const std::vector<Revocation>& revocations, const SeenSerial& order) {
   auto it = std::upper_bound(
-      marks.begin(), marks.end(), order.second,
-      [](uint64_t serial, const SessionMark& mark) { return serial < mark.serial; });
-  while (it != marks.end() && it->last < order) ++it;
-  return it == marks.end() ? nullptr : &*it;
+      revocations.begin(), revocations.end(), order.second,
+      [](uint64_t serial, const Revocation& revocation) { return serial < revocation.serial; });
+  while (it != revocations.end() && it->last < order) ++it;
+  return it == revocations.end() ? nullptr : &*it;
 }
 
 }  // namespace
@@ -28,13 +28,13 @@ SessionCounters& SessionCounters::operator+=(const SessionCounters& other) {
   return *this;
 }
 
-const SessionMark* Namespace::Covering(std::string_view user, const SeenSerial& order) const {
-  if (marks.empty() && user_marks.empty()) [[likely]]
+const Revocation* Namespace::Covering(std::string_view user, const SeenSerial& order) const {
+  if (revocations.empty() && user_revocations.empty()) [[likely]]
     return nullptr;
-  const SessionMark* first = FirstOf(marks, order);
-  const auto it = user_marks.find(user);
-  if (it == user_marks.end()) return first;
-  const SessionMark* const of_user = FirstOf(it->second, order);
+  const Revocation* first = FirstOf(revocations, order);
+  const auto it = user_revocations.find(user);
+  if (it == user_revocations.end()) return first;
+  const Revocation* const of_user = FirstOf(it->second, order);
   if (first == nullptr || (of_user != nullptr && of_user->serial < first->serial)) return of_user;
   return first;
 }

@@ -42,11 +42,11 @@ struct SessionCounters {
   SessionCounters& operator+=(const SessionCounters& other);
 };
 
-/// Ends many sessions at once. A mark covers the sessions that have a lower serial and come at or
-/// before `last` in the order of use. Covered sessions are not used any more. The others can only
-/// be used later. So the set of covered sessions never grows. A mark is kept while sessions that it
-/// covers are still in memory.
-struct SessionMark {
+/// Ends many sessions at once. A revocation covers the sessions that have a lower serial and come
+/// at or before `last` in the order of use. Covered sessions are not used any more. The others can
+/// only be used later. So the set of covered sessions never grows. A revocation is kept while
+/// sessions that it covers are still in memory.
+struct Revocation {
   static constexpr SeenSerial kAll = {kDeadlineMax, UINT64_MAX};
 
   uint64_t serial = 0;
@@ -83,13 +83,13 @@ struct Namespace {
   std::optional<SessionPolicy> policy;  // without a value, the policy of kDefaultNamespace holds
   std::unique_ptr<FieldNames> names;
 
-  // Sessions in memory that no mark covers. They include dead ones that are not freed yet.
+  // Sessions in memory that no revocation covers. They include dead ones that are not freed yet.
   SessionCounts counts;
   mutable SessionCounters counters;
 
-  // Oldest first. The user marks are those of users who had many sessions.
-  std::vector<SessionMark> marks;
-  std::map<std::string, std::vector<SessionMark>, std::less<>> user_marks;
+  // Oldest first. The user revocations are those of users who had many sessions.
+  std::vector<Revocation> revocations;
+  std::map<std::string, std::vector<Revocation>, std::less<>> user_revocations;
 
   /// The tombstone times of earlier policies, oldest first. Each held until `until`. A session that
   /// expired by then is remembered for the time that the policy said at its end, not later.
@@ -101,8 +101,8 @@ struct Namespace {
 
   mutable QuotaNotes quota_notes;
 
-  /// The first mark that covers a session of `user` with this order, or nullptr.
-  [[nodiscard]] const SessionMark* Covering(std::string_view user, const SeenSerial& order) const;
+  /// The first revocation that covers a session of `user` with this order, or nullptr.
+  [[nodiscard]] const Revocation* Covering(std::string_view user, const SeenSerial& order) const;
 };
 
 /// The namespaces by name and by id. The first session or policy makes a namespace. It stays,

@@ -33,17 +33,17 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     CHECK(Decode(op, rotate));
     impl.Rotate(header, rotate);
   } else if (op.kind == kOpSessionMarkUser) {
-    SessionMarkUserOp mark;
-    CHECK(Decode(op, mark));
-    impl.MarkUser(header, mark);
+    SessionMarkUserOp revocation;
+    CHECK(Decode(op, revocation));
+    impl.RevokeUser(header, revocation);
   } else if (op.kind == kOpSessionTrimUser) {
     SessionTrimUserOp trim;
     CHECK(Decode(op, trim));
     impl.TrimUser(header, trim);
   } else if (op.kind == kOpSessionMarkNamespace) {
-    SessionMarkNamespaceOp mark;
-    CHECK(Decode(op, mark));
-    impl.MarkNamespace(header, mark);
+    SessionMarkNamespaceOp revocation;
+    CHECK(Decode(op, revocation));
+    impl.RevokeNamespace(header, revocation);
   } else if (op.kind == kOpSessionPlace) {
     SessionPlaceOp place;
     PlacedParts parts;
@@ -170,7 +170,7 @@ bool SessionSpace::Impl::OrderMany(const Namespace& ns, std::string_view user) {
     bytes += CountsOf(entry, session).bytes;
   });
   if (living.size() <= UserIndex::kFewMax) return true;
-  // Covered sessions need no order. They are treated as if a mark had set them aside.
+  // Covered sessions need no order. They are treated as if a revocation had set them aside.
   for (const UserSession& session : living) covered.push_back(session.key);
   for (const SessionKey& key : covered) {
     users->RemoveFew(ns.id, user, key);
@@ -230,7 +230,7 @@ void SessionSpace::Impl::Put(const RecordHeader& header, const SessionPutOp& op)
       CHECK(old.anonymous());  // a session never goes from one user to another
       RemoveVisitor(old);
     }
-    draft.head.serial = ++serial;  // marks from before do not cover it, as the owner is new
+    draft.head.serial = ++serial;  // revocations from before do not cover it, as the owner is new
   }
   SessionView& head = draft.head;
   head.flags = static_cast<uint8_t>((head.flags & ~SessionView::kByPut) |

@@ -72,9 +72,10 @@ void SessionCapture::TakeEntry(const Entry& entry) {
 }
 
 void SessionCapture::TakeUser(const Entry& entry) {
-  const UserIndex::UserMark mark = UserIndex::ReadMark(entry);
-  if (mark.marked_at != 0 && entry.LiveAt(time_))
-    sink_.OnUserMark(mark.ns, mark.user, mark.marked_at, mark.mark_until);
+  const UserIndex::RevokedUser revocation = UserIndex::ReadRevoked(entry);
+  if (revocation.revoked_at != 0 && entry.LiveAt(time_))
+    sink_.OnUserRevoked(revocation.ns, revocation.user, revocation.revoked_at,
+                        revocation.revoked_until);
 }
 
 }  // namespace cloakroom

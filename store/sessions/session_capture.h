@@ -11,10 +11,10 @@
 namespace cloakroom {
 
 /// Hands out what a SessionSpace holds at one moment. It is a part of KeyspaceCapture. A session
-/// that had ended by then, by time or by a mark, is handed out as its tombstones. The spent tokens
-/// of a session come with it. So whoever changes a spent token, or the shape of a session, first
-/// calls Table::WillChange for the session. FLUSHALL keeps its tables and namespaces until the
-/// capture is done with them.
+/// that had ended by then, by time or by a revocation, is handed out as its tombstones. The spent
+/// tokens of a session come with it. So whoever changes a spent token, or the shape of a session,
+/// first calls Table::WillChange for the session. FLUSHALL keeps its tables and namespaces until
+/// the capture is done with them.
 class SessionCapture {
  public:
   /// Begins a capture of the state as of `time`. Hands out the namespaces at once: O(namespaces).

@@ -84,10 +84,10 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
 
   impl.users->ForEach([&](uint32_t ns_id, std::string_view user, const UserIndex::User& known) {
     const Namespace& ns = impl.namespaces.At(ns_id);
-    const TimeMs marked = RevokedAt(ns, user, now);
-    if (marked != 0)
-      emit(fmt::format("mark ns={} user={} at {} until {}", HexText(ns.name), HexText(user), marked,
-                       known.mark_until));
+    const TimeMs revoked = RevokedAt(ns, user, now);
+    if (revoked != 0)
+      emit(fmt::format("revocation ns={} user={} at {} until {}", HexText(ns.name), HexText(user),
+                       revoked, known.revoked_until));
   });
   for (const auto& [ns_id, user] : impl.Owners()) {
     const Namespace& ns = impl.namespaces.At(ns_id);

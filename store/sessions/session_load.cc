@@ -159,14 +159,14 @@ Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until) {
   return {};
 }
 
-Result<void> SessionLoader::AddUserMark(uint32_t ns, std::string_view user, TimeMs at,
-                                        TimeMs until) {
+Result<void> SessionLoader::AddUserRevoked(uint32_t ns, std::string_view user, TimeMs at,
+                                           TimeMs until) {
   TRY(const uint32_t id, FindNamespace(ns));
   if (at <= 0 || at > kDeadlineMax || until <= time_ || until > kDeadlineMax)
     return Fail(Code::kDamaged, "a user's sessions were revoked at {}, until {}", at, until);
-  if (space_.impl_->users->Find(id, user).marked_at != 0)
+  if (space_.impl_->users->Find(id, user).revoked_at != 0)
     return Fail(Code::kDamaged, "a user's sessions were revoked twice");
-  space_.impl_->users->Mark(id, user, at, until);
+  space_.impl_->users->NoteRevoked(id, user, at, until);
   return {};
 }
 

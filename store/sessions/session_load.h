@@ -58,8 +58,8 @@ class SessionLoader {
   /// of their slots.
   [[nodiscard]] Result<void> Add(const Session& session);
   [[nodiscard]] Result<void> AddTombstone(const SessionKey& key, TimeMs until);
-  [[nodiscard]] Result<void> AddUserMark(uint32_t ns, std::string_view user, TimeMs at,
-                                         TimeMs until);
+  [[nodiscard]] Result<void> AddUserRevoked(uint32_t ns, std::string_view user, TimeMs at,
+                                            TimeMs until);
 
  private:
   struct Loaded {

@@ -17,7 +17,7 @@ void SessionSpace::Impl::Renumber(const SessionKey& key) {
   Store(key, entry);
 }
 
-void SessionSpace::Impl::MarkUser(const RecordHeader& header, const SessionMarkUserOp& op) {
+void SessionSpace::Impl::RevokeUser(const RecordHeader& header, const SessionMarkUserOp& op) {
   Namespace& ns = namespaces.Make(op.ns);
   const UserIndex::User user = UserOf(ns, op.user);
   ++serial;  // on every role alike, however many sessions it has freed
@@ -42,10 +42,10 @@ void SessionSpace::Impl::MarkUser(const RecordHeader& header, const SessionMarkU
       Renumber(op.except);
     }
     ns.counters.revoked +=
-        SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, SessionMark::kAll, {});
+        SetAsideMany(ns, op.user, header.time_ms, op.tombstone_until, Revocation::kAll, {});
     if (op.has_except) CHECK(AddToIndex(op.except, Live(op.except)));
   }
-  users->Mark(ns.id, op.user, header.time_ms, op.until);
+  users->NoteRevoked(ns.id, op.user, header.time_ms, op.until);
 }
 
 void SessionSpace::Impl::TrimUser(const RecordHeader& header, const SessionTrimUserOp& op) {
@@ -89,7 +89,7 @@ size_t SessionSpace::Impl::SetAsideMany(Namespace& ns, std::string_view user, Ti
   ns.counts -= covered;
   ns.quota_notes.due_until = 0;
   if (ns.quota_notes.foreign.live > 0) noted_slots.reset();  // some of them may be covered
-  ns.user_marks[std::string(user)].push_back({serial, time, tombstone_until, last});
+  ns.user_revocations[std::string(user)].push_back({serial, time, tombstone_until, last});
   set_aside.push_back({ns.id, std::string(user), serial, std::move(many)});
   return covered.live - dead;
 }
@@ -101,18 +101,18 @@ void SessionSpace::Impl::End(const SessionKey& key, const SessionEnding& ending,
   FreeSession(key.ref(), entry, ended.value_or(ending), now);
 }
 
-void SessionSpace::Impl::MarkNamespace(const RecordHeader& header,
-                                       const SessionMarkNamespaceOp& op) {
+void SessionSpace::Impl::RevokeNamespace(const RecordHeader& header,
+                                         const SessionMarkNamespaceOp& op) {
   Namespace& ns = namespaces.Make(op.ns);
   ++serial;
-  if (ns.counts.live == 0) return;  // earlier marks cover everything in memory
+  if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
   uint64_t dead = 0;
   ForEachUnswept(header.time_ms, [&](const Entry&, const SessionView& session) {
     if (session.ns == ns.id) ++dead;
   });
   ns.counters.revoked += ns.counts.live - dead;
   ns.counts = ns.quota_notes.foreign = ns.quota_notes.due = {};
-  ns.marks.push_back({serial, header.time_ms, op.tombstone_until});
+  ns.revocations.push_back({serial, header.time_ms, op.tombstone_until});
   if (walking) return;  // the present walk starts the next at its end
   walking = true;
   walk_cursor = 0;

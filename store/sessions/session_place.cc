@@ -37,10 +37,13 @@ uint32_t SessionSpace::SlotSize(uint32_t slot) const { return impl_->sessions->S
 uint64_t SessionSpace::ScanRevoked(const SlotSet& slots, uint64_t cursor, TimeMs now,
                                    FunctionRef<void(const UserRevokedOp& revoked)> visit) const {
   return impl_->users->ScanSlots(slots, cursor, [&](const Entry& entry) {
-    const UserIndex::UserMark mark = UserIndex::ReadMark(entry);
-    if (mark.marked_at == 0 || !entry.LiveAt(now)) return;
-    const Namespace& ns = std::as_const(impl_->namespaces).At(mark.ns);
-    visit({.ns = ns.name, .user = mark.user, .at = mark.marked_at, .until = mark.mark_until});
+    const UserIndex::RevokedUser revocation = UserIndex::ReadRevoked(entry);
+    if (revocation.revoked_at == 0 || !entry.LiveAt(now)) return;
+    const Namespace& ns = std::as_const(impl_->namespaces).At(revocation.ns);
+    visit({.ns = ns.name,
+           .user = revocation.user,
+           .at = revocation.revoked_at,
+           .until = revocation.revoked_until});
   });
 }
 
@@ -50,7 +53,7 @@ UserRevokedOp SessionSpace::RevocationOf(const Namespace& ns, std::string_view u
   return {.ns = ns.name,
           .user = user,
           .at = at,
-          .until = at == 0 ? 0 : impl_->users->Find(ns.id, user).mark_until};
+          .until = at == 0 ? 0 : impl_->users->Find(ns.id, user).revoked_until};
 }
 
 bool SessionSpace::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slots,

@@ -50,9 +50,9 @@ uint64_t NameBytes(const SessionShape& shape, const FieldNames& names) {
 
 bool SessionShapes::SeenBefore(std::string_view description) {
   const uint64_t hash = HashBytes(description, seed_);
-  const auto mark = static_cast<uint32_t>(hash >> 32);
-  const uint32_t before = std::exchange(recent_[hash % kRecentMax], mark);
-  return before == mark;
+  const auto fingerprint = static_cast<uint32_t>(hash >> 32);
+  const uint32_t before = std::exchange(recent_[hash % kRecentMax], fingerprint);
+  return before == fingerprint;
 }
 
 uint32_t SessionShapes::Use(std::string_view description, FieldNames& names) {

@@ -33,11 +33,11 @@ SessionSpace::~SessionSpace() = default;
 std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry& entry,
                                       const SessionView& session, TimeMs now, uint64_t serial_max) {
   const Namespace& ns = namespaces.At(session.ns);
-  const SessionMark* const mark = ns.Covering(session.user, session.order());
+  const Revocation* const revocation = ns.Covering(session.user, session.order());
   const TimeMs deadline = entry.deadline();
-  // Whatever came first has ended the session. It may have expired before the mark.
-  if (mark != nullptr && mark->time < deadline && mark->serial <= serial_max)
-    return SessionEnding{SessionEnd::kRevoked, mark->tombstone_until};
+  // Whatever came first has ended the session. It may have expired before the revocation.
+  if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
+    return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until};
   if (now < deadline) [[likely]]
     return std::nullopt;
   return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline)};
@@ -336,7 +336,7 @@ MemoryUse SessionSpace::Use() const {
 
 void SessionSpace::set_observer(EventObserver* observer) { impl_->observer = observer; }
 void SessionSpace::set_change_observer(ChangeObserver* observer) { impl_->changes = observer; }
-bool SessionSpace::HasMarked() const { return impl_->walking || !impl_->set_aside.empty(); }
+bool SessionSpace::IsFreeingRevoked() const { return impl_->walking || !impl_->set_aside.empty(); }
 
 TimeMs SessionSpace::NextDue() const {
   const TimeMs sessions = impl_->sessions->NextDue();

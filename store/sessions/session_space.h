@@ -60,7 +60,7 @@ class SessionSpace {
     size_t dictionary_bytes = 0;  // namespaces, names of fields, shapes
   };
   [[nodiscard]] Parts MemoryParts() const;
-  /// Memory of the tables, without the dictionaries of namespaces. O(1 + flushed spaces and marked
+  /// Memory of the tables, without the dictionaries of namespaces. O(1 + flushed spaces and revoked
   /// users whose sessions are not freed yet).
   [[nodiscard]] MemoryUse Use() const;
 
@@ -69,7 +69,7 @@ class SessionSpace {
   /// Sets the observer of changed sessions. nullptr: none, which costs nothing.
   void set_change_observer(ChangeObserver* observer);
   /// Whether a revocation of many sessions has left some that are not freed yet.
-  [[nodiscard]] bool HasMarked() const;
+  [[nodiscard]] bool IsFreeingRevoked() const;
 
   enum class TokenState : uint8_t {
     kUnknown,  // the token was never seen, or its tombstone has expired

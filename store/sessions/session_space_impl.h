@@ -25,9 +25,9 @@ struct SessionEnding {
   TimeMs tombstone_until = 0;
 };
 
-/// How the session in `entry` has ended by `now`. Without a value, it is live. Ignores marks with a
-/// serial above `serial_max`. So for an entry that has not changed since an earlier moment, this
-/// says how it had ended then. `namespaces` are those of the entry's space.
+/// How the session in `entry` has ended by `now`. Without a value, it is live. Ignores revocations
+/// with a serial above `serial_max`. So for an entry that has not changed since an earlier moment,
+/// this says how it had ended then. `namespaces` are those of the entry's space.
 [[nodiscard]] std::optional<SessionEnding> EndingOf(const Namespaces& namespaces,
                                                     const Entry& entry, const SessionView& session,
                                                     TimeMs now, uint64_t serial_max);
@@ -52,7 +52,8 @@ struct SessionSpace::Impl {
   [[nodiscard]] bool Covered(const SessionView& session) const {
     return namespaces.At(session.ns).Covering(session.user, session.order()) != nullptr;
   }
-  /// What the index has of a user, without ordered sessions that a mark of the namespace covers.
+  /// What the index has of a user, without ordered sessions that a revocation of the namespace
+  /// covers.
   [[nodiscard]] UserIndex::User UserOf(const Namespace& ns, std::string_view user) const;
   /// Visits the sessions of a user who has few, including dead and covered ones. `visit` must not
   /// change anything.
@@ -68,7 +69,8 @@ struct SessionSpace::Impl {
                                                  TimeMs now) const;
   /// The live session at `key`, or nullptr. Slots of other shards have none.
   [[nodiscard]] const Entry* FindLive(const SessionKey& key, TimeMs now) const;
-  /// Visits the sessions that have expired by `now`, are not freed, and are not covered by a mark.
+  /// Visits the sessions that have expired by `now`, are not freed, and are not covered by a
+  /// revocation.
   void ForEachUnswept(TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const;
 
   /// The users of all sessions in memory, with their namespaces. O(all).
@@ -80,8 +82,8 @@ struct SessionSpace::Impl {
         session.anonymous(),
         CountedBytes(session, entry, namespaces.shapes(), *namespaces.At(session.ns).names));
   }
-  /// Add a session to the counts of its namespace, or take it out. Return its bytes, or 0 if a mark
-  /// covers it: such a session is not counted.
+  /// Add a session to the counts of its namespace, or take it out. Return its bytes, or 0 if a
+  /// revocation covers it: such a session is not counted.
   uint64_t Count(const Entry& entry, const SessionView& session);
   uint64_t Uncount(const Entry& entry, const SessionView& session);
   /// Counts the sessions in slots of other shards anew, if the shard's slots have changed.
@@ -102,9 +104,9 @@ struct SessionSpace::Impl {
   void Slide(const SessionSlideOp& op);
   void Merge(const SessionMergeOp& op);
   void Rotate(const RecordHeader& header, const SessionRotateOp& op);
-  void MarkUser(const RecordHeader& header, const SessionMarkUserOp& op);
+  void RevokeUser(const RecordHeader& header, const SessionMarkUserOp& op);
   void TrimUser(const RecordHeader& header, const SessionTrimUserOp& op);
-  void MarkNamespace(const RecordHeader& header, const SessionMarkNamespaceOp& op);
+  void RevokeNamespace(const RecordHeader& header, const SessionMarkNamespaceOp& op);
 
   void Place(TimeMs time, const SessionPlaceOp& op);
   void PlaceSession(TimeMs time, const SessionPlaceOp& op);
@@ -127,7 +129,7 @@ struct SessionSpace::Impl {
   Entry* Overwrite(const SessionKey& key, Entry* entry);
   /// Counts a session again after a change. `bytes_before` is what Uncount has returned.
   void Recount(const Entry& entry, uint64_t bytes_before);
-  /// Gives the newest serial to a session that a mark spares.
+  /// Gives the newest serial to a session that a revocation spares.
   void Renumber(const SessionKey& key);
   /// Adds a session to its user's index. False: the user has a session with the same handle or
   /// order. Ops never lead to that.
@@ -135,7 +137,7 @@ struct SessionSpace::Impl {
   /// Puts the sessions of a user in order if they are no longer few. False: two have the same
   /// handle or order.
   [[nodiscard]] bool OrderMany(const Namespace& ns, std::string_view user);
-  /// Takes a session out of the counts and the indexes. False: a mark covers it.
+  /// Takes a session out of the counts and the indexes. False: a revocation covers it.
   bool Withdraw(const SessionKey& key, const Entry& entry, const SessionView& session);
 
   /// Reports a change of a session to the observer. Call it before the change: the view must be
@@ -148,7 +150,7 @@ struct SessionSpace::Impl {
 
   // Endings.
   /// Marks the ordered sessions of a user up to `last`, by the newest serial, and sets their order
-  /// aside. `spared` are the sessions that the mark does not cover. Returns how many sessions
+  /// aside. `spared` are the sessions that the revocation does not cover. Returns how many sessions
   /// ended. O(1 + sessions that have expired and are not freed yet).
   size_t SetAsideMany(Namespace& ns, std::string_view user, TimeMs time, TimeMs tombstone_until,
                       const SeenSerial& last, const SessionCounts& spared);
@@ -163,7 +165,7 @@ struct SessionSpace::Impl {
   /// because Table::FireDue may call it, and must not lose other entries than the due one.
   void EndSpentTokens(TimeMs now);
   bool SweepSetAside(TimeMs now, size_t& budget);
-  bool SweepMarked(TimeMs now, size_t& budget);
+  bool SweepRevoked(TimeMs now, size_t& budget);
   bool SweepFlushed(size_t& budget);
 
   uint64_t seed;
@@ -172,20 +174,22 @@ struct SessionSpace::Impl {
   std::unique_ptr<UserIndex> users;
   size_t tombstones = 0;  // in `sessions`, of ended sessions; without spent tokens of live ones
   Namespaces namespaces;
-  /// The number of the newest session or mark. Both are numbered in one sequence, and a mark covers
-  /// the sessions with smaller serials. Only ops count, so it is the same on every role.
+  /// The number of the newest session or revocation. Both are numbered in one sequence, and a
+  /// revocation covers the sessions with smaller serials. Only ops count, so it is the same on
+  /// every role.
   uint64_t serial = 0;
 
-  /// Ordered sessions that a mark has taken from their user. They are freed in slices.
+  /// Ordered sessions that a revocation has taken from their user. They are freed in slices.
   struct SetAside {
     uint32_t ns = 0;
     std::string user;
-    uint64_t serial = 0;  // of the user's mark; 0: a namespace's mark covers them
+    uint64_t serial = 0;  // of the user's revocation; 0: a namespace's revocation covers them
     std::unique_ptr<ManySessions> sessions;
   };
   std::deque<SetAside> set_aside;
 
-  // The walk over all sessions that frees those which marks of namespaces cover, up to walk_serial.
+  // The walk over all sessions that frees those which revocations of namespaces cover, up to
+  // walk_serial.
   bool walking = false;
   uint64_t walk_cursor = 0;
   uint64_t walk_serial = 0;

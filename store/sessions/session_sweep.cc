@@ -37,7 +37,7 @@ void SessionSpace::Impl::FreeSession(const KeyRef& key, Entry* entry, const Sess
   const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
-  else if (counted) {  // marks have counted what they cover
+  else if (counted) {  // revocations have counted what they cover
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
     if (ending.reason == SessionEnd::kRevoked) ++ns.counters.revoked;
@@ -122,19 +122,20 @@ bool SessionSpace::Impl::SweepSetAside(TimeMs now, size_t& budget) {
       budget -= std::min(budget, count * kUnitsEach);
     }
     if (aside.serial != 0) {
-      auto& marks = namespaces.At(aside.ns).user_marks;
-      const auto it = marks.find(aside.user);
-      CHECK(it != marks.end());
-      std::erase_if(it->second,
-                    [&](const SessionMark& mark) { return mark.serial == aside.serial; });
-      if (it->second.empty()) marks.erase(it);
+      auto& revocations = namespaces.At(aside.ns).user_revocations;
+      const auto it = revocations.find(aside.user);
+      CHECK(it != revocations.end());
+      std::erase_if(it->second, [&](const Revocation& revocation) {
+        return revocation.serial == aside.serial;
+      });
+      if (it->second.empty()) revocations.erase(it);
     }
     set_aside.pop_front();
   }
   return true;
 }
 
-bool SessionSpace::Impl::SweepMarked(TimeMs now, size_t& budget) {
+bool SessionSpace::Impl::SweepRevoked(TimeMs now, size_t& budget) {
   std::vector<SessionKey> ended;
   while (walking) {
     if (budget == 0) return false;
@@ -152,8 +153,9 @@ bool SessionSpace::Impl::SweepMarked(TimeMs now, size_t& budget) {
     if (walk_cursor != 0) continue;
     walking = false;
     namespaces.ForEach([&](Namespace& ns) {
-      std::erase_if(ns.marks, [&](const auto& mark) { return mark.serial <= walk_serial; });
-      if (!ns.marks.empty()) walking = true;
+      std::erase_if(ns.revocations,
+                    [&](const auto& revocation) { return revocation.serial <= walk_serial; });
+      if (!ns.revocations.empty()) walking = true;
     });
     walk_serial = serial;
   }
@@ -201,12 +203,12 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   });
   impl.EndSpentTokens(now);
   if (fired) impl.namespaces.ForgetPastTombstones(now);
-  const bool unmarked = impl.users->Sweep(now, budget);
+  const bool forgotten = impl.users->Sweep(now, budget);
   size_t left = budget;
-  const bool done = impl.SweepSetAside(now, left) && impl.SweepMarked(now, left) &&
+  const bool done = impl.SweepSetAside(now, left) && impl.SweepRevoked(now, left) &&
                     impl.SweepFlushed(left) && impl.FindVisitors(left);
   impl.EndSpentTokens(now);
-  if (!fired || !unmarked || !done) return false;
+  if (!fired || !forgotten || !done) return false;
   const bool packed_sessions = impl.sessions->Compact(budget);
   const bool packed_users = impl.users->Compact(budget);
   return packed_sessions && packed_users;

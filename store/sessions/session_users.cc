@@ -15,7 +15,8 @@ bool SeenLater(const UserSession& a, const UserSession& b) { return a.order() > 
 
 UserIndex::User SessionSpace::Impl::UserOf(const Namespace& ns, std::string_view user) const {
   UserIndex::User found = users->Find(ns.id, user);
-  if (found.many != nullptr && !ns.marks.empty() && ns.marks.back().serial > found.many->made_at())
+  if (found.many != nullptr && !ns.revocations.empty() &&
+      ns.revocations.back().serial > found.many->made_at())
     found.many = nullptr;
   return found;
 }
@@ -139,12 +140,12 @@ std::optional<SessionKey> SessionSpace::FindHandle(const Namespace& ns, std::str
 }
 
 uint64_t SessionSpace::RevocationBytes(const Namespace& ns) const {
-  return impl_->users->MarkBytes(ns.id);
+  return impl_->users->RevocationBytes(ns.id);
 }
 
 TimeMs SessionSpace::RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const {
   const UserIndex::User found = impl_->users->Find(ns.id, user);
-  return found.marked_at != 0 && now < found.mark_until ? found.marked_at : 0;
+  return found.revoked_at != 0 && now < found.revoked_until ? found.revoked_at : 0;
 }
 
 }  // namespace cloakroom

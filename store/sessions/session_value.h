@@ -63,7 +63,8 @@ struct SessionView {
   uint32_t version = 0;
   uint32_t shape = 0;         // 0: the session has the description
   uint64_t shape_number = 0;  // SessionShape::number
-  uint64_t serial = 0;  // sessions are numbered as they are made; a later mark covers this one
+  uint64_t serial =
+      0;  // sessions are numbered as they are made; a later revocation covers this one
   TimeMs seen = 0;
   TimeMs created = 0;
   TimeMs idle_ms = 0;

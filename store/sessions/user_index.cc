@@ -13,13 +13,14 @@ namespace cloakroom {
 namespace {
 
 constexpr uint8_t kOrderedFlag = 1;
-constexpr uint8_t kMarkedFlag = 2;
-constexpr size_t kMarkBytes = 48;  // of an entry with its place and its timer, besides its key
+constexpr uint8_t kRevokedFlag = 2;
+constexpr size_t kRevocationBytes =
+    48;  // of an entry with its place and its timer, besides its key
 constexpr size_t kPointerBytes = sizeof(void*);
 
 /// The value of an entry, taken apart.
 struct Value {
-  TimeMs marked_at = 0;
+  TimeMs revoked_at = 0;
   ManySessions* many = nullptr;
 };
 
@@ -28,8 +29,8 @@ Value ReadValue(const Entry& entry) {
   const auto flags = static_cast<uint8_t>(bytes[0]);
   bytes.remove_prefix(1);
   Value value;
-  if ((flags & kMarkedFlag) != 0) {
-    std::memcpy(&value.marked_at, bytes.data(), kU48);
+  if ((flags & kRevokedFlag) != 0) {
+    std::memcpy(&value.revoked_at, bytes.data(), kU48);
     bytes.remove_prefix(kU48);
   }
   if ((flags & kOrderedFlag) != 0) std::memcpy(&value.many, bytes.data(), kPointerBytes);
@@ -38,7 +39,7 @@ Value ReadValue(const Entry& entry) {
 
 UserIndex::User ReadUser(const Entry& entry) {
   const Value value = ReadValue(entry);
-  return {value.marked_at, entry.deadline(), value.many};
+  return {value.revoked_at, entry.deadline(), value.many};
 }
 
 }  // namespace
@@ -68,27 +69,28 @@ KeyRef UserIndex::Ref(uint32_t ns, std::string_view user) const {
   return {key_, {SlotOf(user), HashBytes(key_, seed_)}};
 }
 
-void UserIndex::Write(const KeyRef& key, Entry* entry, TimeMs marked_at, ManySessions* many) {
-  const bool was_marked = entry != nullptr && ReadValue(*entry).marked_at != 0;
-  if (was_marked != (marked_at != 0)) {
+void UserIndex::Write(const KeyRef& key, Entry* entry, TimeMs revoked_at, ManySessions* many) {
+  const bool was_revoked = entry != nullptr && ReadValue(*entry).revoked_at != 0;
+  if (was_revoked != (revoked_at != 0)) {
     uint64_t ns = 0;
     CHECK(GetVarint(key.bytes.data(), key.bytes.data() + key.bytes.size(), &ns) != nullptr);
-    if (ns >= mark_bytes_.size()) mark_bytes_.resize(ns + 1);
-    const uint64_t bytes = kMarkBytes + key.bytes.size();
-    mark_bytes_[ns] = was_marked ? mark_bytes_[ns] - bytes : mark_bytes_[ns] + bytes;
+    if (ns >= revocation_bytes_.size()) revocation_bytes_.resize(ns + 1);
+    const uint64_t bytes = kRevocationBytes + key.bytes.size();
+    revocation_bytes_[ns] =
+        was_revoked ? revocation_bytes_[ns] - bytes : revocation_bytes_[ns] + bytes;
   }
-  if (marked_at == 0 && many == nullptr) {
+  if (revoked_at == 0 && many == nullptr) {
     if (entry != nullptr) table_.Erase(key, entry);
     return;
   }
-  const size_t size = 1 + (marked_at != 0 ? kU48 : 0) + (many != nullptr ? kPointerBytes : 0);
+  const size_t size = 1 + (revoked_at != 0 ? kU48 : 0) + (many != nullptr ? kPointerBytes : 0);
   entry = entry == nullptr ? table_.Insert(key, ValueType::kUserIndex, Encoding::kPlain, size)
                            : table_.Resize(key, entry, size);
   char* out = entry->value_data();
-  *out++ =
-      static_cast<char>((many != nullptr ? kOrderedFlag : 0) | (marked_at != 0 ? kMarkedFlag : 0));
-  if (marked_at != 0) {
-    std::memcpy(out, &marked_at, kU48);
+  *out++ = static_cast<char>((many != nullptr ? kOrderedFlag : 0) |
+                             (revoked_at != 0 ? kRevokedFlag : 0));
+  if (revoked_at != 0) {
+    std::memcpy(out, &revoked_at, kU48);
     out += kU48;
   }
   if (many != nullptr) std::memcpy(out, &many, kPointerBytes);
@@ -128,7 +130,7 @@ bool UserIndex::Order(uint32_t ns, std::string_view user, const std::vector<User
   for (const UserSession& session : sessions)
     if (!many->Add(session)) return false;
   ++ordered_users_;
-  Write(key, entry, value.marked_at, many.release());
+  Write(key, entry, value.revoked_at, many.release());
   return true;
 }
 
@@ -146,7 +148,7 @@ std::vector<SessionKey> UserIndex::Unorder(uint32_t ns, std::string_view user) {
   });
   --ordered_users_;
   delete value.many;
-  Write(key, entry, value.marked_at, nullptr);
+  Write(key, entry, value.revoked_at, nullptr);
   return keys;
 }
 
@@ -186,17 +188,17 @@ void UserIndex::AddBytes(uint32_t ns, std::string_view user, uint64_t added, uin
   many->AddBytes(added, removed);
 }
 
-void UserIndex::Mark(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
+void UserIndex::NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
   const KeyRef key = Ref(ns, user);
   Entry* entry = table_.Find(key);
   Write(key, entry, time, entry == nullptr ? nullptr : ReadValue(*entry).many);
   entry = table_.Find(key);
-  // If an earlier policy had a longer time, its mark keeps that.
+  // If an earlier policy had a longer time, its revocation keeps that.
   table_.SetDeadline(key, entry, std::max(entry->deadline(), until));
 }
 
 void UserIndex::Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
-  if (time != 0) return Mark(ns, user, time, until);
+  if (time != 0) return NoteRevoked(ns, user, time, until);
   const KeyRef key = Ref(ns, user);
   Entry* const entry = table_.Find(key);
   if (entry == nullptr) return;
@@ -212,7 +214,7 @@ std::unique_ptr<ManySessions> UserIndex::Detach(uint32_t ns, std::string_view us
   const Value value = ReadValue(*entry);
   if (value.many == nullptr) return nullptr;
   --ordered_users_;
-  Write(key, entry, value.marked_at, nullptr);
+  Write(key, entry, value.revoked_at, nullptr);
   return std::unique_ptr<ManySessions>(value.many);
 }
 
@@ -252,13 +254,13 @@ Table::Memory UserIndex::memory() const {
   return memory;
 }
 
-UserIndex::UserMark UserIndex::ReadMark(const Entry& entry) {
+UserIndex::RevokedUser UserIndex::ReadRevoked(const Entry& entry) {
   const std::string_view key = entry.key();
   uint64_t ns = 0;
   const char* const user = GetVarint(key.data(), key.data() + key.size(), &ns);
   return {static_cast<uint32_t>(ns),
           {user, static_cast<size_t>(key.end() - user)},
-          ReadValue(entry).marked_at,
+          ReadValue(entry).revoked_at,
           entry.deadline()};
 }
 
@@ -267,8 +269,8 @@ void UserIndex::ForEach(
   uint64_t cursor = 0;
   do {
     cursor = table_.Scan(cursor, [&](Entry& entry) {
-      const UserMark mark = ReadMark(entry);
-      visit(mark.ns, mark.user, ReadUser(entry));
+      const RevokedUser revocation = ReadRevoked(entry);
+      visit(revocation.ns, revocation.user, ReadUser(entry));
     });
   } while (cursor != 0);
 }

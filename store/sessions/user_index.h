@@ -33,11 +33,11 @@ struct UserSession {
 class ManySessions;
 
 /// Maps (namespace, user) to the user's sessions, and to when all of them were last revoked.
-/// Everything except that mark is derived from the sessions. Most users have no entry here, but
-/// only pairs in UserRefs. A user with many sessions or a mark has an entry. Its key is the
-/// namespace's id (varint) and the user. Its deadline is the mark's end. Its value is
+/// Everything except that revocation is derived from the sessions. Most users have no entry here,
+/// but only pairs in UserRefs. A user with many sessions or a revocation has an entry. Its key is
+/// the namespace's id (varint) and the user. Its deadline is the revocation's end. Its value is
 ///
-///   flags u8 | marked_at u48, if marked | a pointer to ManySessions, if ordered
+///   flags u8 | revoked_at u48, if revoked | a pointer to ManySessions, if ordered
 class UserIndex {
  public:
   /// The index orders the sessions of a user who has more than this. When only half as many are
@@ -50,8 +50,8 @@ class UserIndex {
   UserIndex& operator=(const UserIndex&) = delete;
 
   struct User {
-    TimeMs marked_at = 0;                // 0: never, or too long ago
-    TimeMs mark_until = 0;               // the first moment without the mark
+    TimeMs revoked_at = 0;               // 0: never, or too long ago
+    TimeMs revoked_until = 0;            // the first moment without the revocation
     const ManySessions* many = nullptr;  // nullptr: the user has few sessions
   };
   [[nodiscard]] User Find(uint32_t ns, std::string_view user) const;
@@ -76,7 +76,7 @@ class UserIndex {
   std::vector<SessionKey> Unorder(uint32_t ns, std::string_view user);
   /// Adds a session to the ordered ones of its user. False: one has the same handle or order.
   [[nodiscard]] bool AddOrdered(uint32_t ns, std::string_view user, const UserSession& session);
-  /// Removes an ordered session. False: it is not there, because a mark has set it aside.
+  /// Removes an ordered session. False: it is not there, because a revocation has set it aside.
   bool RemoveOrdered(uint32_t ns, std::string_view user, const SessionKey& key,
                      const SessionHandle& handle);
   /// Records that an ordered session was last used at `seen`.
@@ -87,18 +87,18 @@ class UserIndex {
   /// destroy them before the index.
   std::unique_ptr<ManySessions> Detach(uint32_t ns, std::string_view user);
 
-  /// Stores a mark: all sessions were revoked at `time`. It is remembered until `until`.
-  void Mark(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
+  /// Stores a revocation: all sessions were revoked at `time`. It is remembered until `until`.
+  void NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
-  /// Stores a mark that another shard had, or forgets the one that is here if `time` is 0.
+  /// Stores a revocation that another shard had, or forgets the one that is here if `time` is 0.
   void Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
-  /// About how much memory the marks of a namespace take.
-  [[nodiscard]] uint64_t MarkBytes(uint32_t ns) const {
-    return ns < mark_bytes_.size() ? mark_bytes_[ns] : 0;
+  /// About how much memory the revocations of a namespace take.
+  [[nodiscard]] uint64_t RevocationBytes(uint32_t ns) const {
+    return ns < revocation_bytes_.size() ? revocation_bytes_[ns] : 0;
   }
 
-  /// Forgets the marks that have ended by `now`. False: more are due.
+  /// Forgets the revocations that have ended by `now`. False: more are due.
   bool Sweep(TimeMs now, size_t budget);
   [[nodiscard]] TimeMs NextDue() const { return table_.NextDue(); }
   bool Compact(size_t budget);
@@ -109,18 +109,18 @@ class UserIndex {
 
   [[nodiscard]] Table::Memory memory() const;
 
-  /// Captures the users who have a mark or many sessions. ReadMark reads their entries.
+  /// Captures the users who have a revocation or many sessions. ReadRevoked reads their entries.
   [[nodiscard]] std::unique_ptr<TableCapture> Capture(TableCapture::Sink& sink) {
     return std::make_unique<TableCapture>(table_, sink);
   }
   [[nodiscard]] bool captured() const { return table_.captured(); }
-  struct UserMark {
+  struct RevokedUser {
     uint32_t ns = 0;
     std::string_view user;
-    TimeMs marked_at = 0;  // 0: none
-    TimeMs mark_until = 0;
+    TimeMs revoked_at = 0;  // 0: none
+    TimeMs revoked_until = 0;
   };
-  [[nodiscard]] static UserMark ReadMark(const Entry& entry);
+  [[nodiscard]] static RevokedUser ReadRevoked(const Entry& entry);
   /// Visits some entries of the users of `slots`, and returns the next cursor: see
   /// Table::ScanSlots.
   uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
@@ -128,7 +128,7 @@ class UserIndex {
     return table_.ScanSlots(slots, false, 0, cursor, [&visit](Entry& entry) { visit(entry); });
   }
 
-  /// Visits every user who has a mark or many sessions, in no order. O(those).
+  /// Visits every user who has a revocation or many sessions, in no order. O(those).
   void ForEach(
       FunctionRef<void(uint32_t ns, std::string_view user, const User& sessions)> visit) const;
 
@@ -136,7 +136,7 @@ class UserIndex {
   [[nodiscard]] KeyRef Ref(uint32_t ns, std::string_view user) const;
   [[nodiscard]] static Position Locate(const void* seed, std::string_view key);
   /// Writes the whole value of a user. Makes the entry if needed, and erases it if nothing is left.
-  void Write(const KeyRef& key, Entry* entry, TimeMs marked_at, ManySessions* many);
+  void Write(const KeyRef& key, Entry* entry, TimeMs revoked_at, ManySessions* many);
 
   uint64_t seed_;
   mutable std::string key_;  // the key of the newest Ref
@@ -144,7 +144,7 @@ class UserIndex {
   UserRefs refs_;
   SlabHeap ordered_;  // the nodes of all ManySessions, including detached ones
   size_t ordered_users_ = 0;
-  std::vector<uint64_t> mark_bytes_;  // by namespace
+  std::vector<uint64_t> revocation_bytes_;  // by namespace
 };
 
 }  // namespace cloakroom

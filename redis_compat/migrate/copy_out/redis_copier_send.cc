@@ -44,7 +44,8 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
   if (const uint32_t last = LastDb(); last > last_db_)
     return Fail(Code::kUnavailable, "database {} is in use now: whether it has one is asked", last);
   const bool work = HasWork();
-  if (!work && sent_.empty() && following_ && !keys_.sessions().HasMarked()) synced_ms_ = now;
+  if (!work && sent_.empty() && following_ && !keys_.sessions().IsFreeingRevoked())
+    synced_ms_ = now;
   if (sent_.size() >= kUnderWayMax) return false;
   const bool few = walks_.empty() && large_.empty() && changes_.size() < kFewChanges;
   if (few && !sent_.empty()) return false;
@@ -61,7 +62,7 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
   transaction.number = next_number_++;
   transaction.guards = commands.TakeGuards();
   // Sessions that a mark has ended are reported later.
-  transaction.complete = !HasWork() && !keys_.sessions().HasMarked();
+  transaction.complete = !HasWork() && !keys_.sessions().IsFreeingRevoked();
   transaction.last = finishing_ && transaction.complete && transaction.guards.empty();
   transaction.made_ms = made_ms_ = now;
   commands.Finish(transaction.last ? std::string()

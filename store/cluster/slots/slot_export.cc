@@ -53,7 +53,8 @@ void SlotExport::HoldOrRelease(bool may_hold) {
     // If the other shard lacked its replicas, clients would wait in vain.
     const bool keeps_up = IsSafeSoFar() && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
-    if (!may_hold || !few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().HasMarked())
+    if (!may_hold || !few || !keeps_up || now_us < held_us_ ||
+        shard_.keys().sessions().IsFreeingRevoked())
       return;
     holds_ = true;
     held_us_ = now_us;

@@ -31,7 +31,7 @@ class SlotSender {
   /// Whether there is nothing to say at this moment. Sessions that a mark has ended are told of
   /// while their memory is freed.
   [[nodiscard]] bool IsLevel() const {
-    return walked() && waiting() == 0 && !keys_.sessions().HasMarked();
+    return walked() && waiting() == 0 && !keys_.sessions().IsFreeingRevoked();
   }
   /// Whether all must be said again, because a database was flushed or too much has changed.
   [[nodiscard]] bool is_void() const {

@@ -120,8 +120,8 @@ void SessionMachine::RevokeAll() {
     if (model_.Live(*session)) model_.End(*session);
     ++ended;
   }
-  model_.marks[{ns, user}] = {
-      model_.now, std::max(model_.marks[{ns, user}].second, model_.now + model_.Policy(ns).abs_ms)};
+  model_.revocations[{ns, user}] = {model_.now, std::max(model_.revocations[{ns, user}].second,
+                                                         model_.now + model_.Policy(ns).abs_ms)};
   ASSERT_EQ(RevokeUser(shard_.space, ns, user, except, shard_.now, shard_.batch), ended);
 }
 
@@ -155,7 +155,7 @@ void SessionMachine::FlushAll() {
   replica_.space.FlushAll();
   model_.sessions.clear();
   model_.plain_tombstones.clear();
-  model_.marks.clear();
+  model_.revocations.clear();
 }
 
 void SessionMachine::Advance() {

@@ -114,9 +114,9 @@ class SessionMachine {
     }
   }
   bool Refused(const std::string& ns, const std::string& user, std::optional<AuthTime> auth_at) {
-    const auto mark = model_.marks.find({ns, user});
-    return auth_at && mark != model_.marks.end() && model_.now < mark->second.second &&
-           auth_at->at <= mark->second.first;
+    const auto revocation = model_.revocations.find({ns, user});
+    return auth_at && revocation != model_.revocations.end() &&
+           model_.now < revocation->second.second && auth_at->at <= revocation->second.first;
   }
   SessionCap CapOf(const SessionRequest& request) {
     const SessionPolicy& policy = model_.Policy(std::string(request.ns));

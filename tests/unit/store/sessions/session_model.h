@@ -53,7 +53,8 @@ class SessionModel {
   uint64_t serials = 0;
   std::vector<Session> sessions;
   std::map<std::string, TimeMs> plain_tombstones;  // tokens that their session forgot
-  std::map<std::pair<std::string, std::string>, std::pair<TimeMs, TimeMs>> marks;  // at, until
+  // By namespace and user: when all sessions were revoked, and until when that is remembered.
+  std::map<std::pair<std::string, std::string>, std::pair<TimeMs, TimeMs>> revocations;
   std::map<std::string, SessionPolicy> policies;
   std::map<std::string, std::vector<std::pair<TimeMs, TimeMs>>> past;  // until, tombstone_ms
 

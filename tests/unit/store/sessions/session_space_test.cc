@@ -72,7 +72,7 @@ TEST_F(SessionSpaceTest, RevokingManyIsOneRecordSeenAtOnce) {
   EXPECT_EQ(shard.space.CountersOf(&Ns()).revoked, kMany - 1);
 
   const std::string after = Create("crowd").token;
-  EXPECT_TRUE(Lives(after)) << "a mark covers only what earlier records made";
+  EXPECT_TRUE(Lives(after)) << "a revocation covers only what earlier records made";
   const auto lines = SessionShard::Lines(shard.space, shard.now);
   size_t slices = 0;
   while (!shard.space.Sweep(shard.now, 100) && slices < 10 * kMany) ++slices;
@@ -98,7 +98,7 @@ TEST_F(SessionSpaceTest, RevokingANamespaceSparesTheOthers) {
   shard.Commit();
   EXPECT_FALSE(Lives(after));
   shard.SweepAll();
-  EXPECT_TRUE(Ns().marks.empty()) << "no lookup pays for a mark that is swept";
+  EXPECT_TRUE(Ns().revocations.empty()) << "no lookup pays for a revocation that is swept";
   ExpectConsistent();
   shard.now += kMinuteMs;
   shard.SweepAll();
@@ -136,13 +136,13 @@ TEST_F(SessionSpaceTest, CapOverManyIsOneSmallRecord) {
   EXPECT_TRUE(
       OpenSession(shard.space, made.back().token, true, true, shard.now + 70'000, shard.batch));
   shard.now += 70'000;
-  shard.Commit();  // who is spared may go on, though the mark is still there
+  shard.Commit();  // who is spared may go on, though the revocation is still there
   EXPECT_TRUE(Lives(made.back().token));
   EXPECT_FALSE(Lives(made.front().token));
   const auto lines = SessionShard::Lines(shard.space, shard.now);
   shard.SweepAll();
   EXPECT_EQ(SessionShard::Lines(shard.space, shard.now), lines) << "freeing is not seen";
-  EXPECT_TRUE(Ns().user_marks.empty());
+  EXPECT_TRUE(Ns().user_revocations.empty());
   ExpectConsistent();
 }
 
