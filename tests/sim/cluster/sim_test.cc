@@ -1,6 +1,11 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <array>
+#include <cinttypes>
+#include <cstdio>
 #include <cstdlib>
 #include <map>
 #include <optional>
@@ -27,18 +32,42 @@ constexpr const char* kExpected[] = {
     "REVOKE", "REVOKEALL", "logins of visitors", "logins in doubt", "replies of all shards",
     "large values", "histories"};
 
+/// Runs every second seed below `end`, and writes a line "count what" for all that they met.
+bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {
+  for (uint64_t seed = first; seed < end; seed += 2) {
+    const ClusterSimulation run = SimulateCluster(seed);
+    if (!run.problem.empty()) {
+      fmt::print(stderr, "CLOAKROOM_SIM_SEED={}: {}\n", seed, run.problem);
+      return false;
+    }
+    for (const auto& [what, count] : run.counts) fmt::print(out, "{} {}\n", count, what);
+  }
+  return std::fflush(out) == 0;
+}
+
+// Two processes share the seeds, because a simulation uses one core.
 TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   if (const std::optional<uint64_t> seed = OneSeed()) {
     const bool trace = std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
     EXPECT_EQ(SimulateCluster(*seed, {.trace = trace}).problem, "");
     return;
   }
-  std::map<std::string, uint64_t> counts;
   const uint64_t seeds = SeedCount(200);
-  for (uint64_t seed = 0; seed < seeds; ++seed) {
-    const ClusterSimulation run = SimulateCluster(seed);
-    ASSERT_EQ(run.problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
-    for (const auto& [what, count] : run.counts) counts[what] += count;
+  const std::array<std::FILE*, 2> halves = {std::tmpfile(), std::tmpfile()};
+  const pid_t child = fork();
+  if (child == 0) std::_Exit(RunHalf(1, seeds, halves[1]) ? 0 : 1);
+  EXPECT_TRUE(RunHalf(0, seeds, halves[0]));
+  int status = 0;
+  ASSERT_EQ(waitpid(child, &status, 0), child);
+  ASSERT_EQ(status, 0) << "an odd seed has failed";
+
+  std::map<std::string, uint64_t> counts;
+  for (std::FILE* const half : halves) {
+    std::rewind(half);
+    std::array<char, 100> what{};
+    for (uint64_t count = 0; std::fscanf(half, "%" SCNu64 " %99[^\n]", &count, what.data()) == 2;)
+      counts[what.data()] += count;
+    std::fclose(half);
   }
   for (const char* const what : kExpected) EXPECT_GT(counts[what], 0U) << what;
   std::string text;
