@@ -132,10 +132,31 @@ list(REMOVE_ITEM server ${process})
 cloakroom_library(cloakroom_server server ${server})
 target_link_libraries(cloakroom_server PUBLIC cloakroom_store)
 
+# The commit that `--version` names. Without git, the environment may say which it is.
+function(cloakroom_git result)
+  execute_process(COMMAND git --git-dir=${PROJECT_SOURCE_DIR}/.git ${ARGN} OUTPUT_VARIABLE output
+                  OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+  set(${result} ${output} PARENT_SCOPE)
+endfunction()
+cloakroom_git(commit rev-parse --short=8 HEAD)
+cloakroom_git(head_log rev-parse --git-path logs/HEAD)  # changes with each commit and checkout
+if(EXISTS "${head_log}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${head_log})
+endif()
+list(APPEND commit $ENV{CLOAKROOM_COMMIT} unknown)
+list(GET commit 0 commit)
+file(CONFIGURE OUTPUT commit.cc CONTENT [[
+#include "store/base/version.h"
+const std::string_view cloakroom::kCloakroomCommit = "@commit@";
+]])
+add_library(cloakroom_commit STATIC ${PROJECT_BINARY_DIR}/commit.cc)
+target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
+
 add_executable(cloakroom-server ${process})
 target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
-target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server spdlog::spdlog)
+target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit
+                                               spdlog::spdlog)
 
 add_subdirectory(client)
 if(CLOAKROOM_TESTS)

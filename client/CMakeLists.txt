@@ -30,7 +30,7 @@ if(CLOAKROOM_INSTALL)
   endforeach()
   set(package_folder ${CMAKE_INSTALL_LIBDIR}/cmake/Cloakroom)
   include(CMakePackageConfigHelpers)
-  write_basic_package_version_file(CloakroomConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+  write_basic_package_version_file(CloakroomConfigVersion.cmake COMPATIBILITY SameMajorVersion)
   install(EXPORT Cloakroom NAMESPACE cloakroom:: DESTINATION ${package_folder}
           FILE CloakroomTargets.cmake)
   install(FILES CloakroomConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/CloakroomConfigVersion.cmake
@@ -49,4 +49,5 @@ endif()
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -Og)
-target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server CLI11::CLI11)
+target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
+                                            CLI11::CLI11)

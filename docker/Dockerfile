@@ -7,6 +7,7 @@ WORKDIR /src
 COPY dev ./
 RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates
 COPY . ./
+ARG CLOAKROOM_COMMIT
 RUN ./dev build release cloakroom-server cloakroom-cli
 RUN docker/collect.sh /image build/release/cloakroom-server build/release/cloakroom-cli \
   && mkdir /data

@@ -284,8 +284,9 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
 
 int Main(std::vector<std::string> arguments) {
   if (arguments.size() == 1 && (arguments[0] == "-v" || arguments[0] == "--version")) {
-    std::printf("Cloakroom server v=%s (as Redis %s) bits=%zu\n", kCloakroomVersion.data(),
-                kRedisVersion.data(), sizeof(void*) * 8);
+    std::printf("Cloakroom server v=%s (as Redis %s) bits=%zu commit=%s\n",
+                kCloakroomVersion.data(), kRedisVersion.data(), sizeof(void*) * 8,
+                kCloakroomCommit.data());
     return 0;
   }
   if (arguments.size() == 1 && (arguments[0] == "-h" || arguments[0] == "--help")) {

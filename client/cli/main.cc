@@ -19,6 +19,7 @@
 #include "client/cli/reply_text.h"
 #include "client/cli/ring_command.h"
 #include "client/link.h"
+#include "store/base/version.h"
 
 namespace cloakroom {
 namespace {
@@ -117,6 +118,9 @@ int RunCommand(int argc, char** argv) {
       "Exits with 0, 1 when there was no reply or it was an error, 2 when an option is wrong.",
       "cloakroom-cli");
   app.set_help_flag("--help", "Print this and exit");
+  app.set_version_flag(
+      "--version", fmt::format("cloakroom-cli {} commit={}", kCloakroomVersion, kCloakroomCommit),
+      "Print the version and exit");
   app.prefix_command();
   app.add_option("-h,--host", endpoint.host, "The server's address")->capture_default_str();
   auto* port = app.add_option("-p,--port", endpoint.port, "Its port");

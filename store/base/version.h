@@ -5,6 +5,9 @@
 namespace cloakroom {
 
 /// The version of this build.
-inline constexpr std::string_view kCloakroomVersion = "0.1.0";
+inline constexpr std::string_view kCloakroomVersion = "0.2.0";
+
+/// The commit from which the programs were built, or "unknown". The build writes its definition.
+extern const std::string_view kCloakroomCommit;
 
 }  // namespace cloakroom
