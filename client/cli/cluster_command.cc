@@ -180,6 +180,25 @@ std::string Secret() {
   return ClusterSecretText(bytes) + "\n";
 }
 
+CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
+  CLI::App* const local =
+      app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
+  local->add_option("--nodes", options.nodes, "How many nodes")
+      ->check(CLI::Range(1, kLocalNodesMax))
+      ->capture_default_str();
+  local->add_option("--shards", options.shards, "How many shards, in place of --nodes")
+      ->check(CLI::Range(1, kLocalNodesMax));
+  local->add_option("--replicas", options.replicas, "How many replicas each shard has")
+      ->check(CLI::Range(0, kLocalNodesMax - 1))
+      ->capture_default_str();
+  local->add_option("--port", options.port, "Port of the first node; the next ones follow")
+      ->check(CLI::Range(1, kLocalPortMax))
+      ->capture_default_str();
+  local->add_option("--dir", options.directory,
+                    "Where they keep their data; default: a directory that is deleted at the end");
+  return local;
+}
+
 }  // namespace
 
 bool ManagesCluster(const std::vector<std::string>& words) {
@@ -245,21 +264,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
                   "How many shards there are at most; 0: as many as there are nodes for");
   CLI::App* const secret =
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
-  CLI::App* const local =
-      app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
-  local->add_option("--nodes", arguments.local.nodes, "How many nodes")
-      ->check(CLI::Range(1, kLocalNodesMax))
-      ->capture_default_str();
-  local->add_option("--shards", arguments.local.shards, "How many shards, in place of --nodes")
-      ->check(CLI::Range(1, kLocalNodesMax));
-  local->add_option("--replicas", arguments.local.replicas, "How many replicas each shard has")
-      ->check(CLI::Range(0, kLocalNodesMax - 1))
-      ->capture_default_str();
-  local->add_option("--port", arguments.local.port, "Port of the first node; the next ones follow")
-      ->check(CLI::Range(1, kLocalPortMax))
-      ->capture_default_str();
-  local->add_option("--dir", arguments.local.directory,
-                    "Where they keep their data; default: a directory that is deleted at the end");
+  CLI::App* const local = AddLocalCommand(app, arguments.local);
 
   try {
     std::vector<std::string> rest(words.begin() + 1, words.end());

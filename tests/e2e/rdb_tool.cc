@@ -1,4 +1,5 @@
-// Dump files for tests/e2e/migration/rdb_test.py, which compares them with what the real redis-server says:
+// Dump files for tests/e2e/migration/rdb_test.py, which compares them with what the real
+// redis-server says:
 //
 //   rdb_tool describe FILE       a line a key: "db kind deadline key word word ...", all but the
 //                                numbers in hex; "db other type key" of what was passed over

@@ -22,7 +22,9 @@ class DevTest(unittest.TestCase):
     def run_tests(self, *which, clang_version="14.0.6"):
         """`./dev test` where nothing is installed: what it asked apt for, what it printed."""
         with tempfile.TemporaryDirectory() as folder:
-            stubs = {"dpkg-query": "exit 1", "sudo": '"$@"', "ccache": "", "cmake": "", "ctest": "",
+            stubs = {"dpkg-query": "exit 1", "sudo": '"$@"', "ccache": "", "cmake": "", "tar": "",
+                     "ctest": 'echo "ctest $* $CLOAKROOM_OLD_BUILD$CLOAKROOM_FUZZ_SECONDS"',
+                     "git": "", "nproc": "echo 2",
                      "systemctl": "", "service": "", "clang": f"echo {clang_version}",
                      "env": '[ "$2" != apt-get ] || echo "$@" >>"$APT_LOG"'}
             stubs["apt-get"] = ""
@@ -33,7 +35,7 @@ class DevTest(unittest.TestCase):
                 path.write_text(f"#!/bin/bash\n{body}\n")
                 path.chmod(0o755)
             shutil.copy(ROOT / "dev", folder)
-            for preset in ("release", "fuzz"):
+            for preset in ("release", "planted", "fuzz"):
                 os.makedirs(f"{folder}/build/{preset}/Testing/Temporary")
             pathlib.Path(folder, "build/release/Testing/Temporary/LastTest.log").write_text(
                 "\n".join(["[ RUN      ] A.Test", *TOLD, "[       OK ] A.Test (3 ms)"]))
@@ -61,6 +63,12 @@ class DevTest(unittest.TestCase):
                 runtimes = [word for word in self.run_tests("all", clang_version=version)[0]
                             if "clang-rt" in word]
                 self.assertEqual(runtimes, [f"libclang-rt-{number}-dev"])
+
+    def test_all_runs_what_the_usual_tests_leave_out(self):
+        runs = "\n".join(line for line in self.run_tests("all")[1] if line.startswith("ctest "))
+        for expected in ("-L planted", "-L upgrade .*/released/[0-9a-f]{8}/build", "-L seeded",
+                         "-L fuzz 120"):
+            self.assertRegex(runs, expected)
 
     def test_programs_of_others_are_for_all_alone(self):
         packages, printed = self.run_tests("all")

@@ -1,8 +1,12 @@
 """The rules of the tree. Each is a function from (path, text) to the violations it finds there:
 pairs of a line number and a message. Paths are relative to the root. Standard library only."""
 
+import collections
+import graphlib
 import pathlib
 import re
+
+import sizes
 
 # The state of a shard, from above: each folder includes those behind it.
 STATE = ["store/keyspace", "store/sessions", "store/table", "store/op"]
@@ -135,9 +139,15 @@ FALSE_CLOCK = "tests/e2e/clock_step.cc"
 # Randomness, where it would stand in a string.
 RANDOM_DEVICE = re.compile(r"/dev/u?random")
 
-LINES_MAX = 450
+# A class counts with its members, in whichever files they are defined.
+LINES_MAX = {"class": 900, "function": 100}
+# Classes above that limit, which may not grow.
+LARGER_CLASSES = {"ReplicationSimulator": 1130}
+FOLDER_FILES_MAX = 50
 README_LINES_MAX = 60
 COLUMNS_MAX = 100
+# The list of sources that no linter sees.
+UNLINTED = "tests/tidy/unlinted.txt"
 
 # Said in two pieces, so that this file does not break its own rule.
 LEFT_UNDONE = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b")
@@ -181,6 +191,14 @@ def _folder(path):
     return str(pathlib.PurePosixPath(path).parent)
 
 
+def in_product(path):
+    return path.startswith(("store/", "redis_compat/", "client/"))
+
+
+def listed_paths(text):
+    return {line for line in text.splitlines() if line and not line.startswith("#")}
+
+
 def check_includes(path, text):
     """Layers include only downward, as the table says."""
     if path in ASSEMBLY:
@@ -218,15 +236,12 @@ def check_machine(path, text):
 
 
 def check_shape(path, text):
-    """Files one can read whole, nothing left undone, lines that fit, comments that stand alone."""
+    """Short READMEs, nothing left undone, lines that fit, comments that stand alone."""
     lines = text.split("\n")
     count = len(lines) - (1 if lines[-1] == "" else 0)
     name = pathlib.PurePosixPath(path).name
-    if name == "README.md":
-        if path != "README.md" and count > README_LINES_MAX:
-            yield count, f"{count} lines, a README has at most {README_LINES_MAX}"
-    elif path.endswith((".h", ".cc", ".py")) and count > LINES_MAX:
-        yield count, f"{count} lines, a file has at most {LINES_MAX}: split it by meaning"
+    if name == "README.md" and path != "README.md" and count > README_LINES_MAX:
+        yield count, f"{count} lines, a README has at most {README_LINES_MAX}"
     if path.endswith(".h") and "#pragma once" not in text:
         yield 1, "a header needs #pragma once"
     for number, (above, line) in enumerate(zip(["", *lines], lines), 1):
@@ -239,18 +254,53 @@ def check_shape(path, text):
             yield number, f"left undone: {match.group()}"
 
 
-def check_folders(files):
-    """What a folder of sources must have: a README, and a CMakeLists.txt that lists each source.
-    `files` maps paths to texts; yields (path, line, message)."""
-    folders = sorted({_folder(path) for path in files if path.endswith((".h", ".cc"))})
-    for folder in folders:
-        if not folder.startswith(("store/", "redis_compat", "client")):
+def check_sizes(files):
+    """Classes and functions that one can read whole. Like the rules below, it takes the texts of
+    all files by path, and yields (path, line, message)."""
+    parts = collections.defaultdict(list)
+    for path, text in files.items():
+        if path.endswith(".py"):
+            found, scope = sizes.of_python(text), path
+        elif path.endswith((".h", ".cc")):
+            found, scope = sizes.of_cpp(without_words(text)), _folder(path)
+        else:
             continue
+        for kind, name, line, count in found:
+            place = scope if kind == "class" else (path, line)
+            parts[kind, name, place].append((path, line, count))
+    for (kind, name, _), each in parts.items():
+        count, most = sum(part[2] for part in each), LARGER_CLASSES.get(name, LINES_MAX[kind])
+        if count > most:
+            yield *each[0][:2], f"the {kind} {name} has {count} lines, at most {most}: divide it"
+
+
+def check_circles(files):
+    """No folder and no header includes itself by way of others."""
+    folders, headers = collections.defaultdict(set), collections.defaultdict(set)
+    for path, text in files.items():
+        if not in_product(path) or not path.endswith((".h", ".cc")):
+            continue
+        for target, _ in INCLUDE.findall(without_comments(text)):
+            for graph, node in ((folders, _folder), (headers, str)):
+                if target and node(target) != node(path):
+                    graph[node(path)].add(node(target))
+    for graph in (folders, headers):
+        try:
+            graphlib.TopologicalSorter(graph).prepare()
+        except graphlib.CycleError as error:
+            circle = error.args[1][::-1]
+            yield circle[0], 1, f"a circle of includes: {' -> '.join(circle)}"
+
+
+def check_folders(files):
+    """A folder has few files, and one of the product says in a README what it is. The list of
+    unlinted files has no line that a new file could come to match."""
+    for folder, count in collections.Counter(map(_folder, files)).items():
+        if count > FOLDER_FILES_MAX:
+            yield folder, 1, f"{count} files, a folder has at most {FOLDER_FILES_MAX}"
+    sources = [path for path in files if in_product(path) and path.endswith((".h", ".cc"))]
+    for folder in sorted({_folder(path) for path in sources}):
         if f"{folder}/README.md" not in files:
             yield folder, 1, "no README.md"
-        listed = files.get(f"{folder}/CMakeLists.txt", "")
-        for path in sorted(files):
-            name = pathlib.PurePosixPath(path).name
-            if _folder(path) == folder and path.endswith(".cc"):
-                if not re.search(rf"(?<![\w.]){re.escape(name)}(?![\w.])", listed):
-                    yield path, 1, f"not listed in {folder}/CMakeLists.txt"
+    for path in sorted(listed_paths(files.get(UNLINTED, "")) - set(files)):
+        yield UNLINTED, 1, f"there is no {path}"

@@ -41,7 +41,7 @@ class IncludesTest(unittest.TestCase):
                 ("redis_compat/modules/data/strings.cc", '"store/shard/shard.h"'),
                 ("redis_compat/modules/data/strings.cc", '"store/cluster/topology/topology.h"'),
                 ("redis_compat/modules/data/strings.cc", '"redis_compat/server/server.h"'),
-                ("redis_compat/migrate/shard_target.cc", '"redis_compat/modules/sessions/session_map.h"'),
+                ("redis_compat/migrate/shard_target.cc", '"redis_compat/modules/all_modules.h"'),
                 ("redis_compat/migrate/follower_link.cc", '"redis_compat/server/server.h"'),
                 ("redis_compat/server/server.cc", '"store/uv/uv_loop.h"'),
                 ("redis_compat/server/server.cc", '"redis_compat/modules/all_modules.h"'),
@@ -129,9 +129,7 @@ class ShapeTest(unittest.TestCase):
     def found(self, path, text):
         return messages(rules.check_shape, path, text)
 
-    def test_long_files_pages_and_lines_are_found(self):
-        self.assertEqual(self.found("store/op/op.cc", "x\n" * 450), [])
-        self.assertEqual(len(self.found("store/op/op.cc", "x\n" * 451)), 1)
+    def test_long_pages_and_lines_are_found(self):
         self.assertEqual(self.found("store/op/README.md", "x\n" * 60), [])
         self.assertEqual(len(self.found("store/op/README.md", "x\n" * 61)), 1)
         self.assertEqual(self.found("store/op/op.cc", "x" * 100), [])
@@ -155,16 +153,63 @@ class ShapeTest(unittest.TestCase):
         self.assertEqual(self.found("a.h", "#pragma once\n"), [])
 
 
+def in_tree(check, files):
+    return [message for _, _, message in check(files)]
+
+
+class SizesTest(unittest.TestCase):
+    def function(self, head, count, indent=""):
+        return f"{indent}{head} {{\n" + f"{indent}  f();\n" * (count - 2) + f"{indent}}}\n"
+
+    def test_a_long_function_is_found(self):
+        for count, found in ((100, 0), (101, 1)):
+            for path, text in [
+                    ("a.cc", self.function("void F(int a = 1)", count)),
+                    ("a.cc", self.function("TEST_F(A, B)", count)),
+                    ("a.h", "class A {\n public:\n" + self.function("A()", count, "  ") + "};\n"),
+                    ("a.py", "def f():\n" + "    g()\n" * (count - 1))]:
+                self.assertEqual(len(in_tree(rules.check_sizes, {path: text})), found, text[:30])
+
+    def test_a_class_counts_in_all_its_files(self):
+        files = {f"store/op/{i}.cc": self.function(f"Result<int> Log::Impl::F{i}()", 99)
+                 for i in range(9)}
+        files["store/op/log.h"] = "class Log {\n" + "  int a;\n" * 7 + "};\n"
+        self.assertEqual(in_tree(rules.check_sizes, files), [])
+        files["store/op/more.cc"] = "Log::~Log() {}\n"
+        self.assertEqual(in_tree(rules.check_sizes, files),
+                         ["the class Log has 901 lines, at most 900: divide it"])
+
+    def test_a_long_file_of_small_parts_is_not(self):
+        text = "namespace a {\n" + self.function("void F()", 50) * 30 + "}\n"
+        self.assertEqual(in_tree(rules.check_sizes, {"a.cc": text}), [])
+
+
+class CirclesTest(unittest.TestCase):
+    def found(self, *edges):
+        return in_tree(rules.check_circles, {
+            f"store/{path}": f'#include "store/{target}"\n' for path, target in edges})
+
+    def test_circles_of_folders_and_of_files_are_found(self):
+        self.assertEqual(self.found(("a/x.cc", "a/x.h"), ("a/x.h", "b/y.h")), [])
+        self.assertEqual(len(self.found(("a/x.cc", "b/y.h"), ("b/z.cc", "a/w.h"))), 1)
+        self.assertEqual(len(self.found(("a/x.h", "a/y.h"), ("a/y.h", "a/x.h"))), 1)
+
+
 class FoldersTest(unittest.TestCase):
-    def test_a_folder_says_what_it_is_and_lists_its_sources(self):
-        files = {"store/op/op.h": "", "store/op/op.cc": "", "store/op/README.md": "",
-                 "store/op/CMakeLists.txt": "cloakroom_library(op SOURCES op.cc)"}
-        self.assertEqual(list(rules.check_folders(files)), [])
+    def test_a_folder_says_what_it_is(self):
+        files = {"store/op/op.h": "", "store/op/README.md": ""}
+        self.assertEqual(in_tree(rules.check_folders, files), [])
         del files["store/op/README.md"]
-        self.assertEqual([m for _, _, m in rules.check_folders(files)], ["no README.md"])
-        files["store/op/README.md"] = ""
-        files["store/op/CMakeLists.txt"] = "cloakroom_library(op SOURCES stop.cc op.cc.in)"
-        self.assertEqual([p for p, _, _ in rules.check_folders(files)], ["store/op/op.cc"])
+        self.assertEqual(in_tree(rules.check_folders, files), ["no README.md"])
+
+    def test_a_full_folder_is_found(self):
+        for count, found in ((50, 0), (51, 1)):
+            files = {f"tests/e2e/{i}.py": "" for i in range(count)}
+            self.assertEqual(len(in_tree(rules.check_folders, files)), found)
+
+    def test_an_unlinted_file_that_is_gone_is_found(self):
+        files = {rules.UNLINTED: "# why\ntests/a.py\ntests/b.py\n", "tests/a.py": ""}
+        self.assertEqual(in_tree(rules.check_folders, files), ["there is no tests/b.py"])
 
 
 if __name__ == "__main__":

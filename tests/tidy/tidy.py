@@ -1,5 +1,5 @@
-"""usage: tidy.py includes|machine|shape|folders [root]: what breaks a rule of rules.py, a line
-each; ends with 1 when something does."""
+"""usage: tidy.py includes|machine|shape|sizes|circles|folders [root]: what breaks a rule of
+rules.py, a line each; ends with 1 when something does."""
 
 import os
 import pathlib
@@ -7,32 +7,34 @@ import sys
 
 import rules
 
-TREES = ("store", "redis_compat", "client", "tests", "bench")
-SUFFIXES = (".h", ".cc", ".py", ".md", "CMakeLists.txt")
+TREES = ("store", "redis_compat", "client", "tests", "bench", "docker", "docs")
+SUFFIXES = (".h", ".cc", ".py", ".md", ".txt")
+OF_THE_TREE = {"sizes": rules.check_sizes, "circles": rules.check_circles,
+               "folders": rules.check_folders}
 
 
 def read_tree(root):
-    """The texts of all sources and pages below `root`, by path."""
+    """All files below `root` by path: the texts of sources and pages, and "" for the others."""
     files = {}
     for tree in TREES:
         for folder, folders, names in os.walk(root / tree):
             folders[:] = sorted(f for f in folders if not f.startswith((".", "__")))
             for name in sorted(names):
-                if name.endswith(SUFFIXES):
-                    path = pathlib.Path(folder, name)
-                    files[path.relative_to(root).as_posix()] = path.read_text("utf-8")
+                path = pathlib.Path(folder, name)
+                is_text = name.endswith(SUFFIXES) and "corpus" not in path.parts
+                text = path.read_text("utf-8") if is_text else ""
+                files[path.relative_to(root).as_posix()] = text
     return files
 
 
 def violations(rule, files):
     """All (path, line, message) that break `rule`."""
-    if rule == "folders":
-        yield from rules.check_folders(files)
+    if rule in OF_THE_TREE:
+        yield from OF_THE_TREE[rule](files)
         return
     for path, text in files.items():
         is_source = path.endswith((".h", ".cc"))
-        in_product = path.startswith(("store/", "redis_compat/", "client/"))
-        if rule == "includes" and is_source and in_product:
+        if rule == "includes" and is_source and rules.in_product(path):
             found = rules.check_includes(path, text)
         elif rule == "machine" and is_source and not path.startswith("bench/"):
             found = rules.check_machine(path, text)
@@ -45,7 +47,7 @@ def violations(rule, files):
 
 
 def main(arguments):
-    if not arguments or arguments[0] not in ("includes", "machine", "shape", "folders"):
+    if not arguments or arguments[0] not in ("includes", "machine", "shape", *OF_THE_TREE):
         sys.exit(__doc__)
     root = pathlib.Path(arguments[1]) if len(arguments) > 1 else pathlib.Path(__file__).parents[2]
     files = read_tree(root)

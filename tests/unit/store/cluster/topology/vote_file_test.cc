@@ -39,7 +39,8 @@ class VoteFileTest : public testing::Test {
 };
 
 TEST(VoteFormatTest, FollowsTheWorkedExample) {
-  const std::string example = ExampleBytes(CLOAKROOM_SOURCE_DIR "/store/cluster/topology/FORMAT.md");
+  const std::string example =
+      ExampleBytes(CLOAKROOM_SOURCE_DIR "/store/cluster/topology/FORMAT.md");
   EXPECT_EQ(HexText(EncodeVote(ExampleVote(), 5)), HexText(example));
   const StoredVote stored = *DecodeVote(example + "left from a longer vote");
   EXPECT_EQ(stored.serial, 5U);

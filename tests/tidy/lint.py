@@ -1,0 +1,100 @@
+"""usage: lint.py BUILD [all|PATH...]: runs flake8, mypy and clang-tidy on every source that
+unlinted.txt does not name. BUILD has CMake's compile_commands.json. Files that are compiled as one
+unit are checked as one, which takes a quarter of the time. `all` checks each file alone, and so
+also finds includes that it lacks. With paths, only what is below them is checked."""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import rules
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+Command = list[str]
+
+
+def sources() -> list[str]:
+    """The files to check, committed or not."""
+    listed = subprocess.check_output(
+        ["git", "ls-files", "-co", "--exclude-standard", "*.py", "*.h", "*.cc"], text=True)
+    unlinted = rules.listed_paths(pathlib.Path(rules.UNLINTED).read_text("utf-8"))
+    return [path for path in listed.splitlines() if path not in unlinted and os.path.exists(path)]
+
+
+def by_folder(paths: list[str]) -> list[list[str]]:
+    folders = sorted({os.path.dirname(path) for path in paths})
+    return [[path for path in paths if os.path.dirname(path) == each] for each in folders]
+
+
+def python_commands(paths: list[str]) -> list[Command]:
+    """flake8 for all files, and mypy for those that are no tests."""
+    typed = [path for path in paths
+             if not path.startswith("tests/") and not path.endswith("_test.py")]
+    mypy = ["env", "MYPYPATH=bench/rows:tests/e2e", "mypy", "--follow-imports", "silent",
+            "--disallow-untyped-defs", "--cache-dir", os.devnull]
+    flake8 = [["flake8", "--max-line-length", str(rules.COLUMNS_MAX), *paths]] if paths else []
+    return flake8 + [[*mypy, *folder] for folder in by_folder(typed)]
+
+
+def units(paths: list[str], compiled: list[list[str]]) -> list[list[str]]:
+    """Groups `paths` as the build does. Headers of the product are checked where they are included.
+    Other headers may have no user that is checked, so those of a folder make a unit."""
+    grouped = [[path for path in unit if path in paths] for unit in compiled]
+    rest = [path for path in paths if not any(path in unit for unit in grouped)]
+    alone = [[path] for path in rest if path.endswith(".cc")]
+    headers = [path for path in rest if path.endswith(".h") and not rules.in_product(path)]
+    return [unit for unit in grouped if unit] + alone + by_folder(headers)
+
+
+def cpp_commands(paths: list[str], build: pathlib.Path, alone: bool) -> list[Command]:
+    entries = json.loads((build / "compile_commands.json").read_text("utf-8"))
+    flags = dict.fromkeys(flag for entry in entries
+                          for flag in re.findall(r" (-isystem \S+|-D_\S+)", entry["command"]))
+    compiled = []
+    for entry in entries:
+        if "/Unity/" in entry["file"] and not alone:
+            text = pathlib.Path(entry["file"]).read_text("utf-8")
+            files = [os.path.relpath(each) for each in re.findall(r'#include "(.*)"', text)]
+            # A test program may have files of the product too, which have their own unit.
+            compiled.append([each for each in files if not rules.in_product(each)] or files)
+    checked = "|".join(re.escape(path) for path in paths if not rules.in_product(path)) or "^$"
+    commands = []
+    for number, unit in enumerate(sorted(units(paths, compiled), key=len, reverse=True)):
+        file = build / f"unit_{number}.cc"
+        file.write_text("".join(f'#include "{path}"\n' for path in unit), "utf-8")
+        commands.append([
+            "clang-tidy", "--quiet", "--config-file=.clang-tidy",
+            rf"--header-filter=^\./((store|redis_compat|client)/|({checked})$)", str(file), "--",
+            "-std=c++20", "-I.", "-DNDEBUG", '-DCLOAKROOM_SOURCE_DIR="."',
+            *(["-DCLOAKROOM_INJECT_BUGS"] if not rules.in_product(unit[0]) else []),
+            *" ".join(flags).split()])
+    return commands
+
+
+def passes(command: Command) -> bool:
+    done = subprocess.run(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if done.returncode != 0:
+        print(done.stdout, end="", flush=True)
+    return done.returncode == 0
+
+
+def main(build: str, *words: str) -> int:
+    os.chdir(ROOT)
+    alone = words == ("all",)
+    below = tuple(os.path.relpath(word) for word in words) if words and not alone else ("",)
+    paths = [path for path in sources() if path.startswith(below)]
+    python = [path for path in paths if path.endswith(".py")]
+    cpp = [path for path in paths if path not in python]
+    commands = python_commands(python) + cpp_commands(cpp, pathlib.Path(build), alone)
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        failed = list(pool.map(passes, commands)).count(False)
+    print(f"lint: {len(paths)} files in {len(commands)} runs, {failed} with findings")
+    return 1 if failed or not commands else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 1 else __doc__)
