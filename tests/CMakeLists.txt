@@ -48,7 +48,7 @@ add_custom_target(planted_tests)
 function(cloakroom_test name part labels)
   cloakroom_test_program(${name} ${part} ${ARGN})
   add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 3600)
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 3600 PROCESSORS 2)
   foreach(label unit planted)
     if(${label} IN_LIST labels)
       add_dependencies(${label}_tests ${name})
@@ -88,6 +88,7 @@ foreach(part wal image store topology shard)
 endforeach()
 cloakroom_test(replication_sim_test store "sim;seeded" sim/replication_sim_test.cc)
 cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc)
+set_tests_properties(cluster_sim_test PROPERTIES PROCESSORS 4)  # it has two processes
 cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE cloakroom_simulations)
 
@@ -111,11 +112,12 @@ function(cloakroom_script name label)
                        LABELS ${label} ENVIRONMENT "${environment}" TIMEOUT 900 SKIP_RETURN_CODE 77)
 endfunction()
 cloakroom_script(sim_binary sim ${CMAKE_CURRENT_SOURCE_DIR}/sim/replication/sim_test.py)
-foreach(rule includes machine shape folders)
+foreach(rule includes machine shape sizes circles folders)
   cloakroom_script(tidy_${rule} tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy/tidy.py ${rule})
 endforeach()
-cloakroom_script(tidy_rules tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy/rules_test.py)
-cloakroom_script(tidy_dev tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy/dev_test.py)
+foreach(tool rules lint dev)
+  cloakroom_script(tidy_${tool} tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy/${tool}_test.py)
+endforeach()
 
 # End to end, with the real redis-cli and redis-server.
 file(GLOB_RECURSE scripts CONFIGURE_DEPENDS e2e/*_test.py)
@@ -124,7 +126,13 @@ foreach(script ${scripts})
   cloakroom_script(${name} e2e ${script})
 endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
-set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
+set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
+# These compute more than they wait.
+set_tests_properties(e2e_append_only e2e_bench e2e_differential e2e_dump_file e2e_follow e2e_install
+                     e2e_memory e2e_packing e2e_rdb e2e_scripting PROPERTIES PROCESSORS 2)
+# The longest begin first.
+set_tests_properties(e2e_cluster_moves e2e_cluster_nodes e2e_cluster_shards e2e_differential
+                     e2e_dump_file e2e_install e2e_memory e2e_replication PROPERTIES COST 60)
 set_tests_properties(e2e_key_events PROPERTIES RUN_SERIAL ON)  # looks at how late events come
 
 foreach(tool rdb_tool cluster_tool follow_tool)

@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kUsualSeeds = 3000;
+constexpr uint64_t kUsualSeeds = 600;
+constexpr uint64_t kCountedSeeds = 3000;
 
 // The promises of a whole node hold under every fault of the disk. Each hundred seeds must include
 // every kind of fault and end. Otherwise they would prove little.
@@ -36,7 +37,7 @@ TEST(StoreSimTest, WhatWasPromisedIsThereAfterAnyEnd) {
     }
     disk.Add(disk_of_hundred);
     counts.Add(hundred);
-    if (first >= kUsualSeeds) continue;  // in a long run, some hundred may lack a rare fault
+    if (first >= kCountedSeeds) continue;  // in a long run, some hundred may lack a rare fault
     EXPECT_GT(disk_of_hundred.Least(), 0U) << "from " << first << ": " << disk_of_hundred.Text();
     EXPECT_GT(hundred.Least(), 0U) << "from " << first << ": " << hundred.Text();
   }

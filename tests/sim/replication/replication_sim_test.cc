@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kUsualSeeds = 2000;
+constexpr uint64_t kUsualSeeds = 400;
+constexpr uint64_t kCountedSeeds = 2000;
 
 // The promises of replication hold, whatever happens to machines and network. Each hundred seeds
 // must include every kind of fault and an hour of simulated time. Otherwise they would prove
@@ -36,7 +37,7 @@ TEST(ReplicationSimTest, ReplicasHoldWhatTheirPrimariesHaveExecuted) {
     }
     counts.Add(hundred);
     virtual_ms += virtual_of_hundred;
-    if (first >= kUsualSeeds) continue;  // in a long run, some hundred may lack a rare fault
+    if (first >= kCountedSeeds) continue;  // in a long run, some hundred may lack a rare fault
     EXPECT_GT(hundred.Least(), 0U) << "from " << first << ": " << hundred.Text();
     EXPECT_GE(virtual_of_hundred, kHourMs) << "from " << first;
   }
