@@ -1,11 +1,11 @@
 #include "store/rdb/rdb_cursor.h"
 
 #include <fmt/format.h>
+#include <lzf.h>
 
 #include <bit>
 #include <limits>
 
-#include "store/rdb/lzf.h"
 #include "store/rdb/rdb_format.h"
 
 namespace cloakroom {
@@ -13,6 +13,14 @@ namespace {
 
 // The most bytes that one entry of ours can hold.
 constexpr uint64_t kStringBytesMax = std::numeric_limits<uint32_t>::max();
+
+/// Unpacks an LZF stream into all of `out`. False: it is malformed, or gives another size.
+bool UnpackLzf(std::string_view packed, std::string& out) {
+  // liblzf reads a byte even of an empty stream, and returns 0 for an error.
+  if (packed.empty() || out.empty()) return packed.empty() && out.empty();
+  return lzf_decompress(packed.data(), static_cast<unsigned>(packed.size()), out.data(),
+                        static_cast<unsigned>(out.size())) == out.size();
+}
 
 }  // namespace
 
@@ -110,8 +118,8 @@ std::string_view RdbCursor::Lzf(uint64_t start, std::string* decoded) {
          fmt::format("a compressed string, not {} bytes that become {}", packed_bytes, size));
   const std::string_view packed = Bytes(packed_bytes);
   if (!ok() || decoded == nullptr) return {};
-  decoded->clear();
-  if (!AppendUnpackedLzf(packed, size, *decoded)) {
+  decoded->resize(size);
+  if (!UnpackLzf(packed, *decoded)) {
     Fail(start, fmt::format("{} bytes of LZF that become {}", packed_bytes, size));
     return {};
   }

@@ -1,5 +1,7 @@
 #include "store/rdb/rdb_encode.h"
 
+#include <lzf.h>
+
 #include <algorithm>
 #include <limits>
 
@@ -9,7 +11,6 @@
 #include "store/keyspace/hash_value.h"
 #include "store/keyspace/set_value.h"
 #include "store/rdb/listpack_writer.h"
-#include "store/rdb/lzf.h"
 #include "store/rdb/rdb_format.h"
 
 namespace cloakroom {
@@ -49,8 +50,10 @@ bool AppendAsInteger(std::string& out, std::string_view text) {
 
 bool AppendCompressed(std::string& out, std::string_view text) {
   if (text.size() < kCompressedMin || text.size() > kCompressedMax) return false;
-  std::string packed;
-  if (!AppendPackedLzf(text, text.size() - kSavedMin, packed)) return false;
+  std::string packed(text.size() - kSavedMin, '\0');
+  packed.resize(lzf_compress(text.data(), static_cast<unsigned>(text.size()), packed.data(),
+                             static_cast<unsigned>(packed.size())));
+  if (packed.empty()) return false;
   out.push_back(static_cast<char>(kSpecial | kRdbLzf));
   AppendRdbLength(out, packed.size());
   AppendRdbLength(out, text.size());

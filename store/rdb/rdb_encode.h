@@ -14,7 +14,8 @@ namespace cloakroom {
 void AppendRdbLength(std::string& out, uint64_t length);
 
 /// Appends a string in its shortest form: an integer of up to 32 bits in strict form, an LZF
-/// stream, or the string as it is. Compressing takes about 5 ns a byte.
+/// stream, or the string as it is. Equal strings may give different streams, because liblzf does
+/// not clear its hash table. That table takes 256 KiB of the stack.
 void AppendRdbString(std::string& out, std::string_view text);
 
 /// When values are written. Hash fields that are dead by then are left out.

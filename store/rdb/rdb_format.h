@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -67,6 +68,8 @@ inline constexpr uint8_t kRdbInt8 = 0;
 inline constexpr uint8_t kRdbInt16 = 1;
 inline constexpr uint8_t kRdbInt32 = 2;
 inline constexpr uint8_t kRdbLzf = 3;
+/// What an LZF stream unpacks to is at most so many times as long: 3 bytes can copy 264.
+inline constexpr size_t kLzfGrowthMax = 264 / 3;
 
 /// The type that clients see.
 enum class RdbKind : uint8_t { kString, kHash, kSet, kOther };

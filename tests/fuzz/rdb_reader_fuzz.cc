@@ -10,7 +10,6 @@
 
 #include "store/base/check.h"
 #include "store/rdb/crc64.h"
-#include "store/rdb/lzf.h"
 #include "store/rdb/rdb_dump.h"
 #include "store/rdb/rdb_export.h"
 #include "store/rdb/rdb_import.h"

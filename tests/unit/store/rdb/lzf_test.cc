@@ -1,9 +1,11 @@
-#include "store/rdb/lzf.h"
+// Strings of a dump that are compressed with LZF.
 
 #include <gtest/gtest.h>
 
 #include <string>
 
+#include "store/rdb/rdb_cursor.h"
+#include "store/rdb/rdb_encode.h"
 #include "tests/support/rdb_bytes.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/seeds.h"
@@ -11,9 +13,26 @@
 namespace cloakroom {
 namespace {
 
+constexpr char kCompressed = '\xC3';  // the first byte of such a string
+
+std::string Decoded(std::string_view string) {
+  RdbCursor cursor(string, 0);
+  std::string decoded = "an earlier string";
+  const std::string_view text = cursor.String(decoded);
+  return cursor.state() == RdbCursor::State::kBad ? "refused" : std::string(text);
+}
+
 std::string Unpacked(std::string_view packed, size_t size) {
-  std::string out = "before ";
-  return AppendUnpackedLzf(packed, size, out) ? out.substr(7) : "refused";
+  std::string string(1, kCompressed);
+  AppendRdbLength(string, packed.size());
+  AppendRdbLength(string, size);
+  return Decoded(string.append(packed));
+}
+
+std::string Encoded(std::string_view text) {
+  std::string string;
+  AppendRdbString(string, text);
+  return string;
 }
 
 TEST(LzfTest, KnownAnswers) {
@@ -22,6 +41,7 @@ TEST(LzfTest, KnownAnswers) {
   EXPECT_EQ(Unpacked(FromHex("00 61 e0 0a 00"), 20), std::string(20, 'a'));
   // A short copy: three bytes from three back.
   EXPECT_EQ(Unpacked(FromHex("02 616263 20 02"), 6), "abcabc");
+  EXPECT_EQ(Unpacked("", 0), "");
 }
 
 TEST(LzfTest, RefusesInvalidStreams) {
@@ -31,6 +51,9 @@ TEST(LzfTest, RefusesInvalidStreams) {
   EXPECT_EQ(Unpacked(FromHex("00 61 20 01"), 4), "refused") << "a copy of what is before the start";
   EXPECT_EQ(Unpacked(FromHex("02 616263"), 2), "refused") << "gives too much";
   EXPECT_EQ(Unpacked(FromHex("02 616263"), 4), "refused") << "gives too little";
+  EXPECT_EQ(Unpacked(FromHex("02 616263"), 0), "refused") << "gives more than nothing";
+  EXPECT_EQ(Unpacked(FromHex("00 61 20 01"), 0), "refused") << "an error is no empty string";
+  EXPECT_EQ(Unpacked("", 1), "refused") << "is empty";
 }
 
 // The claimed size is checked against the largest possible one before memory is allocated.
@@ -45,23 +68,18 @@ TEST(LzfTest, WhatIsPackedUnpacksToTheSame) {
     const uint64_t letters = 1 + random.Draw() % 200;  // few: much to copy
     for (char& each : bytes) each = static_cast<char>(random.Draw() % letters);
     if (seed % 3 == 0) bytes += bytes.substr(0, bytes.size() / 2) + bytes;
-    std::string packed = "x";
-    if (!AppendPackedLzf(bytes, bytes.size(), packed)) {
-      EXPECT_EQ(packed, "x") << "seed " << seed;
-      continue;
-    }
-    EXPECT_LE(packed.size() - 1, bytes.size());
-    EXPECT_EQ(Unpacked(packed.substr(1), bytes.size()), bytes) << "seed " << seed;
+    const std::string string = Encoded(bytes);
+    EXPECT_LE(string.size(), bytes.size() + 5) << "seed " << seed;
+    EXPECT_EQ(Decoded(string), bytes) << "seed " << seed;
   }
 }
 
 TEST(LzfTest, PacksOnlyWhatGetsSmallEnough) {
-  std::string packed;
-  EXPECT_TRUE(AppendPackedLzf(std::string(1000, 'a'), 20, packed));
-  EXPECT_LE(packed.size(), 20U);
-  packed.clear();
-  EXPECT_FALSE(AppendPackedLzf("abcdefghijklmnopqrstuvwxyz", 22, packed));
-  EXPECT_TRUE(packed.empty());
+  const std::string packed = Encoded(std::string(1000, 'a'));
+  EXPECT_EQ(packed[0], kCompressed);
+  EXPECT_LE(packed.size(), 4 + 20U);
+  EXPECT_EQ(Encoded("abcdefghijklmnopqrstuvwxyz"),
+            "\x1A" + std::string("abcdefghijklmnopqrstuvwxyz"));
 }
 
 }  // namespace
