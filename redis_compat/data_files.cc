@@ -10,7 +10,7 @@
 #include "store/image/image_files.h"
 #include "store/persistence/clock_file.h"
 #include "store/persistence/read_state.h"
-#include "store/rdb/rdb_export.h"
+#include "store/rdb/dump_scan.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/store_clock.h"
 #include "store/wal/wal_recovery.h"
@@ -23,13 +23,13 @@ std::string LogDirectory(const Settings& settings) {
 }
 
 /// Writes a dump file. The file appears when it is complete. An unfinished one is removed.
-class DumpFile final : public RdbOutput {
+class DumpFile {
  public:
   DumpFile(Disk& disk, const std::string& path)
       : disk_(disk), path_(path), temporary_(path + ".tmp") {}
   DumpFile(const DumpFile&) = delete;
   DumpFile& operator=(const DumpFile&) = delete;
-  ~DumpFile() override {
+  ~DumpFile() {
     if (file_ == nullptr) return;
     file_.reset();
     static_cast<void>(disk_.RemoveNow(temporary_));
@@ -38,7 +38,7 @@ class DumpFile final : public RdbOutput {
     TRY(file_, disk_.OpenNow(temporary_, Disk::Mode::kCreate));
     return {};
   }
-  Result<void> Write(std::string_view bytes) override {
+  [[nodiscard]] Result<void> Write(std::string_view bytes) {
     TRY_VOID(file_->WriteNow(size_bytes_, bytes));
     size_bytes_ += bytes.size();
     return {};
@@ -78,16 +78,15 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   shard.BeginTurn();
   DumpFile file(disk, path);
   TRY_VOID(file.Open());
-  const std::optional<RdbDialect> dialect =
-      DialectNeeded(shard.keys(), shard.now(),
-                    settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis);
-  RdbWriter writer(file, {.redis_version = kRedisVersion,
-                          .now = shard.now(),
-                          .ahead_ms = shard.ahead(),
-                          .field_deadlines = dialect});
-  const uint64_t left_out = WriteState(writer, shard.keys(), shard.now());
-  TRY_VOID(writer.Finish());
+  DumpScan scan(shard.keys(), {.time_ms = shard.now()},
+                {.redis_version = kRedisVersion,
+                 .wall_ms = shard.wall(),
+                 .ahead_ms = shard.ahead(),
+                 .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,
+                 .is_export = true});
+  TRY_VOID(scan.WriteAll([&file](std::string_view piece) { return file.Write(piece); }));
   TRY_VOID(file.Finish());
+  const uint64_t left_out = scan.sessions_left_out();
   size_t keys = 0;
   for (uint32_t db = 0; db < shard.keys().databases(); ++db) keys += shard.keys().Size(db);
   const uint64_t sessions = shard.keys().sessions().CountsOf(nullptr, shard.now()).live - left_out;
@@ -98,7 +97,7 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
         "\n{} sessions were left out: each would be a hash in database 0 whose name a key there "
         "has",
         left_out);
-  if (dialect)
+  if (shard.keys().AnyFieldHasDeadline(shard.now()))
     said += fmt::format("\nHash fields have deadlines, so the file needs {} (option rdb-dialect)",
                         settings.dumps_for_valkey ? "Valkey 9" : "Redis 7.4");
   std::puts(said.c_str());

@@ -57,10 +57,10 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
   AppendAux(head, "redis-bits", "64");
   AppendAux(head, "ctime", std::to_string(options.wall_ms / 1000));
   AppendAux(head, "aof-base", "0");
-  AppendAux(head, kDumpMakerField, kCloakroomVersion);
+  if (!options.is_export) AppendAux(head, kDumpMakerField, kCloakroomVersion);
   capture_ =
       std::make_unique<KeyspaceCapture>(keys, header.time_ms, static_cast<CaptureSink&>(*this));
-  if (!has_sessions_) image_.reset();
+  if (!has_sessions_ || options.is_export) image_.reset();
   AddImage();  // its header stands before the first key
 }
 
@@ -86,6 +86,17 @@ std::string DumpScan::Take() {
   if (scanned() && pending_bytes() == 0 && !std::exchange(sealed_, true))
     AppendInt(out_.Tail(), checksum_);
   return bytes;
+}
+
+Result<void> DumpScan::WriteAll(FunctionRef<Result<void>(std::string_view piece)> write) {
+  constexpr size_t kUnitsAtOnce = 16;
+  while (!scanned() || pending_bytes() > 0) {
+    if (scanned() || pending_bytes() >= BytePieces::kPieceBytes)
+      TRY_VOID(write(Take()));
+    else
+      Step(kUnitsAtOnce);
+  }
+  return {};
 }
 
 size_t DumpScan::MemoryBytes() const {
@@ -127,7 +138,10 @@ void DumpScan::OnSession(const CapturedSession& session) {
   const std::string key = RdbSessionKey(SessionKey::FromBytes(session.view.key));
   const Position position = keys_.Ref(key).position;
   // Step hands sessions out after all keys, so no key can ask for their names any more.
-  if (stepping_ ? session_names_.Contains(position) : !session_names_.Insert(position)) return;
+  if (stepping_ ? session_names_.Contains(position) : !session_names_.Insert(position)) {
+    ++sessions_left_out_;
+    return;
+  }
   const Namespace& ns = *namespaces_.at(session.view.ns);
   CHECK(ns.names.get() == &session.names);
   uint64_t count = 0;

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "store/base/function_ref.h"
+#include "store/base/result.h"
 #include "store/image/image_encoder.h"
 #include "store/image/image_format.h"
 #include "store/keyspace/keyspace.h"
@@ -38,6 +40,8 @@ class DumpScan final : private CaptureSink {
     int zstd_level = kZstdLevel;
     /// Whose format the file has if hash fields have deadlines. Otherwise both read it.
     RdbDialect dialect = RdbDialect::kRedis;
+    /// Whether the file is for a Redis alone. Then it has neither an image nor kDumpMakerField.
+    bool is_export = false;
   };
 
   /// The preconditions are those of ImageScan.
@@ -51,6 +55,10 @@ class DumpScan final : private CaptureSink {
   [[nodiscard]] size_t pending_bytes() const { return out_.size(); }
   /// Whether the whole file is taken or pending. The keyspace is then free for another capture.
   [[nodiscard]] bool scanned() const { return capture_ == nullptr; }
+  /// Scans to the end, and passes the file to `write` in pieces. Stops at its first error.
+  [[nodiscard]] Result<void> WriteAll(FunctionRef<Result<void>(std::string_view piece)> write);
+  /// How many sessions have no hash in the file, because a key of database 0 has that name.
+  [[nodiscard]] uint64_t sessions_left_out() const { return sessions_left_out_; }
 
   /// About how much memory the scan and its output take.
   [[nodiscard]] size_t MemoryBytes() const;
@@ -98,6 +106,7 @@ class DumpScan final : private CaptureSink {
   bool has_sessions_ = false;
   std::unordered_map<uint32_t, const Namespace*> namespaces_;
   PositionSet session_names_;  // the keys of database 0 so far that a session could have
+  uint64_t sessions_left_out_ = 0;
 
   BytePieces out_;
   uint64_t checksum_ = 0;                      // of all that was taken

@@ -8,11 +8,6 @@
 #include "store/base/format.h"
 
 namespace cloakroom {
-namespace {
-
-constexpr uint64_t kColumns = 10;
-
-}  // namespace
 
 std::string RdbSessionKey(const SessionKey& key) {
   return "session:" + HexText(key.view().substr(sizeof(uint16_t)));
@@ -43,17 +38,6 @@ void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead
     else
       visit(item.name, item.value);
   });
-}
-
-void WriteSession(RdbWriter& writer, const SessionView& session, const Namespace& ns) {
-  uint64_t fields = session.field_count;
-  if (session.may_have_deleted())
-    ForEachField(session, *ns.names,
-                 [&](const SessionItem& item) { fields -= item.deleted ? 1 : 0; });
-  writer.BeginHash(RdbSessionKey(SessionKey::FromBytes(session.key)), session.deadline(),
-                   kColumns + session.meta_count + fields);
-  ForEachColumn(session, ns, writer.ahead_ms(),
-                [&](std::string_view name, std::string_view value) { writer.Field(name, value); });
 }
 
 }  // namespace cloakroom

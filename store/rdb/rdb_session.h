@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "store/base/function_ref.h"
+#include "store/base/time.h"
 #include "store/op/session_key.h"
-#include "store/rdb/rdb_writer.h"
 #include "store/sessions/namespaces.h"
 #include "store/sessions/session_value.h"
 
@@ -31,8 +31,5 @@ namespace cloakroom {
 /// clock is `ahead_ms` ahead of store time.
 void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
                    FunctionRef<void(std::string_view name, std::string_view value)> visit);
-
-/// Writes a session as the hash that ForEachColumn describes.
-void WriteSession(RdbWriter& writer, const SessionView& session, const Namespace& ns);
 
 }  // namespace cloakroom

@@ -12,10 +12,8 @@
 #include <utility>
 
 #include "store/base/format.h"
-#include "store/rdb/rdb_export.h"
 #include "store/rdb/rdb_import.h"
 #include "store/rdb/rdb_reader.h"
-#include "store/rdb/rdb_writer.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/rdb_file.h"
 
@@ -52,19 +50,6 @@ class Describer final : public RdbSink {
   }
 };
 
-class FileOutput final : public RdbOutput {
- public:
-  explicit FileOutput(const char* path) : file_(path, std::ios::binary) {}
-  Result<void> Write(std::string_view bytes) override {
-    file_.write(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-    file_.flush();
-    return file_ ? Result<void>() : Fail(Code::kUnavailable, "cannot write");
-  }
-
- private:
-  std::ofstream file_;
-};
-
 Result<void> ReadFile(const char* path, RdbSink& sink) {
   std::ifstream file(path, std::ios::binary);
   RdbReader reader(sink);
@@ -88,13 +73,9 @@ Result<void> Rewrite(const char* from, const char* to) {
   });
   TRY_VOID(ReadFile(from, import));
   TRY_VOID(import.Finish());
-  FileOutput output(to);
-  RdbWriter writer(output,
-                   {.redis_version = "7.0.15",
-                    .now = log.now,
-                    .field_deadlines = DialectNeeded(log.keys, log.now, RdbDialect::kRedis)});
-  WriteState(writer, log.keys, log.now);
-  return writer.Finish();
+  std::ofstream file(to, std::ios::binary);
+  file << ExportRdb(log.keys, log.now).bytes << std::flush;
+  return file ? Result<void>() : Fail(Code::kUnavailable, "cannot write");
 }
 
 int Run(int count, char** words) {

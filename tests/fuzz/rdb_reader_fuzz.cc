@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/base/coding.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_dump.h"
-#include "store/rdb/rdb_export.h"
 #include "store/rdb/rdb_import.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"
@@ -20,11 +20,6 @@
 
 namespace cloakroom {
 namespace {
-
-template <typename T>
-void AppendInt(std::string& out, T value) {
-  out.append(reinterpret_cast<const char*>(&value), sizeof value);
-}
 
 /// Bytes of the words that a reader tells: no more than LZF can make of the file.
 void CheckSize(const RdbReading& reading, size_t file_bytes) {
@@ -51,12 +46,7 @@ void Rewrite(std::string_view file) {
   constexpr uint32_t kDatabases = 4;
   KeyspaceLog log(kDatabases);
   if (!Import(file, log)) return;
-  RdbText text;
-  RdbWriter writer(text, {.redis_version = "7.0.15",
-                          .now = log.now,
-                          .field_deadlines = DialectNeeded(log.keys, log.now, RdbDialect::kRedis)});
-  WriteState(writer, log.keys, log.now);
-  CHECK(writer.Finish().has_value());
+  const RdbText text = ExportRdb(log.keys, log.now);
   KeyspaceLog again(kDatabases, 2);
   again.now = log.now;
   CHECK(Import(text.bytes, again));

@@ -16,14 +16,13 @@ namespace {
 
 class RdbSessionTest : public SessionTest {
  protected:
-  /// The words of the hash that is written of the session of `token`.
-  std::vector<std::string> Written(std::string_view token) {
-    RdbText text;
-    RdbWriter writer(text, {.redis_version = "7.0.15"});
-    const SessionView view = View(token);
-    WriteSession(writer, view, space().NamespaceOf(view));
-    EXPECT_TRUE(writer.Finish());
-    const RdbReading reading = ReadRdb(text.bytes);
+  /// The words of the hash that is exported of the only session.
+  std::vector<std::string> Written() {
+    Keyspace keys(1, 7);
+    uint64_t sequence = 0;
+    for (const auto& [time, ops] : shard.log) keys.Apply({++sequence, 1, time}, ops);
+    const RdbReading reading = ReadRdb(ExportRdb(keys, shard.now).bytes);
+    EXPECT_FALSE(reading.record.aux.contains(std::string(kDumpImageField)));
     EXPECT_EQ(reading.error, "");
     std::vector<std::string> words;
     std::string word;
@@ -61,7 +60,7 @@ TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
   EXPECT_EQ(Set(made.token, change), 2);
 
   const SessionView view = View(made.token);
-  const std::vector<std::string> words = Written(made.token);
+  const std::vector<std::string> words = Written();
   EXPECT_EQ(words.at(1), RdbSessionKey(KeyOfToken(made.token)));
   EXPECT_EQ(words.at(2), "hash");
   EXPECT_EQ(Column(words, "@ns"), "shop");
@@ -81,8 +80,7 @@ TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
 // Tokens are never stored in clear text.
 TEST_F(RdbSessionTest, HoldsNoToken) {
   const MintedSession made = Create("ana");
-  for (const std::string& word : Written(made.token))
-    EXPECT_EQ(word.find(made.token), std::string::npos);
+  for (const std::string& word : Written()) EXPECT_EQ(word.find(made.token), std::string::npos);
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-#include "store/rdb/rdb_export.h"
-#include "store/rdb/rdb_writer.h"
+// What DumpScan and AppendDump write is read back.
 
 #include <gtest/gtest.h>
 
@@ -20,19 +19,6 @@
 
 namespace cloakroom {
 namespace {
-
-constexpr RdbWriter::Origin kOrigin{.redis_version = "7.0.15", .now = 1'700'000'000'000};
-
-RdbText WriteAll(const KeyspaceLog& log, RdbDialect dialect = RdbDialect::kRedis) {
-  RdbText text;
-  RdbWriter::Origin origin = kOrigin;
-  origin.now = log.now;
-  origin.field_deadlines = DialectNeeded(log.keys, log.now, dialect);
-  RdbWriter writer(text, origin);
-  WriteState(writer, log.keys, log.now);
-  EXPECT_TRUE(writer.Finish());
-  return text;
-}
 
 /// The contents of a new keyspace after the import of `file`.
 KeyspaceDump ImportAll(std::string_view file, TimeMs now, size_t piece_bytes) {
@@ -102,7 +88,7 @@ TEST(RdbWriterTest, WhatIsWrittenReadsBack) {
     SeededRandom random(seed);
     KeyspaceLog log;
     FillAtRandom(log, random);
-    const std::string file = WriteAll(log).bytes;
+    const std::string file = ExportRdb(log.keys, log.now).bytes;
     EXPECT_EQ(ImportAll(file, log.now, 1 + random.Draw() % 5000), DumpKeyspace(log.keys, log.now))
         << "seed " << seed;
   }
@@ -119,12 +105,12 @@ TEST(RdbWriterTest, DeadlinesOfFieldsChooseTheVersion) {
   log.now += 1;
   for (const auto& [dialect, magic] :
        {std::pair(RdbDialect::kRedis, "REDIS0012"), std::pair(RdbDialect::kValkey, "VALKEY080")}) {
-    const std::string file = WriteAll(log, dialect).bytes;
+    const std::string file = ExportRdb(log.keys, log.now, dialect).bytes;
     EXPECT_EQ(file.substr(0, 9), magic);
     EXPECT_EQ(ImportAll(file, log.now, 777), DumpKeyspace(log.keys, log.now));
   }
   log.now += 7000;
-  const std::string file = WriteAll(log, RdbDialect::kValkey).bytes;
+  const std::string file = ExportRdb(log.keys, log.now, RdbDialect::kValkey).bytes;
   EXPECT_EQ(file.substr(0, 9), "REDIS0010");
   EXPECT_EQ(ImportAll(file, log.now, 777), DumpKeyspace(log.keys, log.now));
 }
@@ -157,10 +143,11 @@ TEST(RdbWriterTest, WhatIsDumpedReadsBack) {
 
 TEST(RdbWriterTest, BeginsWithWhatItIs) {
   KeyspaceLog log;
-  const RdbReading reading = ReadRdb(WriteAll(log).bytes);
+  const RdbReading reading = ReadRdb(ExportRdb(log.keys, log.now).bytes);
   EXPECT_EQ(reading.error, "");
   EXPECT_EQ(reading.record.aux.at("redis-ver"), "7.0.15");
   EXPECT_EQ(reading.record.aux.at("ctime"), "1700000000");
+  EXPECT_FALSE(reading.record.aux.contains(std::string(kDumpMakerField)));
   EXPECT_TRUE(reading.record.lines.empty());
 }
 
@@ -168,32 +155,30 @@ TEST(RdbWriterTest, BeginsWithWhatItIs) {
 TEST(RdbWriterTest, ALargeHashLeavesByParts) {
   KeyspaceLog log;
   std::vector<std::string> words;
-  for (int i = 0; i < 20000; ++i) {
+  for (int i = 0; i < 60000; ++i) {
     words.push_back("field " + std::to_string(i));
     words.push_back("value " + std::to_string(i));
   }
   const std::vector<std::string_view> views(words.begin(), words.end());
   log.batch.HashSet(0, log.keys.Ref("h"), views);
   log.Apply();
-  const RdbText text = WriteAll(log);
-  EXPECT_GT(text.bytes.size(), 5 * RdbWriter::kPartBytes);
-  EXPECT_LE(text.longest_part, RdbWriter::kPartBytes + 100);
+  const RdbText text = ExportRdb(log.keys, log.now);
+  EXPECT_GT(text.bytes.size(), 5 * BytePieces::kPieceBytes);
+  EXPECT_LE(text.longest_part, BytePieces::kPieceBytes + 100);
   EXPECT_EQ(ImportAll(text.bytes, log.now, 1000), DumpKeyspace(log.keys, log.now));
 }
 
 TEST(RdbWriterTest, ReturnsTheErrorOfTheOutput) {
-  class Full final : public RdbOutput {
-    Result<void> Write(std::string_view) override { return Fail(Code::kUnavailable, "disk full"); }
-  } full;
-  RdbWriter writer(full, kOrigin);
-  writer.BeginHash("h", kNoDeadline, 2);
-  EXPECT_TRUE(writer.ok());
-  writer.Field("f", std::string(100, 'x'));
-  std::string large;
-  for (int i = 0; i < 100000; ++i) large += std::to_string(i * 7919 % 1000003);
-  writer.Field("g", large);
-  EXPECT_FALSE(writer.ok());
-  EXPECT_EQ(writer.Finish().error().message, "disk full");
+  KeyspaceLog log;
+  log.Put("large", std::string(4 * BytePieces::kPieceBytes, 'x'));
+  DumpScan scan(log.keys, {.time_ms = log.now}, {.redis_version = "7.0.15"});
+  int writes = 0;
+  const Result<void> written = scan.WriteAll([&writes](std::string_view) -> Result<void> {
+    ++writes;
+    return Fail(Code::kUnavailable, "disk full");
+  });
+  EXPECT_EQ(written.error().message, "disk full");
+  EXPECT_EQ(writes, 1);
 }
 
 // Every bit of a payload counts, and so does every byte.
