@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 
 namespace cloakroom {
 namespace {

@@ -114,7 +114,7 @@ Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
   if (!shard.has_journal()) return {};
   uint64_t bytes = client.queued_log_bytes;
   if (client.queue_copies) {
-    Keyspace::RoomPlan plan(shard.keys());
+    RoomPlan plan(shard.keys());
     bytes = std::max(bytes, ProbeQueue(self, server, random, client, &plan).log_bytes);
   }
   if (shard.HasLogRoom(bytes) || !AnyQueued(client, Writes)) return {};
@@ -140,7 +140,7 @@ Result<void> Dispatcher::Impl::FitQueueInMemory(ClientState& client) {
   const size_t credit = std::min(client.queued_memory_bytes, client.queued_counted_bytes);
   size_t reserved = 0;
   for (int runs = 0;; ++runs) {
-    Keyspace::RoomPlan plan(shard.keys());
+    RoomPlan plan(shard.keys());
     const QueueProbe probe = ProbeQueue(self, server, random, client, &plan);
     const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
     if (room == Shard::Room::kYes) break;

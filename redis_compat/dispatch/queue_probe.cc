@@ -16,7 +16,7 @@ constexpr size_t kFar = size_t{1} << 50;  // sums stop here, so that they do not
 /// Plans a command that stores a combination of sets, if the queue changes one of the sets before.
 /// A union holds at most all their members, any other result at most those of the first set.
 ///   returns  about how much is stored; 0: the ops of the command tell
-size_t PlanStore(const CommandContext& ctx, Args args, Keyspace::RoomPlan& plan) {
+size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
   const uint64_t flags = ctx.command.spec->flags;
   if ((flags & (kStoresUnion | kStoresSubset)) == 0) return 0;
   std::vector<KeyRef> sets;
@@ -38,7 +38,7 @@ size_t PlanStore(const CommandContext& ctx, Args args, Keyspace::RoomPlan& plan)
 }  // namespace
 
 QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& random,
-                      ClientState& client, Keyspace::RoomPlan* plan) {
+                      ClientState& client, RoomPlan* plan) {
   const Shard& shard = dispatcher.shard();
   const uint32_t db = client.db;
   const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use

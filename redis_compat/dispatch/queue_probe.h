@@ -24,6 +24,6 @@ struct QueueProbe {
 ///         that earlier commands of the queue write. nullptr: runs only commands that may need
 ///         memory, each as if it were alone.
 [[nodiscard]] QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& random,
-                                    ClientState& client, Keyspace::RoomPlan* plan);
+                                    ClientState& client, RoomPlan* plan);
 
 }  // namespace cloakroom

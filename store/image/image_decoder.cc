@@ -196,8 +196,7 @@ Result<void> ImageDecoder::Part(ItemKind kind) {
   if (!in_.ok()) return NotWellFormed();
   if (loader_ == nullptr) return {};
   if (kind == ItemKind::kBytes) return loader_->AddBytes(number, first);
-  if (is_field) return loader_->AddField(number, first, value, deadline);
-  return loader_->AddMember(number, first);
+  return loader_->AddElement(number, {first, value, deadline}, is_field);
 }
 
 }  // namespace cloakroom

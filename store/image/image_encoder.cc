@@ -5,7 +5,8 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/value_types.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_shape.h"
@@ -193,20 +194,14 @@ void ImageEncoder::OnBytes(uint64_t number, std::string_view bytes) {
   EndItem();
 }
 
-void ImageEncoder::OnField(uint64_t number, std::string_view name, std::string_view value,
-                           TimeMs deadline) {
-  Begin(deadline == kNoDeadline ? ItemKind::kField : ItemKind::kTimedField);
+void ImageEncoder::OnElement(uint64_t number, ValueType type, const Element& element) {
+  const bool has_value = TypeOf(type).has_values();
+  const bool timed = element.deadline != kNoDeadline;
+  Begin(timed ? ItemKind::kTimedField : has_value ? ItemKind::kField : ItemKind::kMember);
   Number(number);
-  AppendSized(items_, name);
-  AppendSized(items_, value);
-  if (deadline != kNoDeadline) Deadline(deadline);
-  EndItem();
-}
-
-void ImageEncoder::OnMember(uint64_t number, std::string_view member) {
-  Begin(ItemKind::kMember);
-  Number(number);
-  AppendSized(items_, member);
+  AppendSized(items_, element.name);
+  if (has_value) AppendSized(items_, element.value);
+  if (timed) Deadline(element.deadline);
   EndItem();
 }
 

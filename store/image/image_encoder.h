@@ -45,9 +45,7 @@ class ImageEncoder final : public CaptureSink {
   void OnEntry(uint32_t db, const Entry& entry) override;
   void OnLarge(const LargeEntry& entry) override;
   void OnBytes(uint64_t number, std::string_view bytes) override;
-  void OnField(uint64_t number, std::string_view name, std::string_view value,
-               TimeMs deadline) override;
-  void OnMember(uint64_t number, std::string_view member) override;
+  void OnElement(uint64_t number, ValueType type, const Element& element) override;
 
  private:
   void Begin(ItemKind kind) { items_ += static_cast<char>(kind); }

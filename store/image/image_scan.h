@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
+#include "store/collections/hash_value.h"
 #include "store/image/image_encoder.h"
 #include "store/image/image_format.h"
-#include "store/keyspace/hash_value.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/keyspace_capture.h"
 

@@ -5,7 +5,8 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/keyspace/collection.h"
+#include "store/collections/collection.h"
+#include "store/collections/value_types.h"
 #include "store/op/session_place_op.h"
 
 namespace cloakroom {
@@ -51,7 +52,7 @@ StatePart StatePart::Of(std::string_view name) {
 bool IsSentInParts(const Entry& entry) {
   if (entry.type() == ValueType::kString) return entry.value_size() > kLargeBytes;
   return entry.encoding() == Encoding::kTable &&
-         CollectionOf(entry)->table.memory().block_bytes > kLargeBytes;
+         CollectionOf(entry)->memory().block_bytes > kLargeBytes;
 }
 
 ChangedParts::ChangedParts(Keyspace& keys, uint64_t hash_seed, size_t bytes_max,
@@ -134,6 +135,12 @@ void ChangedParts::NoteValue(const Op& op) {
   const Entry* const entry = keys_.Find(op.db, keys_.Ref(op.key), keys_.applied_time());
   StatePart part{.db = op.db, .key = op.key};
   if (entry == nullptr || !IsSentInParts(*entry)) return Add(part);
+  if (const std::optional<CollectionOp> edit = CollectionOpOf(op.kind)) {
+    const bool names_all = TypeOf(edit->type).ReadOp(op, [&](const Element& element) {
+      Add({.kind = Kind::kElement, .db = op.db, .key = op.key, .element = element.name});
+    });
+    if (names_all) return;
+  }
   switch (op.kind) {
     case OpKind::kSetDeadline:
       part.kind = Kind::kDeadline;
@@ -145,19 +152,6 @@ void ChangedParts::NoteValue(const Op& op) {
       part.offset = op.offset;
       part.size_bytes = op.payload.size();
       break;
-    case OpKind::kHashSet:
-    case OpKind::kHashDeadlines:
-    case OpKind::kHashDelete:
-    case OpKind::kSetAdd:
-    case OpKind::kSetRemove:
-      part.kind = Kind::kElement;
-      for (ElementReader elements(op.payload); elements.more();) {
-        part.element = elements.Next();
-        if (op.kind == OpKind::kHashSet) (void)elements.Next();  // skips the value
-        if (op.kind == OpKind::kHashDeadlines) (void)elements.NextDeadline();
-        Add(part);
-      }
-      return;
     default:
       break;
   }

@@ -18,7 +18,7 @@ namespace cloakroom {
 struct StatePart {
   enum class Kind : uint8_t {
     kKey,       // a whole key, or its deletion
-    kElement,   // a field or member of a large collection
+    kElement,   // an element of a large collection
     kBytes,     // bytes of a large string
     kDeadline,  // the deadline of a large value
     kSession,   // `key` is a SessionKey

@@ -11,10 +11,6 @@ constexpr size_t kFreeAtOnce = 64;  // a collection of so few entries is freed a
 
 }  // namespace
 
-std::unique_ptr<Collection> TakeCollection(const Entry& entry) {
-  return std::unique_ptr<Collection>(CollectionOf(entry));
-}
-
 void DetachedTables::Add(std::unique_ptr<Table> table, const Table::Memory& inside) {
   if (table == nullptr) return;
   inside_ += inside;
@@ -26,12 +22,12 @@ void DetachedTables::Add(std::unique_ptr<Table> table, const Table::Memory& insi
 }
 
 void DetachedTables::Add(std::unique_ptr<Collection> collection) {
-  if (collection->table.captured()) {
+  if (collection->captured()) {
     inside_ += collection->memory();
     return held_collections_.push_back(std::move(collection));
   }
-  if (collection->table.size() <= kFreeAtOnce) {
-    freed_ += collection->table.size();
+  if (collection->size() <= kFreeAtOnce) {
+    freed_ += collection->size();
     return;
   }
   inside_ += collection->memory();
@@ -60,7 +56,7 @@ void DetachedTables::TakeUpHeld() {
   if (!held_collections_.empty()) {
     std::unique_ptr<Collection> collection = std::move(held_collections_.front());
     held_collections_.pop_front();
-    if (collection->table.captured())
+    if (collection->captured())
       held_collections_.push_back(std::move(collection));
     else
       collections_.push_back(std::move(collection));
@@ -79,10 +75,10 @@ void DetachedTables::FreeAll() {
 
 size_t DetachedTables::DrainCollection(size_t budget) {
   Collection& collection = *collections_.back();
-  const size_t before = collection.table.size();
+  const size_t before = collection.size();
   inside_ -= collection.memory();
   const bool done = collection.Drain(budget);
-  const size_t freed = before - collection.table.size();
+  const size_t freed = before - collection.size();
   freed_ += freed;
   if (done)
     collections_.pop_back();
@@ -109,9 +105,9 @@ size_t DetachedTables::DrainTable(size_t budget) {
 size_t DetachedTables::size() const {
   size_t sum = 0;
   for (const Database& database : databases_) sum += database.table->size();
-  for (const auto& collection : collections_) sum += collection->table.size();
+  for (const auto& collection : collections_) sum += collection->size();
   for (const Database& database : held_databases_) sum += database.table->size();
-  for (const auto& collection : held_collections_) sum += collection->table.size();
+  for (const auto& collection : held_collections_) sum += collection->size();
   return sum;
 }
 

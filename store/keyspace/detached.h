@@ -5,13 +5,10 @@
 #include <memory>
 #include <vector>
 
-#include "store/keyspace/collection.h"
+#include "store/collections/collection.h"
 #include "store/table/table.h"
 
 namespace cloakroom {
-
-/// Takes the collection out of an entry of Encoding::kTable that is about to be erased or replaced.
-[[nodiscard]] std::unique_ptr<Collection> TakeCollection(const Entry& entry);
 
 /// Tables that no reader can reach: flushed databases, and the insides of erased collections. They
 /// are freed in slices. Setting one aside is O(1). A table that a TableCapture still reads is kept

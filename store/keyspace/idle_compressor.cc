@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/keyspace/keyspace_impl.h"
+#include "store/keyspace/databases.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -35,8 +36,9 @@ void SetReads(const Entry& entry, uint8_t reads) {
 
 }  // namespace
 
-IdleCompressor::IdleCompressor(Keyspace::Impl& keys, CompressedValues& values)
-    : keys_(keys), values_(values), kinds_(values, options_) {}
+IdleCompressor::IdleCompressor(Databases& databases, SessionSpace& sessions,
+                               CompressedValues& values)
+    : databases_(databases), sessions_(sessions), values_(values), kinds_(values, options_) {}
 
 void IdleCompressor::set_options(const CompressOptions& options) {
   const bool changed = options.idle_ms != options_.idle_ms;
@@ -52,27 +54,26 @@ void IdleCompressor::set_options(const CompressOptions& options) {
 
 // Entries
 
-uint32_t IdleCompressor::sessions_table() const {
-  return static_cast<uint32_t>(keys_.databases.size());
-}
+uint32_t IdleCompressor::sessions_table() const { return databases_.size(); }
 
 Table* IdleCompressor::TableAt(uint32_t number) const {
-  return number == sessions_table() ? &keys_.sessions.table() : keys_.databases[number].table.get();
+  return number == sessions_table() ? &sessions_.table() : databases_[number].table();
 }
 
 KeyRef IdleCompressor::RefIn(uint32_t number, std::string_view key) const {
-  return {key,
-          number == sessions_table() ? SessionKey::FromBytes(key).position() : keys_.Locate(key)};
+  if (number != sessions_table()) return databases_.Ref(key);
+  return {key, SessionKey::FromBytes(key).position()};
 }
 
 size_t IdleCompressor::KeptOf(const Entry& entry) const {
-  return entry.type() == ValueType::kSession ? HeadBytes(keys_.sessions.View(entry), entry) : 0;
+  return entry.type() == ValueType::kSession ? HeadBytes(sessions_.View(entry), entry) : 0;
 }
 
 /// For how long nobody has used the entry, at least. Clocks are coarse.
 TimeMs IdleCompressor::UnusedFor(const Entry& entry, TimeMs now) const {
-  if (entry.type() != ValueType::kSession) return keys_.access.UnusedFor(entry, now);
-  return std::max<TimeMs>(now - SessionSpace::LastUse(entry, keys_.sessions.View(entry), now), 0);
+  if (entry.type() != ValueType::kSession)
+    return databases_.settings().access.UnusedFor(entry, now);
+  return std::max<TimeMs>(now - SessionSpace::LastUse(entry, sessions_.View(entry), now), 0);
 }
 
 /// No value: the entry is not to be compressed now. Notes when one in use will be idle.
@@ -80,8 +81,8 @@ std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, T
   if (entry.compressed() || !MayCompress(entry)) return std::nullopt;
   Idle idle;
   if (entry.type() == ValueType::kSession) {
-    const SessionView session = keys_.sessions.View(entry);
-    idle = {HeadBytes(session, entry), keys_.sessions.NamespaceOf(session).name};
+    const SessionView session = sessions_.View(entry);
+    idle = {HeadBytes(session, entry), sessions_.NamespaceOf(session).name};
     if (entry.value_size() - idle.kept < CompressedValues::kPlainBytesMin) return std::nullopt;
   }
   if (const TimeMs left = *options_.idle_ms - UnusedFor(entry, now); left > 0 && !hurries_) {
@@ -120,7 +121,7 @@ size_t IdleCompressor::ExpandWanted(size_t& room_bytes) {
   room_bytes -= size;
   table->Expand(key, entry, KeptOf(*entry));
   ++expanded_for_good_;
-  ++keys_.changes;
+  ++changes_;
   return 1 + size / kCompressedBytesAUnit / 2;
 }
 
@@ -131,7 +132,7 @@ bool IdleCompressor::IsPassDue(TimeMs now) const {
   if (repeats_) return true;
   if (now < not_before_) return false;
   return (needed_ && now >= *needed_) ||
-         (keys_.changes != began_changes_ && now >= began_ + *options_.idle_ms);
+         (changes_ != began_changes_ && now >= began_ + *options_.idle_ms);
 }
 
 bool IdleCompressor::IsDue(TimeMs now) const {
@@ -155,7 +156,7 @@ bool IdleCompressor::Relieve(size_t used_bytes, bool is_complete) {
   }
   const size_t saved_before = values_.figures().saved_bytes();
   relieves_ = true;
-  (void)Step(keys_.time_ms, is_complete ? kLastUnits : grown / kGrownBytesAUnit + 1, 0);
+  (void)Step(databases_.time(), is_complete ? kLastUnits : grown / kGrownBytesAUnit + 1, 0);
   relieves_ = false;
   relieved_bytes_ -= std::min(relieved_bytes_, values_.figures().saved_bytes() - saved_before);
   return hurries_;
@@ -178,8 +179,8 @@ void IdleCompressor::BeginPass(TimeMs now) {
   cursor_ = visited_ = queue_next_ = 0;
   queue_.clear();
   began_ = now;
-  began_changes_ = keys_.changes;
-  kinds_.BeginPass(now, keys_.changes, hurries_);
+  began_changes_ = changes_;
+  kinds_.BeginPass(now, changes_, hurries_);
 }
 
 void IdleCompressor::EndPass(TimeMs now) {
@@ -272,7 +273,7 @@ size_t IdleCompressor::CompressQueued(TimeMs now) {
 bool IdleCompressor::Step(TimeMs now, size_t budget, size_t room_bytes) {
   size_t work = 0;
   while (!wanted_.empty() && work < budget) work += ExpandWanted(room_bytes);
-  if (values_.may_free()) ++keys_.changes;  // a pass ends the kinds whose values are gone
+  if (values_.may_free()) ++changes_;  // a pass ends the kinds whose values are gone
   values_.FreeUnused();
   if (kinds_.learns() && kinds_.Learn(now, relieves_)) repeats_ = true;
   // A pass that begins before the dictionaries are learned would have to be repeated.

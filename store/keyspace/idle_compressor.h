@@ -10,11 +10,14 @@
 #include "store/base/position.h"
 #include "store/base/time.h"
 #include "store/keyspace/compress_options.h"
-#include "store/keyspace/keyspace.h"
 #include "store/keyspace/value_kinds.h"
 #include "store/table/compressed_values.h"
+#include "store/table/table.h"
 
 namespace cloakroom {
+
+class Databases;
+class SessionSpace;
 
 /// Compresses the values that nobody uses, and expands those that are in use again. Users know
 /// this as packing. It changes no state, so each node does it by itself.
@@ -24,11 +27,13 @@ namespace cloakroom {
 /// compacting need not move what is about to shrink.
 class IdleCompressor {
  public:
-  IdleCompressor(Keyspace::Impl& keys, CompressedValues& values);
+  IdleCompressor(Databases& databases, SessionSpace& sessions, CompressedValues& values);
 
   void set_options(const CompressOptions& options);
   [[nodiscard]] const CompressOptions& options() const { return options_; }
 
+  /// Counts changes of the state, by which a value may have come that could be compressed.
+  void NoteChanges(uint64_t count) { changes_ += count; }
   /// Counts a client's read of a compressed entry. After the third one, Step expands the entry. The
   /// count begins anew when a pass finds the entry idle.
   void NoteRead(uint32_t db, const Entry& entry);
@@ -66,7 +71,7 @@ class IdleCompressor {
     size_t kept = 0;             // bytes of the value that stay as they are
     std::string_view kind_name;  // a view into the entry or its namespace
   };
-  /// A key of keys_, which may be gone when its turn comes.
+  /// A key of a table, which may be gone when its turn comes.
   struct Queued {
     Position position;
     uint32_t key_at = 0;
@@ -97,13 +102,15 @@ class IdleCompressor {
   void EndPass(TimeMs now);
   [[nodiscard]] bool IsPassDue(TimeMs now) const;
 
-  Keyspace::Impl& keys_;
+  Databases& databases_;
+  SessionSpace& sessions_;
   CompressedValues& values_;
   CompressOptions options_;
   ValueKinds kinds_;
   std::vector<Wanted> wanted_;
   uint64_t expanded_for_good_ = 0;
   uint64_t passes_ = 0;
+  uint64_t changes_ = 0;
 
   // The pass that is under way, or was the last one.
   bool in_pass_ = false;

@@ -1,9 +1,14 @@
 #include "store/keyspace/keyspace.h"
 
 #include <algorithm>
+#include <string>
 
-#include "store/base/hash.h"
-#include "store/keyspace/keyspace_impl.h"
+#include "store/base/chunk_arena.h"
+#include "store/collections/hash_value.h"
+#include "store/keyspace/databases.h"
+#include "store/keyspace/idle_compressor.h"
+#include "store/sessions/change_observer.h"
+#include "store/sessions/session_space.h"
 #include "store/table/slab_heap.h"
 
 namespace cloakroom {
@@ -14,45 +19,58 @@ constexpr unsigned kCursorBits = 53;
 
 }  // namespace
 
-Keyspace::Impl::Impl(uint32_t database_count, uint64_t seed)
-    : hash_seed(seed), databases(database_count), sessions(seed, &compressed) {}
+struct Keyspace::Impl {
+  Impl(uint32_t database_count, uint64_t seed)
+      : sessions(seed, &compressed), databases(database_count, seed, compressed) {}
 
-Keyspace::Impl::~Impl() {
-  for (Database& database : databases) Detach(database);
-  detached.FreeAll();
-}
+  [[nodiscard]] const Table* TableAt(uint32_t db) const { return databases[db].table(); }
+  void UseChangeObservers() {
+    change_observer = change_observers.empty() ? nullptr : &change_observers;
+    sessions.set_change_observer(change_observer);
+  }
+  size_t SweepDue(TimeMs now, size_t budget, bool& done);
 
-Position Keyspace::Impl::Locate(std::string_view key) const {
-  return {SlotOf(key), HashBytes(key, hash_seed)};
-}
+  CompressedValues compressed;  // outlives all tables
+  SessionSpace sessions;
+  Databases databases;
+  IdleCompressor compressor{databases, sessions, compressed};
+  std::string origin;
+  const SlotSet* own_slots = nullptr;
+  const SlotSet* held_slots = nullptr;
+  ChangeObservers change_observers;
+  ChangeObserver* change_observer = nullptr;  // change_observers, or nullptr if there are none
+};
 
 Keyspace::Keyspace(uint32_t databases, uint64_t hash_seed)
     : impl_(std::make_unique<Impl>(databases, hash_seed)) {}
 Keyspace::~Keyspace() = default;
 
 void Keyspace::Reset() {
-  auto fresh = std::make_unique<Impl>(databases(), impl_->hash_seed);
-  fresh->limits = impl_->limits;
-  fresh->access = impl_->access;
+  auto fresh = std::make_unique<Impl>(databases(), hash_seed());
+  fresh->databases.settings() = impl_->databases.settings();
   fresh->compressor.set_options(impl_->compressor.options());
-  fresh->observer = impl_->observer;
   fresh->own_slots = impl_->own_slots;
   fresh->held_slots = impl_->held_slots;
   fresh->sessions.SetOwnSlots(impl_->own_slots, impl_->held_slots);
-  fresh->event_observer = impl_->event_observer;
-  fresh->sessions.set_observer(impl_->event_observer);
+  fresh->sessions.set_observer(event_observer());
   fresh->change_observers = impl_->change_observers;
   fresh->UseChangeObservers();
   impl_ = std::move(fresh);
 }
 
-uint32_t Keyspace::databases() const { return static_cast<uint32_t>(impl_->databases.size()); }
+uint32_t Keyspace::databases() const { return impl_->databases.size(); }
+
+uint64_t Keyspace::hash_seed() const { return impl_->databases.hash_seed(); }
 
 std::string_view Keyspace::origin() const { return impl_->origin; }
 
-TimeMs Keyspace::applied_time() const { return impl_->time_ms; }
+void Keyspace::LoadOrigin(std::string_view origin) { impl_->origin = origin; }
 
-KeyRef Keyspace::Ref(std::string_view key) const { return {key, impl_->Locate(key)}; }
+TimeMs Keyspace::applied_time() const { return impl_->databases.time(); }
+
+// Reading
+
+KeyRef Keyspace::Ref(std::string_view key) const { return impl_->databases.Ref(key); }
 
 const Entry* Keyspace::Find(uint32_t db, const KeyRef& key, TimeMs now) const {
   const Table* const table = impl_->TableAt(db);
@@ -63,7 +81,7 @@ const Entry* Keyspace::Find(uint32_t db, const KeyRef& key, TimeMs now) const {
 
 const Entry& Keyspace::PlainCopy(const Entry& entry) const {
   CHECK(entry.type() != ValueType::kSession);
-  return impl_->Plain(entry);
+  return impl_->compressed.PlainCopy(entry);
 }
 
 void Keyspace::NoteRead(uint32_t db, const Entry& entry) const {
@@ -78,6 +96,27 @@ size_t Keyspace::Size(uint32_t db) const {
 size_t Keyspace::SizeWithDeadline(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);
   return table == nullptr ? 0 : table->WithDeadline();
+}
+
+size_t Keyspace::SizeWithFieldDeadlines(uint32_t db) const {
+  const Table* const timers = impl_->databases[db].field_timers();
+  return timers == nullptr ? 0 : timers->size();
+}
+
+bool Keyspace::AnyFieldHasDeadline(TimeMs now) const {
+  bool found = false;
+  for (const uint32_t db : impl_->databases.used()) {
+    const Table* const timers = impl_->databases[db].field_timers();
+    if (timers == nullptr) continue;
+    uint64_t cursor = 0;
+    do {
+      cursor = timers->Scan(cursor, [&](Entry& timer) {
+        const Entry* const hash = Find(db, Ref(timer.key()), now);
+        if (hash != nullptr && HasFieldDeadlines(*hash, now)) found = true;
+      });
+    } while (cursor != 0 && !found);
+  }
+  return found;
 }
 
 TimeMs Keyspace::MeanDeadline(uint32_t db) const {
@@ -105,7 +144,7 @@ uint64_t Keyspace::ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor,
                              FunctionRef<void(const Entry&)> visit) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return 0;
-  return table->ScanSlots(slots, false, impl_->hash_seed, cursor, [&](Entry& entry) {
+  return table->ScanSlots(slots, false, hash_seed(), cursor, [&](Entry& entry) {
     if (KeyLives(entry, now)) visit(entry);
   });
 }
@@ -115,7 +154,7 @@ uint64_t Keyspace::ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
   if (impl_->own_slots == nullptr) return Scan(db, cursor, now, visit);
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return impl_->sessions.AfterOwnRun(cursor);
-  return table->ScanSlots(*impl_->own_slots, true, impl_->hash_seed, cursor, [&](Entry& entry) {
+  return table->ScanSlots(*impl_->own_slots, true, hash_seed(), cursor, [&](Entry& entry) {
     if (KeyLives(entry, now)) visit(entry);
   });
 }
@@ -170,18 +209,18 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
 }
 
 const Entry* Keyspace::Sample(uint32_t db, bool expiring, DrawBits draw) {
-  CHECK(db < databases());
-  Table* const table = impl_->databases[db].table.get();
+  Table* const table = impl_->databases[db].table();
   if (table == nullptr) return nullptr;
   return expiring ? table->PickExpiring(draw) : table->Pick(draw);
 }
 
 const Entry* Keyspace::FindStored(uint32_t db, const KeyRef& key) const {
-  return impl_->At(db, key);
+  const Table* const table = impl_->TableAt(db);
+  return table == nullptr ? nullptr : table->Find(key);
 }
 
 void Keyspace::ForEachDatabase(FunctionRef<void(uint32_t db)> visit) const {
-  for (const uint32_t db : impl_->used) visit(db);
+  for (const uint32_t db : impl_->databases.used()) visit(db);
 }
 
 void Keyspace::PrefetchBucket(uint32_t db, const Position& position) const {
@@ -194,15 +233,132 @@ void Keyspace::PrefetchEntry(uint32_t db, const Position& position) const {
   if (table != nullptr) table->PrefetchEntry(position);
 }
 
+// Changing
+
+void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
+                     std::span<const Position> positions) {
+  Impl& impl = *impl_;
+  Databases& dbs = impl.databases;
+  dbs.AdvanceTo(header.time_ms);
+  impl.compressor.NoteChanges(ops.size());
+  KeyPositions known(dbs.hash_seed(), positions);
+  OpReader reader(ops);
+  for (Op op; reader.Next(op);) {
+    CHECK(op.db < dbs.size() && op.db2 < dbs.size());
+    if (impl.change_observer != nullptr) [[unlikely]]
+      impl.change_observer->WillApply(op);
+    if (op.ForSessions()) {
+      known.Skip();
+      impl.sessions.Apply(header, op);
+      continue;
+    }
+    switch (op.kind) {
+      case OpKind::kFlushDb:
+        dbs.FlushDb(op.db);
+        break;
+      case OpKind::kFlushAll:
+        for (uint32_t db = 0; db < dbs.size(); ++db) dbs.FlushDb(db);
+        impl.sessions.FlushAll();
+        break;
+      case OpKind::kSwapDb:
+        dbs.SwapDb(op.db, op.db2);
+        break;
+      case OpKind::kSetOrigin:
+        impl.origin = op.payload;
+        break;
+      case OpKind::kRename: {
+        const KeyRef key = known.Of(op.key);
+        dbs.Rename(op, key, known.Of(op.key2));
+        break;
+      }
+      case OpKind::kCopy: {
+        const KeyRef key = known.Of(op.key);
+        dbs.Copy(op, key, known.Of(op.key2));
+        break;
+      }
+      default:
+        dbs.ApplyToKey(op, known.Of(op.key));
+    }
+  }
+  // The ops are well-formed: whoever gets them from outside first checks them with an OpReader.
+  CHECK(reader.ok());
+}
+
+// Freeing
+
+// Each kind of work has a share of the budget, so that none can starve another. What is left over
+// goes to those that have more to do.
+bool Keyspace::Sweep(TimeMs now, size_t budget) {
+  Impl& impl = *impl_;
+  DetachedTables& detached = impl.databases.detached();
+  bool none_due = true;
+  bool compact = true;
+  size_t left = budget - budget / 2;
+  left = impl.SweepDue(now, left, none_due) + budget / 4;
+  left = detached.Drain(left) + (budget / 2 - budget / 4);
+  left = impl.databases.Compact(left, compact);
+  if (!none_due) left = impl.SweepDue(now, left, none_due);
+  left = detached.Drain(left);
+  (void)ChunkArena::Get().Purge(left + budget / 8);
+  return none_due && compact && detached.Drained() && !ChunkArena::Get().NeedsPurge();
+}
+
+/// Frees due entries of the databases and the sessions in turns, a slice at a time. Returns what is
+/// left of `budget`.
+size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
+  done = false;
+  while (!done && budget > 0) {
+    done = true;
+    budget = databases.FireDue(now, budget, done);
+    // The sessions get a unit even if idle databases have used up the budget.
+    const size_t slice = std::clamp<size_t>(budget, 1, Databases::kSlice);
+    const bool sessions_done = sessions.Sweep(now, slice);
+    budget -= std::min<size_t>(budget, sessions_done ? 1 : slice);
+    done = done && sessions_done;
+  }
+  return budget;
+}
+
+bool Keyspace::RelieveLoading(bool is_complete) {
+  const MemoryUse use = Use();
+  return impl_->compressor.Relieve(use.used - use.freeing, is_complete);
+}
+
+void Keyspace::MarkStablePages() {
+  impl_->databases.MarkStablePages();
+  impl_->sessions.MarkStablePages();
+}
+
+TimeMs Keyspace::NextDue() const {
+  TimeMs first = impl_->sessions.NextDue();
+  for (const uint32_t db : impl_->databases.used())
+    first = Earlier(first, impl_->databases[db].NextDue());
+  return first;
+}
+
+void Keyspace::SweepDetached() { impl_->databases.detached().FreeAll(); }
+
+void Keyspace::DrainDetached(size_t budget) { (void)impl_->databases.detached().Drain(budget); }
+
+size_t Keyspace::Detached() const { return impl_->databases.detached().size(); }
+
+// Parts and settings
+
+Databases& Keyspace::stored() { return impl_->databases; }
+
 const SessionSpace& Keyspace::sessions() const { return impl_->sessions; }
 SessionSpace& Keyspace::sessions() { return impl_->sessions; }
 
-void Keyspace::set_observer(KeyObserver* observer) { impl_->observer = observer; }
+void Keyspace::set_observer(KeyObserver* observer) {
+  impl_->databases.settings().observer = observer;
+}
 void Keyspace::set_event_observer(EventObserver* observer) {
-  impl_->event_observer = observer;
+  impl_->databases.settings().event_observer = observer;
   impl_->sessions.set_observer(observer);
 }
-EventObserver* Keyspace::event_observer() const { return impl_->event_observer; }
+EventObserver* Keyspace::event_observer() const {
+  return impl_->databases.settings().event_observer;
+}
 void Keyspace::AddChangeObserver(ChangeObserver& observer) {
   impl_->change_observers.Add(observer);
   impl_->UseChangeObservers();
@@ -211,67 +367,49 @@ void Keyspace::RemoveChangeObserver(ChangeObserver& observer) {
   impl_->change_observers.Remove(observer);
   impl_->UseChangeObservers();
 }
-PackedLimits& Keyspace::packed_limits() { return impl_->limits; }
+PackedLimits& Keyspace::packed_limits() { return impl_->databases.settings().limits; }
+const PackedLimits& Keyspace::packed_limits() const { return impl_->databases.settings().limits; }
 
 IdleCompressor& Keyspace::compressor() { return impl_->compressor; }
 const IdleCompressor& Keyspace::compressor() const { return impl_->compressor; }
 
-AccessClock& Keyspace::access_clock() { return impl_->access; }
-const AccessClock& Keyspace::access_clock() const { return impl_->access; }
+AccessClock& Keyspace::access_clock() { return impl_->databases.settings().access; }
+const AccessClock& Keyspace::access_clock() const { return impl_->databases.settings().access; }
 
-const Keyspace::Counters& Keyspace::counters() const {
-  impl_->counters.freed_detached = impl_->detached.freed();
-  return impl_->counters;
+// Figures
+
+Keyspace::Counters Keyspace::counters() const {
+  Databases& dbs = impl_->databases;
+  return {.expired_keys = dbs.expired_keys(),
+          .expired_fields = dbs.expired_fields(),
+          .freed_detached = dbs.detached().freed()};
 }
 
 Table::Memory Keyspace::memory() const {
   Table::Memory sum = impl_->sessions.memory();
-  sum += impl_->detached.memory();
-  for (const uint32_t db : impl_->used) sum += memory(db);
+  sum += impl_->databases.detached().memory();
+  for (const uint32_t db : impl_->databases.used()) sum += memory(db);
   return sum;
 }
 
 Table::Memory Keyspace::memory(uint32_t db) const {
-  const Table* const table = impl_->TableAt(db);
-  if (table == nullptr) return {};
-  Table::Memory sum = table->memory();
-  const Impl::Database& database = impl_->databases[db];
-  sum += database.inside;
-  if (database.field_timers != nullptr) sum += database.field_timers->memory();
-  return sum;
+  return impl_->TableAt(db) == nullptr ? Table::Memory() : impl_->databases[db].memory();
 }
 
 MemoryUse Keyspace::Use() const {
   MemoryUse use = impl_->sessions.Use();
-  if (!impl_->detached.empty()) {
-    const size_t detached = impl_->detached.memory().InUse();
+  if (!impl_->databases.detached().empty()) {
+    const size_t detached = impl_->databases.detached().memory().InUse();
     use.used += detached;
     use.freeing += detached;
   }
-  for (const uint32_t db : impl_->used) {
-    const Impl::Database& database = impl_->databases[db];
-    const Table::Memory table = database.table->memory();
-    use.used += table.InUse() + database.inside.InUse();
-    if (database.field_timers != nullptr) use.used += database.field_timers->memory().InUse();
-    use.freeing += table.freeing_bytes;
-  }
+  for (const uint32_t db : impl_->databases.used()) impl_->databases[db].AddUse(use);
   return use;
 }
 
 size_t Keyspace::CountBlockBytes() const {
   size_t bytes = 0;
-  for (const uint32_t db : impl_->used) {
-    const Table& table = *impl_->databases[db].table;
-    bytes += table.CountBlockBytes();
-    if (const auto& timers = impl_->databases[db].field_timers) bytes += timers->CountBlockBytes();
-    uint64_t cursor = 0;
-    do {
-      cursor = table.Scan(cursor, [&bytes](Entry& entry) {
-        if (entry.encoding() == Encoding::kTable)
-          bytes += CollectionOf(entry)->table.CountBlockBytes();
-      });
-    } while (cursor != 0);
-  }
+  for (const uint32_t db : impl_->databases.used()) bytes += impl_->databases[db].CountBlockBytes();
   return bytes;
 }
 
@@ -279,7 +417,7 @@ size_t Keyspace::EntryBytes(const Entry& entry) const {
   constexpr size_t kIndexBytes = 12;  // a place in the index, at its usual fill
   const size_t block = SlabHeap::RoundUp(entry.BlockBytes()) + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return block;
-  return block + sizeof(Collection) + CollectionOf(entry)->memory().Total();
+  return block + Collection::kObjectBytes + CollectionOf(entry)->memory().Total();
 }
 
 }  // namespace cloakroom

@@ -11,6 +11,8 @@
 #include "store/base/random_bits.h"
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
+#include "store/collections/packed_limits.h"
+#include "store/keyspace/key_observer.h"
 #include "store/op/op.h"
 #include "store/op/write_batch.h"
 #include "store/table/access_clock.h"
@@ -21,30 +23,10 @@
 namespace cloakroom {
 
 class ChangeObserver;
+class Databases;
 class EventObserver;
 class IdleCompressor;
 class SessionSpace;
-
-/// When a collection leaves its packed form. The limits of a node are not part of the state.
-struct PackedLimits {
-  uint32_t hash_entries_max = 512;
-  uint32_t hash_value_bytes_max = 64;
-  uint32_t set_intset_entries_max = 512;
-};
-
-/// Gets every key that an op changes, for WATCH. An expiry is not an op and is not reported: a
-/// client that watches a live key checks at its EXEC whether the key still lives. The functions are
-/// called within Apply. They may read the keyspace, but not apply to it.
-class KeyObserver {
- public:
-  virtual ~KeyObserver() = default;
-  /// Called after the change. A rename reports both of its keys, a copy only the new one.
-  virtual void KeyTouched(uint32_t db, std::string_view key) = 0;
-  /// Called before the keys of `db` are flushed. Those that exist at that moment change.
-  virtual void DatabaseFlushed(uint32_t db) = 0;
-  /// Called before the two databases change places.
-  virtual void DatabasesSwapped(uint32_t db, uint32_t db2) = 0;
-};
 
 /// The whole state of one shard: the databases and the sessions. Apply is the only function that
 /// changes it. Readers pass the time as `now`, and never get an entry whose deadline has passed,
@@ -62,6 +44,7 @@ class Keyspace {
   void Reset();
 
   [[nodiscard]] uint32_t databases() const;
+  [[nodiscard]] uint64_t hash_seed() const;
   /// `key` with its position, which is its slot and a keyed hash. Takes about 25 ns.
   [[nodiscard]] KeyRef Ref(std::string_view key) const;
 
@@ -116,10 +99,15 @@ class Keyspace {
 
   [[nodiscard]] const SessionSpace& sessions() const;
   [[nodiscard]] SessionSpace& sessions();
+  /// The databases as they are stored, for KeyspaceCapture and KeyspaceLoader.
+  [[nodiscard]] Databases& stored();
 
   /// Tells of which cluster the state is a part, and which of its slots it has whole: see
-  /// store/cluster/slots/PROTOCOL.md. Empty: that is not known. The keyspace only keeps these bytes.
+  /// store/cluster/slots/PROTOCOL.md. Empty: that is not known. The keyspace only keeps these
+  /// bytes.
   [[nodiscard]] std::string_view origin() const;
+  /// For KeyspaceLoader. Everybody else applies the op kSetOrigin.
+  void LoadOrigin(std::string_view origin);
 
   /// Applies the ops of one record, or of one command whose record is still open. Cannot fail: what
   /// an op relies on is CHECKed.
@@ -156,6 +144,7 @@ class Keyspace {
   void AddChangeObserver(ChangeObserver& observer);
   void RemoveChangeObserver(ChangeObserver& observer);
   PackedLimits& packed_limits();
+  [[nodiscard]] const PackedLimits& packed_limits() const;
   /// Compresses idle values.
   IdleCompressor& compressor();
   [[nodiscard]] const IdleCompressor& compressor() const;
@@ -168,7 +157,7 @@ class Keyspace {
     uint64_t expired_fields = 0;
     uint64_t freed_detached = 0;
   };
-  [[nodiscard]] const Counters& counters() const;
+  [[nodiscard]] Counters counters() const;
   /// Memory of the databases, of the sessions, and of what was set aside. O(databases).
   [[nodiscard]] Table::Memory memory() const;
   [[nodiscard]] Table::Memory memory(uint32_t db) const;
@@ -178,21 +167,11 @@ class Keyspace {
   /// Computes the memory of all blocks, for tests: the sum of Table::CountBlockBytes over the
   /// databases and the collections in them. O(all).
   [[nodiscard]] size_t CountBlockBytes() const;
-  /// How much more memory the keyspace will hold once `ops` are applied. An upper bound, except for
-  /// a few bytes for each segment that splits.
-  ///   precondition  `ops` and `positions` are those of a WriteBatch that is not applied yet
-  ///   cost          O(ops and elements), with one lookup each
-  [[nodiscard]] size_t RoomFor(std::string_view ops, std::span<const Position> positions) const;
-  /// How much more memory several batches need that build on each other. See room_plan.h.
-  class RoomPlan;
   /// Memory of one entry for MEMORY USAGE: its block, all that it points to, and its share of the
   /// index. Exact and not sampled, because a large collection knows its memory. O(1).
   [[nodiscard]] size_t EntryBytes(const Entry& entry) const;
 
  private:
-  friend class IdleCompressor;
-  friend class KeyspaceCapture;
-  friend class KeyspaceLoader;
   [[nodiscard]] const Entry& PlainCopy(const Entry& entry) const;
 
   struct Impl;

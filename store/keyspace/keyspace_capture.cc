@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/keyspace/keyspace_impl.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/value_types.h"
+#include "store/keyspace/databases.h"
 #include "store/sessions/session_capture.h"
 #include "store/table/table_capture.h"
 
@@ -17,15 +19,6 @@ namespace {
 constexpr size_t kPartBytes = 64 << 10;  // longer strings are handed out in parts
 constexpr size_t kBytesAUnit = 1 << 10;  // of a string, for one unit of the budget
 constexpr size_t kElementsAtOnce = 64;   // a collection with no more elements is handed out at once
-
-void TakeElement(CaptureSink& sink, uint64_t number, ValueType type, const Entry& element,
-                 TimeMs time) {
-  if (!element.LiveAt(time)) return;
-  if (type == ValueType::kHash)
-    sink.OnField(number, element.key(), element.value(), element.deadline());
-  else
-    sink.OnMember(number, element.key());
-}
 
 }  // namespace
 
@@ -40,20 +33,6 @@ struct KeyspaceCapture::Impl {
     Impl& owner;
     const uint32_t db;
     Table& table;
-    TableCapture walk;
-  };
-
-  /// The members of a large collection.
-  struct Inside final : TableCapture::Sink {
-    Inside(CaptureSink& to, uint64_t number_of, ValueType type_of, Collection& collection,
-           TimeMs at)
-        : sink(to), number(number_of), type(type_of), time(at), walk(collection.table, *this) {}
-    void Take(const Entry& element) override { TakeElement(sink, number, type, element, time); }
-
-    CaptureSink& sink;
-    const uint64_t number;
-    const ValueType type;
-    const TimeMs time;
     TableCapture walk;
   };
 
@@ -77,12 +56,12 @@ struct KeyspaceCapture::Impl {
     }
   };
 
-  Impl(Keyspace::Impl& captured, TimeMs at, CaptureSink& to)
-      : keys(captured), time(at), sink(to), sessions(captured.sessions, at, to) {
-    CHECK(time >= keys.time_ms);
+  Impl(Keyspace& captured, TimeMs at, CaptureSink& to)
+      : keys(captured), time(at), sink(to), sessions(captured.sessions(), at, to) {
+    CHECK(time >= keys.applied_time());
     expected = sessions.expected();
-    for (const uint32_t db : keys.used) {
-      Table& table = *keys.databases[db].table;
+    for (const uint32_t db : keys.stored().used()) {
+      Table& table = *keys.stored()[db].table();
       expected += table.size();
       databases.push_back(std::make_unique<Database>(*this, db, table));
     }
@@ -90,13 +69,13 @@ struct KeyspaceCapture::Impl {
 
   void TakeEntry(Database& database, const Entry& entry) {
     if (!KeyLives(entry, time)) return;
-    if (entry.encoding() == Encoding::kTable) return TakeCollection(database.db, entry);
-    if (IsTimed(entry.encoding())) return TakeTimed(database.db, entry);
-    if (entry.compressed()) return sink.OnEntry(database.db, keys.compressed.PlainCopy(entry));
+    if (entry.encoding() == Encoding::kTable || IsTimedHash(entry.type(), entry.encoding()))
+      return TakeElements(database.db, entry);
+    if (entry.compressed()) return sink.OnEntry(database.db, keys.Plain(entry));
     if (entry.value_size() <= kPartBytes || entry.type() != ValueType::kString)
       return sink.OnEntry(database.db, entry);
     Begin(database.db, entry, entry.value_size());
-    const Position position = keys.Locate(entry.key());
+    const Position position = keys.Ref(entry.key()).position;
     strings.push_back({&database,
                        std::string(entry.key()),
                        position,
@@ -109,27 +88,19 @@ struct KeyspaceCapture::Impl {
     database.walk.Watch(position);
   }
 
-  void TakeTimed(uint32_t db, const Entry& entry) {
-    Begin(db, entry, HashSize(entry, time));
-    HashForEach(entry, time, [this](const FieldValue& field) {
-      sink.OnField(begun - 1, field.field, field.value, field.deadline);
-    });
-  }
-
-  void TakeCollection(uint32_t db, const Entry& entry) {
-    Collection& collection = *CollectionOf(entry);
-    Table& table = collection.table;
-    Begin(db, entry, collection.CountLive(time));
-    if (table.size() > kElementsAtOnce || table.memory().block_bytes > kPartBytes) {
-      insides.push_back(std::make_unique<Inside>(sink, begun - 1, entry.type(), collection, time));
-      return;
-    }
-    uint64_t cursor = 0;
-    do {
-      cursor = table.Scan(cursor, [&](const Entry& element) {
-        TakeElement(sink, begun - 1, entry.type(), element, time);
-      });
-    } while (cursor != 0);
+  /// Hands out a collection element by element: at once if they are few, else in steps.
+  void TakeElements(uint32_t db, const Entry& entry) {
+    const CollectionType& type = TypeOf(entry.type());
+    const auto take = [&to = sink, number = begun, of = entry.type()](const Element& element) {
+      to.OnElement(number, of, element);
+    };
+    Begin(db, entry, type.Size(entry, time));
+    Collection* const large = entry.encoding() == Encoding::kTable ? CollectionOf(entry) : nullptr;
+    if (large != nullptr &&
+        (large->size() > kElementsAtOnce || large->memory().block_bytes > kPartBytes))
+      insides.push_back(large->BeginCapture(time, take));
+    else
+      type.ForEach(entry, time, take);
   }
 
   void Begin(uint32_t db, const Entry& entry, size_t size) {
@@ -159,19 +130,19 @@ struct KeyspaceCapture::Impl {
     strings.pop_front();
   }
 
-  Keyspace::Impl& keys;
+  Keyspace& keys;
   const TimeMs time;
   CaptureSink& sink;
   SessionCapture sessions;
   size_t expected = 0;
   uint64_t begun = 0;                                // how many large entries have begun
   std::vector<std::unique_ptr<Database>> databases;  // those that are not done
-  std::deque<std::unique_ptr<Inside>> insides;
+  std::deque<std::unique_ptr<Collection::Capture>> insides;
   std::deque<LongString> strings;
 };
 
 KeyspaceCapture::KeyspaceCapture(Keyspace& keys, TimeMs time, CaptureSink& sink)
-    : impl_(std::make_unique<Impl>(*keys.impl_, time, sink)) {}
+    : impl_(std::make_unique<Impl>(keys, time, sink)) {}
 
 KeyspaceCapture::~KeyspaceCapture() = default;
 
@@ -182,7 +153,7 @@ bool KeyspaceCapture::Step(size_t budget) {
     if (!impl.strings.empty()) {
       impl.StepString(budget);
     } else if (!impl.insides.empty()) {
-      if (impl.insides.front()->walk.Step(budget)) impl.insides.pop_front();
+      if (impl.insides.front()->Step(budget)) impl.insides.pop_front();
     } else if (!impl.databases.empty()) {
       if (impl.databases.back()->walk.Step(budget) && impl.strings.empty())
         impl.databases.pop_back();
@@ -198,7 +169,7 @@ size_t KeyspaceCapture::expected() const { return impl_->expected; }
 size_t KeyspaceCapture::memory_bytes() const {
   size_t bytes = impl_->sessions.memory_bytes();
   for (const auto& database : impl_->databases) bytes += database->walk.memory_bytes();
-  for (const auto& inside : impl_->insides) bytes += sizeof *inside + inside->walk.memory_bytes();
+  for (const auto& inside : impl_->insides) bytes += inside->memory_bytes();
   for (const Impl::LongString& string : impl_->strings)
     bytes += sizeof string + string.key.capacity() + string.rest.capacity();
   return bytes;

@@ -9,9 +9,8 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/value_types.h"
 #include "store/keyspace/keyspace_capture.h"
-#include "store/keyspace/set_value.h"
 #include "store/op/session_op.h"
 #include "store/sessions/capture_sink.h"
 
@@ -84,28 +83,23 @@ class DigestSink final : public CaptureSink {
   void OnEntry(uint32_t db, const Entry& entry) override;
   void OnLarge(const LargeEntry& entry) override {
     const Sum key = AddKey(entry.db, entry.key, entry.type, entry.deadline);
-    large_.emplace(entry.number, Large{key, entry.type, 0, entry.size});
+    large_.emplace(entry.number, Large{key, 0, entry.size});
   }
   void OnBytes(uint64_t number, std::string_view bytes) override {
     Large& large = large_.at(number);
     AddBytes(large.key, large.done, bytes);
     Done(number, large, bytes.size());
   }
-  void OnField(uint64_t number, std::string_view name, std::string_view value,
-               TimeMs deadline) override {
+  void OnElement(uint64_t number, ValueType /*type*/, const Element& element) override {
     Large& large = large_.at(number);
-    AddElement(large.key, name, value, deadline);
+    AddElement(large.key, element);
     Done(number, large, 1);
-  }
-  void OnMember(uint64_t number, std::string_view member) override {
-    OnField(number, member, {}, kNoDeadline);
   }
 
  private:
   /// An entry whose value comes in parts.
   struct Large {
     Sum key;
-    ValueType type;
     uint64_t done;
     uint64_t size;
   };
@@ -123,10 +117,9 @@ class DigestSink final : public CaptureSink {
   void AddBytes(const Sum& key, uint64_t at, std::string_view bytes) {
     sum_ += form_.Begin(Part::kBytes).Of(key).Number(at).Text(bytes).sum();
   }
-  void AddElement(const Sum& key, std::string_view name, std::string_view value,
-                  TimeMs deadline = kNoDeadline) {
-    form_.Begin(Part::kElement).Of(key).Text(name).Text(value);
-    if (deadline != kNoDeadline) form_.Time(deadline);
+  void AddElement(const Sum& key, const Element& element) {
+    form_.Begin(Part::kElement).Of(key).Text(element.name).Text(element.value);
+    if (element.deadline != kNoDeadline) form_.Time(element.deadline);
     sum_ += form_.sum();
   }
   void Done(uint64_t number, Large& large, uint64_t size) {
@@ -178,13 +171,10 @@ void DigestSink::OnSession(const CapturedSession& session) {
 
 void DigestSink::OnEntry(uint32_t db, const Entry& entry) {
   const Sum key = AddKey(db, entry.key(), entry.type(), entry.deadline());
-  if (entry.type() == ValueType::kHash)
-    HashForEach(entry, kBeforeAllDeadlines,
-                [&](const FieldValue& field) { AddElement(key, field.field, field.value); });
-  else if (entry.type() == ValueType::kSet)
-    SetForEach(entry, [&](std::string_view member) { AddElement(key, member, {}); });
-  else
-    AddBytes(key, 0, entry.value());
+  if (entry.type() == ValueType::kString) return AddBytes(key, 0, entry.value());
+  TypeOf(entry.type()).ForEach(entry, kBeforeAllDeadlines, [&](const Element& element) {
+    AddElement(key, element);
+  });
 }
 
 }  // namespace

@@ -8,8 +8,7 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
-#include "store/keyspace/collection.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/collection.h"
 #include "store/keyspace/keyspace.h"
 #include "store/sessions/capture_sink.h"
 #include "store/sessions/session_load.h"
@@ -44,13 +43,8 @@ class KeyspaceLoader {
   /// ignored. The keyspace gets the entry once all its parts are added.
   [[nodiscard]] Result<void> Begin(const LargeEntry& entry);
   [[nodiscard]] Result<void> AddBytes(uint64_t number, std::string_view bytes);
-  [[nodiscard]] Result<void> AddField(uint64_t number, std::string_view name,
-                                      std::string_view value, TimeMs deadline) {
-    return AddElement(number, ValueType::kHash, {name, value, deadline});
-  }
-  [[nodiscard]] Result<void> AddMember(uint64_t number, std::string_view member) {
-    return AddElement(number, ValueType::kSet, {member, {}});
-  }
+  /// `has_value`: the element comes with a value, which may be empty.
+  [[nodiscard]] Result<void> AddElement(uint64_t number, const Element& element, bool has_value);
   /// Ends the load.
   ///   errors  kDamaged  a large entry lacks some of its parts
   [[nodiscard]] Result<void> Finish() const;
@@ -63,16 +57,14 @@ class KeyspaceLoader {
     Encoding encoding{};
     TimeMs deadline = kNoDeadline;
     uint64_t size = 0;
-    uint64_t elements = 0;                   // of a hash or set, so far
+    uint64_t elements = 0;                   // of a collection, so far
     std::string bytes;                       // of a string or of timed_pack.h, so far
-    std::unique_ptr<Collection> collection;  // of a table, so far
+    std::unique_ptr<Collection> collection;  // of Encoding::kTable, so far
   };
 
   [[nodiscard]] Result<Large*> Find(uint64_t number);
   [[nodiscard]] Result<void> CheckNew(uint64_t db, std::string_view key, TimeMs deadline) const;
-  Entry* Insert(uint32_t db, const Stored& entry);
-  [[nodiscard]] Result<void> AddElement(uint64_t number, ValueType type, const FieldValue& element);
-  void InsertTimed(const Large& large);
+  void Insert(const Stored& stored);
   [[nodiscard]] Result<void> End(uint64_t number);
 
   Keyspace& keys_;

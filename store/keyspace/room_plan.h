@@ -18,9 +18,9 @@ namespace cloakroom {
 ///
 /// Memory that was counted for a key stays reserved for it. What the key gives up serves what is
 /// stored there later.
-class Keyspace::RoomPlan {
+class RoomPlan {
  public:
-  explicit RoomPlan(const Keyspace& keys) : impl_(*keys.impl_) {}
+  explicit RoomPlan(const Keyspace& keys) : keys_(keys) {}
 
   /// Adds the next batch, with its positions. Its ops may read keys that an earlier batch makes.
   /// O(ops and elements), with one lookup each.
@@ -64,16 +64,20 @@ class Keyspace::RoomPlan {
   void AddString(const Op& op, const KeyRef& key);
   void AddMove(const Op& op, const KeyRef& key, const KeyRef& key2);
   void AddDelete(const Op& op, const KeyRef& key);
-  void AddElements(const Op& op, const KeyRef& key);
-  [[nodiscard]] size_t RoomForElements(const Op& op, const KeyRef& key, const Entry* entry,
-                                       Planned& at) const;
+  void AddElements(const Op& op, const KeyRef& key, ValueType type);
+  [[nodiscard]] size_t RoomForElements(const Op& op, const KeyRef& key, ValueType type,
+                                       const Entry* entry, Planned& at) const;
 
-  const Impl& impl_;
+  const Keyspace& keys_;
   size_t bytes_ = 0;
   // Most batches name one key. They allocate nothing here.
   std::optional<uint64_t> first_id_;
   Planned first_;
   std::unordered_map<uint64_t, Planned> others_;
 };
+
+/// How much more memory `keys` will hold once `batch` is applied. An upper bound, except for a few
+/// bytes for each segment that splits. O(ops and elements), with one lookup each.
+[[nodiscard]] size_t RoomFor(const Keyspace& keys, const WriteBatch& batch);
 
 }  // namespace cloakroom

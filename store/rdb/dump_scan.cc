@@ -8,7 +8,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/version.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_encode.h"
 #include "store/rdb/rdb_format.h"
@@ -228,23 +228,20 @@ void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
   AddPart(number, bytes.size(), bytes);
 }
 
-void DumpScan::OnField(uint64_t number, std::string_view name, std::string_view value,
-                       TimeMs deadline) {
-  if (image_ != nullptr) image_->OnField(number, name, value, deadline);
+void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
+  if (image_ != nullptr) image_->OnElement(number, type, element);
+  const auto& [name, value, deadline] = element;
   const bool timed = deadline != kNoDeadline;
   part_.clear();
+  if (type == ValueType::kSet) {
+    AppendRdbString(part_, name);
+    return AddPart(number, 1, part_);
+  }
   if (hash_type_ == kRdbRedisTimedHash)
     AppendRdbLength(part_, timed ? static_cast<uint64_t>(Wall(deadline) - Wall(time_) + 1) : 0);
   AppendRdbString(part_, name);
   AppendRdbString(part_, value);
   if (hash_type_ == kRdbValkeyTimedHash) AppendInt(part_, timed ? Wall(deadline) : TimeMs{-1});
-  AddPart(number, 1, part_);
-}
-
-void DumpScan::OnMember(uint64_t number, std::string_view member) {
-  if (image_ != nullptr) image_->OnMember(number, member);
-  part_.clear();
-  AppendRdbString(part_, member);
   AddPart(number, 1, part_);
 }
 

@@ -82,9 +82,7 @@ class DumpScan final : private CaptureSink {
   void OnEntry(uint32_t db, const Entry& entry) override;
   void OnLarge(const LargeEntry& entry) override;
   void OnBytes(uint64_t number, std::string_view bytes) override;
-  void OnField(uint64_t number, std::string_view name, std::string_view value,
-               TimeMs deadline) override;
-  void OnMember(uint64_t number, std::string_view member) override;
+  void OnElement(uint64_t number, ValueType type, const Element& element) override;
 
   /// Where whole keys go.
   [[nodiscard]] BytePieces& Whole() { return open_ ? held_ : out_; }

@@ -4,7 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_cursor.h"
 #include "store/rdb/rdb_encode.h"

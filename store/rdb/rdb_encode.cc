@@ -8,8 +8,8 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/number.h"
-#include "store/keyspace/hash_value.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/set_value.h"
 #include "store/rdb/listpack_writer.h"
 #include "store/rdb/rdb_format.h"
 
@@ -64,8 +64,8 @@ bool AppendCompressed(std::string& out, std::string_view text) {
 void AppendListpack(std::string& out, const Entry& hash, TimeMs now) {
   std::string packed;
   ListpackWriter writer(packed);
-  HashForEach(hash, now, [&](const FieldValue& each) {
-    writer.Add(each.field);
+  HashForEach(hash, now, [&](const Element& each) {
+    writer.Add(each.name);
     writer.Add(each.value);
   });
   writer.Finish();
@@ -82,11 +82,11 @@ void AppendFields(std::string& out, const Entry& hash, uint8_t type, const RdbTi
   const TimeMs first = wall(HashNextDeadline(hash, times.now));
   if (type == kRdbRedisTimedHash) AppendInt(out, first);
   AppendRdbLength(out, HashSize(hash, times.now));
-  HashForEach(hash, times.now, [&](const FieldValue& each) {
+  HashForEach(hash, times.now, [&](const Element& each) {
     const bool timed = each.deadline != kNoDeadline;
     if (type == kRdbRedisTimedHash)
       AppendRdbLength(out, timed ? static_cast<uint64_t>(wall(each.deadline) - first + 1) : 0);
-    AppendRdbString(out, each.field);
+    AppendRdbString(out, each.name);
     AppendRdbString(out, each.value);
     if (type == kRdbValkeyTimedHash) AppendInt(out, timed ? wall(each.deadline) : int64_t{-1});
     spill();

@@ -10,6 +10,7 @@
 #include "store/sessions/field_names.h"
 #include "store/sessions/session_value.h"
 #include "store/sessions/spent_token.h"
+#include "store/table/element.h"
 #include "store/table/entry.h"
 
 namespace cloakroom {
@@ -52,16 +53,14 @@ class CaptureSink {
   virtual void OnTombstone(const SessionKey& key, TimeMs until) = 0;
   /// All sessions of a user were revoked at `at`, which is remembered until `until`.
   virtual void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) = 0;
-  /// A key whose value is stored in its entry: a string, a packed hash or set, or an intset.
+  /// A key whose value is stored in its entry: a string, or a small collection.
   /// A hash whose fields have deadlines comes as a large entry instead, whatever its size.
   virtual void OnEntry(uint32_t db, const Entry& entry) = 0;
   virtual void OnLarge(const LargeEntry& entry) = 0;
   /// The next part of a large string. Parts come in order. Equal strings are cut at equal places.
   virtual void OnBytes(uint64_t number, std::string_view bytes) = 0;
-  /// One element of a large collection. The elements of a table come in any order.
-  virtual void OnField(uint64_t number, std::string_view name, std::string_view value,
-                       TimeMs deadline) = 0;
-  virtual void OnMember(uint64_t number, std::string_view member) = 0;
+  /// One element of a large collection of `type`. The elements of a table come in any order.
+  virtual void OnElement(uint64_t number, ValueType type, const Element& element) = 0;
 };
 
 }  // namespace cloakroom

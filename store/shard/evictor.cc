@@ -8,7 +8,7 @@
 
 #include "store/base/check.h"
 #include "store/base/random_bits.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/op/session_op.h"
 #include "store/sessions/event_observer.h"
 #include "store/sessions/session_space.h"

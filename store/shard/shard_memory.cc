@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "store/keyspace/idle_compressor.h"
+#include "store/keyspace/room_plan.h"
 #include "store/shard/shard_impl.h"
 
 namespace cloakroom {
@@ -41,8 +42,7 @@ Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reser
   Impl& impl = *impl_;
   impl.Measure();
   if (impl.budget.Fits(batch.reach())) return Room::kYes;
-  return Reserve(impl.keys.RoomFor(batch.bytes(), batch.positions()), batch.positions(), credit,
-                 reserved);
+  return Reserve(RoomFor(impl.keys, batch), batch.positions(), credit, reserved);
 }
 
 Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,

@@ -9,7 +9,8 @@
 
 namespace cloakroom {
 
-/// What an entry holds. Numbers are stored in images: never reuse one.
+/// What an entry holds. Numbers are stored in images: never reuse one. An entry has room for
+/// numbers up to 7, and only values of a type below 4 can be compressed.
 enum class ValueType : uint8_t {
   kString = 0,
   kHash = 1,
@@ -19,7 +20,8 @@ enum class ValueType : uint8_t {
   kUserIndex = 5,
 };
 
-/// How to read the value bytes. Images store these numbers: never change the order.
+/// How to read the value bytes. Images store these numbers: never change the order. No
+/// number is free, so a type may give those that it does not share a meaning of its own.
 ///   kPlain   the value itself, or a packed hash or set
 ///   kRaw     a string made by APPEND or SETRANGE (OBJECT ENCODING says raw)
 ///   kIntset  a set of integers, sorted

@@ -44,7 +44,7 @@ void ReplaceValues(const LocatedKey& at, std::span<const std::string_view> field
   if (at.entry == nullptr || !HasFieldDeadlines(*at.entry, now)) return;
   std::vector<FieldDeadline> kept;
   for (size_t i = 0; i < fields_values.size(); i += 2) {
-    const std::optional<FieldValue> old = HashFind(*at.entry, fields_values[i], now);
+    const std::optional<Element> old = HashFind(*at.entry, fields_values[i], now);
     if (old && old->deadline != kNoDeadline) kept.push_back({fields_values[i], old->deadline});
   }
   batch.HashSetDeadlines(at.db, at.key, kept);
@@ -101,9 +101,8 @@ Result<std::string> IncrementFieldFloat(const LocatedKey& at, std::string_view f
   return sum;
 }
 
-std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
-                                     DrawBits draw) {
-  std::vector<FieldValue> sample;
+std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now, DrawBits draw) {
+  std::vector<Element> sample;
   if (at.entry == nullptr) return sample;
   const Entry& entry = *at.entry;
   const size_t size = HashSize(entry, now);
@@ -113,8 +112,8 @@ std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count, TimeMs 
   if (!HashIsPacked(entry) && IsSmallPart(count, size)) {
     Distinct seen(at.key.position.hash);
     const bool done = PickDistinct(count, [&] {
-      const FieldValue pair = HashPick(entry, now, draw);
-      if (!seen.Insert(pair.field)) return false;
+      const Element pair = HashPick(entry, now, draw);
+      if (!seen.Insert(pair.name)) return false;
       sample.push_back(pair);
       return true;
     });
@@ -122,7 +121,7 @@ std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count, TimeMs 
     sample.clear();
   }
   SelectionSampler sampler(count, size);
-  HashForEach(entry, now, [&](const FieldValue& field) {
+  HashForEach(entry, now, [&](const Element& field) {
     if (sampler.Take(draw)) sample.push_back(field);
   });
   return sample;

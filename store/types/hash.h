@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "store/base/result.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/op/write_batch.h"
 #include "store/table/entry.h"
 #include "store/types/key.h"
@@ -56,7 +56,7 @@ size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fiel
 /// `count` different random pairs, or all of them if there are no more. Those of a packed hash come
 /// in its own order. The views are valid until the next Apply.
 ///   cost  O(count) for a small part of a large hash, else O(size)
-[[nodiscard]] std::vector<FieldValue> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
-                                                   DrawBits draw);
+[[nodiscard]] std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
+                                                DrawBits draw);
 
 }  // namespace cloakroom

@@ -2,14 +2,14 @@
 
 #include <optional>
 
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/types/distinct.h"
 #include "store/types/hash.h"
 
 namespace cloakroom {
 namespace {
 
-std::optional<FieldValue> FindLiveField(const LocatedKey& at, std::string_view field, TimeMs now) {
+std::optional<Element> FindLiveField(const LocatedKey& at, std::string_view field, TimeMs now) {
   return at.entry == nullptr ? std::nullopt : HashFind(*at.entry, field, now);
 }
 
@@ -33,7 +33,7 @@ FieldChanges ExpireFields(const LocatedKey& at, std::span<const std::string_view
   FirstOccurrences occurrences(fields, 1, at.key.position.hash);
   for (size_t i = 0; i < fields.size(); ++i) {
     const bool first = occurrences.IsFirst(i);
-    const std::optional<FieldValue> field = FindLiveField(at, fields[i], now);
+    const std::optional<Element> field = FindLiveField(at, fields[i], now);
     FieldChange& change = changes.each.emplace_back();
     if (!field) {
       change = FieldChange::kNoField;
@@ -62,7 +62,7 @@ FieldChanges PersistFields(const LocatedKey& at, std::span<const std::string_vie
   FirstOccurrences occurrences(fields, 1, at.key.position.hash);
   for (size_t i = 0; i < fields.size(); ++i) {
     const bool first = occurrences.IsFirst(i);
-    const std::optional<FieldValue> field = FindLiveField(at, fields[i], now);
+    const std::optional<Element> field = FindLiveField(at, fields[i], now);
     if (!field) {
       changes.each.push_back(FieldChange::kNoField);
     } else if (!first || field->deadline == kNoDeadline) {

@@ -44,21 +44,4 @@ void CopyKey(const LocatedKey& from, const LocatedKey& to, WriteBatch& batch) {
   batch.Copy(from.db, from.key, to.db, to.key);
 }
 
-std::string_view TypeName(ValueType type) {
-  switch (type) {
-    case ValueType::kString:
-      return "string";
-    case ValueType::kHash:
-      return "hash";
-    case ValueType::kSet:
-      return "set";
-    case ValueType::kSession:
-    case ValueType::kTombstone:
-    case ValueType::kUserIndex:
-      break;  // not stored in databases, and so no keys
-  }
-  CHECK(false);
-  return {};
-}
-
 }  // namespace cloakroom

@@ -50,7 +50,4 @@ void CopyKey(const LocatedKey& from, const LocatedKey& to, WriteBatch& batch);
   return deadline < kDeadlineMax ? deadline : kDeadlineMax;
 }
 
-/// The answer of TYPE: "string", "hash" or "set".
-[[nodiscard]] std::string_view TypeName(ValueType type);
-
 }  // namespace cloakroom

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/set_value.h"
 
 namespace cloakroom {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "store/base/random_bits.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/set_value.h"
 #include "store/op/write_batch.h"
 #include "store/table/entry.h"
 #include "store/types/key.h"

@@ -4,9 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "store/keyspace/hash_value.h"
+#include "store/collections/value_types.h"
 #include "store/keyspace/keyspace.h"
-#include "store/keyspace/set_value.h"
 
 namespace cloakroom {
 
@@ -14,30 +13,18 @@ namespace cloakroom {
 /// "set <m> ...". Fields and members are sorted. "@<deadline>" follows if there is one, also
 /// behind the value of a field. Fields that are dead at `now` are left out.
 inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadlines) {
-  std::string text;
-  switch (entry.type()) {
-    case ValueType::kString:
-      text = "string " + std::string(entry.value());
-      break;
-    case ValueType::kHash: {
-      std::multimap<std::string, std::string> fields;
-      HashForEach(entry, now, [&](const FieldValue& each) {
-        std::string& value = fields.emplace(each.field, each.value)->second;
-        if (each.deadline != kNoDeadline) value += "@" + std::to_string(each.deadline);
-      });
-      text = "hash";
-      for (const auto& [field, value] : fields) text += " " + field + "=" + value;
-      break;
-    }
-    case ValueType::kSet: {
-      std::multimap<std::string, int> members;
-      SetForEach(entry, [&](std::string_view member) { members.emplace(member, 0); });
-      text = "set";
-      for (const auto& [member, unused] : members) text += " " + member;
-      break;
-    }
-    default:
-      text = "unknown";
+  std::string text(TypeName(entry.type()));
+  if (entry.type() == ValueType::kString) {
+    text += " " + std::string(entry.value());
+  } else {
+    const CollectionType& type = TypeOf(entry.type());
+    std::multimap<std::string, std::string> elements;
+    type.ForEach(entry, now, [&](const Element& each) {
+      std::string rest = type.has_values() ? "=" + std::string(each.value) : "";
+      if (each.deadline != kNoDeadline) rest += "@" + std::to_string(each.deadline);
+      elements.emplace(each.name, rest);
+    });
+    for (const auto& [name, rest] : elements) text.append(" ").append(name).append(rest);
   }
   if (entry.deadline() != kNoDeadline) text += " @" + std::to_string(entry.deadline());
   return text;

@@ -9,7 +9,7 @@ import re
 import sizes
 
 # The state of a shard, from above: each folder includes those behind it.
-STATE = ["store/keyspace", "store/sessions", "store/table", "store/op"]
+STATE = ["store/keyspace", "store/collections", "store/sessions", "store/table", "store/op"]
 # What every family of commands uses.
 COMMANDS = ["redis_compat/modules", "redis_compat/acl", "redis_compat/command",
             "redis_compat/dispatch/dispatcher.h"]
@@ -23,7 +23,8 @@ MAY_INCLUDE = {
     "store/tls": ["store/env"],
     "store/table": ["store/op"],
     "store/sessions": ["store/table", "store/op"],
-    "store/keyspace": ["store/sessions", "store/table", "store/op"],
+    "store/collections": ["store/table", "store/op"],
+    "store/keyspace": ["store/collections", "store/sessions", "store/table", "store/op"],
     "store/types": [*STATE, "store/env"],
     "store/wal": ["store/op", "store/env"],
     "store/image": [*STATE, "store/wal", "store/env"],

@@ -5,8 +5,8 @@
 
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/format.h"
-#include "store/keyspace/hash_value.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/set_value.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/rdb_session.h"
 #include "store/sessions/session_space.h"
@@ -55,8 +55,8 @@ void StateCommands::Expire(std::string_view key, TimeMs deadline) {
   if (deadline != kNoDeadline) Add({"PEXPIRE", key, std::to_string(deadline - now_)});
 }
 
-void StateCommands::AddField(const FieldValue& field) {
-  AddWord(field.field);
+void StateCommands::AddField(const Element& field) {
+  AddWord(field.name);
   AddWord(field.value);
   if (field.deadline != kNoDeadline) timed_.push_back(field);
 }
@@ -65,9 +65,9 @@ void StateCommands::AddField(const FieldValue& field) {
 void StateCommands::ExpireFields(std::string_view key) {
   constexpr TimeMs kClockSlackMs = 86'400'000;
   const TimeMs left_max = kRedisFieldDeadlineMax - ToWall(now_, ahead_ms_) - kClockSlackMs;
-  for (const FieldValue& field : timed_)
+  for (const Element& field : timed_)
     Add({kExpireFieldCommand, key, std::to_string(std::min(field.deadline - now_, left_max)),
-         "FIELDS", "1", field.field});
+         "FIELDS", "1", field.name});
   timed_.clear();
 }
 
@@ -88,7 +88,7 @@ void StateCommands::PutKey(uint32_t db, const Entry& stored) {
   Add({"DEL", key});
   if (entry.type() == ValueType::kHash) {
     BeginMany("HSET", key);
-    HashForEach(entry, now_, [this](const FieldValue& field) { AddField(field); });
+    HashForEach(entry, now_, [this](const Element& field) { AddField(field); });
   } else {
     BeginMany("SADD", key);
     SetForEach(entry, [this](std::string_view member) { AddWord(member); });
@@ -170,7 +170,7 @@ void StateCommands::PutChanged(const StatePart& part, const Entry& entry) {
 
 void StateCommands::PutElement(const StatePart& part, const Entry& entry) {
   if (entry.type() == ValueType::kHash) {
-    const std::optional<FieldValue> field = HashFind(entry, part.element, now_);
+    const std::optional<Element> field = HashFind(entry, part.element, now_);
     if (!field) return Add({"HDEL", part.key, part.element});
     BeginMany("HSET", part.key);
     AddField(*field);
@@ -207,7 +207,7 @@ bool StateCommands::PutPiece(const StatePart& part, Progress& progress) {
     do {
       progress.at =
           hash ? HashScan(*entry, now_, progress.at,
-                          [this](const FieldValue& field) { AddField(field); })
+                          [this](const Element& field) { AddField(field); })
                : SetScan(*entry, progress.at, [this](std::string_view member) { AddWord(member); });
     } while (progress.at != 0 && many_.size() < kPieceBytes);
     EndMany();

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "store/collections/hash_value.h"
 #include "store/keyspace/changed_parts.h"
-#include "store/keyspace/hash_value.h"
 #include "store/keyspace/keyspace.h"
 #include "store/sessions/session_value.h"
 
@@ -75,7 +75,7 @@ class StateCommands {
   void Select(uint32_t db);
   void BeginMany(std::string_view command, std::string_view key);
   void AddWord(std::string_view word);
-  void AddField(const FieldValue& field);
+  void AddField(const Element& field);
   void EndMany();
   void ExpireFields(std::string_view key);
   void Expire(std::string_view key, TimeMs deadline);
@@ -94,7 +94,7 @@ class StateCommands {
   // A command with many words, until their number is known.
   std::string many_;
   size_t many_words_ = 0;
-  std::vector<FieldValue> timed_;  // fields whose deadlines are not sent yet
+  std::vector<Element> timed_;  // fields whose deadlines are not sent yet
   std::vector<Guard> guards_;
 };
 

@@ -8,7 +8,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/rdb/rdb_dump.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"

@@ -7,7 +7,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/field_options.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/types/hash.h"
 #include "store/types/hash_deadline.h"
 

@@ -10,7 +10,7 @@
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/sum_errors.h"
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/types/hash.h"
 
 namespace cloakroom {
@@ -85,8 +85,8 @@ Result<void> HGetAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Map(0);
   reply.Map(HashSize(*entry, ctx.now));
-  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) {
-    reply.Bulk(pair.field);
+  HashForEach(*entry, ctx.now, [&](const Element& pair) {
+    reply.Bulk(pair.name);
     reply.Bulk(pair.value);
   });
   return {};
@@ -97,7 +97,7 @@ Result<void> HKeys(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Array(0);
   reply.Array(HashSize(*entry, ctx.now));
-  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) { reply.Bulk(pair.field); });
+  HashForEach(*entry, ctx.now, [&](const Element& pair) { reply.Bulk(pair.name); });
   return {};
 }
 
@@ -106,7 +106,7 @@ Result<void> HVals(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   if (entry == nullptr) return reply.Array(0);
   reply.Array(HashSize(*entry, ctx.now));
-  HashForEach(*entry, ctx.now, [&](const FieldValue& pair) { reply.Bulk(pair.value); });
+  HashForEach(*entry, ctx.now, [&](const Element& pair) { reply.Bulk(pair.value); });
   return {};
 }
 
@@ -179,9 +179,9 @@ class PairWriter {
   void Header(uint64_t pairs) {
     reply_.Array(with_values_ && reply_.protocol() == 2 ? pairs * 2 : pairs);
   }
-  void Write(const FieldValue& pair) {
+  void Write(const Element& pair) {
     if (with_values_ && reply_.protocol() > 2) reply_.Array(2);
-    reply_.Bulk(pair.field);
+    reply_.Bulk(pair.name);
     if (with_values_) reply_.Bulk(pair.value);
   }
 
@@ -210,10 +210,10 @@ Result<void> RandomPairs(CommandContext& ctx, Args args, Reply& reply) {
     return WriteRepeated(repeats, reply,
                          [&] { writer.Write(HashPick(*entry, ctx.now, ctx.random)); });
   }
-  const std::vector<FieldValue> sample =
+  const std::vector<Element> sample =
       SampleFields({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.now, ctx.random);
   writer.Header(sample.size());
-  for (const FieldValue& pair : sample) writer.Write(pair);
+  for (const Element& pair : sample) writer.Write(pair);
   return {};
 }
 
@@ -221,7 +221,7 @@ Result<void> RandomPairs(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HRandField(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2) return RandomPairs(ctx, args, reply);
   TRY(const Entry* entry, ReadHash(ctx, args));
-  return entry == nullptr ? reply.Null() : reply.Bulk(HashPick(*entry, ctx.now, ctx.random).field);
+  return entry == nullptr ? reply.Null() : reply.Bulk(HashPick(*entry, ctx.now, ctx.random).name);
 }
 
 /// HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES] -> the next cursor, and fields with
@@ -229,7 +229,7 @@ Result<void> HRandField(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> HScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY(uint64_t cursor, ParseScanCursor(args[2]));
   TRY(const Entry* entry, ReadHash(ctx, args));
-  std::vector<FieldValue> found;
+  std::vector<Element> found;
   bool with_values = true;
   if (entry == nullptr) {
     cursor = 0;
@@ -237,17 +237,17 @@ Result<void> HScan(CommandContext& ctx, Args args, Reply& reply) {
     TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kFields));
     with_values = !options.no_values;
     cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
-      return HashScan(*entry, ctx.now, at, [&](const FieldValue& pair) {
+      return HashScan(*entry, ctx.now, at, [&](const Element& pair) {
         ++visited;
-        if (options.Matches(pair.field)) found.push_back(pair);
+        if (options.Matches(pair.name)) found.push_back(pair);
       });
     });
   }
   reply.Array(2);
   reply.BulkInteger(static_cast<int64_t>(cursor));
   reply.Array(found.size() * (with_values ? 2 : 1));
-  for (const FieldValue& pair : found) {
-    reply.Bulk(pair.field);
+  for (const Element& pair : found) {
+    reply.Bulk(pair.name);
     if (with_values) reply.Bulk(pair.value);
   }
   return {};

@@ -8,6 +8,7 @@
 #include "redis_compat/modules/data/key_words.h"
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/long_command.h"
+#include "store/collections/value_types.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"
 

@@ -5,9 +5,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
-#include "store/base/check.h"
-#include "store/keyspace/hash_value.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/value_types.h"
 #include "store/types/string.h"
 
 namespace cloakroom {
@@ -15,18 +13,8 @@ namespace {
 
 /// The name of the encoding that Redis would use for the entry's value.
 std::string_view EncodingName(const Entry& entry) {
-  switch (entry.type()) {
-    case ValueType::kString:
-      return StringEncoding(entry);
-    case ValueType::kHash:
-      if (entry.encoding() == Encoding::kTimed) return "listpackex";
-      return HashIsSmall(entry) ? "listpack" : "hashtable";
-    case ValueType::kSet:
-      return SetIsIntset(entry) ? "intset" : "hashtable";
-    default:
-      CHECK(false);
-      return {};
-  }
+  if (entry.type() == ValueType::kString) return StringEncoding(entry);
+  return TypeOf(entry.type()).EncodingName(entry);
 }
 
 /// OBJECT ENCODING key -> the name of its encoding, or nil.

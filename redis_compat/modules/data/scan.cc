@@ -7,6 +7,7 @@
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/long_command.h"
+#include "store/collections/value_types.h"
 #include "store/types/key.h"
 
 namespace cloakroom {

@@ -6,7 +6,7 @@
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/set_algebra.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/set_value.h"
 #include "store/types/set.h"
 
 namespace cloakroom {

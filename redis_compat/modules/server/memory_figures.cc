@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "redis_compat/dispatch/dispatcher.h"
-#include "store/keyspace/collection.h"
 
 namespace cloakroom {
 

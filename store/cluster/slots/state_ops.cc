@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "store/base/inject_bug.h"
-#include "store/keyspace/hash_value.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/set_value.h"
 
 namespace cloakroom {
 namespace {
@@ -24,9 +24,9 @@ class ElementsOp {
   ElementsOp& operator=(const ElementsOp&) = delete;
 
   void Add(std::string_view word) { words_.push_back(word); }
-  void Add(const FieldValue& field) {
-    words_.insert(words_.end(), {field.field, field.value});
-    if (field.deadline != kNoDeadline) deadlines_.push_back({field.field, field.deadline});
+  void Add(const Element& field) {
+    words_.insert(words_.end(), {field.name, field.value});
+    if (field.deadline != kNoDeadline) deadlines_.push_back({field.name, field.deadline});
   }
   /// Gives the key a deadline. It is set before those of the fields, which may end the key.
   void set_deadline(TimeMs deadline) { deadline_ = deadline; }
@@ -67,7 +67,7 @@ void StateOps::PutKey(uint32_t db, const Entry& entry, TimeMs now, WriteBatch& o
   ElementsOp elements(out, db, key, entry.type() == ValueType::kHash);
   elements.set_deadline(entry.deadline());
   if (entry.type() == ValueType::kHash)
-    HashForEach(entry, now, [&](const FieldValue& field) { elements.Add(field); });
+    HashForEach(entry, now, [&](const Element& field) { elements.Add(field); });
   else
     SetForEach(entry, [&](std::string_view member) { elements.Add(member); });
 }
@@ -138,7 +138,7 @@ void StateOps::PutChanged(const StatePart& part, const Entry& entry, TimeMs now,
   }
   const std::string_view element[] = {part.element};
   if (entry.type() == ValueType::kHash) {
-    if (const std::optional<FieldValue> field = HashFind(entry, part.element, now))
+    if (const std::optional<Element> field = HashFind(entry, part.element, now))
       ElementsOp(out, part.db, key, true).Add(*field);
     else
       out.HashDelete(part.db, key, element);
@@ -171,9 +171,9 @@ bool StateOps::PutPiece(const StatePart& part, Progress& progress, TimeMs now, W
   const bool hash = entry->type() == ValueType::kHash;
   size_t bytes = 0;
   ElementsOp elements(out, part.db, key, hash);
-  const auto add_field = [&](const FieldValue& field) {
+  const auto add_field = [&](const Element& field) {
     elements.Add(field);
-    bytes += field.field.size() + field.value.size();
+    bytes += field.name.size() + field.value.size();
   };
   const auto add_member = [&](std::string_view member) {
     elements.Add(member);

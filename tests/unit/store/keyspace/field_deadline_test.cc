@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/keyspace/keyspace_digest.h"
 #include "store/sessions/event_observer.h"
 #include "tests/support/keyspace_dump.h"

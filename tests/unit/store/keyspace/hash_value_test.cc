@@ -1,4 +1,4 @@
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 
 #include <gtest/gtest.h>
 
@@ -17,8 +17,8 @@ class HashValueTest : public testing::Test {
   [[nodiscard]] const Entry& Hash() const { return *log.Find("h"); }
   [[nodiscard]] std::string InOrder() const {
     std::string text;
-    HashForEach(Hash(), log.now, [&](const FieldValue& each) {
-      text += std::string(each.field) + "=" + std::string(each.value) + " ";
+    HashForEach(Hash(), log.now, [&](const Element& each) {
+      text += std::string(each.name) + "=" + std::string(each.value) + " ";
     });
     return text;
   }
@@ -141,7 +141,7 @@ TEST_F(HashValueTest, ScanVisitsEachFieldOnce) {
     uint64_t cursor = 0;
     do {
       cursor = HashScan(Hash(), log.now, cursor,
-                        [&](const FieldValue& each) { ++seen[std::string(each.field)]; });
+                        [&](const Element& each) { ++seen[std::string(each.name)]; });
       EXPECT_LT(cursor, uint64_t{1} << 53) << "clients read cursors as doubles";
     } while (cursor != 0);
     EXPECT_EQ(seen.size(), static_cast<size_t>(count));
@@ -156,9 +156,9 @@ TEST_F(HashValueTest, PickReachesEveryField) {
     SeededRandom random(5);
     std::set<std::string> seen;
     for (int i = 0; i < 100 * count; ++i) {
-      const FieldValue picked = HashPick(Hash(), log.now, random);
+      const Element picked = HashPick(Hash(), log.now, random);
       EXPECT_EQ(picked.value, "v");
-      seen.emplace(picked.field);
+      seen.emplace(picked.name);
     }
     EXPECT_EQ(seen.size(), static_cast<size_t>(count));
   }

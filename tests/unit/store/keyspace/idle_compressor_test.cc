@@ -1,4 +1,5 @@
 #include "store/keyspace/idle_compressor.h"
+#include "store/keyspace/room_plan.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -229,7 +230,7 @@ TEST_F(IdleCompressorTest, RoomIsPlannedForTheExpandedValue) {
   Wait();
   ASSERT_TRUE(At("a:1").compressed());
   batch_.WriteString(0, keys_.Ref("a:1"), 0, "x");
-  EXPECT_GT(keys_.RoomFor(batch_.bytes(), batch_.positions()), 2900U);
+  EXPECT_GT(RoomFor(keys_, batch_), 2900U);
 }
 
 TEST_F(IdleCompressorTest, AValueOfAnotherLengthStopsTheProcess) {

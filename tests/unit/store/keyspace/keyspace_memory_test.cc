@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "store/keyspace/hash_value.h"
+#include "store/collections/hash_value.h"
 #include "store/keyspace/room_plan.h"
 #include "store/sessions/session_space.h"
 #include "tests/support/keyspace_log.h"
@@ -87,8 +87,8 @@ class RandomWrites {
   void TakeFrom(uint32_t db, const KeyRef& key, const Entry& entry) {
     if (entry.type() != ValueType::kHash) return;
     std::vector<std::string> fields;
-    HashForEach(entry, log_.now, [&](const FieldValue& each) {
-      if (random_.Below(3) == 0) fields.emplace_back(each.field);
+    HashForEach(entry, log_.now, [&](const Element& each) {
+      if (random_.Below(3) == 0) fields.emplace_back(each.name);
     });
     const std::vector<std::string_view> views(fields.begin(), fields.end());
     if (random_.Below(3) == 0) return log_.batch.HashDelete(db, key, views);
@@ -166,7 +166,7 @@ TEST(KeyspaceMemoryTest, RoomForIsAnUpperBound) {
     };
     for (int i = 0; i < 12'000; ++i) {
       writes.One();
-      const size_t room = log.keys.RoomFor(log.batch.bytes(), log.batch.positions());
+      const size_t room = RoomFor(log.keys, log.batch);
       const size_t before = counted();
       log.Apply();
       log.records.clear();
@@ -182,7 +182,7 @@ TEST(KeyspaceMemoryTest, RoomForManySmallEntriesPaysForTheIndex) {
   size_t promised = 256 << 10;  // the wheel, the slabs' tables
   for (int i = 0; i < 50'000; ++i) {
     log.batch.PutString(0, log.keys.Ref(std::to_string(i)), "v", log.now + 1000 + i);
-    promised += log.keys.RoomFor(log.batch.bytes(), log.batch.positions());
+    promised += RoomFor(log.keys, log.batch);
     log.Apply();
     log.records.clear();
   }
@@ -197,7 +197,7 @@ TEST(KeyspaceMemoryTest, WritesInPlaceNeedNoRoom) {
   log.HashSet("h", {"f", "value", "g", "other"});
   log.SetAdd("set", {"a", "b"});
   const auto net = [&] {
-    const size_t bytes = log.keys.RoomFor(log.batch.bytes(), log.batch.positions());
+    const size_t bytes = RoomFor(log.keys, log.batch);
     log.batch.Clear();
     return bytes;
   };
@@ -224,13 +224,13 @@ TEST(KeyspaceMemoryTest, RoomForACollectionInPlaceOfAnotherType) {
   const std::string_view field[] = {"f", value};
   log.batch.Delete(0, log.keys.Ref("k"));
   log.batch.HashSet(0, log.keys.Ref("k"), field);
-  EXPECT_GE(log.keys.RoomFor(log.batch.bytes(), log.batch.positions()), 700U);
+  EXPECT_GE(RoomFor(log.keys, log.batch), 700U);
   log.Apply();
   const std::string member(3000, 'm');
   const std::string_view members[] = {member};
   log.batch.Delete(0, log.keys.Ref("k"));
   log.batch.SetAdd(0, log.keys.Ref("k"), members);
-  EXPECT_GE(log.keys.RoomFor(log.batch.bytes(), log.batch.positions()), 1900U);
+  EXPECT_GE(RoomFor(log.keys, log.batch), 1900U);
 }
 
 constexpr size_t kLarge = 1'000'000;
@@ -241,7 +241,7 @@ class RoomPlanTest : public testing::Test {
     log.batch.PutString(0, log.keys.Ref(key), std::string(size, 'x'), kNoDeadline);
   }
   size_t Room() {
-    const size_t bytes = log.keys.RoomFor(log.batch.bytes(), log.batch.positions());
+    const size_t bytes = RoomFor(log.keys, log.batch);
     log.batch.Clear();
     return bytes;
   }
@@ -309,7 +309,7 @@ TEST_F(RoomPlanTest, ASetThatIsStoredAnewCountsOnce) {
 TEST_F(RoomPlanTest, UnionsWithPlannedSetsAreBounded) {
   for (const int sets : {1, 3, 40}) {
     KeyspaceLog real;
-    Keyspace::RoomPlan plan(real.keys);
+    RoomPlan plan(real.keys);
     std::vector<std::string> names;
     std::vector<std::string> all;
     for (int set = 0; set < sets; ++set) {
@@ -339,13 +339,13 @@ TEST_F(RoomPlanTest, UnionsWithPlannedSetsAreBounded) {
 TEST(KeyspaceMemoryTest, RoomForAGapIsSeenBeforehand) {
   KeyspaceLog log;
   log.batch.WriteString(0, log.keys.Ref("k"), 100'000'000, "x");
-  EXPECT_GE(log.keys.RoomFor(log.batch.bytes(), log.batch.positions()), 100'000'001U);
+  EXPECT_GE(RoomFor(log.keys, log.batch), 100'000'001U);
   EXPECT_GE(log.batch.reach(), 100'000'001U);
   log.batch.Clear();
   EXPECT_EQ(log.batch.reach(), 0U);
   log.Put("big", std::string(1'000'000, 'x'));
   log.batch.Copy(0, log.keys.Ref("big"), 1, log.keys.Ref("k"));
-  EXPECT_GE(log.keys.RoomFor(log.batch.bytes(), log.batch.positions()), 1'000'000U);
+  EXPECT_GE(RoomFor(log.keys, log.batch), 1'000'000U);
   EXPECT_GE(log.batch.reach(), 1'000'000U);
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/collections/set_value.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/seeded_random.h"

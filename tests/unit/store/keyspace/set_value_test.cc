@@ -1,4 +1,4 @@
-#include "store/keyspace/set_value.h"
+#include "store/collections/set_value.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "store/keyspace/intset.h"
+#include "store/collections/intset.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/seeded_random.h"
 

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "store/collections/hash_value.h"
 #include "store/rdb/rdb_reader.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"

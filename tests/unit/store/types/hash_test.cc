@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "store/collections/hash_value.h"
 #include "tests/unit/store/types/verb_fixture.h"
 
 namespace cloakroom {
@@ -24,8 +25,7 @@ class HashTest : public VerbFixture {
   std::map<std::string, std::string> All(std::string_view key) {
     std::map<std::string, std::string> all;
     if (const Entry* entry = At(key).entry; entry != nullptr) {
-      HashForEach(*entry, kNow,
-                  [&](const FieldValue& each) { all.emplace(each.field, each.value); });
+      HashForEach(*entry, kNow, [&](const Element& each) { all.emplace(each.name, each.value); });
     }
     return all;
   }
@@ -120,9 +120,9 @@ TEST_F(HashTest, SamplesDifferentFields) {
     const std::string key = "h" + std::to_string(size);
     Fill(key, size);
     for (const size_t count : {size_t{1}, size / 4, size / 2, size - 1, size, size + 10}) {
-      const std::vector<FieldValue> sample = SampleFields(At(key), count, kNow, random);
+      const std::vector<Element> sample = SampleFields(At(key), count, kNow, random);
       std::set<std::string_view> fields;
-      for (const FieldValue& pair : sample) fields.insert(pair.field);
+      for (const Element& pair : sample) fields.insert(pair.name);
       EXPECT_EQ(sample.size(), std::min(count, size)) << size;
       EXPECT_EQ(fields.size(), sample.size()) << size;
     }
@@ -133,9 +133,9 @@ TEST_F(HashTest, SamplesDifferentFields) {
 TEST_F(HashTest, SamplesAPackedHashInItsOrder) {
   Fill("h", 9);
   for (const size_t count : {2U, 5U, 9U}) {
-    const std::vector<FieldValue> sample = SampleFields(At("h"), count, kNow, random);
+    const std::vector<Element> sample = SampleFields(At("h"), count, kNow, random);
     EXPECT_TRUE(std::is_sorted(sample.begin(), sample.end(), [](auto& a, auto& b) {
-      return a.field < b.field;
+      return a.name < b.name;
     })) << count;
   }
 }
@@ -144,7 +144,7 @@ TEST_F(HashTest, EveryFieldHasItsChance) {
   Fill("h", 600);
   std::set<std::string> met;
   for (int round = 0; round < 4000 && met.size() < 600; ++round) {
-    for (const FieldValue& pair : SampleFields(At("h"), 10, kNow, random)) met.emplace(pair.field);
+    for (const Element& pair : SampleFields(At("h"), 10, kNow, random)) met.emplace(pair.name);
   }
   EXPECT_EQ(met.size(), 600U);
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "store/collections/set_value.h"
 #include "tests/unit/store/types/verb_fixture.h"
 
 namespace cloakroom {

@@ -4,45 +4,32 @@
 #include <optional>
 #include <string_view>
 
-#include "store/base/function_ref.h"
 #include "store/base/random_bits.h"
+#include "store/table/element.h"
 #include "store/table/entry.h"
 
 namespace cloakroom {
 
-/// A field of a hash.
-struct FieldValue {
-  std::string_view field;
-  std::string_view value;
-  TimeMs deadline = kNoDeadline;
-
-  [[nodiscard]] bool LiveAt(TimeMs now) const { return deadline == kNoDeadline || now < deadline; }
-};
-using VisitField = FunctionRef<void(const FieldValue&)>;
-
-/// The time for those who want all fields that are stored, dead or alive.
-inline constexpr TimeMs kBeforeAllDeadlines = 0;
-
 // Functions that read the hash in an entry of type kHash. A small hash is packed in order of
-// insertion: see packed.h, and timed_pack.h if a field has a deadline. A larger one is a
-// Collection. The functions leave out fields that are dead at `now`. Views are valid until the next
-// Apply or Sweep.
+// insertion: see packed.h, and timed_pack.h if a field has a deadline. A larger one is an
+// ElementTable. The functions leave out fields that are dead at `now`. Views are valid until the
+// next Apply or Sweep.
 
 /// O(size) for a packed hash. For a table O(fields that are dead and not freed yet).
 [[nodiscard]] size_t HashSize(const Entry& entry, TimeMs now);
-[[nodiscard]] std::optional<FieldValue> HashFind(const Entry& entry, std::string_view field,
-                                                 TimeMs now);
+[[nodiscard]] std::optional<Element> HashFind(const Entry& entry, std::string_view field,
+                                              TimeMs now);
 [[nodiscard]] inline std::optional<std::string_view> HashGet(const Entry& entry,
                                                              std::string_view field, TimeMs now) {
-  const std::optional<FieldValue> found = HashFind(entry, field, now);
+  const std::optional<Element> found = HashFind(entry, field, now);
   return found ? std::optional(found->value) : std::nullopt;
 }
-void HashForEach(const Entry& entry, TimeMs now, VisitField visit);
+void HashForEach(const Entry& entry, TimeMs now, VisitElement visit);
 /// Visits all fields of a packed hash and returns 0, whatever the cursor. For a table, see
 /// Table::Scan.
-uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitField visit);
+uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitElement visit);
 /// A random field. Precondition: a field lives at `now`.
-[[nodiscard]] FieldValue HashPick(const Entry& entry, TimeMs now, DrawBits draw);
+[[nodiscard]] Element HashPick(const Entry& entry, TimeMs now, DrawBits draw);
 /// The earliest deadline of the fields that live at `now`. kNoDeadline: none of them has one.
 [[nodiscard]] TimeMs HashNextDeadline(const Entry& entry, TimeMs now);
 [[nodiscard]] bool HashHasLiveField(const Entry& entry, TimeMs now);
@@ -57,6 +44,12 @@ uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitField vi
 /// Whether Redis would store this hash packed too. See Encoding::kWide.
 [[nodiscard]] inline bool HashIsSmall(const Entry& entry) {
   return entry.encoding() == Encoding::kPlain || entry.encoding() == Encoding::kTimed;
+}
+
+/// Whether `type` and `encoding`, which may be any, are those of a hash in the form of
+/// timed_pack.h.
+[[nodiscard]] inline bool IsTimedHash(ValueType type, Encoding encoding) {
+  return type == ValueType::kHash && IsTimed(encoding);
 }
 
 /// Whether `entry`, of any type, is a hash of which a field that lives at `now` has a deadline.

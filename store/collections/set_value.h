@@ -12,7 +12,7 @@ namespace cloakroom {
 /// Functions that read the set in an entry of type kSet. It has one of three forms:
 ///   kIntset  only integers, sorted, at most set-max-intset-entries
 ///   kPlain   a few small members, packed
-///   kTable   a Table of members with empty values
+///   kTable   an ElementTable of members with empty values
 /// Views of members are valid until the next Apply, but those of an intset only within `visit`.
 [[nodiscard]] size_t SetSize(const Entry& entry);
 [[nodiscard]] bool SetContains(const Entry& entry, std::string_view member);

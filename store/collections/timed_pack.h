@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "store/base/coding.h"
-#include "store/keyspace/hash_value.h"
+#include "store/table/element.h"
 
 namespace cloakroom {
 
@@ -16,14 +16,14 @@ namespace cloakroom {
 /// This form exists in memory only, so its bytes are trusted.
 ///
 ///   TimedWalk walk(packed);
-///   for (FieldValue field; walk.Next(field);) ...
+///   for (Element field; walk.Next(field);) ...
 class TimedWalk {
  public:
   explicit TimedWalk(std::string_view packed) : bytes_(packed) {}
 
-  [[nodiscard]] bool Next(FieldValue& field) {
+  [[nodiscard]] bool Next(Element& field) {
     if (bytes_.left() == 0) return false;
-    field.field = bytes_.Sized();
+    field.name = bytes_.Sized();
     field.value = bytes_.Sized();
     field.deadline = static_cast<TimeMs>(bytes_.Varint());
     return true;
@@ -33,8 +33,8 @@ class TimedWalk {
   ByteReader bytes_;
 };
 
-inline void AppendTimed(std::string& packed, const FieldValue& field) {
-  AppendSized(packed, field.field);
+inline void AppendTimed(std::string& packed, const Element& field) {
+  AppendSized(packed, field.name);
   AppendSized(packed, field.value);
   AppendVarint(packed, static_cast<uint64_t>(field.deadline));
 }

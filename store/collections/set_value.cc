@@ -1,10 +1,10 @@
-#include "store/keyspace/set_value.h"
+#include "store/collections/set_value.h"
 
 #include "store/base/number.h"
 #include "store/base/put.h"
-#include "store/keyspace/collection.h"
-#include "store/keyspace/intset.h"
-#include "store/keyspace/packed.h"
+#include "store/collections/element_table.h"
+#include "store/collections/intset.h"
+#include "store/collections/packed.h"
 
 namespace cloakroom {
 namespace {
@@ -20,7 +20,7 @@ void VisitInteger(int64_t value, FunctionRef<void(std::string_view member)> visi
 size_t SetSize(const Entry& entry) {
   DCHECK(entry.type() == ValueType::kSet);
   if (SetIsIntset(entry)) return IntsetSize(entry.value());
-  if (entry.encoding() == Encoding::kTable) return CollectionOf(entry)->table.size();
+  if (entry.encoding() == Encoding::kTable) return ElementTable::Of(entry).size();
   return PackedCount(entry.value());
 }
 
@@ -30,10 +30,7 @@ bool SetContains(const Entry& entry, std::string_view member) {
     int64_t value = 0;
     return ParseInteger(member, value) && IntsetContains(entry.value(), value);
   }
-  if (entry.encoding() == Encoding::kTable) {
-    const Collection& collection = *CollectionOf(entry);
-    return collection.table.Find(collection.Ref(member)) != nullptr;
-  }
+  if (entry.encoding() == Encoding::kTable) return ElementTable::Of(entry).Find(member) != nullptr;
   PackedItem item;
   return PackedFind(entry.value(), member, 1, item);
 }
@@ -48,8 +45,8 @@ uint64_t SetScan(const Entry& entry, uint64_t cursor,
                  FunctionRef<void(std::string_view member)> visit) {
   DCHECK(entry.type() == ValueType::kSet);
   if (entry.encoding() == Encoding::kTable) {
-    return CollectionOf(entry)->table.Scan(cursor,
-                                           [&visit](Entry& member) { visit(member.key()); });
+    return ElementTable::Of(entry).table().Scan(cursor,
+                                                [&visit](Entry& member) { visit(member.key()); });
   }
   const std::string_view value = entry.value();
   if (SetIsIntset(entry)) {
@@ -65,7 +62,7 @@ uint64_t SetScan(const Entry& entry, uint64_t cursor,
 void SetPick(const Entry& entry, DrawBits draw, FunctionRef<void(std::string_view member)> visit) {
   DCHECK(entry.type() == ValueType::kSet);
   if (entry.encoding() == Encoding::kTable) {
-    const Entry* const picked = CollectionOf(entry)->table.Pick(draw);
+    const Entry* const picked = ElementTable::Of(entry).table().Pick(draw);
     CHECK(picked != nullptr);
     return visit(picked->key());
   }

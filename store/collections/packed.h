@@ -28,6 +28,9 @@ inline constexpr size_t kPackedBytesMax = 8 << 10;
 /// The most members of a packed set.
 inline constexpr size_t kPackedMembersMax = 128;
 
+/// The most elements of one op that are looked up in a packed collection to bound its memory.
+inline constexpr size_t kPackedLookupsMax = 64;
+
 /// Steps through the items: for (PackedItem item; walk.Next(item);) ...
 class PackedWalk {
  public:
@@ -63,6 +66,11 @@ class PackedWalk {
 /// names of a hash. `next`, if not nullptr, gets the item after it. False: there is none. O(items).
 [[nodiscard]] bool PackedFind(std::string_view packed, std::string_view wanted, size_t stride,
                               PackedItem& found, PackedItem* next = nullptr);
+
+/// Removes in place the item that PackedFind finds in the `size` bytes at `packed`, and with a
+/// stride of 2 the item after it. Returns how many bytes are left. O(items).
+[[nodiscard]] size_t PackedRemove(char* packed, size_t size, std::string_view wanted,
+                                  size_t stride);
 
 /// The item at `index`, which must exist. `next`, if not nullptr, gets the item after it.
 [[nodiscard]] PackedItem PackedAt(std::string_view packed, size_t index,

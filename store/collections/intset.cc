@@ -1,4 +1,4 @@
-#include "store/keyspace/intset.h"
+#include "store/collections/intset.h"
 
 #include <cstring>
 #include <limits>

@@ -1,4 +1,6 @@
-#include "store/keyspace/packed.h"
+#include "store/collections/packed.h"
+
+#include <cstring>
 
 #include "store/base/check.h"
 
@@ -20,6 +22,15 @@ bool PackedFind(std::string_view packed, std::string_view wanted, size_t stride,
     for (size_t i = 1; i < stride; ++i) CHECK(walk.Next(skipped));
   }
   return false;
+}
+
+size_t PackedRemove(char* packed, size_t size, std::string_view wanted, size_t stride) {
+  PackedItem item, value;
+  if (!PackedFind({packed, size}, wanted, stride, item, stride == 2 ? &value : nullptr))
+    return size;
+  const char* const next = stride == 2 ? value.bytes.end() : item.bytes.end();
+  std::memmove(packed + (item.start - packed), next, static_cast<size_t>(packed + size - next));
+  return size - static_cast<size_t>(next - item.start);
 }
 
 PackedItem PackedAt(std::string_view packed, size_t index, PackedItem* next) {

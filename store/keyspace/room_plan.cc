@@ -1,16 +1,17 @@
-// Computes how much memory batches need before they are applied. Used only when memory is short.
+#include "store/keyspace/room_plan.h"
 
 #include <algorithm>
 #include <bit>
 #include <utility>
 #include <vector>
 
-#include "store/keyspace/hash_value.h"
-#include "store/keyspace/keyspace_impl.h"
-#include "store/keyspace/packed.h"
-#include "store/keyspace/room_plan.h"
-#include "store/keyspace/set_value.h"
+#include "store/collections/element_table.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/packed.h"
+#include "store/collections/value_types.h"
+#include "store/keyspace/key_positions.h"
 #include "store/op/session_op.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -19,10 +20,8 @@ constexpr size_t kStep = 16;          // blocks come in steps of this, and so do
 constexpr size_t kIndexBytes = 16;    // an entry's place in a segment that has just split
 constexpr size_t kTimerBytes = 8;     // in the expiry wheel
 constexpr size_t kTableBytes = 4096;  // an empty collection
-constexpr size_t kElementBytes = kStep + Entry::kHeaderBytes + kIndexBytes;  // without its bytes
 constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
 constexpr size_t kMergeBytes = 64;
-constexpr size_t kLookedUpMax = 64;  // looked up in a packed collection at most
 
 /// How much malloc allocates for `bytes`. It has four sizes between a power of two and the next.
 size_t Allocated(size_t bytes) {
@@ -34,7 +33,7 @@ size_t Allocated(size_t bytes) {
 size_t Held(const Entry& entry) {
   const size_t bytes = entry.BlockBytes() + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return bytes;
-  return bytes + sizeof(Collection) + CollectionOf(entry)->memory().InUse();
+  return bytes + Collection::kObjectBytes + CollectionOf(entry)->memory().InUse();
 }
 
 /// a - b, or 0 if `b` is larger.
@@ -42,37 +41,6 @@ size_t SubtractSaturated(size_t a, size_t b) { return a - std::min(a, b); }
 
 size_t EntryRoom(size_t key_bytes, size_t value_bytes) {
   return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
-}
-
-/// How many bytes of `op`'s elements the collection has already, as its packed form counts them.
-size_t Known(const Op& op, const Entry& entry) {
-  if (entry.encoding() != Encoding::kTable && op.count > kLookedUpMax) return 0;
-  size_t known = 0;
-  for (ElementReader elements(op.payload); elements.more();) {
-    const std::string_view name = elements.Next();
-    if (op.kind == OpKind::kSetAdd) {
-      if (SetContains(entry, name)) known += name.size() + kElementBytes;
-      continue;
-    }
-    (void)elements.Next();
-    if (const auto value = HashGet(entry, name, kBeforeAllDeadlines))
-      known += name.size() + value->size() + 2;
-  }
-  return known;
-}
-
-/// Whether a small collection may become a table by the elements of `op`.
-///   members, bytes   upper bounds for the collection before `op`
-bool MayBecomeTable(const Op& op, const Entry* entry, size_t members, size_t bytes,
-                    const PackedLimits& limits) {
-  const bool hash = op.kind == OpKind::kHashSet;
-  if (members + op.count > (hash ? limits.hash_entries_max : kPackedMembersMax)) return true;
-  // A hash whose fields are all short may be larger.
-  if (bytes + op.payload.size() <= kPackedBytesMax) return false;
-  if (!hash || (entry != nullptr && !HashIsSmall(*entry))) return true;
-  for (ElementReader elements(op.payload); elements.more();)
-    if (elements.Next().size() > limits.hash_value_bytes_max) return true;
-  return false;
 }
 
 /// How much more memory the session of an op takes when the op expands it.
@@ -99,18 +67,17 @@ size_t RoomForSession(const SessionSpace& sessions, const Op& op) {
 
 }  // namespace
 
-uint64_t Keyspace::RoomPlan::IdOf(uint32_t db, const KeyRef& key) {
+uint64_t RoomPlan::IdOf(uint32_t db, const KeyRef& key) {
   return key.position.hash + db * 0x9E3779B97F4A7C15;
 }
 
-Keyspace::RoomPlan::Planned Keyspace::RoomPlan::Now(const Entry* entry) const {
+RoomPlan::Planned RoomPlan::Now(const Entry* entry) const {
   if (entry == nullptr) return {};
   const bool is_table = entry->encoding() == Encoding::kTable;
   const size_t held = Held(*entry);
   size_t members = 0;
   if (entry->type() != ValueType::kString && !is_table)
-    members = entry->type() == ValueType::kHash ? HashSize(impl_.Plain(*entry), kBeforeAllDeadlines)
-                                                : SetSize(*entry);
+    members = TypeOf(entry->type()).Size(keys_.Plain(*entry), kBeforeAllDeadlines);
   return {.value = entry->value_size(),
           .saved = entry->plain_size() - entry->value_size(),
           .holds = held,
@@ -121,7 +88,7 @@ Keyspace::RoomPlan::Planned Keyspace::RoomPlan::Now(const Entry* entry) const {
           .timed = HasFieldDeadlines(*entry, kBeforeAllDeadlines)};
 }
 
-const Keyspace::RoomPlan::Planned* Keyspace::RoomPlan::Find(uint32_t db, const KeyRef& key) const {
+const RoomPlan::Planned* RoomPlan::Find(uint32_t db, const KeyRef& key) const {
   const uint64_t id = IdOf(db, key);
   if (first_id_ == id) return &first_;
   const auto at = others_.find(id);
@@ -129,8 +96,7 @@ const Keyspace::RoomPlan::Planned* Keyspace::RoomPlan::Find(uint32_t db, const K
 }
 
 /// The plan for `key`, whose present entry is `entry`.
-Keyspace::RoomPlan::Planned& Keyspace::RoomPlan::Of(uint32_t db, const KeyRef& key,
-                                                    const Entry* entry) {
+RoomPlan::Planned& RoomPlan::Of(uint32_t db, const KeyRef& key, const Entry* entry) {
   const uint64_t id = IdOf(db, key);
   if (first_id_ == id) return first_;
   if (!first_id_) {
@@ -142,44 +108,44 @@ Keyspace::RoomPlan::Planned& Keyspace::RoomPlan::Of(uint32_t db, const KeyRef& k
   return at->second;
 }
 
-Keyspace::RoomPlan::Planned& Keyspace::RoomPlan::Of(uint32_t db, const KeyRef& key) {
-  return Of(db, key, impl_.At(db, key));
+RoomPlan::Planned& RoomPlan::Of(uint32_t db, const KeyRef& key) {
+  return Of(db, key, keys_.FindStored(db, key));
 }
 
-void Keyspace::RoomPlan::Claim(Planned& at, size_t holds, size_t claimed) {
+void RoomPlan::Claim(Planned& at, size_t holds, size_t claimed) {
   at.holds = holds;
   if (holds <= at.reserved) return;  // the block can stay where it is
   bytes_ += SubtractSaturated(claimed, at.reserved);
   at.reserved = std::max(claimed, at.reserved);
 }
 
-void Keyspace::RoomPlan::Expand(Planned& at) {
+void RoomPlan::Expand(Planned& at) {
   if (at.saved == 0) return;
   const size_t saved = std::exchange(at.saved, 0);
   at.value += saved;
   Claim(at, at.holds + saved, Allocated(at.holds + saved) + kIndexBytes);
 }
 
-void Keyspace::RoomPlan::Arm(Planned& at) {
+void RoomPlan::Arm(Planned& at) {
   if (!std::exchange(at.armed, true)) bytes_ += kTimerBytes;
 }
 
-void Keyspace::RoomPlan::ArmFields(Planned& at, const KeyRef& key) {
+void RoomPlan::ArmFields(Planned& at, const KeyRef& key) {
   if (!std::exchange(at.timed, true)) bytes_ += EntryRoom(key.bytes.size(), 0) + kTimerBytes;
 }
 
-void Keyspace::RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
+void RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
   if (at.holds == 0) return;
   Expand(at);
   const size_t holds =
-      at.is_table ? at.holds + op.count * Collection::kDeadlineBytes
+      at.is_table ? at.holds + op.count * ElementTable::kDeadlineBytes
                   : Allocated(at.holds + at.members + op.count * kVarintBytesMax) + kIndexBytes;
   ArmFields(at, key);
   Claim(at, holds, holds);
 }
 
-void Keyspace::RoomPlan::AddString(const Op& op, const KeyRef& key) {
+void RoomPlan::AddString(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
   at.value += std::exchange(at.saved, 0);
   size_t size = op.payload.size();
@@ -196,7 +162,7 @@ void Keyspace::RoomPlan::AddString(const Op& op, const KeyRef& key) {
         EntryRoom(key.bytes.size(), size));
 }
 
-void Keyspace::RoomPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& key2) {
+void RoomPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& key2) {
   Planned& from = Of(op.db, key);
   Planned& to = Of(op.db2, key2);
   if (from.holds == 0 || &from == &to) return;
@@ -216,34 +182,33 @@ void Keyspace::RoomPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& 
 
 /// How much more `at` will hold with the elements of `op`.
 ///   entry  the present entry of `key` if it is such a collection, else nullptr
-size_t Keyspace::RoomPlan::RoomForElements(const Op& op, const KeyRef& key, const Entry* entry,
-                                           Planned& at) const {
+size_t RoomPlan::RoomForElements(const Op& op, const KeyRef& key, ValueType type,
+                                 const Entry* entry, Planned& at) const {
   const size_t bytes = op.payload.size();
-  const size_t as_table = bytes + op.count * kElementBytes;
-  if (at.is_table)
-    return entry == nullptr ? as_table : SubtractSaturated(as_table, Known(op, *entry));
   const size_t old =
       SubtractSaturated(at.holds, Entry::BlockBytes(key.bytes.size(), 0) + kIndexBytes);
-  const size_t members = std::exchange(at.members, at.members + op.count);
-  if (MayBecomeTable(op, entry, members, old, impl_.limits)) {
+  const CollectionType::Planned before{
+      .elements = at.members,
+      .bytes = old,
+      .is_unchanged = entry != nullptr && at.holds == Held(*entry)};
+  const CollectionType::Room room = TypeOf(type).RoomFor(op, entry, before, keys_.packed_limits());
+  const size_t as_table = bytes + op.count * room.element_bytes;
+  if (at.is_table) return SubtractSaturated(as_table, room.known_bytes);
+  at.members += op.count;
+  if (room.may_outgrow) {
     at.is_table = true;
     return kTableBytes + EntryRoom(key.bytes.size(), sizeof(void*)) + kTimerBytes + 8 * old +
-           as_table + members * kElementBytes;
+           as_table + before.elements * room.element_bytes;
   }
-  // The integers of an intset may widen to eight bytes each, or become digits.
-  size_t wide = old;
-  if (op.kind == OpKind::kSetAdd) wide += 8 * op.count;
+  if (room.known_bytes >= bytes) return 0;
+  size_t wide = old + room.widened_bytes;
   if (at.timed) wide += op.count;  // each field says whether it has a deadline
-  if (op.kind == OpKind::kSetAdd && entry != nullptr && at.holds == Held(*entry)) wide += old;
-  const size_t known = entry == nullptr ? 0 : Known(op, *entry);
-  if (known >= bytes) return 0;
-  return SubtractSaturated(EntryRoom(key.bytes.size(), wide + bytes - known), at.holds);
+  return SubtractSaturated(EntryRoom(key.bytes.size(), wide + bytes - room.known_bytes), at.holds);
 }
 
-void Keyspace::RoomPlan::AddElements(const Op& op, const KeyRef& key) {
-  const Entry* entry = impl_.At(op.db, key);
+void RoomPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
+  const Entry* entry = keys_.FindStored(op.db, key);
   Planned& at = Of(op.db, key, entry);
-  const ValueType type = op.kind == OpKind::kHashSet ? ValueType::kHash : ValueType::kSet;
   if (entry != nullptr && entry->type() != type) {
     // The entry is dead, or an earlier op deletes it.
     if (at.holds == Held(*entry)) at = {.reserved = at.reserved};
@@ -251,28 +216,27 @@ void Keyspace::RoomPlan::AddElements(const Op& op, const KeyRef& key) {
   }
   if (at.holds == 0) entry = nullptr;  // an earlier op renames it
   Expand(at);
-  if (entry != nullptr) entry = &impl_.Plain(*entry);
-  const size_t holds = at.holds + RoomForElements(op, key, entry, at);
+  if (entry != nullptr) entry = &keys_.Plain(*entry);
+  const size_t holds = at.holds + RoomForElements(op, key, type, entry, at);
   Claim(at, holds, holds);
 }
 
 /// Plans the present entry of `key` instead of none. What is stored after a deletion is mostly what
 /// was there before it.
-void Keyspace::RoomPlan::AddDelete(const Op& op, const KeyRef& key) {
-  const Entry* const entry = impl_.At(op.db, key);
+void RoomPlan::AddDelete(const Op& op, const KeyRef& key) {
+  const Entry* const entry = keys_.FindStored(op.db, key);
   Planned& at = Of(op.db, key, entry);
   const size_t reserved = at.reserved;
   at = Now(entry);
   at.reserved = reserved;
 }
 
-size_t Keyspace::RoomPlan::Unite(uint32_t db, const KeyRef& target,
-                                 std::span<const KeyRef> sources) {
+size_t RoomPlan::Unite(uint32_t db, const KeyRef& target, std::span<const KeyRef> sources) {
   size_t holds = EntryRoom(target.bytes.size(), sizeof(void*));
   size_t members = 0;
   for (const KeyRef& source : sources) {
     const Planned* const planned = Find(db, source);
-    const Planned at = planned != nullptr ? *planned : Now(impl_.At(db, source));
+    const Planned at = planned != nullptr ? *planned : Now(keys_.FindStored(db, source));
     holds += at.holds;
     if (!at.is_table) members += at.members;
   }
@@ -281,26 +245,28 @@ size_t Keyspace::RoomPlan::Unite(uint32_t db, const KeyRef& target,
   at.saved = 0;
   at.members = members;
   at.is_table = members > kPackedMembersMax || holds > kPackedBytesMax;
-  if (at.is_table) holds += kTableBytes + members * kElementBytes;
+  if (at.is_table) holds += kTableBytes + members * ElementTable::kElementBytes;
   Claim(at, holds, holds);
   return holds;
 }
 
-void Keyspace::RoomPlan::Add(std::string_view ops, std::span<const Position> positions) {
-  Impl::Positions known(impl_, positions);
+void RoomPlan::Add(std::string_view ops, std::span<const Position> positions) {
+  using Effect = CollectionOp::Effect;
+  KeyPositions known(keys_.hash_seed(), positions);
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
+    const std::optional<CollectionOp> edit = CollectionOpOf(op.kind);
     if (op.ForSessions()) {
       known.Skip();
-      bytes_ += RoomForSession(impl_.sessions, op);
+      bytes_ += RoomForSession(keys_.sessions(), op);
     } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
       const KeyRef key = known.Of(op.key);
       AddMove(op, key, known.Of(op.key2));
     } else if (op.kind == OpKind::kDelete) {
       AddDelete(op, known.Of(op.key));
-    } else if (op.kind == OpKind::kHashSet || op.kind == OpKind::kSetAdd) {
-      AddElements(op, known.Of(op.key));
-    } else if (op.kind == OpKind::kHashDeadlines) {
+    } else if (edit && edit->effect == Effect::kPut) {
+      AddElements(op, known.Of(op.key), edit->type);
+    } else if (edit && edit->effect == Effect::kFieldDeadlines) {
       AddFieldDeadlines(op, known.Of(op.key));
     } else if (op.kind == OpKind::kPutString || op.kind == OpKind::kPutText ||
                op.kind == OpKind::kAppendString || op.kind == OpKind::kWriteString) {
@@ -313,9 +279,9 @@ void Keyspace::RoomPlan::Add(std::string_view ops, std::span<const Position> pos
   CHECK(reader.ok());
 }
 
-size_t Keyspace::RoomFor(std::string_view ops, std::span<const Position> positions) const {
-  RoomPlan plan(*this);
-  plan.Add(ops, positions);
+size_t RoomFor(const Keyspace& keys, const WriteBatch& batch) {
+  RoomPlan plan(keys);
+  plan.Add(batch.bytes(), batch.positions());
   return plan.bytes();
 }
 

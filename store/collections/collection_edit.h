@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "store/collections/collection.h"
+#include "store/collections/packed_limits.h"
+#include "store/table/entry.h"
+#include "store/table/table.h"
+
+namespace cloakroom {
+
+/// The entry of a collection during one change, which may create or move it. Only the keyspace
+/// begins such a change, and the type of the collection makes it.
+///
+/// A small collection grows in `scratch` and is written back once, so a command resizes its block
+/// at most once. When it outgrows the limits, it becomes a Collection, and never turns back.
+class CollectionEdit {
+ public:
+  struct Context {
+    const PackedLimits& limits;
+    uint64_t seed;         // the hash seed of collections that become large
+    std::string& scratch;  // a buffer, whose contents are lost
+    TimeMs now;            // elements that are dead by then count as absent
+  };
+  /// `entry` is that of `key` in `table` and has the type `type`, or is nullptr if there is none.
+  CollectionEdit(const Context& context, ValueType type, Table& table, const KeyRef& key,
+                 Entry* entry)
+      : context_(context), type_(type), table_(table), key_(key), entry_(entry) {
+    CHECK(entry == nullptr || entry->type() == type);
+  }
+
+  [[nodiscard]] const Context& context() const { return context_; }
+  [[nodiscard]] ValueType type() const { return type_; }
+  [[nodiscard]] Entry* entry() const { return entry_; }
+  /// Whether the entry owns a Collection.
+  [[nodiscard]] bool is_large() const {
+    return entry_ != nullptr && entry_->encoding() == Encoding::kTable;
+  }
+
+  /// Makes `scratch` the value. Creates the entry if it is absent.
+  void WriteBack(Encoding encoding);
+  /// Cuts the value to its first `size` bytes, after elements were removed in place.
+  void Shrink(size_t size);
+  /// Makes `collection` the value in place of the small one. Creates the entry if it is absent.
+  void BecomeLarge(std::unique_ptr<Collection> collection);
+
+  void CountExpired() { ++expired_; }
+  /// How many dead elements the change has freed.
+  [[nodiscard]] size_t expired() const { return expired_; }
+
+ private:
+  void Reshape(Encoding encoding, size_t size);
+
+  const Context context_;
+  const ValueType type_;
+  Table& table_;
+  const KeyRef& key_;
+  Entry* entry_;
+  size_t expired_ = 0;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,312 @@
+#include "store/collections/hash_type.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "store/collections/collection_edit.h"
+#include "store/collections/element_table.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/packed.h"
+#include "store/collections/timed_pack.h"
+#include "store/op/op_reader.h"
+#include "store/op/write_batch.h"
+
+namespace cloakroom {
+namespace {
+
+// Large hashes
+
+void PutTableFields(CollectionEdit& edit, ElementReader elements) {
+  ElementTable& table = ElementTable::Of(*edit.entry());
+  while (elements.more()) {
+    const std::string_view field = elements.Next();
+    if (table.RemoveIfDead(field, edit.context().now)) edit.CountExpired();
+    table.Put({field, elements.Next()});
+  }
+}
+
+// Packed hashes whose fields have deadlines, or get them
+
+std::vector<Element>::iterator FindField(std::vector<Element>& fields, std::string_view name) {
+  return std::find_if(fields.begin(), fields.end(),
+                      [name](const Element& each) { return each.name == name; });
+}
+
+/// The live fields of the packed hash. Those that it leaves out count as expired.
+std::vector<Element> LiveFields(CollectionEdit& edit) {
+  std::vector<Element> fields;
+  HashForEach(*edit.entry(), kBeforeAllDeadlines, [&](const Element& field) {
+    if (field.LiveAt(edit.context().now))
+      fields.push_back(field);
+    else
+      edit.CountExpired();
+  });
+  return fields;
+}
+
+/// Packs `fields`, which may point into the entry. Without a deadline they get the plain form.
+void WriteFields(CollectionEdit& edit, std::span<const Element> fields, bool wide) {
+  const bool timed = std::any_of(fields.begin(), fields.end(), [](const Element& field) {
+    return field.deadline != kNoDeadline;
+  });
+  std::string& packed = edit.context().scratch;
+  packed.clear();
+  for (const Element& field : fields) {
+    if (timed) {
+      AppendTimed(packed, field);
+    } else {
+      AppendSized(packed, field.name);
+      AppendSized(packed, field.value);
+    }
+  }
+  if (timed) return edit.WriteBack(wide ? Encoding::kTimedWide : Encoding::kTimed);
+  edit.WriteBack(wide ? Encoding::kWide : Encoding::kPlain);
+}
+
+void PutTimedFields(CollectionEdit& edit, ElementReader elements) {
+  std::vector<Element> fields = LiveFields(edit);
+  const PackedLimits& limits = edit.context().limits;
+  bool wide = !HashIsSmall(*edit.entry());
+  size_t bytes = edit.entry()->value_size();
+  while (elements.more()) {
+    const std::string_view name = elements.Next();
+    const Element field{name, elements.Next()};
+    wide |= std::max(name.size(), field.value.size()) > limits.hash_value_bytes_max;
+    bytes += name.size() + field.value.size();
+    if (const auto old = FindField(fields, name); old != fields.end()) {
+      bytes -= name.size() + old->value.size();
+      *old = field;
+    } else {
+      fields.push_back(field);
+    }
+    if (fields.size() <= limits.hash_entries_max && (!wide || bytes <= kPackedBytesMax)) continue;
+    auto table = std::make_unique<ElementTable>(edit.context().seed);
+    for (const Element& each : fields) table->Put(each);
+    edit.BecomeLarge(std::move(table));
+    return PutTableFields(edit, elements);
+  }
+  WriteFields(edit, fields, wide);
+}
+
+bool DeleteTimedFields(CollectionEdit& edit, ElementReader names) {
+  std::vector<Element> fields = LiveFields(edit);
+  while (names.more())
+    if (const auto at = FindField(fields, names.Next()); at != fields.end()) fields.erase(at);
+  if (!fields.empty()) WriteFields(edit, fields, !HashIsSmall(*edit.entry()));
+  return !fields.empty();
+}
+
+// Packed hashes without deadlines
+
+/// Sets a field in place, or adds it at the end. True: the field is new. O(size).
+bool PackedPut(std::string& packed, std::string_view field, std::string_view value) {
+  PackedItem name, old;
+  if (!PackedFind(packed, field, 2, name, &old)) {
+    AppendSized(packed, field);
+    AppendSized(packed, value);
+    return true;
+  }
+  const auto start = static_cast<size_t>(old.start - packed.data());
+  const auto size = static_cast<size_t>(old.bytes.end() - old.start);
+  char prefix[kVarintBytesMax];
+  const auto prefix_size = static_cast<size_t>(PutVarint(prefix, value.size()) - prefix);
+  packed.replace(start, size, value);
+  packed.insert(start, prefix, prefix_size);
+  return false;
+}
+
+std::unique_ptr<ElementTable> TableOfFields(std::string_view packed, uint64_t seed) {
+  auto table = std::make_unique<ElementTable>(seed);
+  PackedWalk walk(packed);
+  for (PackedItem field, value; walk.Next(field);) {
+    CHECK(walk.Next(value));
+    table->Put({field.bytes, value.bytes});
+  }
+  return table;
+}
+
+/// Makes the commonest change of a packed hash in place: one field gets a value of the same size.
+/// False: `elements` is another change.
+bool OverwriteField(Entry& entry, ElementReader elements) {
+  const std::string_view field = elements.Next();
+  const std::string_view value = elements.Next();
+  if (elements.more()) return false;
+  PackedItem name, old;
+  if (!PackedFind(entry.value(), field, 2, name, &old)) return false;
+  if (old.bytes.size() != value.size()) return false;
+  const auto offset = static_cast<size_t>(old.bytes.data() - entry.value().data());
+  std::memcpy(entry.value_data() + offset, value.data(), value.size());
+  return true;
+}
+
+// The ops
+
+/// `elements`: field, value, field, ...
+void PutFields(CollectionEdit& edit, ElementReader elements) {
+  Entry* const entry = edit.entry();
+  if (entry != nullptr) {
+    if (edit.is_large()) return PutTableFields(edit, elements);
+    if (IsTimed(entry->encoding())) return PutTimedFields(edit, elements);
+    if (OverwriteField(*entry, elements)) return;
+  }
+  std::string& packed = edit.context().scratch;
+  const PackedLimits& limits = edit.context().limits;
+  packed.assign(entry != nullptr ? entry->value() : std::string_view());
+  size_t fields = PackedCount(packed) / 2;
+  bool wide = entry != nullptr && entry->encoding() == Encoding::kWide;
+  while (elements.more()) {
+    const ElementReader rest = elements;
+    const std::string_view field = elements.Next();
+    const std::string_view value = elements.Next();
+    wide |= std::max(field.size(), value.size()) > limits.hash_value_bytes_max;
+    const bool fits = !wide || packed.size() + field.size() + value.size() <= kPackedBytesMax;
+    if (fits && PackedPut(packed, field, value)) ++fields;
+    if (!fits || fields > limits.hash_entries_max) {
+      edit.BecomeLarge(TableOfFields(packed, edit.context().seed));
+      return PutTableFields(edit, rest);
+    }
+  }
+  edit.WriteBack(wide ? Encoding::kWide : Encoding::kPlain);
+}
+
+/// `elements`: field, deadline, field, ...
+void PutFieldDeadlines(CollectionEdit& edit, ElementReader elements) {
+  const TimeMs now = edit.context().now;
+  if (edit.is_large()) {
+    while (elements.more()) {
+      const std::string_view name = elements.Next();
+      ElementTable::Of(*edit.entry()).SetDeadline(name, elements.NextDeadline(), now);
+    }
+    return;
+  }
+  std::vector<Element> fields = LiveFields(edit);
+  while (elements.more()) {
+    const auto at = FindField(fields, elements.Next());
+    const TimeMs deadline = elements.NextDeadline();
+    if (at != fields.end() && at->LiveAt(now)) at->deadline = deadline;
+  }
+  WriteFields(edit, fields, !HashIsSmall(*edit.entry()));
+}
+
+/// Returns whether any field is left.
+bool DeleteFields(CollectionEdit& edit, ElementReader names) {
+  Entry& entry = *edit.entry();
+  if (edit.is_large()) return ElementTable::Of(entry).Remove(names);
+  if (IsTimed(entry.encoding())) return DeleteTimedFields(edit, names);
+  size_t size = entry.value_size();
+  while (names.more()) size = PackedRemove(entry.value_data(), size, names.Next(), 2);
+  if (size > 0) edit.Shrink(size);
+  return size > 0;
+}
+
+class HashType final : public CollectionType {
+ public:
+  [[nodiscard]] std::string_view name() const override { return "hash"; }
+  [[nodiscard]] bool has_values() const override { return true; }
+  [[nodiscard]] std::string_view EncodingName(const Entry& entry) const override {
+    if (entry.encoding() == Encoding::kTimed) return "listpackex";
+    return HashIsSmall(entry) ? "listpack" : "hashtable";
+  }
+
+  [[nodiscard]] size_t Size(const Entry& entry, TimeMs now) const override {
+    return HashSize(entry, now);
+  }
+  bool Find(const Entry& entry, std::string_view name, TimeMs now,
+            VisitElement visit) const override {
+    const std::optional<Element> field = HashFind(entry, name, now);
+    if (field) visit(*field);
+    return field.has_value();
+  }
+  uint64_t Scan(const Entry& entry, TimeMs now, uint64_t cursor,
+                VisitElement visit) const override {
+    return HashScan(entry, now, cursor, visit);
+  }
+
+  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
+           WriteBatch& batch) const override {
+    if (elements.empty()) return;
+    std::vector<std::string_view> words;
+    std::vector<FieldDeadline> deadlines;
+    words.reserve(2 * elements.size());
+    for (const Element& field : elements) {
+      words.insert(words.end(), {field.name, field.value});
+      if (field.deadline != kNoDeadline) deadlines.push_back({field.name, field.deadline});
+    }
+    batch.HashSet(db, key, words);
+    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
+    batch.HashSetDeadlines(db, key, deadlines);
+  }
+  void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
+              WriteBatch& batch) const override {
+    batch.HashDelete(db, key, names);
+  }
+
+  bool ReadOp(const Op& op, VisitElement visit) const override {
+    for (ElementReader elements(op.payload); elements.more();) {
+      Element field{elements.Next()};
+      if (op.kind == OpKind::kHashSet) field.value = elements.Next();
+      if (op.kind == OpKind::kHashDeadlines) field.deadline = elements.NextDeadline();
+      visit(field);
+    }
+    return true;
+  }
+  [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
+    const ElementReader elements(op.payload);
+    if (op.kind == OpKind::kHashDelete) return DeleteFields(edit, elements);
+    if (op.kind == OpKind::kHashDeadlines)
+      PutFieldDeadlines(edit, elements);
+    else
+      PutFields(edit, elements);
+    return true;
+  }
+
+  [[nodiscard]] Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
+                             const PackedLimits& limits) const override {
+    const bool looks_up =
+        entry != nullptr && (!HashIsPacked(*entry) || op.count <= kPackedLookupsMax);
+    size_t known = 0;
+    bool wide = entry != nullptr && !HashIsSmall(*entry);
+    ReadOp(op, [&](const Element& field) {
+      wide |= std::max(field.name.size(), field.value.size()) > limits.hash_value_bytes_max;
+      if (!looks_up) return;
+      if (const auto old = HashGet(*entry, field.name, kBeforeAllDeadlines))
+        known += field.name.size() + old->size() + 2;
+    });
+    return {.known_bytes = known,
+            .element_bytes = ElementTable::kElementBytes,
+            .widened_bytes = 0,
+            .may_outgrow = before.elements + op.count > limits.hash_entries_max ||
+                           (wide && before.bytes + op.payload.size() > kPackedBytesMax)};
+  }
+
+  [[nodiscard]] bool IsWellFormed(Encoding encoding, std::string_view value) const override {
+    return (encoding == Encoding::kPlain || encoding == Encoding::kWide) &&
+           IsWellFormedPacked(value, 2);
+  }
+  [[nodiscard]] std::unique_ptr<Collection> NewCollection(uint64_t hash_seed) const override {
+    return std::make_unique<ElementTable>(hash_seed);
+  }
+};
+
+constexpr HashType kHashes{};
+
+}  // namespace
+
+constinit const CollectionType& kHashType = kHashes;
+
+void HashFreeDead(CollectionEdit& edit, size_t budget) {
+  if (!edit.is_large()) return WriteFields(edit, LiveFields(edit), !HashIsSmall(*edit.entry()));
+  ElementTable& table = ElementTable::Of(*edit.entry());
+  for (; budget > 0 && table.RemoveOneDead(edit.context().now); --budget) edit.CountExpired();
+}
+
+void HashLoadTimed(CollectionEdit& edit, std::string_view fields, bool wide) {
+  CHECK(edit.entry() == nullptr && !fields.empty());
+  std::vector<Element> all;
+  TimedWalk walk(fields);
+  for (Element field; walk.Next(field);) all.push_back(field);
+  WriteFields(edit, all, wide);
+}
+
+}  // namespace cloakroom
