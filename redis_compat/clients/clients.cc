@@ -66,7 +66,8 @@ void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
   connection.over_limit = full;
   if (full) over_limit_.push_back(&connection);
   Log(LogLevel::kVerbose, "Accepted {}", connection.client.address);
-  if (denied) turn_.RefuseConnection(connection, kProtectedMode);  // sent after the handshake
+  if (denied)
+    turn_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
 }
 
 /// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
@@ -127,7 +128,7 @@ void Clients::AcceptNode(StreamPtr stream) {
 void Clients::EndForwarded() {
   if (forwarded_ == 0) return;
   for (auto& [id, connection] : connections_)
-    if (connection->client.is_forwarded) turn_.EndForwarded(*connection);
+    if (connection->client.is_forwarded) turn_.replies().EndForwarded(*connection);
 }
 
 void Clients::Destroy(Connection& connection) {
@@ -158,9 +159,9 @@ void Clients::VisitSome() {
 void Clients::Visit(Connection& connection, TimeMs now) {
   using Queue = Connection::Queue;
   if (connection.queue == Queue::kClosed) return;
-  if (connection.PendingBytes() > 0 && turn_.CheckOutputLimit(connection)) return;
+  if (connection.PendingBytes() > 0 && turn_.replies().CheckOutputLimit(connection)) return;
   if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
-    turn_.Close(connection);
+    turn_.queues().Close(connection);
     return;
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
@@ -169,7 +170,7 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
       !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
     Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);
-    turn_.Close(connection);
+    turn_.queues().Close(connection);
   }
 }
 
@@ -180,7 +181,7 @@ void Clients::RefuseOverLimit() {
     const TimeMs age_ms = now - client.created_ms;
     const bool unknown = client.commands > 0 && !client.authenticated;
     if (unknown || age_ms > (client.commands == 0 ? kSilentMs : kOverLimitMs))
-      turn_.RefuseConnection(*connection, kTooManyClients);
+      turn_.replies().RefuseConnection(*connection, kTooManyClients);
   }
 }
 
@@ -211,7 +212,7 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
       connection->client.close_after_reply = true;
       continue;
     }
-    turn_.Close(*connection);
+    turn_.queues().Close(*connection);
     dispatcher_.Leave(connection->client);  // PUBLISH must not count it any more
   }
   return killed;

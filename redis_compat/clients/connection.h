@@ -16,6 +16,19 @@ namespace cloakroom {
 class ClientRoute;
 class Connection;
 
+/// What INFO shows of all connections together.
+struct ConnectionCounters {
+  uint64_t reads = 0;
+  uint64_t writes = 0;
+  uint64_t net_input_bytes = 0;
+  uint64_t net_output_bytes = 0;
+  uint64_t query_buffer_limit_disconnections = 0;
+  uint64_t output_buffer_limit_disconnections = 0;
+  uint64_t evicted_clients = 0;
+  uint64_t accepted_connections = 0;
+  uint64_t refused_connections = 0;
+};
+
 /// What a connection reports to its owner. It never does so during a turn.
 class ConnectionEvents {
  public:
@@ -101,7 +114,7 @@ class Connection final : public StreamEvents {
     kClosed,      // is destroyed at the end of the turn
   };
   Queue queue = Queue::kIdle;
-  bool leased = false;  // has replies that only the primary may send: see Turn::SetMayAnswer
+  bool leased = false;  // has replies that only the primary may send: see ReplyWriter
   Connection* next_in_queue = nullptr;
   Connection* previous_in_queue = nullptr;
   bool over_limit = false;  // accepted above maxclients, so only a replica may stay

@@ -12,9 +12,9 @@ void Monitors::Feed(std::string_view line) {
   std::erase_if(monitors_, [](const Connection* each) { return !each->client.monitor; });
   for (Connection* const monitor : monitors_) {
     if (monitor->queue == Connection::Queue::kClosed) continue;
-    monitor->output.Writer(turn_.pool()).append(line);
-    turn_.NeedsFlush(*monitor);
-    turn_.CheckOutputLimit(*monitor);
+    monitor->output.Writer(turn_.replies().pool()).append(line);
+    turn_.replies().NeedsFlush(*monitor);
+    turn_.replies().CheckOutputLimit(*monitor);
   }
 }
 

@@ -61,11 +61,11 @@ class OutputBuffer {
     holds_.push_back({offset, level, sequence});
   }
 
-  /// Holds a reply, and the output after it, until JudgeReplicas releases it.
+  /// Holds a reply, and the output after it, until CheckAcks releases it.
   void HoldForReplicas(ReplicaHold hold);
   [[nodiscard]] bool awaits_replicas() const { return replica_holds_ != nullptr; }
   /// Asks for a verdict on replies that wait for replicas. Returns whether a reply still waits.
-  bool JudgeReplicas(ReplicaHolds::Verdict verdict) { return replica_holds_->Judge(verdict); }
+  bool CheckAcks(ReplicaHolds::Verdict verdict) { return replica_holds_->CheckAcks(verdict); }
   /// See ReplicaHolds::TakeUndelivered.
   void TakeUndelivered(std::vector<ReplicaHold>& into) {
     if (awaits_replicas()) replica_holds_->TakeUndelivered(into);

@@ -4,15 +4,15 @@
 
 namespace cloakroom {
 
-bool ReplicaHolds::Judge(Verdict verdict) {
-  size_t judged = 0;
-  for (; judged < waiting_.size(); ++judged) {
-    ReplicaHold& hold = waiting_[judged];
+bool ReplicaHolds::CheckAcks(Verdict verdict) {
+  size_t checked = 0;
+  for (; checked < waiting_.size(); ++checked) {
+    ReplicaHold& hold = waiting_[checked];
     std::optional<std::string> error = verdict(hold);
     if (!error) break;
     if (!error->empty()) failed_.push_back({hold.from, hold.to, std::move(*error)});
   }
-  waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(judged));
+  waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(checked));
   return !waiting_.empty();
 }
 

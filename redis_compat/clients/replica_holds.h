@@ -26,7 +26,7 @@ struct ReplicaHold {
   UndeliveredToken undelivered;
   // Set when the wait has failed.
   std::string error;
-  uint64_t settled = 0;  // record that settles `undelivered`; 0: none
+  uint64_t undo_record = 0;  // the record that undoes the login of `undelivered`; 0: none
 };
 
 /// The replies of one connection that wait for replicas, in order. It knows where they are in the
@@ -39,7 +39,7 @@ class ReplicaHolds {
 
   void Add(ReplicaHold hold) { waiting_.push_back(std::move(hold)); }
   /// Asks for verdicts in order, until a reply must wait. Returns whether there is one.
-  bool Judge(Verdict verdict);
+  bool CheckAcks(Verdict verdict);
   /// How much of the output may leave, as far as replicas are concerned.
   [[nodiscard]] size_t Releasable(size_t output_bytes) const {
     return waiting_.empty() ? output_bytes : waiting_.front().from;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/refusals.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/check.h"
@@ -36,10 +37,9 @@ Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
       control_(control),
       settings_(settings),
       destroy_(std::move(destroy)),
-      replicas_timer_(scheduler.MakeTimer([this] {
-        replicas_due_us_ = 0;
-        scheduler_.RequestTurn();
-      })) {}
+      queues_(scheduler),
+      replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
+      acks_(dispatcher, meter, scheduler, control, replies_) {}
 
 bool Turn::Run() {
   executed_ = 0;
@@ -48,17 +48,16 @@ bool Turn::Run() {
   ++turn_;
   shared_ = meter_.since_us() < shared_until_us_;
   dispatcher_.shard().BeginTurn();
-  in_run_ = true;
-  pushed_late_ = false;
+  replies_.BeginTurn();
   if (dispatcher_.HasExpiryListeners()) [[unlikely]]
     EndDue();
-  if (!unsettled_.empty()) [[unlikely]]
-    SettleRest();
+  acks_.BeginTurn();
   ResumeWaiting();
   bool flushed = false;
   while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().Congested()) {
-    if (!flushed && executed_ > 0 && In(Queue::kFresh).empty() && !In(Queue::kBacklog).empty()) {
-      FlushIdle();
+    if (!flushed && executed_ > 0 && queues_.Empty(Queue::kFresh) &&
+        !queues_.Empty(Queue::kBacklog)) {
+      replies_.FlushIdle();
       flushed = true;
     }
     FillGroup();
@@ -72,13 +71,12 @@ bool Turn::Run() {
     ExecuteGroup();
     AfterGroup();
   }
-  while (Connection* const connection = In(Queue::kSpent).first())
-    MoveTo(*connection, Queue::kBacklog);
-  if (awaits_replicas_ && in_script_ == nullptr) [[unlikely]]
-    JudgeReplicas();  // it may write, which is not possible while a script is paused
+  while (Connection* const connection = queues_.First(Queue::kSpent))
+    queues_.MoveTo(*connection, Queue::kBacklog);
+  if (acks_.waits() && queues_.Empty(Queue::kScript)) [[unlikely]]
+    acks_.CheckAcks();
   dispatcher_.shard().EndTurn();
-  FlushAll();
-  in_run_ = false;
+  replies_.EndTurn();
   EmptyArena();
   if (settings_.clients_memory_max != 0) EvictClients();
   DestroyClosed();
@@ -86,7 +84,67 @@ bool Turn::Run() {
   arena_.Reset();
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
   return !stopped_ && !dispatcher_.shard().Congested() &&
-         !(In(Queue::kFresh).empty() && In(Queue::kBacklog).empty() && !AnyWaitsForMemory());
+         !(queues_.Empty(Queue::kFresh) && queues_.Empty(Queue::kBacklog) && !AnyWaitsForMemory());
+}
+
+void Turn::RunBusy() {
+  meter_.Wake();
+  executed_ = 0;
+  late_ = false;
+  ++turn_;
+  replies_.BeginTurn();
+  for (uint32_t served = 0; served < kGroup && dispatcher_.answers_while_busy(); ++served) {
+    Connection* const connection = Pick();
+    if (connection == nullptr) break;
+    AnswerBusy(*connection);
+  }
+  Connection& connection = *queues_.First(Queue::kScript);
+  std::string& out = connection.output.Writer(replies_.pool());
+  const bool marks = connection.client.takes_write_marks;
+  const size_t mark = marks ? BeginMark(nullptr, out) : 0;
+  const size_t start = out.size();
+  const auto outcome = dispatcher_.ContinueScript(out);
+  if (marks) EndMark(connection.client, mark, out);
+  if (outcome) {
+    queues_.MoveTo(connection, Queue::kRunning);
+    replies_.NeedsFlush(connection);
+    Finish(connection, *outcome, start);
+    if (queues_.TakeDeferredClose()) queues_.Close(connection);
+    if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);
+    ResumePaused();
+  }
+  replies_.EndTurn();
+  EmptyArena();
+  DestroyClosed();
+  arena_.Reset();
+}
+
+void Turn::AnswerBusy(Connection& connection) {
+  if (connection.client.waits) {  // it was resumed just before the script began
+    connection.SetReading(false);
+    queues_.MoveTo(connection, Queue::kPaused);
+    return;
+  }
+  items_.clear();
+  visits_.clear();
+  words_.Clear();
+  Parse(connection);
+  for (const Item& item : items_) {
+    if (connection.queue != Queue::kRunning) break;
+    if (forwarder_ != nullptr && Forwards(item)) continue;
+    if (item.malformed) {
+      EndMalformed(connection);
+      break;
+    }
+    dispatcher_.ExecuteWhileBusy(connection.client, Words(item), item.prepared,
+                                 connection.output.Writer(replies_.pool()));
+    ++executed_;
+    ++connection.taken;
+    connection.Executed(item.bytes);
+    replies_.NeedsFlush(connection);
+    if (connection.client.close_after_reply) replies_.CloseAfterReply(connection);
+  }
+  AfterGroup();
 }
 
 // Ends what is due, so that a client gets the `expired` event before it can find the key gone.
@@ -98,8 +156,8 @@ void Turn::EndDue() {
 }
 
 Connection* Turn::Pick() {
-  Connection* const fresh = In(Queue::kFresh).first();
-  Connection* const backlog = executed_ < kRequestsMax ? In(Queue::kBacklog).first() : nullptr;
+  Connection* const fresh = queues_.First(Queue::kFresh);
+  Connection* const backlog = executed_ < kRequestsMax ? queues_.First(Queue::kBacklog) : nullptr;
   if (fresh == nullptr || backlog == nullptr) return fresh != nullptr ? fresh : backlog;
   return ++picks_ % 4 == 0 ? backlog : fresh;
 }
@@ -119,7 +177,7 @@ void Turn::FillGroup() {
 
 void Turn::Parse(Connection& connection) {
   Visit visit{&connection, true, connection.queue == Queue::kFresh};
-  MoveTo(connection, Queue::kRunning);
+  queues_.MoveTo(connection, Queue::kRunning);
   NoteServed(connection, visit.fresh);
   const RequestLimits limits{
       .word_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kWordBytesMax)),
@@ -158,7 +216,7 @@ void Turn::Admit(Connection& connection, size_t first_item) {
   });
   if (follows) return;
   items_.erase(first, items_.end());
-  RefuseConnection(connection, kTooManyClients);
+  replies_.RefuseConnection(connection, kTooManyClients);
 }
 
 void Turn::NoteServed(Connection& connection, bool fresh) {
@@ -182,10 +240,10 @@ void Turn::ExecuteGroup() {
     const bool spent = item.connection->spent_us >= item.connection->share_us;
     if (late_ || stopped_ || spent) {
       item.connection->ParseAgain();
-      MoveTo(*item.connection, spent ? Queue::kSpent : Queue::kBacklog);
+      queues_.MoveTo(*item.connection, spent ? Queue::kSpent : Queue::kBacklog);
       continue;
     }
-    if (forwarding_ != nullptr && Forwards(item)) [[unlikely]]
+    if (forwarder_ != nullptr && Forwards(item)) [[unlikely]]
       continue;
     if (item.malformed)
       EndMalformed(*item.connection);
@@ -201,42 +259,39 @@ void Turn::Execute(const Item& item) {
     Log(LogLevel::kWarning,
         "Client {} speaks HTTP: perhaps a browser was made to attack this server. Closed.",
         connection.client.address);
-    Close(connection);
+    queues_.Close(connection);
     return;
   }
 
   if (is_primary_) NoteLease(item);
-  std::string& out = connection.output.Writer(pool_);
+  std::string& out = connection.output.Writer(replies_.pool());
   size_t mark = std::string::npos;
   if (connection.client.takes_write_marks) [[unlikely]]
     mark = BeginMark(item.prepared.command, out);
   const size_t start = out.size();
-  connection.client.output_bytes_max = start + ReplyBytesMax(connection);
+  connection.client.output_bytes_max = start + replies_.ReplyBytesMax(connection);
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
   if (mark != std::string::npos) [[unlikely]]
     EndMark(connection.client, mark, out);
   if (outcome.postponed) [[unlikely]] {
-    connection.ParseAgain();
-    connection.SetReading(false);
-    MoveTo(connection, Queue::kPaused);
-    NeedsFlush(connection);
+    queues_.Suspend(connection, Queue::kPaused);
+    replies_.NeedsFlush(connection);
     return;
   }
   if (outcome.waits_for_memory || outcome.waits_for_log) [[unlikely]] {
     connection.ParseAgain();
-    MoveTo(connection, Queue::kWaiting);
-    NeedsFlush(connection);
+    queues_.MoveTo(connection, Queue::kWaiting);
+    replies_.NeedsFlush(connection);
     return;
   }
   ++executed_;
   ++connection.taken;
   connection.Executed(item.bytes);
-  NeedsFlush(connection);
+  replies_.NeedsFlush(connection);
   if (outcome.busy) [[unlikely]] {
-    in_script_ = &connection;
     connection.ParseAgain();
-    MoveTo(connection, Queue::kScript);
+    queues_.MoveTo(connection, Queue::kScript);
     late_ = true;
     return;
   }
@@ -248,44 +303,100 @@ void Turn::Execute(const Item& item) {
   late_ = dispatcher_.LastReadingUs() - meter_.since_us() > kTurnMaxUs;
 }
 
+/// Forwards a request to the primary, or has it wait for earlier replies of the primary. Returns
+/// false if it is to be executed here.
+bool Turn::Forwards(const Item& item) {
+  Connection& connection = *item.connection;
+  const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  if (command != nullptr &&
+      forwarder_->IsPlainlyHere(connection, *command->spec, item.prepared.first_key)) [[likely]]
+    return false;
+  switch (forwarder_->Take(connection, command, Words(item), item.prepared.first_key,
+                           connection.input().unread().substr(0, item.bytes))) {
+    case Forwarder::Verdict::kHere:
+      return false;
+    case Forwarder::Verdict::kPaused:
+      queues_.Suspend(connection, Queue::kPaused);
+      return true;
+    case Forwarder::Verdict::kWait:
+      queues_.Suspend(connection, Queue::kForwarding);
+      return true;
+    case Forwarder::Verdict::kForwarded:
+      ++executed_;
+      ++connection.taken;
+      connection.Executed(item.bytes);
+      return true;
+    case Forwarder::Verdict::kElsewhere:
+      replies_.EndForwarded(connection);
+      return true;
+  }
+  return false;
+}
+
+/// Marks a connection whose next reply only the primary may send.
+void Turn::NoteLease(const Item& item) {
+  if (item.prepared.command == nullptr) return;
+  const CommandSpec& spec = *item.prepared.command->spec;
+  // The queue of EXEC may have commands for the primary.
+  if (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0) item.connection->leased = true;
+}
+
+/// Leaves room for a kWriteMark before the reply to `command`, and returns where. npos: the command
+/// only reads.
+size_t Turn::BeginMark(const Command* command, std::string& out) {
+  if (command != nullptr && (command->spec->flags & kReadonly) != 0) return std::string::npos;
+  out.append(1 + LastWrite::kBytes, kWriteMark);
+  return out.size() - 1 - LastWrite::kBytes;
+}
+
+/// Fills the mark in, or removes it if no reply follows.
+void Turn::EndMark(const ClientState& client, size_t at, std::string& out) {
+  if (out.size() == at + 1 + LastWrite::kBytes) return out.resize(at);
+  const LastWrite write{dispatcher_.shard().newest().epoch, client.written, client.LossNow()};
+  write.StoreAt(&out[at + 1]);
+}
+
 /// Handles the outcome of a command whose reply begins at `start` of the output.
 void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start) {
-  std::string& out = connection.output.Writer(pool_);
+  std::string& out = connection.output.Writer(replies_.pool());
   connection.spent_us += outcome.duration_us;
   if (outcome.level != AckLevel::kMemory && out.size() > start &&
       dispatcher_.shard().Reached(outcome.level) < outcome.depends_on)
     connection.output.HoldFrom(start, outcome.level, outcome.depends_on);
   if (outcome.awaits_replicas) [[unlikely]]
-    AwaitReplicas(connection, outcome.depends_on);
+    acks_.Hold(connection, outcome.depends_on);
 
   if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
   if (connection.client.reply_is_cut) [[unlikely]]
-    return CloseForReply(connection, out.size() - start);
+    return replies_.CloseForReply(connection, out.size() - start);
   if (connection.client.becomes_replica) [[unlikely]] {
     std::string received;
     StreamPtr stream = connection.Release(received);
     const uint64_t id = connection.client.id;
-    Close(connection);
+    queues_.Close(connection);
     adopt_(std::move(stream), received, id);
     return;
   }
   if (connection.client.close_after_reply) [[unlikely]] {
-    CloseAfterReply(connection);
+    replies_.CloseAfterReply(connection);
     return;
   }
-  if (out.size() > kOutputUnchecked && !CheckOutputLimit(connection) && out.size() >= kOutputEnough)
-    Stall(connection);
+  if (out.size() <= ReplyWriter::kOutputUnchecked || replies_.CheckOutputLimit(connection)) return;
+  if (out.size() >= ReplyWriter::kOutputEnough) {  // the flush decides whether it must wait
+    connection.ParseAgain();
+    queues_.MoveTo(connection, Queue::kStalled);
+  }
 }
 
 void Turn::EndMalformed(Connection& connection) {
   Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(), connection.client.address);
   if (connection.client.reply_mode == ReplyMode::kOn) {
-    std::string& out = connection.output.Writer(pool_);
+    std::string& out = connection.output.Writer(replies_.pool());
     const size_t start = out.size();
     out.append("-ERR ").append(connection.parse_error()).append("\r\n");
     dispatcher_.CountError(std::string_view(out).substr(start));
   }
-  CloseAfterReply(connection);
+  replies_.CloseAfterReply(connection);
 }
 
 void Turn::AfterGroup() {
@@ -293,31 +404,21 @@ void Turn::AfterGroup() {
   for (size_t i = visits_.size(); i-- > 0;) {
     Connection& connection = *visits_[i].connection;
     if (connection.queue == Queue::kBacklog) {  // interrupted before its last request
-      if (visits_[i].fresh) MoveTo(connection, Queue::kFresh, true);
+      if (visits_[i].fresh) queues_.MoveTo(connection, Queue::kFresh, true);
       continue;
     }
     if (connection.queue != Queue::kRunning) continue;
     if (!visits_[i].more) {
-      MoveTo(connection, Queue::kIdle);
-      if (connection.peer_ended) CloseAfterReply(connection);
+      queues_.MoveTo(connection, Queue::kIdle);
+      if (connection.peer_ended) replies_.CloseAfterReply(connection);
     } else if (connection.spent_us >= connection.share_us) {
-      MoveTo(connection, Queue::kSpent);
+      queues_.MoveTo(connection, Queue::kSpent);
     } else if (visits_[i].fresh && connection.taken < kQuantum) {
-      MoveTo(connection, Queue::kFresh, true);
+      queues_.MoveTo(connection, Queue::kFresh, true);
     } else {
-      MoveTo(connection, Queue::kBacklog);
+      queues_.MoveTo(connection, Queue::kBacklog);
     }
   }
-}
-
-void Turn::MoveTo(Connection& connection, Queue queue, bool front) {
-  if (connection.queue != Queue::kIdle) In(connection.queue).Remove(connection);
-  connection.queue = queue;
-  if (queue == Queue::kIdle) return;
-  if (front)
-    In(queue).PushFront(connection);
-  else
-    In(queue).PushBack(connection);
 }
 
 void Turn::Readable(Connection& connection, size_t new_bytes) {
@@ -332,67 +433,36 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
     Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
         connection.client.address, held_bytes);
     ++counters_.query_buffer_limit_disconnections;
-    Close(connection);
+    queues_.Close(connection);
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
-    MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
+    queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
   }
-}
-
-void Turn::Close(Connection& connection) {
-  if (connection.queue == Queue::kClosed) return;
-  connection.SetReading(false);
-  if (&connection == in_script_) {
-    script_is_orphan_ = true;
-    return;
-  }
-  MoveTo(connection, Queue::kClosed);
-  scheduler_.RequestTurn();
-}
-
-void Turn::RefuseConnection(Connection& connection, std::string_view error) {
-  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
-  ++counters_.refused_connections;
-  connection.output.Writer(pool_).append(error);
-  CloseAfterReply(connection);
-}
-
-void Turn::CloseAfterReply(Connection& connection) {
-  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
-  if (&connection == in_script_) return Close(connection);
-  connection.SetReading(false);
-  connection.closing_since_ms = dispatcher_.shard().steady();
-  MoveTo(connection, Queue::kClosing);
-  NeedsFlush(connection);
 }
 
 void Turn::ResumePaused() {
-  if (in_script_ != nullptr) return;  // RunBusy does it when the script has ended
-  while (Connection* const connection = In(Queue::kPaused).first()) {
-    connection->SetReading(true);
-    connection->taken = 0;
-    MoveTo(*connection, Queue::kFresh);
-  }
+  if (!queues_.Empty(Queue::kScript)) return;  // RunBusy does it when the script has ended
+  while (Connection* const connection = queues_.First(Queue::kPaused)) queues_.Resume(*connection);
   scheduler_.RequestTurn();
 }
 
 void Turn::ResumeWaiting() {
-  while (Connection* const connection = In(Queue::kWaiting).first())
-    MoveTo(*connection, Queue::kBacklog);
+  while (Connection* const connection = queues_.First(Queue::kWaiting))
+    queues_.MoveTo(*connection, Queue::kBacklog);
 }
 
 /// Whether a client waits for memory. The log asks for a turn by itself, so clients that wait for
 /// the log do not count.
 bool Turn::AnyWaitsForMemory() {
-  for (const Connection* at = In(Queue::kWaiting).first(); at != nullptr; at = at->next_in_queue)
+  for (const Connection* at = queues_.First(Queue::kWaiting); at != nullptr; at = at->next_in_queue)
     if (at->client.awaited_log_bytes == 0) return true;
   return false;
 }
 
 size_t Turn::PausedCount() const {
   size_t count = 0;
-  const ConnectionList& paused = queues_[static_cast<size_t>(Queue::kPaused)];
-  for (const Connection* at = paused.first(); at != nullptr; at = at->next_in_queue) ++count;
+  for (const Connection* at = queues_.First(Queue::kPaused); at != nullptr; at = at->next_in_queue)
+    ++count;
   return count;
 }
 
@@ -403,6 +473,21 @@ void Turn::EmptyArena() {
     client_memory_.Count(*connection);
   }
   touched_.clear();
+}
+
+void Turn::EvictClients() {
+  const size_t limit = ClientMemory::LimitOf(settings_);
+  while (limit != 0 && client_memory_.bytes() >= limit) {
+    Connection* const largest = client_memory_.Largest();
+    if (largest == nullptr) return;
+    Log(LogLevel::kNotice,
+        "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients",
+        largest->client.id, largest->client.address, largest->client.name,
+        largest->client.last_command, largest->memory.bytes);
+    ++counters_.evicted_clients;
+    client_memory_.Forget(*largest);
+    queues_.Close(*largest);
+  }
 }
 
 void Turn::ReportMemory() {
@@ -416,20 +501,14 @@ void Turn::SetOutsideBytes(size_t bytes) {
 }
 
 void Turn::DestroyClosed() {
-  const size_t orphaned = orphaned_.size();
-  while (Connection* const connection = In(Queue::kClosed).first()) {
-    if (connection->flushing) std::erase(flushing_, connection);
+  while (Connection* const connection = queues_.PopClosed()) {
     if (connection->touched) std::erase(touched_, connection);
-    In(Queue::kClosed).Remove(*connection);
-    connection->output.TakeUndelivered(orphaned_);
-    unsent_bytes_ -= connection->counted_output;
+    replies_.Forget(*connection);
+    acks_.AdoptTokens(*connection);
     client_memory_.Forget(*connection);
     dispatcher_.Leave(connection->client);
     destroy_(*connection);
   }
-  if (orphaned_.size() == orphaned) return;
-  awaits_replicas_ = true;
-  scheduler_.RequestTurn();
 }
 
 }  // namespace cloakroom

@@ -132,7 +132,7 @@ class Dispatcher {
   /// Undoes a login whose client gets an error instead of the token. Called between two commands,
   /// on a shard that takes writes.
   ///   returns  the number of the record; 0 if there was nothing to undo
-  uint64_t Settle(const UndeliveredToken& undelivered);
+  uint64_t UndoLogin(const UndeliveredToken& undelivered);
 
   /// The server's secret from which tokens of logins are made. See LoginToken.
   void set_login_key(std::string key);

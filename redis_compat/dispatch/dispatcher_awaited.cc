@@ -19,7 +19,7 @@ void Dispatcher::SetNewToken(const UndeliveredToken& undelivered) {
   impl_->undelivered = undelivered;
 }
 
-uint64_t Dispatcher::Settle(const UndeliveredToken& undelivered) {
+uint64_t Dispatcher::UndoLogin(const UndeliveredToken& undelivered) {
   Impl& impl = *impl_;
   CHECK(impl.batch.empty() && !impl.shard.following());
   undelivered.verb(std::as_const(impl.shard).keys().sessions(), undelivered.token, impl.shard.now(),

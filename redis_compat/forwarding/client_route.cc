@@ -93,7 +93,7 @@ void ClientRoute::EndTicket(uint32_t ticket) {
   Ticket& ended = tickets_[ticket - first_ticket_];
   ended.ended = true;
   early_bytes_ += ended.text.size();
-  std::string& out = connection_.output.Writer(forwarding_.turn().pool());
+  std::string& out = connection_.output.Writer(forwarding_.turn().replies().pool());
   while (!tickets_.empty() && tickets_.front().ended) {
     out += tickets_.front().text;
     early_bytes_ -= tickets_.front().text.size();
@@ -105,20 +105,20 @@ void ClientRoute::EndTicket(uint32_t ticket) {
 void ClientRoute::Report() {
   Turn& turn = forwarding_.turn();
   if (gathering_ != nullptr && connection_.queue != Connection::Queue::kClosed &&
-      gathering_->received_bytes() > turn.ReplyBytesMax(connection_))
-    return turn.CloseForReply(connection_, gathering_->received_bytes());
+      gathering_->received_bytes() > turn.replies().ReplyBytesMax(connection_))
+    return turn.replies().CloseForReply(connection_, gathering_->received_bytes());
   if (gathering_ != nullptr && gathering_->done()) EndGathering();
   size_t bytes = 0;
   for (const auto& channel : channels_) bytes += channel->bytes();
   connection_.forwarded_bytes = bytes + early_bytes_;
-  turn.Answered(connection_, unanswered() <= continue_at_);
+  turn.replies().Answered(connection_, unanswered() <= continue_at_);
 }
 
 void ClientRoute::EndGathering() {
   const std::unique_ptr<Gathering> gathering = std::move(gathering_);
   if (forwarding_.GatherAgain(connection_, *gathering)) return;
   if (!gathering->silent())
-    connection_.output.Writer(forwarding_.turn().pool()) += gathering->Reply();
+    connection_.output.Writer(forwarding_.turn().replies().pool()) += gathering->Reply();
 }
 
 }  // namespace cloakroom

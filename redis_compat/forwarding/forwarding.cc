@@ -33,11 +33,10 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   if (shard == router_.home()) is_here_ = is_here;
   if (is_here) BeginLeading();
-  if (control_.cluster() != nullptr) held_ = control_.cluster()->held_slots();
   ShardWay& way = shards_[shard];
   ++way.changes;
   way.changed_us = changed_us_ = clock_.MonotonicUs();
-  if (!is_here_ || router_.has_many() || !routes_.empty()) turn_.SetForwarding(this);
+  TellTurn();
   for (const auto& [id, route] : routes_) {
     for (const auto& channel : route->channels()) {
       if (channel->shard() != shard) continue;
@@ -47,6 +46,15 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   }
   retry_due_ = false;  // the next attempt is due sooner than before
   Retry();
+}
+
+/// Tells the turn which slots this node serves, and whether it must ask about requests at all.
+void Forwarding::TellTurn() {
+  const ClusterControl* const cluster = control_.cluster();
+  held_ = is_here_ && cluster != nullptr ? cluster->held_slots() : nullptr;
+  for (uint32_t slot = 0; held_ != nullptr && slot < kSlotCount; ++slot)
+    owned_[slot] = router_.OwnerOf(slot) == router_.own();
+  if (!is_here_ || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
 }
 
 /// Finds the writes of this node's clients that the shard has lost since they were answered.
@@ -126,12 +134,11 @@ void Forwarding::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& wr
 void Forwarding::TopologyChanged() {
   const ClusterControl* const cluster = control_.cluster();
   if (cluster == nullptr || cluster->topology() == nullptr) return;
-  held_ = cluster->held_slots();
   const ShardId home = router_.home();
   if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
   if (router_.home() != home) is_here_ = false;  // the node will say when it serves again
   NoteShards(*cluster->topology());
-  if (!is_here_ || router_.has_many() || !routes_.empty()) turn_.SetForwarding(this);
+  TellTurn();
   retry_due_ = false;
   Retry();
 }
@@ -401,7 +408,7 @@ void Forwarding::LeaveIdle() {
     return ends;
   });
   if (!routes_.empty()) return;
-  turn_.SetForwarding(nullptr);
+  turn_.SetForwarder(nullptr);
   if (std::exchange(misroutes_, false)) dispatcher_.SetMisroute({});
   control_.ForEachClient([](ClientState& client) { client.queues_for_primary = false; });
 }

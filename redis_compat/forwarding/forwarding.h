@@ -14,6 +14,7 @@
 
 #include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/forwarder.h"
 #include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/turn.h"
 #include "redis_compat/command/server_control.h"
@@ -37,7 +38,7 @@ namespace cloakroom {
 ///
 /// While there is no primary, requests wait. When there is one again, it gets those that were
 /// surely not executed, and those that only read. The others are answered with UNCERTAIN.
-class Forwarding {
+class Forwarding final : public Forwarder {
  public:
   /// Opens a channel to the primary of `shard`. The other node gives the stream to
   /// Server::AcceptForwarded, with the greeting. Returns nullptr if there is no primary now, or no
@@ -88,31 +89,8 @@ class Forwarding {
 
   // For the turn and the server.
 
-  enum class Verdict : uint8_t {
-    kHere,       // the request is to be executed here
-    kWait,       // it must wait for replies of the primary; then Turn::Answered is called
-    kForwarded,  // the primary gets it
-    kPaused,     // it must wait for the end of CLIENT PAUSE, or until a slot has moved
-    kElsewhere,  // another node must get it: the client's own node will see to that
-  };
-  /// Whether a request is surely to be executed here: it has one key, which this node serves, and
-  /// no reply must come before its own. Otherwise Take decides.
-  [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
-                                   const KeyRef& first_key) const {
-    constexpr uint64_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
-    const ClientState& client = connection.client;
-    const uint32_t slot = first_key.position.slot;
-    return held_ != nullptr && is_here_ && !misroutes_ && (spec.flags & kSpecial) == 0 &&
-           spec.keys.first == spec.keys.last && first_key.bytes.data() != nullptr &&
-           !client.in_multi && !client.queues_for_primary && connection.route == nullptr &&
-           router_.OwnerOf(slot) == router_.own() && !(*held_)[slot];
-  }
-  /// Decides about the next request of a client.
-  ///   command  nullptr: unknown, or the request is malformed
-  ///   bytes    the whole request
-  ///   first_key  see Dispatcher::Prepared
   [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
-                             const KeyRef& first_key, std::string_view bytes);
+                             const KeyRef& first_key, std::string_view bytes) override;
   /// Called before each turn.
   void BeginTurn() { loopback_.Deliver(); }
   /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
@@ -166,6 +144,7 @@ class Forwarding {
     std::string error;  // why no single shard can execute it; empty: one can
   };
 
+  void TellTurn();
   void BeginLeading();
   void NoteShards(const Topology& topology);
   void Judge(LastWrite& write) const;
@@ -224,11 +203,9 @@ class Forwarding {
   std::unique_ptr<Timer> retry_timer_;
 
   SlotRouter router_;
-  const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots
   std::map<ShardId, ShardWay> shards_;
   bool is_here_ = false;       // whether this node is the primary of its shard
   bool holds_paused_ = false;  // a paused client waits for a primary or for the topology
-  bool misroutes_ = false;     // whether the dispatcher refuses the last request
   bool retry_due_ = false;     // whether retry_timer_ runs
   int64_t changed_us_ = 0;     // when a primary or the owner of a slot changed last
   int64_t blind_us_ = 0;       // since when requests wait for the topology

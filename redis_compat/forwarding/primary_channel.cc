@@ -37,14 +37,14 @@ bool PrimaryChannel::differs() const {
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
   if (differs()) [[unlikely]]
     TellChanges();
-  requests_.Writer(forwarding_.turn().pool()).append(bytes);
+  requests_.Writer(forwarding_.turn().replies().pool()).append(bytes);
   Add(request);
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   if (differs()) TellChanges();
   const std::vector<std::vector<std::string>>& queued = connection_.client.queued;
-  std::string& out = requests_.Writer(forwarding_.turn().pool());
+  std::string& out = requests_.Writer(forwarding_.turn().replies().pool());
   out.append("MULTI\r\n");
   for (const std::vector<std::string>& words : queued) {
     AppendFormat(out, "*{}\r\n", words.size());
@@ -80,7 +80,7 @@ void PrimaryChannel::BeforeHere(const Command* command) {
 
 /// Sends a command whose reply is only for this channel.
 void PrimaryChannel::Tell(std::initializer_list<std::string_view> words) {
-  AppendCommand(requests_.Writer(forwarding_.turn().pool()), words);
+  AppendCommand(requests_.Writer(forwarding_.turn().replies().pool()), words);
   Add({.silent = true, .repeatable = true});
 }
 
@@ -143,7 +143,7 @@ bool PrimaryChannel::Reroute() {
   if (stream_ != nullptr || requests_.any_sent()) return true;
   if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
   route_.GiveTickets(*this);
-  requests_.TakeAll(forwarding_.turn().pool(), [&](std::string_view bytes, auto request) {
+  requests_.TakeAll(forwarding_.turn().replies().pool(), [&](std::string_view bytes, auto request) {
     if (is_gone && request.part != 0 && request.slot < 0)
       return route_.gathering()->Drop(request.part - 1);
     ShardId owner = is_gone ? router.keyless() : shard_;
@@ -305,7 +305,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
     }
   }
   const ClientState& client = connection_.client;
-  std::string& out = connection_.output.Writer(forwarding_.turn().pool());
+  std::string& out = connection_.output.Writer(forwarding_.turn().replies().pool());
   const bool whole = client.subscribed() || client.monitor;
   if (whole && !(is_end && partial_.empty())) [[unlikely]] {
     partial_.append(piece);
@@ -334,7 +334,7 @@ void PrimaryChannel::EndReply() {
 /// Removes the oldest request, whose reply is complete.
 void PrimaryChannel::EndRequest() {
   const ForwardedRequests::Request request = requests_.front();
-  requests_.Pop(forwarding_.turn().pool());
+  requests_.Pop(forwarding_.turn().replies().pool());
   if (request.part != 0)
     route_.gathering()->End(request.part - 1);
   else
@@ -349,7 +349,8 @@ void PrimaryChannel::Answer(std::string_view reply) {
     route_.gathering()->Append(request.part - 1, reply);
   } else if (!request.silent) {
     std::string* const early = route_.Early(request.ticket);
-    (early != nullptr ? *early : connection_.output.Writer(forwarding_.turn().pool())) += reply;
+    (early != nullptr ? *early : connection_.output.Writer(forwarding_.turn().replies().pool())) +=
+        reply;
   }
   EndRequest();
 }
@@ -374,8 +375,8 @@ void PrimaryChannel::Ended() {
 
 void PrimaryChannel::EndClient() {
   stream_.reset();
-  requests_.Clear(forwarding_.turn().pool());
-  forwarding_.turn().CloseAfterReply(connection_);
+  requests_.Clear(forwarding_.turn().replies().pool());
+  forwarding_.turn().replies().CloseAfterReply(connection_);
   Report();
 }
 
@@ -391,7 +392,7 @@ void PrimaryChannel::Lose(bool none_executed) {
   mark_.clear();
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
-  if (std::exchange(is_torn_, false)) return forwarding_.turn().Close(connection_);
+  if (std::exchange(is_torn_, false)) return forwarding_.turn().queues().Close(connection_);
   if (!idle()) route_.Restart(requests_.front());
   if (watches_) connection_.client.watch_dirty = true;
   requests_.Lose(none_executed);
@@ -405,7 +406,8 @@ void PrimaryChannel::Lose(bool none_executed) {
 }
 
 bool PrimaryChannel::ReadOn() {
-  if (connection_.PendingBytes() + route_.early_bytes() >= Turn::kOutputEnough / 2) return false;
+  if (connection_.PendingBytes() + route_.early_bytes() >= ReplyWriter::kOutputEnough / 2)
+    return false;
   held_up_ = false;
   if (stream_ != nullptr) stream_->StartReading();
   return true;
@@ -414,7 +416,7 @@ bool PrimaryChannel::ReadOn() {
 /// Called after replies were added to the client's output, or requests removed.
 void PrimaryChannel::Report() {
   const size_t pending = connection_.PendingBytes() + route_.early_bytes();
-  if (stream_ != nullptr && !held_up_ && pending >= Turn::kOutputEnough) {
+  if (stream_ != nullptr && !held_up_ && pending >= ReplyWriter::kOutputEnough) {
     held_up_ = true;
     stream_->StopReading();
     forwarding_.AwaitClient(*this);

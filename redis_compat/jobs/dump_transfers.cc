@@ -55,12 +55,12 @@ bool DumpTransfers::Step() {
   if (piece.empty()) return *more;
   if (mark_.empty()) {
     mark_ = DrawProcessId(env_.random);
-    turn_.Push(connection, fmt::format("$EOF:{}\r\n", mark_));
+    turn_.replies().Push(connection, fmt::format("$EOF:{}\r\n", mark_));
   }
-  turn_.Push(connection, piece);
+  turn_.replies().Push(connection, piece);
   if (!dump_->done()) return true;
-  turn_.Push(connection, mark_);
-  turn_.CloseAfterReply(connection);
+  turn_.replies().Push(connection, mark_);
+  turn_.replies().CloseAfterReply(connection);
   Remove(connection);
   return !idle();
 }
@@ -69,10 +69,10 @@ bool DumpTransfers::Step() {
 void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
   Log(LogLevel::kWarning, "The dump file for client {} was {}", connection.client.address, reason);
   if (mark_.empty()) {
-    turn_.Push(connection, fmt::format("-ERR The dump file was {}\r\n", reason));
-    turn_.CloseAfterReply(connection);
+    turn_.replies().Push(connection, fmt::format("-ERR The dump file was {}\r\n", reason));
+    turn_.replies().CloseAfterReply(connection);
   } else {
-    turn_.Close(connection);
+    turn_.queues().Close(connection);
   }
   Remove(connection);
 }

@@ -207,7 +207,7 @@ bool Server::RunTurn() {
   turn_.SetPauses(pauses);
   if (forwarding_ != nullptr) forwarding_->BeginTurn();
   // A primary that hands over has answered for a moment longer than it has executed.
-  if (cluster_ != nullptr && !forwarding_->is_here()) turn_.CloseUnanswered();
+  if (cluster_ != nullptr && !forwarding_->is_here()) turn_.replies().CloseUnanswered();
   if (shard_.following() && replication_ != nullptr) NoteLag();
   bool more = turn_.Run();
   if (pauses) [[unlikely]]
@@ -220,7 +220,7 @@ bool Server::RunTurn() {
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
     if (RunUpkeep()) more = true;
   }
-  if (turn_.pushed_late()) more = true;
+  if (turn_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {
     stop_.Advance();
     more = false;
@@ -286,7 +286,7 @@ void Server::Housekeep() {
   rates_.input.Sample(turn_.counters().net_input_bytes, now_us);
   rates_.output.Sample(turn_.counters().net_output_bytes, now_us);
   shard_.BeginTurn();
-  turn_.pool().DropUnused();
+  turn_.replies().pool().DropUnused();
   memory_meter_.Measure();
   shard_.keys().MarkStablePages();
   if (persistence_ != nullptr && !stop_.began()) persistence_->Housekeep();

@@ -13,7 +13,7 @@ void Server::WireCluster() {
                      std::string_view greeting) { return cluster_->OpenChannel(shard, greeting); },
               *cluster_);
   dispatcher_.SetRemoteListeners(&cluster_->remote_listeners());
-  turn_.SetMayAnswer([this] { return cluster_->may_answer(); });
+  turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
   cluster_->SetEvents(
       {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
        .other_primary_changed =
@@ -60,7 +60,7 @@ void Server::JoinCluster(Forwarding::Open open, ClusterControl& control) {
 void Server::PrimaryChanged(bool is_here) {
   turn_.SetIsPrimary(is_here);
   if (!is_here) {
-    turn_.CloseUnanswered();
+    turn_.replies().CloseUnanswered();
     clients_.EndForwarded();
     // The next primary does not know what these clients watch.
     clients_.ForEach([](ClientState& client) {

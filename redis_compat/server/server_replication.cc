@@ -42,10 +42,10 @@ void Server::WireReplication() {
                                [this](bool held) {
                                  pause_.HoldWrites(held);
                                  if (held) return;
-                                 turn_.EndFailoverLimit();
+                                 turn_.acks().EndFailoverLimit();
                                  turn_.ResumePaused();
                                },
-                           .settled = [this] { return turn_.SettleForFailover(); },
+                           .settled = [this] { return turn_.acks().SettleForFailover(); },
                            .role_changed =
                                [this](const PeerAddress* primary) {
                                  if (primary == nullptr) return config_.NoteReplicaOf("", 0);

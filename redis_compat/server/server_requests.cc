@@ -31,7 +31,7 @@ void Server::NoteFailedLogin(const ClientState& client) {
 }
 
 void Server::Push(ClientState& client, std::string_view message) {
-  turn_.Push(*client.connection, message);
+  turn_.replies().Push(*client.connection, message);
 }
 
 void Server::Pause(PauseMode mode, TimeMs until_ms) {
@@ -108,7 +108,7 @@ Result<void> Server::AbortShutdown() {
 }
 
 const ServerMetrics& Server::metrics() const {
-  const Turn::Counters& counted = turn_.counters();
+  const ConnectionCounters& counted = turn_.counters();
   metrics_.commands_processed = dispatcher_.counters().commands;
   metrics_.error_replies = dispatcher_.counters().error_replies;
   metrics_.reads = counted.reads;

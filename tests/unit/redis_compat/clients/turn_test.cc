@@ -266,8 +266,8 @@ TEST_F(TurnTest, AReaderThatNeverReadsIsHeldUp) {
   network.Settle();
   size_t pending = 0;
   server->ForEachClient([&](ClientState& client) { pending = client.output_buffer_bytes; });
-  EXPECT_GE(pending, Turn::kOutputMax - 2 * Turn::kOutputEnough);
-  EXPECT_LE(pending, Turn::kOutputMax + 2 * Turn::kOutputEnough);
+  EXPECT_GE(pending, ReplyWriter::kOutputMax - 2 * ReplyWriter::kOutputEnough);
+  EXPECT_LE(pending, ReplyWriter::kOutputMax + 2 * ReplyWriter::kOutputEnough);
   EXPECT_EQ(Ask(Connect(), "PING\r\n"), "+PONG\r\n");
   // A client that starts to read again gets every byte.
   mean->window_bytes = SIZE_MAX;

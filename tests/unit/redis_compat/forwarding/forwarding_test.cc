@@ -177,8 +177,8 @@ TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsUpItsChannel) {
   size_t pending = 0;
   nodes[1]->server->ForEachClient(
       [&](ClientState& client) { pending = client.output_buffer_bytes; });
-  EXPECT_GE(pending, Turn::kOutputEnough / 2);
-  EXPECT_LE(pending, 4 * Turn::kOutputEnough);
+  EXPECT_GE(pending, ReplyWriter::kOutputEnough / 2);
+  EXPECT_LE(pending, 4 * ReplyWriter::kOutputEnough);
   EXPECT_EQ(Ask(Connect(1), "EXISTS k\r\n"), ":1\r\n") << "others are served";
   mean->window_bytes = SIZE_MAX;
   size_t got = 0;
