@@ -32,7 +32,7 @@ class ForwardedRequests {
     bool watched = false;     // an EXEC that depends on watched keys
     Fate fate = Fate::kSend;
     int32_t slot = -1;    // that of its keys; -1: it has none
-    uint32_t ticket = 0;  // the place of its reply: see ClientRoute
+    uint32_t ticket = 0;  // the place of its reply: see ReplyOrder
     uint32_t part = 0;    // of the client's Gathering, counted from 1; 0: it is no part
   };
 

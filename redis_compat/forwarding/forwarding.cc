@@ -1,17 +1,32 @@
 #include "redis_compat/forwarding/forwarding.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
+namespace {
+
+using Kind = SlotRouter::Route::Kind;
+
+constexpr std::string_view kCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
+constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
+
+bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
+
+}  // namespace
 
 Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
-                       ServerControl& control, const Settings& settings, Open open, Accept accept,
-                       Keeps keeps)
+                       ServerControl& control, const Settings& settings, Open open,
+                       Primaries::Accept accept, Primaries::Keeps keeps)
     : clock_(env.clock),
       scheduler_(env.scheduler),
       random_(env.random),
@@ -19,31 +34,37 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
       dispatcher_(dispatcher),
       control_(control),
       settings_(settings),
-      open_(std::move(open)),
-      accept_(std::move(accept)),
-      keeps_(std::move(keeps)),
-      loopback_(env.scheduler),
       retry_timer_(env.scheduler.MakeTimer([this] {
         retry_due_ = false;
         Retry();
-      })) {
+      })),
+      primaries_(env.clock, env.scheduler, dispatcher.shard(), control, router_, std::move(open),
+                 std::move(accept), std::move(keeps)),
+      channels_{.clock = env.clock,
+                .shard = dispatcher.shard(),
+                .turn = turn,
+                .router = router_,
+                .primaries = primaries_,
+                .await_primary = std::bind_front(&Forwarding::AwaitPrimary, this),
+                .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
+                  return connection.route->To(shard);
+                },
+                .gather_again = std::bind_front(&Forwarding::GatherAgain, this)} {
   PrimaryChanged(router_.home(), false);
 }
 
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
-  if (shard == router_.home()) is_here_ = is_here;
-  if (is_here) BeginLeading();
-  ShardWay& way = shards_[shard];
-  ++way.changes;
-  way.changed_us = changed_us_ = clock_.MonotonicUs();
+  primaries_.OnPrimaryChanged(shard, is_here);
+  if (is_here)
+    ForEachChannelTo(router_.home(), [this](PrimaryChannel& channel) {
+      primaries_.CheckOwnWrite(channel.last_write());
+    });
+  changed_us_ = clock_.MonotonicUs();
   TellTurn();
-  for (const auto& [id, route] : routes_) {
-    for (const auto& channel : route->channels()) {
-      if (channel->shard() != shard) continue;
-      channel->PrimaryChanged();
-      way.any_late = true;
-    }
-  }
+  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
+    channel.PrimaryChanged();
+    late_shards_.insert(shard);
+  });
   retry_due_ = false;  // the next attempt is due sooner than before
   Retry();
 }
@@ -51,84 +72,36 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
 /// Tells the turn which slots this node serves, and whether it must ask about requests at all.
 void Forwarding::TellTurn() {
   const ClusterControl* const cluster = control_.cluster();
-  held_ = is_here_ && cluster != nullptr ? cluster->held_slots() : nullptr;
+  held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
   for (uint32_t slot = 0; held_ != nullptr && slot < kSlotCount; ++slot)
     owned_[slot] = router_.OwnerOf(slot) == router_.own();
-  if (!is_here_ || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
+  if (!is_here() || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
 }
 
-/// Finds the writes of this node's clients that the shard has lost since they were answered.
-void Forwarding::BeginLeading() {
-  const ShardId home = router_.home();
-  control_.ForEachClient([&](ClientState& client) {
-    if (client.written == 0 || client.is_forwarded) return;
-    if (led_shard_ == home && keeps_(led_epoch_, client.written)) return;
-    client.loss = WriteLoss::kUntold;
-    client.written = 0;
-  });
+void Forwarding::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit) {
   for (const auto& [id, route] : routes_)
     for (const auto& channel : route->channels())
-      if (channel->shard() == home) Judge(channel->last_write());
-  led_shard_ = home;
-  led_epoch_ = dispatcher_.shard().newest().epoch;
+      if (channel->shard() == shard) visit(*channel);
 }
 
-/// Notes in `write` if it is lost. This node is the primary of its shard.
-void Forwarding::Judge(LastWrite& write) const {
-  if (write.sequence == 0 || keeps_(write.epoch, write.sequence)) return;
-  write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
-}
-
-/// Notes in `write` if it may be lost. It is sure to have moved with its slot only if the primary
-/// that took it has also given away the shard's last slots.
-void Forwarding::JudgeOfGone(ShardId shard, LastWrite& write) const {
-  const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
-  write = {.loss = is_kept ? write.loss : WriteLoss::kUntold};
-}
-
-void Forwarding::JudgeLate(ShardId shard, LastWrite& write) const {
-  if (shards_.at(shard).is_gone) return JudgeOfGone(shard, write);
-  if (is_here_ && shard == router_.home() && !InjectBug(Bug::kTrustsLateReply)) Judge(write);
-}
-
-/// Judges the last writes to shards that have just gone.
-void Forwarding::NoteShards(const Topology& topology) {
-  for (const TopologyShard& shard : topology.shards) {
-    ShardWay& way = shards_[shard.id];
-    const bool has_slots = std::ranges::count(topology.slots, shard.id, &SlotRange::shard) != 0;
-    way.is_gone = false;
-    way.emptied_epoch = has_slots ? 0 : shard.epoch;
-  }
-  for (auto& each : shards_) {
-    const ShardId shard = each.first;
-    if (topology.FindShard(shard) != nullptr || std::exchange(each.second.is_gone, true)) continue;
-    control_.ForEachClient([&](ClientState& client) {
-      const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
-      if (shard != led_shard_ || !has_written || client.is_forwarded) return;
-      TakeOwnWrites(client, shard, RouteOf(*client.connection).To(shard).last_write());
-      client.written = 0;
-    });
-    for (const auto& [id, route] : routes_)
-      for (const auto& channel : route->channels())
-        if (channel->shard() == shard) JudgeOfGone(shard, channel->last_write());
-  }
+/// Notes which clients may have lost their last write to a shard that has just gone.
+void Forwarding::CheckWritesToGone(ShardId shard) {
+  control_.ForEachClient([&](ClientState& client) {
+    const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
+    if (shard != primaries_.led_shard() || !has_written || client.is_forwarded) return;
+    primaries_.TakeOwnWrites(client, shard, RouteOf(*client.connection).To(shard).last_write());
+    client.written = 0;
+  });
+  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
+    primaries_.CheckWriteToGone(shard, channel.last_write());
+  });
 }
 
 bool Forwarding::Admit(ClientGreeting& greeting) const {
   const bool is_for_another = greeting.shard != kNoShard && greeting.shard != router_.home();
-  if (!is_here_ || (is_for_another && !InjectBug(Bug::kDetourHasNoTarget))) return false;
-  Judge(greeting.last_write);
+  if (!is_here() || (is_for_another && !InjectBug(Bug::kDetourHasNoTarget))) return false;
+  primaries_.CheckOwnWrite(greeting.last_write);
   return true;
-}
-
-void Forwarding::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const {
-  if (shard != led_shard_) return;
-  write.loss = std::max(write.loss, client.LossNow());
-  client.loss = WriteLoss::kNone;
-  if (client.written != 0 && write.loss != WriteLoss::kTold &&
-      std::pair(led_epoch_, client.written) > std::pair(write.epoch, write.sequence))
-    write = {led_epoch_, client.written, write.loss};
-  if (!is_here_) client.written = 0;
 }
 
 void Forwarding::TopologyChanged() {
@@ -136,8 +109,9 @@ void Forwarding::TopologyChanged() {
   if (cluster == nullptr || cluster->topology() == nullptr) return;
   const ShardId home = router_.home();
   if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
-  if (router_.home() != home) is_here_ = false;  // the node will say when it serves again
-  NoteShards(*cluster->topology());
+  if (router_.home() != home) primaries_.OnHomeChanged();
+  for (const ShardId shard : primaries_.OnTopologyChanged(*cluster->topology()))
+    CheckWritesToGone(shard);
   TellTurn();
   retry_due_ = false;
   Retry();
@@ -149,26 +123,19 @@ void Forwarding::LinkIsUp() { Retry(); }
 /// the primary before this one if it has not taken its leave in time.
 void Forwarding::Retry() {
   for (PrimaryChannel* const channel : std::exchange(waiting_, {})) {
-    if (channel->WaitedUs() >= kWaitMs * 1000 || !has_cluster())
+    if (channel->WaitedUs() >= kWaitMs * 1000 || !primaries_.has_cluster())
       channel->GiveUp();
     else if (!channel->Reopen())
       waiting_.push_back(channel);
   }
-  bool any_late = false;
-  for (auto& [shard, way] : shards_) {
-    if (!way.any_late) continue;
-    if (clock_.MonotonicUs() - way.changed_us < kFarewellMs * 1000) {
-      any_late = true;
-      continue;
-    }
-    way.any_late = false;
-    for (const auto& [id, route] : routes_)
-      for (const auto& channel : route->channels())
-        if (channel->shard() == shard) channel->EndLate();
-  }
+  std::erase_if(late_shards_, [this](ShardId shard) {
+    if (primaries_.SinceChangeUs(shard) < kFarewellMs * 1000) return false;
+    ForEachChannelTo(shard, [](PrimaryChannel& channel) { channel.EndLate(); });
+    return true;
+  });
   if (std::exchange(holds_paused_, false)) turn_.ResumePaused();
-  if (!waiting_.empty() || any_late) RetrySoon();
-  if (!flushing_.empty()) scheduler_.RequestTurn();
+  if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
+  if (!channels_.flushing.empty()) scheduler_.RequestTurn();
 }
 
 void Forwarding::RetrySoon() {
@@ -185,20 +152,9 @@ void Forwarding::AwaitPrimary(PrimaryChannel& channel) {
   RetrySoon();
 }
 
-StreamPtr Forwarding::OpenChannel(ShardId shard, ClientGreeting greeting) {
-  const Topology* const topology = control_.cluster()->topology();
-  const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
-  const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
-  if (primary != nullptr && primary->build >= 4) greeting.shard = shard;
-  if (!is_here_ || shard != router_.home()) return open_(shard, EncodeGreeting(greeting));
-  auto [near, far] = loopback_.MakeStream();
-  accept_(std::move(far), greeting);
-  return std::move(near);
-}
-
 ClientRoute& Forwarding::RouteOf(Connection& connection) {
   if (connection.route == nullptr) {
-    auto route = std::make_unique<ClientRoute>(*this, connection);
+    auto route = std::make_unique<ClientRoute>(channels_, connection);
     connection.route = route.get();
     routes_.emplace(connection.client.id, std::move(route));
   }
@@ -211,9 +167,9 @@ void Forwarding::Leave(Connection& connection) {
     return std::any_of(route->channels().begin(), route->channels().end(),
                        [channel](const auto& each) { return each.get() == channel; });
   };
-  std::erase_if(flushing_, is_its);
+  std::erase_if(channels_.flushing, is_its);
   std::erase_if(waiting_, is_its);
-  std::erase_if(held_up_, is_its);
+  std::erase_if(channels_.held_up, is_its);
   routes_.erase(connection.client.id);
 }
 
@@ -224,7 +180,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     dispatcher_.SetMisroute({});
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
-  if (!is_here_ && command != nullptr) {
+  if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
       return Refuse(connection, command,
@@ -241,20 +197,20 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (client.in_multi) [[unlikely]] {
     if (command != nullptr && (command->spec->flags & kRunsQueue) != 0)
       return TakeExec(connection, *command, words);
-    return RunHere(connection, command, router_.has_many() || !is_here_);
+    return RunHere(connection, command, router_.has_many() || !is_here());
   }
   if (connection.route != nullptr && command != nullptr) {
     if (!IsRepeatable(*command->spec)) connection.route->NoteWrite();
-    if ((command->spec->flags & kAwaitsWrites) != 0 && !connection.route->BeforeWait(is_here_))
+    if ((command->spec->flags & kAwaitsWrites) != 0 && !connection.route->BeforeWait(is_here()))
       return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
   // The cluster may have got further shards, of which this node has not heard yet.
   const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
-  const bool asks_all = to.kind == SlotRouter::Route::Kind::kAll && router_.moves() != 0 &&
+  const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command->spec->flags & (kWrite | kReadonly)) != 0;
   if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
-  const bool has_slot = to.kind == SlotRouter::Route::Kind::kSlot;
+  const bool has_slot = to.kind == Kind::kSlot;
   return ForwardTo(connection, router_.home(), *command,
                    has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
 }
@@ -265,10 +221,11 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
   const int64_t now_us = clock_.MonotonicUs();
   if (blind_us_ == 0 || now_us - blind_us_ > (kWaitMs + 3 * kRetryMs) * 1000) blind_us_ = now_us;
   if (now_us - blind_us_ >= kWaitMs * 1000)
-    return Refuse(connection, &command,
-                  std::string(has_cluster() ? "CLUSTERDOWN No other node has told this one the "
-                                              "topology: the command was not executed"
-                                            : kNoClusterError));
+    return Refuse(
+        connection, &command,
+        std::string(primaries_.has_cluster() ? "CLUSTERDOWN No other node has told this one the "
+                                               "topology: the command was not executed"
+                                             : Primaries::kNoClusterError));
   holds_paused_ = true;
   RetrySoon();
   return Verdict::kPaused;
@@ -285,7 +242,6 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 /// messages and commands for all sessions, which concern all shards, and a new visitor's session,
 /// which any shard with slots can make.
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
-  using Kind = SlotRouter::Route::Kind;
   if (command == nullptr || client.in_multi) return false;
   const CommandSpec& spec = *command->spec;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
@@ -303,14 +259,14 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   ClientRoute& route = RouteOf(connection);
-  if (route.gathering() != nullptr) {  // its reply comes first
-    route.ContinueAt(0);
+  if (route.order().gathering() != nullptr) {  // its reply comes first
+    route.order().ContinueAt(0);
     return Verdict::kWait;
   }
   connection.client.awaited_job = 0;  // a job that was begun here, before the slot has moved
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]] {
-    route.ContinueAt(route.unanswered() / 2);
+    route.order().ContinueAt(route.order().unanswered() / 2);
     return Verdict::kWait;
   }
   if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
@@ -324,7 +280,7 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
 /// Whether only the primary can execute a command outside MULTI.
 bool Forwarding::GoesToPrimary(const Connection& connection, const Command* command) const {
   if (command == nullptr || !NeedsPrimary(*command->spec)) return false;
-  if (is_here_ && !router_.has_many()) return false;
+  if (is_here() && !router_.has_many()) return false;
   const CommandSpec& spec = *command->spec;
   const ClientState& client = connection.client;
   if (!router_.has_many() && ReadsHere(connection, spec)) return false;
@@ -350,8 +306,8 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
 Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* command,
                                         bool for_primary) {
   if (ClientRoute* const route = connection.route) {
-    if (!route->idle()) {
-      route->ContinueAt(0);
+    if (!route->order().idle()) {
+      route->order().ContinueAt(0);
       return Verdict::kWait;
     }
     for (const auto& channel : route->channels()) channel->BeforeHere(command);
@@ -367,11 +323,6 @@ bool Forwarding::IsPaused(bool repeatable) const {
   return mode == PauseMode::kAll || (mode == PauseMode::kWrite && !repeatable);
 }
 
-bool Forwarding::has_cluster() const {
-  const ClusterControl* const cluster = control_.cluster();
-  return cluster == nullptr || cluster->topology() != nullptr;
-}
-
 /// Whether the client gets the reply to its next request: see CLIENT REPLY.
 bool Forwarding::WantsReply(ClientState& client) {
   if (client.reply_mode == ReplyMode::kOn) [[likely]]
@@ -381,7 +332,7 @@ bool Forwarding::WantsReply(ClientState& client) {
 }
 
 void Forwarding::Count(ClientState& client, const Command& command) {
-  ++counters_.forwarded;
+  ++channels_.counters.forwarded;
   ++client.commands;
   client.last_active_ms = dispatcher_.shard().steady();
   client.last_command = command.full_name;
@@ -389,13 +340,13 @@ void Forwarding::Count(ClientState& client, const Command& command) {
 
 bool Forwarding::EndTurn() {
   // A channel may hand requests on to others.
-  for (size_t i = 0; i < flushing_.size(); ++i) flushing_[i]->Flush();
-  flushing_.clear();
-  if (!held_up_.empty())
-    std::erase_if(held_up_, [](PrimaryChannel* channel) { return channel->ReadOn(); });
-  if (is_here_ && !router_.has_many() && turn_.forwards()) [[unlikely]]
+  for (size_t i = 0; i < channels_.flushing.size(); ++i) channels_.flushing[i]->Flush();
+  channels_.flushing.clear();
+  if (!channels_.held_up.empty())
+    std::erase_if(channels_.held_up, [](PrimaryChannel* channel) { return channel->ReadOn(); });
+  if (is_here() && !router_.has_many() && turn_.forwards()) [[unlikely]]
     LeaveIdle();
-  return loopback_.due();
+  return primaries_.loopback().due();
 }
 
 /// Called on the primary of a single shard until it has answered all requests that were forwarded
@@ -411,6 +362,326 @@ void Forwarding::LeaveIdle() {
   turn_.SetForwarder(nullptr);
   if (std::exchange(misroutes_, false)) dispatcher_.SetMisroute({});
   control_.ForEachClient([](ClientState& client) { client.queues_for_primary = false; });
+}
+
+// Requests in a cluster of several shards
+
+bool Forwarding::IsHeld(uint32_t slot) const {
+  const SlotSet* const held = control_.cluster()->held_slots();
+  return held != nullptr && (*held)[slot];
+}
+
+bool Forwarding::AnyHeld() const {
+  const SlotSet* const held = control_.cluster()->held_slots();
+  return held != nullptr && held->any();
+}
+
+/// Has the next command answer an error.
+void Forwarding::Misroute(std::string error) {
+  dispatcher_.SetMisroute(std::move(error));
+  misroutes_ = true;
+}
+
+/// Has a command answer an error, after the replies to the requests before it.
+Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* command,
+                                       std::string error) {
+  const Verdict verdict = RunHere(connection, command, false);
+  if (verdict == Verdict::kHere) Misroute(std::move(error));
+  return verdict;
+}
+
+Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command& command,
+                                           Args words, SlotRouter::Route to,
+                                           std::string_view bytes) {
+  const CommandSpec& spec = *command.spec;
+  if (HasBegun(connection.client, command)) return Verdict::kHere;
+  ClientRoute* const route = connection.route;
+  const bool is_idle = route == nullptr || route->order().idle();
+  if (to.kind == Kind::kSlot || to.kind == Kind::kHome) {
+    const bool has_slot = to.kind == Kind::kSlot;
+    ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
+    if ((spec.flags & kPrimaryOnly) != 0) {  // WATCH and UNWATCH
+      const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
+      const bool elsewhere = watching != nullptr && has_slot && watching->shard() != shard;
+      const bool here = !connection.client.watched.empty() && shard != router_.own();
+      if (elsewhere || (here && has_slot))
+        return Refuse(connection, &command, std::string(kCrossSlot));
+      if (!has_slot && watching != nullptr) shard = watching->shard();
+    }
+    if (shard == kNoShard) shard = router_.home();
+    if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec))
+      return RunHere(connection, &command, false);
+    // A later request must not overtake one that goes after a slot that has moved.
+    if (!is_idle && route->moves() != router_.moves()) {
+      route->order().ContinueAt(0);
+      return Verdict::kWait;
+    }
+    if (is_idle && is_here() && shard == router_.own()) {
+      if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
+      connection.client.queues_for_primary = false;
+      return Verdict::kHere;
+    }
+    RouteOf(connection).NoteMoves(router_.moves());
+    return ForwardTo(connection, shard, command, has_slot ? static_cast<int32_t>(to.slot) : -1,
+                     bytes);
+  }
+  if (to.kind == Kind::kCrossed) return Refuse(connection, &command, std::string(kCrossSlot));
+  if (!is_idle) {
+    route->order().ContinueAt(0);
+    return Verdict::kWait;
+  }
+  if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
+  if (to.kind == Kind::kAll)
+    GatherAll(connection, command, words, !WantsReply(connection.client));
+  else
+    GatherKeys(connection, command, words);
+  Count(connection.client, command);
+  return Verdict::kForwarded;
+}
+
+/// Sends each slot the part of a command that concerns its keys.
+void Forwarding::GatherKeys(Connection& connection, const Command& command, Args words) {
+  ClientRoute& route = RouteOf(connection);
+  route.NoteMoves(router_.moves());
+  route.order().Gather(
+      std::make_unique<Gathering>(command.spec->merge, 0, !WantsReply(connection.client)));
+  std::string bytes;
+  for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
+    bytes.clear();
+    AppendCommand(bytes, part.words);
+    const ShardId owner = router_.OwnerOf(part.slot);
+    const size_t number = route.order().gathering()->Expect(owner, std::move(part.keys));
+    route.To(owner == kNoShard ? router_.home() : owner)
+        .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
+                         .slot = static_cast<int32_t>(part.slot),
+                         .part = static_cast<uint32_t>(number) + 1});
+  }
+}
+
+/// Whether any node of a shard was heard a moment ago.
+bool Forwarding::IsThere(ShardId shard) {
+  constexpr TimeMs kSilentMsMax = 2000;
+  const ClusterControl& cluster = *control_.cluster();
+  const TopologyShard* const found = cluster.topology()->FindShard(shard);
+  if (found == nullptr) return false;
+  // This node may have just started.
+  const TimeMs known_ms =
+      primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kSilentMsMax;
+  return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
+    const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
+    return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
+  });
+}
+
+/// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
+void Forwarding::GatherAll(Connection& connection, const Command& command, Args words,
+                           bool silent) {
+  ClientRoute& route = RouteOf(connection);
+  route.NoteMoves(router_.moves());
+  auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
+  const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
+  if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
+  gathering->until_us = clock_.MonotonicUs() + kWaitMs * 1000;
+  route.order().Gather(std::move(gathering));
+  Gathering& all = *route.order().gathering();
+  const bool repeatable = IsRepeatable(*command.spec);
+  // This node must agree, too: it leaves out the shards that it believes to have no slots.
+  if (of_data)
+    all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
+  std::string bytes;
+  for (const ShardId shard : router_.shards()) {
+    // A shard without slots may have been drained, so that its nodes can be stopped.
+    if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
+    // Messages are many, and must not each wait for a shard that is dead.
+    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard)) {
+      all.Settle(all.Expect(shard), "-CLUSTERDOWN None of its nodes can be heard\r\n");
+      continue;
+    }
+    PrimaryChannel& channel = route.To(shard);
+    const auto ask = [&](std::string_view what, size_t part, bool its_repeatable) {
+      channel.Forward(what,
+                      {.repeatable = its_repeatable, .part = static_cast<uint32_t>(part) + 1});
+    };
+    if (of_data) ask(kOwners, all.ExpectOwners(), true);
+    bytes.clear();
+    AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
+    // To flush or to revoke twice does no harm.
+    ask(bytes, all.Expect(shard), repeatable || of_data);
+    if (of_data) ask(kOwners, all.ExpectOwners(), true);
+  }
+}
+
+bool Forwarding::GatherAgain(Connection& connection, const Gathering& last) {
+  if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
+    return false;
+  const std::vector<std::string_view> words(last.words.begin(), last.words.end());
+  const Command* const command = dispatcher_.registry().Resolve(Args(words));
+  CHECK(command != nullptr);
+  GatherAll(connection, *command, Args(words), last.silent());
+  connection.route->order().gathering()->Continue(last);
+  return true;
+}
+
+/// Whether a cluster-aware client can soon be told which node is the primary. Most libraries give
+/// up when they are told that there is none.
+bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
+                               const KeyRef& first_key) {
+  const Topology* const topology = control_.cluster()->topology();
+  const bool reads_here = client.reads_here && (spec.flags & kReadonly) != 0;
+  if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
+  const SlotRouter::Route to = router_.Find(spec, words, first_key);
+  if (to.kind != Kind::kSlot) return false;
+  const TopologyShard* const owner = topology->OwnerOf(to.slot);
+  if (owner == nullptr) return false;
+  const bool is_due = owner->primary == control_.cluster()->self() && !is_here();
+  if (owner->primary != kNoNode && !is_due) return false;
+  if (primaries_.SinceChangeUs(owner->id) >= kAwareWaitMs * 1000) return false;
+  holds_paused_ = true;
+  RetrySoon();
+  return true;
+}
+
+/// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
+/// node, or another node has sent it here.
+Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command* command,
+                                          Args words, const KeyRef& first_key) {
+  ClientState& client = connection.client;
+  if (client.cluster_aware) {
+    const Verdict verdict = RunHere(connection, command, false);
+    if (verdict != Verdict::kHere) return verdict;
+    if (command != nullptr && AwaitsPrimary(client, *command->spec, words, first_key))
+      return Verdict::kPaused;
+  }
+  if (!router_.has_many() || command == nullptr || HasBegun(client, *command))
+    return Verdict::kHere;
+  const CommandSpec& spec = *command->spec;
+  SlotRouter::Route to;
+  if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
+    const Transaction transaction = Examine(connection);
+    if (!transaction.error.empty()) {
+      Misroute(transaction.error);
+      return Verdict::kHere;
+    }
+    if (transaction.slot < 0) return Verdict::kHere;
+    to = {Kind::kSlot, static_cast<uint32_t>(transaction.slot)};
+  } else {
+    if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
+    to = router_.Find(spec, words, first_key);
+  }
+  // A node that asks all shards first asks each for the owners. This one has asked only here.
+  const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&
+                             client.takes_write_marks && client.last_command != "cluster|owners";
+  if (misses_shards) {
+    Misroute(std::string(Gathering::kAskAll));
+    return Verdict::kHere;
+  }
+  if (to.kind == Kind::kAll && Writes(spec) && AnyHeld()) return Verdict::kPaused;
+  if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
+  if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
+  if (to.kind != Kind::kSlot) {
+    // A node sends such a command whole only if it has not heard of the second shard yet.
+    if (to.kind != Kind::kSplit || !client.is_forwarded)
+      Misroute(std::string(kCrossSlot));
+    else if (!router_.HasAllSlots(router_.own()) || AnyHeld())
+      Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
+    return Verdict::kHere;
+  }
+  if (router_.OwnerOf(to.slot) == router_.own()) {
+    if (is_here() && IsHeld(to.slot)) return Verdict::kPaused;
+    return Verdict::kHere;  // on a replica the dispatcher decides
+  }
+  if (client.is_forwarded) return Verdict::kElsewhere;
+  Misroute(MovedTo(client, to.slot, *control_.cluster()).message);
+  return Verdict::kHere;
+}
+
+Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& command,
+                                         Args words) {
+  ClientState& client = connection.client;
+  const bool is_local = is_here() && !router_.has_many();
+  if (is_local || words.size() != 1 || client.multi_broken || client.watch_dirty)
+    return RunHere(connection, &command, !is_local);
+  const Transaction transaction = Examine(connection);
+  const PrimaryChannel* const watching =
+      connection.route == nullptr ? nullptr : connection.route->watching();
+  if (!transaction.needs_primary && watching == nullptr && client.watched.empty())
+    return RunHere(connection, &command, false);
+  if (transaction.is_mixed) {
+    client.multi_broken = client.multi_mixed = true;  // EXEC answers EXECABORT
+    return RunHere(connection, &command, true);
+  }
+  if (connection.route != nullptr && !transaction.repeatable) connection.route->NoteWrite();
+  if (!transaction.error.empty()) return Refuse(connection, &command, transaction.error);
+  ShardId shard = router_.keyless();
+  if (watching != nullptr) shard = watching->shard();
+  if (transaction.slot >= 0) shard = router_.OwnerOf(static_cast<uint32_t>(transaction.slot));
+  // What was watched in another shard has moved away from there.
+  const bool is_own = is_here() && shard == router_.own();
+  if ((watching != nullptr && watching->shard() != shard) || (!client.watched.empty() && !is_own)) {
+    client.watch_dirty = true;
+    return RunHere(connection, &command, true);
+  }
+  if (is_own) {
+    if (transaction.slot >= 0 && IsHeld(static_cast<uint32_t>(transaction.slot)))
+      return Verdict::kPaused;
+    return RunHere(connection, &command, false);
+  }
+  if (IsPaused(transaction.repeatable)) return Verdict::kPaused;
+  ClientRoute& route = RouteOf(connection);
+  if (!route.order().idle()) {
+    route.order().ContinueAt(0);
+    return Verdict::kWait;
+  }
+  route.NoteMoves(router_.moves());
+  route.To(shard).ForwardQueue({.db = transaction.db,
+                                .silent = !WantsReply(client),
+                                .repeatable = transaction.repeatable,
+                                .slot = transaction.slot});
+  Count(client, command);
+  dispatcher_.Forget(client);
+  return Verdict::kForwarded;
+}
+
+Forwarding::Transaction Forwarding::Examine(const Connection& connection) const {
+  Transaction transaction;
+  for (const std::vector<std::string>& queued : connection.client.queued) {
+    const std::vector<std::string_view> words(queued.begin(), queued.end());
+    const Command* const command = dispatcher_.registry().Resolve(Args(words));
+    CHECK(command != nullptr);  // it was found when it was queued
+    const CommandSpec& spec = *command->spec;
+    if (NeedsPrimary(spec)) {
+      if (router_.has_many() || !ReadsHere(connection, spec)) transaction.needs_primary = true;
+      if (!IsRepeatable(spec)) transaction.repeatable = false;
+      if (router_.has_many()) ExamineSlot(*command, Args(words), transaction);
+    } else if ((spec.flags & kNoScript) != 0) {
+      transaction.is_mixed = true;  // it changes the connection, or administers the node
+    } else if ((spec.flags & kSelectsDb) != 0) {
+      int64_t db = 0;
+      if (ParseInteger(words[1], db) && db >= 0 && db < int64_t{settings_.databases})
+        transaction.db = static_cast<int32_t>(db);
+    }
+  }
+  return transaction;
+}
+
+/// Notes in which slot a queued command has its keys.
+void Forwarding::ExamineSlot(const Command& command, Args words, Transaction& transaction) const {
+  const SlotRouter::Route to = router_.Find(*command.spec, words, {});
+  const bool publishes = (command.spec->flags & kPubsub) != 0;  // see EventRelay::Publish
+  if (to.kind == Kind::kHome || publishes) return;
+  if (to.kind == Kind::kAll || (command.spec->flags & kHasCursor) != 0) {
+    transaction.error = "CROSSSLOT " + command.full_name +
+                        " asks several shards, so it cannot be part of a transaction";
+    return;
+  }
+  const auto slot = static_cast<int32_t>(to.slot);
+  if (to.kind != Kind::kSlot || (transaction.slot >= 0 && transaction.slot != slot))
+    transaction.error = kCrossSlot;
+  transaction.slot = slot;
+}
+
+bool Forwarding::IsRepeatable(const CommandSpec& spec) {
+  return (spec.flags & (kWrite | kMayReplicate)) == 0;
 }
 
 }  // namespace cloakroom

@@ -1,12 +1,9 @@
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <memory>
-#include <span>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -20,9 +17,10 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/client_route.h"
 #include "redis_compat/forwarding/gathering.h"
-#include "redis_compat/forwarding/loopback.h"
+#include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/primary_channel.h"
 #include "redis_compat/forwarding/slot_router.h"
 
@@ -40,14 +38,7 @@ namespace cloakroom {
 /// surely not executed, and those that only read. The others are answered with UNCERTAIN.
 class Forwarding final : public Forwarder {
  public:
-  /// Opens a channel to the primary of `shard`. The other node gives the stream to
-  /// Server::AcceptForwarded, with the greeting. Returns nullptr if there is no primary now, or no
-  /// link to it.
-  using Open = std::function<StreamPtr(ShardId shard, std::string_view greeting)>;
-  /// Accepts a channel that this node has opened to itself.
-  using Accept = std::function<void(StreamPtr stream, const ClientGreeting& greeting)>;
-  /// Whether this node has a record as the primary of `epoch` had it.
-  using Keeps = std::function<bool(uint64_t epoch, uint64_t sequence)>;
+  using Open = Primaries::Open;
 
   static constexpr TimeMs kWaitMs = 5000;       // how long a request waits for a primary
   static constexpr TimeMs kRetryMs = 100;       // between two attempts to open channels
@@ -56,19 +47,9 @@ class Forwarding final : public Forwarder {
   static constexpr TimeMs kAwareWaitMs = 2000;  // how long a cluster-aware client waits for one
   static constexpr TimeMs kFarewellMs = 200;    // for the last replies of the primary before
 
-  static constexpr std::string_view kNoClusterError =
-      "CLUSTERDOWN This node belongs to no cluster yet: found one with cloakroom-cli cluster "
-      "create, or add the node to one with cluster add";
-
-  struct Counters {
-    uint64_t forwarded = 0;  // requests
-    uint64_t uncertain = 0;  // requests that may or may not have been executed
-    uint64_t refused = 0;    // requests that have waited for a primary in vain
-  };
-
   /// At first, another node is taken for the primary.
   Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
-             const Settings& settings, Open open, Accept accept, Keeps keeps);
+             const Settings& settings, Open open, Primaries::Accept accept, Primaries::Keeps keeps);
   Forwarding(const Forwarding&) = delete;
   Forwarding& operator=(const Forwarding&) = delete;
 
@@ -84,56 +65,22 @@ class Forwarding final : public Forwarder {
   /// Whether this node is the primary that a channel is meant for. If so, notes in the greeting
   /// whether the client's last write is lost.
   [[nodiscard]] bool Admit(ClientGreeting& greeting) const;
-  [[nodiscard]] bool is_here() const { return is_here_; }
-  [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] bool is_here() const { return primaries_.is_here(); }
+  [[nodiscard]] const SlotRouter& router() const { return router_; }
+  [[nodiscard]] const ChannelContext::Counters& counters() const { return channels_.counters; }
 
   // For the turn and the server.
 
   [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
                              const KeyRef& first_key, std::string_view bytes) override;
   /// Called before each turn.
-  void BeginTurn() { loopback_.Deliver(); }
+  void BeginTurn() { primaries_.loopback().Deliver(); }
   /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
   [[nodiscard]] bool EndTurn();
   /// Ends the channel of a connection that is about to be destroyed.
   void Leave(Connection& connection);
 
-  // For the channels.
-
-  [[nodiscard]] StreamPtr OpenChannel(ShardId shard, ClientGreeting greeting);
-  /// Adds to `write` what the client has written here while this node was the primary of `shard`.
-  void TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const;
-  /// Notes in `write` if it is lost, provided that no other node will: this one is the primary of
-  /// `shard`, or the shard is gone.
-  void JudgeLate(ShardId shard, LastWrite& write) const;
-  /// Has Flush called for the channel at the end of the turn.
-  void NeedsFlush(PrimaryChannel& channel) { flushing_.push_back(&channel); }
-  /// Has the channel opened when there is a primary.
-  void AwaitPrimary(PrimaryChannel& channel);
-  /// Has the channel read again when its client has taken enough of its output.
-  void AwaitClient(PrimaryChannel& channel) { held_up_.push_back(&channel); }
-  /// How often the primary of `shard` has changed.
-  [[nodiscard]] uint64_t changes(ShardId shard) { return shards_[shard].changes; }
-  [[nodiscard]] const SlotRouter& router() const { return router_; }
-  /// Sends a command to all shards again, if they did not agree on who owns which slot.
-  [[nodiscard]] bool GatherAgain(Connection& connection, const Gathering& last);
-  [[nodiscard]] int64_t NowUs() { return clock_.MonotonicUs(); }
-  [[nodiscard]] uint64_t newest() const { return dispatcher_.shard().newest().sequence; }
-  /// Whether this node belongs to a cluster. If not, there is no primary to wait for.
-  [[nodiscard]] bool has_cluster() const;
-  /// The memory into which all channels read.
-  [[nodiscard]] std::span<char> space() { return space_; }
-  [[nodiscard]] Turn& turn() { return turn_; }
-  [[nodiscard]] Counters& counters() { return counters_; }
-
  private:
-  struct ShardWay {
-    uint64_t changes = 0;    // see changes()
-    int64_t changed_us = 0;  // when the primary changed last
-    bool any_late = false;   // whether the primary before may still send replies
-    bool is_gone = false;
-    uint64_t emptied_epoch = 0;  // in which it was last seen, if it had no slots then; else 0
-  };
   /// What EXEC would execute.
   struct Transaction {
     bool needs_primary = false;
@@ -145,10 +92,9 @@ class Forwarding final : public Forwarder {
   };
 
   void TellTurn();
-  void BeginLeading();
-  void NoteShards(const Topology& topology);
-  void Judge(LastWrite& write) const;
-  void JudgeOfGone(ShardId shard, LastWrite& write) const;
+  void ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit);
+  void CheckWritesToGone(ShardId shard);
+  void AwaitPrimary(PrimaryChannel& channel);
   [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
   [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
                                 Args words) const;
@@ -176,7 +122,8 @@ class Forwarding final : public Forwarder {
   void Misroute(std::string error);
   void GatherKeys(Connection& connection, const Command& command, Args words);
   void GatherAll(Connection& connection, const Command& command, Args words, bool silent);
-  [[nodiscard]] bool IsThere(ShardId shard) const;
+  [[nodiscard]] bool GatherAgain(Connection& connection, const Gathering& last);
+  [[nodiscard]] bool IsThere(ShardId shard);
   [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                    const KeyRef& first_key);
   [[nodiscard]] bool IsHeld(uint32_t slot) const;
@@ -196,29 +143,19 @@ class Forwarding final : public Forwarder {
   Dispatcher& dispatcher_;
   ServerControl& control_;
   const Settings& settings_;
-  const Open open_;
-  const Accept accept_;
-  const Keeps keeps_;
-  Loopback loopback_;  // for requests that were forwarded before this node became the primary
   std::unique_ptr<Timer> retry_timer_;
 
   SlotRouter router_;
-  std::map<ShardId, ShardWay> shards_;
-  bool is_here_ = false;       // whether this node is the primary of its shard
-  bool holds_paused_ = false;  // a paused client waits for a primary or for the topology
-  bool retry_due_ = false;     // whether retry_timer_ runs
-  int64_t changed_us_ = 0;     // when a primary or the owner of a slot changed last
-  int64_t blind_us_ = 0;       // since when requests wait for the topology
-  // The role in which this node has executed the writes that ClientState::written tells of.
-  ShardId led_shard_ = kNoShard;
-  uint64_t led_epoch_ = 0;
-  Counters counters_;
+  Primaries primaries_;
+  std::set<ShardId> late_shards_;  // whose former primaries may still send replies
+  bool holds_paused_ = false;      // a paused client waits for a primary or for the topology
+  bool retry_due_ = false;         // whether retry_timer_ runs
+  int64_t changed_us_ = 0;         // when a primary or the owner of a slot changed last
+  int64_t blind_us_ = 0;           // since when requests wait for the topology
 
+  ChannelContext channels_;
   std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id
-  std::vector<PrimaryChannel*> flushing_;                              // have something to send
   std::vector<PrimaryChannel*> waiting_;  // wait for a primary, or for the owner of a slot
-  std::vector<PrimaryChannel*> held_up_;  // do not read, because their clients do not
-  std::array<char, size_t{64} << 10> space_;
 };
 
 }  // namespace cloakroom

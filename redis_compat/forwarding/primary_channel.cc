@@ -7,8 +7,6 @@
 #include <vector>
 
 #include "redis_compat/acl/user.h"
-#include "redis_compat/forwarding/client_route.h"
-#include "redis_compat/forwarding/forwarding.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
@@ -37,14 +35,14 @@ bool PrimaryChannel::differs() const {
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
   if (differs()) [[unlikely]]
     TellChanges();
-  requests_.Writer(forwarding_.turn().replies().pool()).append(bytes);
+  requests_.Writer(context_.turn.replies().pool()).append(bytes);
   Add(request);
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   if (differs()) TellChanges();
   const std::vector<std::vector<std::string>>& queued = connection_.client.queued;
-  std::string& out = requests_.Writer(forwarding_.turn().replies().pool());
+  std::string& out = requests_.Writer(context_.turn.replies().pool());
   out.append("MULTI\r\n");
   for (const std::vector<std::string>& words : queued) {
     AppendFormat(out, "*{}\r\n", words.size());
@@ -58,10 +56,10 @@ void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
 
 void PrimaryChannel::Add(ForwardedRequests::Request request) {
   has_written_ = has_written_ || !request.repeatable;
-  if (request.ticket == 0 && request.part == 0) request.ticket = route_.TakeTicket(*this);
+  if (request.ticket == 0 && request.part == 0) request.ticket = order_.TakeTicket(requests_);
   requests_.Add(request);
   connection_.forwarded_bytes += requests_.back().bytes;
-  if (!std::exchange(flushing_, true)) forwarding_.NeedsFlush(*this);
+  if (!std::exchange(flushing_, true)) context_.flushing.push_back(this);
 }
 
 void PrimaryChannel::NoteWatch(const CommandSpec& spec) {
@@ -80,7 +78,7 @@ void PrimaryChannel::BeforeHere(const Command* command) {
 
 /// Sends a command whose reply is only for this channel.
 void PrimaryChannel::Tell(std::initializer_list<std::string_view> words) {
-  AppendCommand(requests_.Writer(forwarding_.turn().replies().pool()), words);
+  AppendCommand(requests_.Writer(context_.turn.replies().pool()), words);
   Add({.silent = true, .repeatable = true});
 }
 
@@ -112,7 +110,7 @@ void PrimaryChannel::TellChanges() {
 bool PrimaryChannel::Open() {
   ClientState& client = connection_.client;
   has_written_ = has_written_ || client.written != 0;
-  forwarding_.TakeOwnWrites(client, shard_, last_write_);
+  context_.primaries.TakeOwnWrites(client, shard_, last_write_);
   const bool long_name = client.name.size() > ClientGreeting::kNameBytesMax;
   told_ = {.db = client.db,
            .protocol = client.protocol,
@@ -125,11 +123,11 @@ bool PrimaryChannel::Open() {
            .last_write = last_write_,
            .ceiling = CeilingOf(client)};
   told_rights_ = client.rights;
-  stream_ = forwarding_.OpenChannel(shard_, told_);
+  stream_ = context_.primaries.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;
-  changes_ = forwarding_.changes(shard_);
-  opened_us_ = forwarding_.NowUs();
+  changes_ = context_.primaries.changes(shard_);
+  opened_us_ = context_.clock.MonotonicUs();
   stream_->SetEvents(this);
   stream_->StartReading();
   return true;
@@ -138,18 +136,18 @@ bool PrimaryChannel::Open() {
 /// Hands requests on whose slots belong to other shards, or whose shard is not there any more.
 /// Returns whether any are left.
 bool PrimaryChannel::Reroute() {
-  const SlotRouter& router = forwarding_.router();
+  const SlotRouter& router = context_.router;
   const bool is_gone = !router.Has(shard_);
   if (stream_ != nullptr || requests_.any_sent()) return true;
   if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
-  route_.GiveTickets(*this);
-  requests_.TakeAll(forwarding_.turn().replies().pool(), [&](std::string_view bytes, auto request) {
+  order_.GiveTickets(requests_);
+  requests_.TakeAll(context_.turn.replies().pool(), [&](std::string_view bytes, auto request) {
     if (is_gone && request.part != 0 && request.slot < 0)
-      return route_.gathering()->Drop(request.part - 1);
+      return order_.gathering()->Drop(request.part - 1);
     ShardId owner = is_gone ? router.keyless() : shard_;
     if (request.slot >= 0) owner = router.OwnerOf(static_cast<uint32_t>(request.slot));
     const bool goes = owner != shard_ && owner != kNoShard && request.fate == Fate::kSend;
-    (goes ? route_.To(owner) : *this).Forward(bytes, request);
+    (goes ? context_.channel_to(connection_, owner) : *this).Forward(bytes, request);
   });
   AnswerLost();
   if (idle()) Report();  // the last part may have been dropped
@@ -190,20 +188,20 @@ void PrimaryChannel::Write() {
 
 void PrimaryChannel::Wait() {
   if (std::exchange(waiting_, true)) return;
-  const int64_t now_us = forwarding_.NowUs();
+  const int64_t now_us = context_.clock.MonotonicUs();
   if (waits_since_us_ == 0 || now_us - opened_us_ > kSteadyUs) waits_since_us_ = now_us;
-  forwarding_.AwaitPrimary(*this);
+  context_.await_primary(*this);
 }
 
-int64_t PrimaryChannel::WaitedUs() const { return forwarding_.NowUs() - waits_since_us_; }
+int64_t PrimaryChannel::WaitedUs() const { return context_.clock.MonotonicUs() - waits_since_us_; }
 
 void PrimaryChannel::GiveUp() {
   waiting_ = false;
   waits_since_us_ = 0;
   for (AnswerLost(); !requests_.empty(); AnswerLost()) {
-    ++forwarding_.counters().refused;
-    Answer(forwarding_.has_cluster() ? std::string(kNoPrimaryReply)
-                                     : fmt::format("-{}\r\n", Forwarding::kNoClusterError));
+    ++context_.counters.refused;
+    Answer(context_.primaries.has_cluster() ? std::string(kNoPrimaryReply)
+                                            : fmt::format("-{}\r\n", Primaries::kNoClusterError));
   }
   if (std::exchange(watches_, false)) connection_.client.watch_dirty = true;
   Report();
@@ -226,7 +224,7 @@ bool PrimaryChannel::EndIfIdle() {
 
 void PrimaryChannel::HandBackWrites() {
   ClientState& client = connection_.client;
-  if (std::exchange(has_written_, false)) client.written = forwarding_.newest();
+  if (std::exchange(has_written_, false)) client.written = context_.shard.newest().sequence;
   if (std::exchange(last_write_.loss, WriteLoss::kNone) != WriteLoss::kNone)
     client.loss = WriteLoss::kUntold;
 }
@@ -243,11 +241,11 @@ void PrimaryChannel::ForgetToldLoss() {
   if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
 }
 
-std::span<char> PrimaryChannel::ReadSpace() { return forwarding_.space(); }
+std::span<char> PrimaryChannel::ReadSpace() { return context_.read_space; }
 
 void PrimaryChannel::Received(size_t size_bytes) {
   if (connection_.queue == Connection::Queue::kClosed) return;
-  std::string_view bytes(forwarding_.space().data(), size_bytes);
+  std::string_view bytes(context_.read_space.data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
     if (sign == kWriteMark || !mark_.empty()) {
@@ -283,7 +281,7 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   if (!read) return false;
   last_write_ = *read;
   // The reply of a former primary may come after this node has taken over.
-  if (late_) forwarding_.JudgeLate(shard_, last_write_);
+  if (late_) context_.primaries.CheckLateWrite(shard_, last_write_);
   return true;
 }
 
@@ -298,14 +296,14 @@ void PrimaryChannel::EndStrange() {
 void PrimaryChannel::Show(std::string_view piece, bool is_end) {
   if (!scanner_.is_push()) {
     const ForwardedRequests::Request& request = requests_.front();
-    if (request.part != 0) return route_.gathering()->Append(request.part - 1, piece);
-    if (std::string* const early = route_.Early(request.ticket)) {
+    if (request.part != 0) return order_.gathering()->Append(request.part - 1, piece);
+    if (std::string* const early = order_.Early(request.ticket)) {
       early->append(piece);
       return;
     }
   }
   const ClientState& client = connection_.client;
-  std::string& out = connection_.output.Writer(forwarding_.turn().replies().pool());
+  std::string& out = connection_.output.Writer(context_.turn.replies().pool());
   const bool whole = client.subscribed() || client.monitor;
   if (whole && !(is_end && partial_.empty())) [[unlikely]] {
     partial_.append(piece);
@@ -334,22 +332,22 @@ void PrimaryChannel::EndReply() {
 /// Removes the oldest request, whose reply is complete.
 void PrimaryChannel::EndRequest() {
   const ForwardedRequests::Request request = requests_.front();
-  requests_.Pop(forwarding_.turn().replies().pool());
+  requests_.Pop(context_.turn.replies().pool());
   if (request.part != 0)
-    route_.gathering()->End(request.part - 1);
+    order_.gathering()->End(request.part - 1);
   else
-    route_.EndTicket(request.ticket);
+    order_.EndTicket(request.ticket);
 }
 
 /// Answers the oldest request, in place of the primary.
 void PrimaryChannel::Answer(std::string_view reply) {
   const ForwardedRequests::Request& request = requests_.front();
   if (request.part != 0) {
-    route_.gathering()->Forget(request.part - 1);
-    route_.gathering()->Append(request.part - 1, reply);
+    order_.gathering()->Forget(request.part - 1);
+    order_.gathering()->Append(request.part - 1, reply);
   } else if (!request.silent) {
-    std::string* const early = route_.Early(request.ticket);
-    (early != nullptr ? *early : connection_.output.Writer(forwarding_.turn().replies().pool())) +=
+    std::string* const early = order_.Early(request.ticket);
+    (early != nullptr ? *early : connection_.output.Writer(context_.turn.replies().pool())) +=
         reply;
   }
   EndRequest();
@@ -359,7 +357,7 @@ void PrimaryChannel::Answer(std::string_view reply) {
 void PrimaryChannel::AnswerLost() {
   while (!requests_.empty() && requests_.front().fate != Fate::kSend) {
     if (requests_.front().fate == Fate::kUncertain) {
-      ++forwarding_.counters().uncertain;
+      ++context_.counters.uncertain;
       Answer(kUncertainReply);
     } else {
       Answer(connection_.client.protocol == 3 ? "_\r\n" : "*-1\r\n");
@@ -375,8 +373,8 @@ void PrimaryChannel::Ended() {
 
 void PrimaryChannel::EndClient() {
   stream_.reset();
-  requests_.Clear(forwarding_.turn().replies().pool());
-  forwarding_.turn().replies().CloseAfterReply(connection_);
+  requests_.Clear(context_.turn.replies().pool());
+  context_.turn.replies().CloseAfterReply(connection_);
   Report();
 }
 
@@ -392,21 +390,21 @@ void PrimaryChannel::Lose(bool none_executed) {
   mark_.clear();
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
-  if (std::exchange(is_torn_, false)) return forwarding_.turn().queues().Close(connection_);
-  if (!idle()) route_.Restart(requests_.front());
+  if (std::exchange(is_torn_, false)) return context_.turn.queues().Close(connection_);
+  if (!idle()) order_.Restart(requests_.front());
   if (watches_) connection_.client.watch_dirty = true;
   requests_.Lose(none_executed);
   AnswerLost();
   watches_ = watches_ && !idle();  // WATCH itself may be sent again
-  if (!idle() && changes_ == forwarding_.changes(shard_))
+  if (!idle() && changes_ == context_.primaries.changes(shard_))
     Wait();
   else if (!idle() && !std::exchange(flushing_, true))
-    forwarding_.NeedsFlush(*this);
+    context_.flushing.push_back(this);
   Report();
 }
 
 bool PrimaryChannel::ReadOn() {
-  if (connection_.PendingBytes() + route_.early_bytes() >= ReplyWriter::kOutputEnough / 2)
+  if (connection_.PendingBytes() + order_.early_bytes() >= ReplyWriter::kOutputEnough / 2)
     return false;
   held_up_ = false;
   if (stream_ != nullptr) stream_->StartReading();
@@ -415,13 +413,13 @@ bool PrimaryChannel::ReadOn() {
 
 /// Called after replies were added to the client's output, or requests removed.
 void PrimaryChannel::Report() {
-  const size_t pending = connection_.PendingBytes() + route_.early_bytes();
+  const size_t pending = connection_.PendingBytes() + order_.early_bytes();
   if (stream_ != nullptr && !held_up_ && pending >= ReplyWriter::kOutputEnough) {
     held_up_ = true;
     stream_->StopReading();
-    forwarding_.AwaitClient(*this);
+    context_.held_up.push_back(this);
   }
-  route_.Report();
+  order_.Report();
 }
 
 }  // namespace cloakroom

@@ -11,30 +11,27 @@
 #include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/connection.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/forwarded_requests.h"
+#include "redis_compat/forwarding/reply_order.h"
 #include "redis_compat/resp/reply_scanner.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
 
 namespace cloakroom {
 
-class ClientRoute;
-class Forwarding;
-
 /// A client's channel to the primary of a shard. The client's requests leave as they came, and the
 /// replies are appended to its output. The stream is opened when there is something to send.
 class PrimaryChannel final : public StreamEvents {
  public:
-  PrimaryChannel(Forwarding& forwarding, Connection& connection, ClientRoute& route, ShardId shard)
-      : forwarding_(forwarding), connection_(connection), route_(route), shard_(shard) {}
+  PrimaryChannel(ChannelContext& context, Connection& connection, ReplyOrder& order, ShardId shard)
+      : context_(context), connection_(connection), order_(order), shard_(shard) {
+    order.AddChannel(requests_);
+  }
   PrimaryChannel(const PrimaryChannel&) = delete;
   PrimaryChannel& operator=(const PrimaryChannel&) = delete;
 
   [[nodiscard]] ShardId shard() const { return shard_; }
-  /// The size of the requests that are not answered.
-  [[nodiscard]] size_t bytes() const { return requests_.bytes(); }
-  /// See ClientRoute::TakeTicket.
-  void SetTickets(uint32_t first) { requests_.SetTickets(first); }
 
   // For Take of Forwarding.
 
@@ -47,7 +44,6 @@ class PrimaryChannel final : public StreamEvents {
   }
   /// Whether the primary watches keys for the client.
   [[nodiscard]] bool watches() const { return watches_; }
-  [[nodiscard]] size_t unanswered() const { return requests_.size(); }
 
   /// Forwards a request.
   void Forward(std::string_view bytes, const ForwardedRequests::Request& request);
@@ -62,7 +58,7 @@ class PrimaryChannel final : public StreamEvents {
 
   /// Sends what is to be sent, and opens the stream if necessary.
   void Flush();
-  /// Opens the stream after AwaitPrimary. Returns whether there is a primary.
+  /// Opens the stream after the wait for a primary. Returns whether there is a primary.
   [[nodiscard]] bool Reopen();
   /// How long the requests have waited for a primary.
   [[nodiscard]] int64_t WaitedUs() const;
@@ -121,9 +117,9 @@ class PrimaryChannel final : public StreamEvents {
   void Lose(bool none_executed);
   void Report();
 
-  Forwarding& forwarding_;
+  ChannelContext& context_;
   Connection& connection_;
-  ClientRoute& route_;
+  ReplyOrder& order_;
   const ShardId shard_;
   StreamPtr stream_;  // nullptr: not open
   ForwardedRequests requests_;
@@ -134,7 +130,7 @@ class PrimaryChannel final : public StreamEvents {
   uint32_t hidden_ = 0;  // replies to the first request that the client does not get
   ClientGreeting told_;  // what the primary knows of the client
   std::shared_ptr<const AclUser> told_rights_;
-  uint64_t changes_ = 0;   // Forwarding::changes() when the stream was opened
+  uint64_t changes_ = 0;   // Primaries::changes() when the stream was opened
   int64_t opened_us_ = 0;  // when that was
   uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
   int64_t waits_since_us_ = 0;

@@ -83,7 +83,7 @@ MAY_INCLUDE = {
     "redis_compat/forwarding": ["redis_compat/acl", "redis_compat/clients", "redis_compat/command",
                                 "redis_compat/config", "redis_compat/dispatch",
                                 "redis_compat/migrate", "redis_compat/resp", "store/cluster/ring",
-                                "store/cluster/topology", "store/env"],
+                                "store/cluster/topology", "store/shard/shard.h", "store/env"],
     "redis_compat/jobs": ["redis_compat/clients", "redis_compat/command", "redis_compat/config",
                           "redis_compat/dispatch", "redis_compat/migrate",
                           "redis_compat/migrate/copy_out", "store/keyspace/idle_compressor.h",

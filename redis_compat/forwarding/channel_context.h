@@ -1,0 +1,48 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/forwarding/gathering.h"
+#include "redis_compat/forwarding/primaries.h"
+#include "redis_compat/forwarding/slot_router.h"
+#include "store/env/clock.h"
+
+namespace cloakroom {
+
+class PrimaryChannel;
+
+/// What all channels of a node share. Forwarding owns it.
+struct ChannelContext {
+  struct Counters {
+    uint64_t forwarded = 0;  // requests
+    uint64_t uncertain = 0;  // requests that may or may not have been executed
+    uint64_t refused = 0;    // requests that have waited for a primary in vain
+  };
+
+  Clock& clock;
+  const Shard& shard;
+  Turn& turn;
+  const SlotRouter& router;
+  Primaries& primaries;
+
+  /// Has the channel opened when there is a primary.
+  std::function<void(PrimaryChannel& channel)> await_primary;
+  /// The client's channel to the primary of `shard`, which is made if there is none.
+  std::function<PrimaryChannel&(Connection& connection, ShardId shard)> channel_to;
+  /// Sends a command to all shards again, if they did not agree on who owns which slot.
+  /// Returns whether it does.
+  std::function<bool(Connection& connection, const Gathering& last)> gather_again;
+
+  std::vector<PrimaryChannel*> flushing{};  // have something to send at the end of the turn
+  std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not
+  Counters counters{};
+  std::array<char, size_t{64} << 10> read_space{};
+};
+
+}  // namespace cloakroom

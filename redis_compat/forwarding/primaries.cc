@@ -1,0 +1,101 @@
+#include "redis_compat/forwarding/primaries.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/command/cluster_control.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+
+Primaries::Primaries(Clock& clock, Scheduler& scheduler, const Shard& shard, ServerControl& control,
+                     const SlotRouter& router, Open open, Accept accept, Keeps keeps)
+    : clock_(clock),
+      shard_(shard),
+      control_(control),
+      router_(router),
+      open_(std::move(open)),
+      accept_(std::move(accept)),
+      keeps_(std::move(keeps)),
+      loopback_(scheduler) {}
+
+void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
+  if (shard == router_.home()) is_here_ = is_here;
+  if (is_here) BeginLeading();
+  History& history = shards_[shard];
+  ++history.changes;
+  history.changed_us = clock_.MonotonicUs();
+}
+
+/// Finds the writes of this node's clients that the shard has lost since they were answered.
+void Primaries::BeginLeading() {
+  const ShardId home = router_.home();
+  control_.ForEachClient([&](ClientState& client) {
+    if (client.written == 0 || client.is_forwarded) return;
+    if (led_shard_ == home && keeps_(led_epoch_, client.written)) return;
+    client.loss = WriteLoss::kUntold;
+    client.written = 0;
+  });
+  led_shard_ = home;
+  led_epoch_ = shard_.newest().epoch;
+}
+
+std::vector<ShardId> Primaries::OnTopologyChanged(const Topology& topology) {
+  for (const TopologyShard& shard : topology.shards) {
+    History& history = shards_[shard.id];
+    const bool has_slots = std::ranges::count(topology.slots, shard.id, &SlotRange::shard) != 0;
+    history.is_gone = false;
+    history.emptied_epoch = has_slots ? 0 : shard.epoch;
+  }
+  std::vector<ShardId> gone;
+  for (auto& [shard, history] : shards_)
+    if (topology.FindShard(shard) == nullptr && !std::exchange(history.is_gone, true))
+      gone.push_back(shard);
+  return gone;
+}
+
+bool Primaries::has_cluster() const {
+  const ClusterControl* const cluster = control_.cluster();
+  return cluster == nullptr || cluster->topology() != nullptr;
+}
+
+StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
+  const Topology* const topology = control_.cluster()->topology();
+  const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
+  const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
+  if (primary != nullptr && primary->build >= 4) greeting.shard = shard;
+  if (!is_here_ || shard != router_.home()) return open_(shard, EncodeGreeting(greeting));
+  auto [near, far] = loopback_.MakeStream();
+  accept_(std::move(far), greeting);
+  return std::move(near);
+}
+
+void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const {
+  if (shard != led_shard_) return;
+  write.loss = std::max(write.loss, client.LossNow());
+  client.loss = WriteLoss::kNone;
+  if (client.written != 0 && write.loss != WriteLoss::kTold &&
+      std::pair(led_epoch_, client.written) > std::pair(write.epoch, write.sequence))
+    write = {led_epoch_, client.written, write.loss};
+  if (!is_here_) client.written = 0;
+}
+
+void Primaries::CheckOwnWrite(LastWrite& write) const {
+  if (write.sequence == 0 || keeps_(write.epoch, write.sequence)) return;
+  write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
+}
+
+// A write is sure to have moved with its slot only if the primary that took it has also given away
+// the shard's last slots.
+void Primaries::CheckWriteToGone(ShardId shard, LastWrite& write) const {
+  const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
+  write = {.loss = is_kept ? write.loss : WriteLoss::kUntold};
+}
+
+void Primaries::CheckLateWrite(ShardId shard, LastWrite& write) const {
+  if (shards_.at(shard).is_gone) return CheckWriteToGone(shard, write);
+  if (is_here_ && shard == router_.home() && !InjectBug(Bug::kTrustsLateReply))
+    CheckOwnWrite(write);
+}
+
+}  // namespace cloakroom

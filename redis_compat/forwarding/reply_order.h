@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/clients/connection.h"
+#include "redis_compat/forwarding/channel_context.h"
+#include "redis_compat/forwarding/forwarded_requests.h"
+#include "redis_compat/forwarding/gathering.h"
+
+namespace cloakroom {
+
+/// The order of the replies that come through the channels of one client. The client gets its
+/// replies in the order of its requests, whichever shard is faster.
+class ReplyOrder {
+ public:
+  ReplyOrder(ChannelContext& context, Connection& connection)
+      : context_(context), connection_(connection) {}
+
+  /// Whether all requests are answered.
+  [[nodiscard]] bool idle() const;
+  [[nodiscard]] size_t unanswered() const;
+  /// Has the client continue when at most `requests` are not answered.
+  void ContinueAt(size_t requests) { continue_at_ = requests; }
+
+  // Several replies for one request.
+
+  /// The next requests with parts belong to `gathering`.
+  void Gather(std::unique_ptr<Gathering> gathering) { gathering_ = std::move(gathering); }
+  [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
+
+  // For the channels.
+
+  /// Adds the requests of a new channel, which stays as long as this is used.
+  void AddChannel(ForwardedRequests& channel) { channels_.push_back(&channel); }
+  /// The place of the reply to a request that is being added to `channel`. 0: replies come in order
+  /// by themselves, because one channel is in use.
+  [[nodiscard]] uint32_t TakeTicket(const ForwardedRequests& channel);
+  /// Gives the requests of `channel` tickets, because some of them go to other channels.
+  void GiveTickets(ForwardedRequests& channel);
+  /// Drops what has come of the reply to a request that will be answered anew.
+  void Restart(const ForwardedRequests::Request& request);
+  /// Where a reply waits for its turn. nullptr: its turn has come, and the client gets it.
+  [[nodiscard]] std::string* Early(uint32_t ticket);
+  /// The whole reply has come.
+  void EndTicket(uint32_t ticket);
+  /// The replies that wait for their turn.
+  [[nodiscard]] size_t early_bytes() const { return early_bytes_; }
+  /// Called after replies were added to the client's output, or requests removed.
+  void Report();
+
+ private:
+  struct Ticket {
+    std::string text;
+    bool ended = false;
+  };
+  void EndGathering();
+
+  ChannelContext& context_;
+  Connection& connection_;
+  std::vector<ForwardedRequests*> channels_;  // the unanswered requests of each channel
+  std::unique_ptr<Gathering> gathering_;
+  std::deque<Ticket> tickets_;
+  uint32_t first_ticket_ = 1;
+  size_t early_bytes_ = 0;
+  size_t continue_at_ = 0;
+};
+
+}  // namespace cloakroom
