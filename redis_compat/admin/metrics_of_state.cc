@@ -107,8 +107,9 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(kGauge, "expiring_keys", "Keys of a database that have a deadline.");
   for (const uint32_t db : databases)
     text.Add(keys.SizeWithDeadline(db), {{"db", fmt::to_string(db)}});
-  text.Counter("keys_expired_total", "Keys that expired.",
-               keys.counters().expired_keys - source.dispatcher.counters().expired_keys_before);
+  text.Counter(
+      "keys_expired_total", "Keys that expired.",
+      keys.counters().expired_keys - source.dispatcher.meter().counters().expired_keys_before);
   text.Counter("keys_evicted_total", "Keys and sessions that were deleted to free memory.",
                source.dispatcher.shard().evictor().counters().evicted_keys);
   const LookupCounters& lookups = source.dispatcher.lookups();

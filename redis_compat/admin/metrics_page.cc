@@ -31,7 +31,7 @@ void CollectCalled(const Command& command, std::vector<const Command*>& called) 
 }
 
 /// Errors by their first word. Scripts can make up any number of words, which count as "other".
-void AddErrors(const Dispatcher::Counters& counters, MetricsText& text) {
+void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
   text.Begin(kCounter, "errors_total", "Error replies by their first word.");
   uint64_t others = counters.error_replies;
   for (const std::string_view word : OwnErrorWords()) {
@@ -108,7 +108,7 @@ void AddCommandMetrics(const MetricsSource& source, MetricsText& text) {
       [](const CommandStats& stats) { return stats.failed; });
   add("commands_rejected_total", "Commands that were refused before they began.",
       [](const CommandStats& stats) { return stats.rejected; });
-  AddErrors(source.dispatcher.counters(), text);
+  AddErrors(source.dispatcher.meter().counters(), text);
 }
 
 std::string MetricsPage(const MetricsSource& source, std::string old) {

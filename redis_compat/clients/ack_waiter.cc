@@ -25,7 +25,7 @@ AckWaiter::AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& 
 
 void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
   const uint64_t epoch = dispatcher_.shard().newest().epoch;
-  for (const Dispatcher::Awaited& each : dispatcher_.awaited()) {
+  for (const AckDemand::Awaited& each : dispatcher_.acks().awaited()) {
     const int64_t until_us = each.timeout_ms == 0
                                  ? INT64_MAX
                                  : dispatcher_.LastReadingUs() + int64_t{each.timeout_ms} * 1000;
@@ -51,7 +51,7 @@ void AckWaiter::CheckAcks() {
     if (!connection.output.awaits_replicas()) continue;
     const bool waits = connection.output.CheckAcks([this](ReplicaHold& hold) {
       std::optional<std::string> error = Check(hold);
-      if (error && !error->empty()) dispatcher_.CountError(*error);
+      if (error && !error->empty()) dispatcher_.meter().CountError(*error);
       return error;
     });
     waits_ = waits_ || waits;

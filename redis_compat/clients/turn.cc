@@ -394,7 +394,7 @@ void Turn::EndMalformed(Connection& connection) {
     std::string& out = connection.output.Writer(replies_.pool());
     const size_t start = out.size();
     out.append("-ERR ").append(connection.parse_error()).append("\r\n");
-    dispatcher_.CountError(std::string_view(out).substr(start));
+    dispatcher_.meter().CountError(std::string_view(out).substr(start));
   }
   replies_.CloseAfterReply(connection);
 }

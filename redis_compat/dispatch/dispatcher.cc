@@ -1,18 +1,30 @@
+#include "redis_compat/dispatch/dispatcher.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/dispatch/dispatcher_impl.h"
-#include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/command/key_events.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/command/versions.h"
+#include "redis_compat/command/watch.h"
+#include "redis_compat/dispatch/ack_demand.h"
+#include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/queue_probe.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/base/check.h"
+#include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
+#include "store/op/log_room.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -39,7 +51,94 @@ class RunningCommand {
   bool goes_on_ = false;
 };
 
+/// Replaces all words but the name and, for a script, the number of its keys. For a script that may
+/// know secrets, and for the commands that it calls.
+Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& words) {
+  constexpr size_t kCountAt = 2;
+  constexpr size_t kDigitsMax = 4;
+  words.assign(args.words().begin(), args.words().end());
+  for (size_t i = 1; i < words.size(); ++i) {
+    const bool is_count = is_script && i == kCountAt && words[i].size() <= kDigitsMax;
+    if (!is_count) words[i] = kRedacted;
+  }
+  return Args(words);
+}
+
+// A larger buffer, which a huge value has left, is freed.
+constexpr size_t kKeepReplyBytesMax = size_t{1} << 20;
+
+constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
+
 }  // namespace
+
+struct Dispatcher::Impl {
+  Impl(Dispatcher& owner, const Registry& commands, Shard& its_shard, ServerControl& its_server,
+       Clock& its_clock, Random& its_random);
+
+  Dispatcher& self;
+  const Registry& registry;
+  Shard& shard;
+  ServerControl& server;
+  Clock& clock;
+  Random& random;
+  MemoryBudget& budget;
+  WatchTable watches;
+  PubSub pubsub;
+  KeyEvents key_events;
+  WriteBatch batch;
+  CommandGate gate;
+  std::string dropped;  // the reply to a command of a primary, which gets none
+  LookupCounters lookups;
+  CommandMeter meter;
+  // One reading of the clock ends a command and starts the next. The first command after a Prepare
+  // takes a reading of its own, because other work of the turn lies between.
+  int64_t last_reading_us = 0;
+  int64_t began_reading_us = 0;  // when the command that Execute was given began
+  bool chained = false;
+  // The current command, or all commands of an EXEC.
+  AckDemand acks;
+  bool waits = false;  // whether the handler waits: see CommandContext::waits
+  std::string login_key;
+  std::unique_ptr<ScriptRunner> scripts;  // nullptr: no script has run yet
+  uint64_t newest_before_script = 0;      // last_change() before the command that is paused
+
+  /// Reads the clock for the beginning of a command.
+  int64_t Begin() {
+    if (!std::exchange(chained, true)) last_reading_us = clock.MonotonicUs();
+    return last_reading_us;
+  }
+
+  [[nodiscard]] bool RefusesMemory(const ClientState& client, const Command& command);
+  [[nodiscard]] bool MustWaitLongerForMemory(ClientState& client);
+  [[nodiscard]] ScriptRunner& Scripts();
+  /// Whether `command`, called by `client`, may run a script.
+  [[nodiscard]] static bool MayRunScripts(const ClientState& client, const Command& command) {
+    return (command.spec->flags & kRunsScripts) != 0 ||
+           (client.queue_runs_scripts && (command.spec->flags & kRunsQueue) != 0);
+  }
+  /// Whether the script that EVAL or EVALSHA names declares that it only reads.
+  [[nodiscard]] bool ScriptOnlyReads(Args args) const;
+  void TakeScriptReply(std::string& out);
+  [[nodiscard]] Outcome OutcomeOf(ClientState& client, const Command* command, uint64_t newest,
+                                  size_t start, std::string& out);
+  [[nodiscard]] Result<void> Fit(CommandContext& ctx, Args args, Reply& reply, size_t start);
+  [[nodiscard]] bool MustWaitLongerForLog(ClientState& client);
+  [[nodiscard]] bool FitsLog() const {
+    return batch.empty() || shard.HasLogRoom(batch.bytes().size());
+  }
+  [[nodiscard]] Result<void> FitLog(const CommandContext& ctx);
+  [[nodiscard]] Result<void> FitQueueInMemory(ClientState& client);
+  [[nodiscard]] Result<void> FitQueueInLog(ClientState& client);
+  void Refuse(ClientState& client, const Command* command, Error error, std::string& out);
+  [[nodiscard]] bool Postpones(const ClientState& client, Args args, const Command& command) const;
+  void Queue(ClientState& client, Args args, const Command& command, std::string& out);
+  void Call(ClientState& client, Args args, const Command& command, const Prepared& prepared,
+            std::string& out);
+  void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
+               int64_t duration_us);
+  static void SetClock(const CommandContext& ctx, std::string_view key);
+  size_t Place(std::string& out, size_t at);
+};
 
 Dispatcher::Impl::Impl(Dispatcher& owner, const Registry& commands, Shard& its_shard,
                        ServerControl& its_server, Clock& its_clock, Random& its_random)
@@ -52,66 +151,9 @@ Dispatcher::Impl::Impl(Dispatcher& owner, const Registry& commands, Shard& its_s
       budget(its_shard.budget()),
       watches(its_shard),
       pubsub(its_server, its_shard.keys()),
-      key_events(pubsub, its_shard) {}
-Dispatcher::Impl::~Impl() = default;
-
-std::optional<Error> Dispatcher::Impl::Refusal(const ClientState& client, Args args,
-                                               const Command* command) const {
-  if (command == nullptr) [[unlikely]]
-    return UnknownCommand(registry, args);
-  if (!ArityFits(command->spec->arity, args.size())) [[unlikely]]
-    return Error{Code::kInvalid,
-                 fmt::format("wrong number of arguments for '{}' command", command->full_name)};
-  if (!misroute.empty()) [[unlikely]]
-    return Error{Code::kVerbatim, misroute};
-  const uint64_t flags = command->spec->flags;
-  if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server.PasswordRequired())
-      [[unlikely]]
-    return Error{Code::kNoAuth, ""};
-  if (client.in_multi && (flags & kNoMulti) != 0) [[unlikely]]
-    return Error{Code::kInvalid, "Command not allowed inside a transaction"};
-  // A script checks the rights for its commands by itself.
-  if (client.rights != nullptr && !client.in_exec) [[unlikely]]
-    if (auto refusal = server.RightsRefusal(client, *command, args, CheckedAt::kArrival))
-      return refusal;
-  if (shard.Refuses() && !client.queues_for_primary && !TakesWrite(client, args, *command))
-      [[unlikely]]
-    return shard.refusal();
-  if (client.subscribed() && client.protocol == 2 && (flags & kForSubscribers) == 0) [[unlikely]]
-    return Error{Code::kInvalid,
-                 fmt::format("Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
-                             "QUIT / RESET are allowed in this context",
-                             command->full_name)};
-  if (shard.loading() && (flags & kLoading) == 0 && !client.queues_for_primary) [[unlikely]]
-    return Error{Code::kLoading, ""};
-  if (shard.guarded() && !client.queues_for_primary) [[unlikely]]
-    return RoleRefusal(client, args, *command);
-  return std::nullopt;
-}
-
-/// The errors of a replica, and of a primary without enough replicas.
-std::optional<Error> Dispatcher::Impl::RoleRefusal(const ClientState& client, Args args,
-                                                   const Command& command) const {
-  if (client.cluster_aware && shard.following())
-    if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server.cluster()))
-      return moved;
-  if (AnyOf(client, args, command, Writes)) {
-    if (shard.following())
-      return Error{Code::kVerbatim, "READONLY You can't write against a read only replica."};
-    if (shard.lacks_replicas())
-      return Error{Code::kVerbatim, "NOREPLICAS Not enough good replicas to write."};
-  }
-  if (!shard.following()) return std::nullopt;
-  const Shard::Lag& lag = shard.lag();
-  if (lag.cut_off && (command.spec->flags & kStale) == 0) return Error{Code::kPrimaryLost, ""};
-  const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
-  if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
-      (command.spec->flags & (kReadonly | kRunsQueue)) != 0)
-    return Error{Code::kVerbatim,
-                 fmt::format("STALE This replica is further behind its primary than {} allows.",
-                             client.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
-  return std::nullopt;
-}
+      key_events(pubsub, its_shard),
+      gate(commands, its_shard, its_server),
+      meter(its_clock) {}
 
 void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error error,
                               std::string& out) {
@@ -127,7 +169,7 @@ void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error
     }
   }
   AppendError(out, error);
-  CountError(std::string_view(out).substr(start));
+  meter.CountError(std::string_view(out).substr(start));
 }
 
 bool Dispatcher::Impl::Postpones(const ClientState& client, Args args,
@@ -137,7 +179,7 @@ bool Dispatcher::Impl::Postpones(const ClientState& client, Args args,
     return false;
   if (mode == PauseMode::kAll) return true;
   if ((command.spec->flags & kRunsScripts) != 0 && ScriptOnlyReads(args)) return false;
-  return AnyOf(client, args, command, [](const CommandSpec& spec, size_t words) {
+  return gate.AnyOf(client, args, command, [](const CommandSpec& spec, size_t words) {
     return Writes(spec, words) || (spec.flags & kMayReplicate) != 0;
   });
 }
@@ -151,11 +193,7 @@ void Dispatcher::Impl::SetClock(const CommandContext& ctx, std::string_view key)
 /// their size.
 size_t Dispatcher::Impl::Place(std::string& out, size_t at) {
   const size_t shift = pubsub.Place(out, at);
-  for (Awaited& each : awaited) {
-    if (each.from < at) continue;
-    each.from += shift;
-    each.to += shift;
-  }
+  acks.Shift(at, shift);
   return shift;
 }
 
@@ -172,7 +210,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
                      command, lookups, prepared.first_key);
   if (prepared.has_token) ctx.first_token = &prepared.first_token;
   ctx.events = key_events.ListFor(reply);
-  undelivered.verb = nullptr;
+  acks.ForgetToken();
   Result<void> done = command.spec->handler(ctx, args, reply);
   if (budget.limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
     // The log comes first, because evicted entries are lost even if it has no room.
@@ -210,10 +248,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     AppendError(out, done.error());
   } else if (!batch.empty()) {
     client.written = of_script ? scripts->Commit(batch) : shard.Commit(batch);
-    if (ctx.ack) [[unlikely]]
-      asked = std::max(asked.value_or(*ctx.ack), *ctx.ack);
-    else
-      unasked = true;
+    acks.NoteChange(ctx.ack);
     if (ctx.free_at_once) [[unlikely]]
       shard.keys().SweepDetached();
     if (ctx.restored_clock) [[unlikely]]
@@ -222,17 +257,17 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   if ((command.spec->flags & kEndsSessions) != 0 && done && !ctx.ack && shard.copies().promised)
       [[unlikely]] {
     // No failover may bring an ended session back.
-    asked = AckLevel::kReplicas;
+    acks.AskForReplicas();
     shard.copies().awaited = shard.last_change();
   }
   if (ctx.awaited != nullptr && done) [[unlikely]]
-    Await(*ctx.awaited, start, out.size());
+    acks.Await(*ctx.awaited, shard.promised(), start, out.size());
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;
     const bool was_counted =
         (command.spec->flags & kRunsScripts) != 0 && scripts->ReplyWasCounted();
-    if (!was_counted) CountError(std::string_view(out).substr(start));
+    if (!was_counted) meter.CountError(std::string_view(out).substr(start));
   }
   const size_t shift = pubsub.HasKept() ? Place(out, start) : 0;
   if (ctx.events != nullptr) [[unlikely]]
@@ -240,11 +275,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
 
   last_reading_us = clock.MonotonicUs();
   const int64_t duration_us = last_reading_us - began_us;
-  ++counters.commands;
-  ++command.stats.calls;
-  command.stats.usec += static_cast<uint64_t>(duration_us);
-  if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
-    NoteDuration(command, duration_us);
+  meter.CountCall(command, duration_us);
   Observe(client, db, args, command, duration_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts->EndCall();
@@ -309,12 +340,9 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   const size_t start = out.size();
   const uint64_t newest = impl.shard.last_change();
   const Command* command = prepared.command;
-  if (impl.asked) [[unlikely]] {
-    impl.asked.reset();
-    impl.awaited.clear();
-  }
-  impl.unasked = impl.waits = false;
-  std::optional<Error> refusal = impl.Refusal(client, args, command);
+  impl.acks.Reset();
+  impl.waits = false;
+  std::optional<Error> refusal = impl.gate.Refusal(client, args, command);
   if (impl.budget.limited() && !refusal) [[unlikely]] {
     impl.shard.evictor().ProtectNone();
     impl.shard.evictor().Protect({&prepared.first_key.position, 1});
@@ -338,7 +366,8 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   if (!refusal && (!client.in_multi || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
     if (!Impl::MayRunScripts(client, *command)) [[likely]] {
       impl.Call(client, args, *command, prepared, out);
-    } else if (impl.Scripts().Begin(client, args, *command, prepared.first_key)) {
+    } else if (impl.Scripts().Begin(client, args, *command, prepared.first_key,
+                                    impl.began_reading_us)) {
       impl.TakeScriptReply(out);
     } else {
       impl.newest_before_script = newest;
@@ -371,7 +400,7 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   client.EndWait();
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
-    awaited.clear();
+    acks.ForgetAwaited();
     client.reply_is_cut = false;
     out += pubsub.placed();
     if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
@@ -380,9 +409,9 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   const bool reads = command != nullptr && (command->spec->flags & kReadonly) != 0;
   AckLevel level = shard.promised();
   bool awaits = false;
-  if (asked) [[unlikely]] {
-    awaits = !awaited.empty();
-    level = unasked ? std::max(level, *asked) : *asked;
+  if (acks.asks()) [[unlikely]] {
+    awaits = !acks.awaited().empty();
+    level = acks.Level(level);
     if (level == AckLevel::kDisk) shard.NeedDisk(shard.last_change());
   }
   return {.depends_on = reads ? newest : shard.last_change(),
@@ -390,8 +419,6 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
           .duration_us = last_reading_us - began_reading_us,
           .awaits_replicas = awaits};
 }
-
-void Dispatcher::SetMisroute(std::string error) { impl_->misroute = std::move(error); }
 
 void Dispatcher::set_login_key(std::string key) { impl_->login_key = std::move(key); }
 std::string_view Dispatcher::login_key() const { return impl_->login_key; }
@@ -401,6 +428,10 @@ void Dispatcher::Leave(ClientState& client) {
   impl_->pubsub.Forget(client);
 }
 
+CommandGate& Dispatcher::gate() { return impl_->gate; }
+AckDemand& Dispatcher::acks() { return impl_->acks; }
+CommandMeter& Dispatcher::meter() { return impl_->meter; }
+const CommandMeter& Dispatcher::meter() const { return impl_->meter; }
 PubSub& Dispatcher::pubsub() { return impl_->pubsub; }
 void Dispatcher::SetEventClasses(uint32_t classes) { impl_->key_events.set_classes(classes); }
 void Dispatcher::SetRemoteListeners(RemoteListeners* remote) {
@@ -413,7 +444,394 @@ int64_t Dispatcher::WallUs() const { return impl_->clock.WallUs(); }
 const Registry& Dispatcher::registry() const { return impl_->registry; }
 Shard& Dispatcher::shard() { return impl_->shard; }
 LookupCounters& Dispatcher::lookups() { return impl_->lookups; }
-const Dispatcher::Counters& Dispatcher::counters() const { return impl_->counters; }
-void Dispatcher::CountError(std::string_view reply) { impl_->CountError(reply); }
+
+// Logins that wait for replicas
+
+uint64_t Dispatcher::UndoLogin(const UndeliveredToken& undelivered) {
+  Impl& impl = *impl_;
+  CHECK(impl.batch.empty() && !impl.shard.following());
+  undelivered.verb(std::as_const(impl.shard).keys().sessions(), undelivered.token, impl.shard.now(),
+                   impl.batch);
+  return impl.batch.empty() ? 0 : impl.shard.Commit(impl.batch);
+}
+
+// What INFO, SLOWLOG and MONITOR show of commands
+
+void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
+                               const Command& command, int64_t duration_us) {
+  const uint64_t flags = command.spec->flags;
+  const int64_t threshold_us = server.SlowLogThresholdUs();
+  const bool is_slow =
+      threshold_us >= 0 && duration_us >= threshold_us && (flags & kSkipSlowlog) == 0;
+  // Redis shows a script's line although the command is flagged as hidden.
+  const bool hidden = (flags & (kSkipMonitor | kAdmin)) != 0 && (flags & kRunsScripts) == 0;
+  const bool is_shown = server.HasMonitors() && !hidden;
+  if (!is_slow && !is_shown) [[likely]]
+    return;
+  std::vector<std::string_view> words;
+  const bool runs_script = (flags & kRunsScripts) != 0;
+  const bool by_script = scripts != nullptr && scripts->Is(client);
+  if (runs_script || by_script) {
+    const bool is_secret = scripts->MayHaveSecrets() || (runs_script && !scripts->has_succeeded());
+    if (is_secret) args = WithoutArguments(args, runs_script, words);
+  }
+  if (is_slow)
+    server.SlowLogAdd(MakeSlowLogEntry(client, command, args, shard.wall(), duration_us));
+  if (!is_shown) return;
+  const std::string line = MonitorLine(client, db, command, args, shard.wall());
+  if (by_script) return scripts->Monitor(line);
+  server.FeedMonitors(line);
+  if (runs_script)
+    if (const std::string called = scripts->TakeMonitored(); !called.empty())
+      server.FeedMonitors(called);
+}
+
+void Dispatcher::ResetStats() {
+  impl_->lookups = {};
+  impl_->meter.Reset(impl_->shard.keys().counters());
+  impl_->shard.evictor().ResetCounters();
+  for (const auto& command : impl_->registry.commands()) {
+    command->stats = {};
+    for (const auto& sub : command->subcommands) sub->stats = {};
+  }
+}
+
+// The commands of a Redis that this shard follows
+
+Result<void> Dispatcher::ExecuteForPrimary(ClientState& client, Args args, const Command& command,
+                                           const KeyRef& first_key, TimeMs ahead_ms) {
+  Impl& impl = *impl_;
+  const CommandSpec& spec = *command.spec;
+  CHECK((spec.flags & kWrite) != 0 && impl.shard.time_held() && impl.batch.empty());
+  if (!ArityFits(spec.arity, args.size()))
+    return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command.full_name);
+  LookupCounters uncounted;  // the lookup counters are for our own clients
+  ClearBuffer(impl.dropped, kKeepReplyBytesMax);
+  Reply reply(impl.dropped, client.protocol);
+  CommandContext ctx(std::as_const(impl.shard).keys(), impl.batch, impl.shard.newest().time_ms,
+                     ahead_ms, client, impl.random, impl.server, *this, command, uncounted,
+                     first_key);
+  ctx.events = impl.key_events.ListFor(reply);
+  Result<void> done = spec.handler(ctx, args, reply);
+  CHECK(!ctx.waits);
+  impl.meter.CountCall(command, 0);
+  if (!done) {
+    ++command.stats.failed;
+    impl.batch.Clear();
+    impl.key_events.pending().Clear();
+    return done;
+  }
+  if (!impl.batch.empty()) impl.shard.Commit(impl.batch);
+  if (ctx.restored_clock) Impl::SetClock(ctx, args[static_cast<size_t>(spec.keys.first)]);
+  if (ctx.events != nullptr) impl.key_events.PublishPending(impl.dropped, 0);
+  return {};
+}
+
+// Whether memory and the log on disk have room for a command. If not, it waits or is refused.
+
+/// Whether the command is refused because memory is over its limit and nothing can be evicted. That
+/// concerns commands that may grow. Inside MULTI it concerns all that would be queued, because a
+/// queue takes memory, too.
+bool Dispatcher::Impl::RefusesMemory(const ClientState& client, const Command& command) {
+  if (!budget.IsOver()) [[likely]]
+    return false;
+  if (client.queues_for_primary) return false;
+  const uint64_t flags = command.spec->flags;
+  const bool grows = (flags & kDenyOom) != 0 ||
+                     ((flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
+                     (client.in_multi && (flags & kEndsQueue) == 0);
+  if (!grows || server.paused() != PauseMode::kOff) return false;
+  (void)Begin();  // the time for evicting counts as the command's
+  return !shard.MakeRoom();
+}
+
+/// Whether a large command that has waited for memory must wait for another turn.
+bool Dispatcher::Impl::MustWaitLongerForMemory(ClientState& client) {
+  const size_t bytes = std::exchange(client.awaited_memory_bytes, 0);
+  if (!budget.limited() || server.paused() != PauseMode::kOff) return false;
+  (void)Begin();
+  if (!shard.ContinueEvictingFor(bytes)) return false;
+  client.awaited_memory_bytes = bytes;
+  last_reading_us = clock.MonotonicUs();
+  return true;
+}
+
+/// Makes room for the batch, by evicting if needed. If that has evicted an entry which the handler
+/// may have read, the handler runs again. Not for commands inside EXEC: their room was made before
+/// EXEC began, and none of them is refused for memory.
+Result<void> Dispatcher::Impl::Fit(CommandContext& ctx, Args args, Reply& reply, size_t start) {
+  size_t reserved = 0;
+  for (int runs = 0; !batch.empty() && !budget.Fits(batch.reach()); ++runs) {
+    const Shard::Room room = shard.Reserve(batch, ctx.client.input_memory_bytes, reserved);
+    if (room == Shard::Room::kYes) return {};
+    if (room == Shard::Room::kLater) ctx.client.awaited_memory_bytes = reserved;
+    if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
+    const LookupCounters counted = lookups;
+    batch.Clear();
+    key_events.pending().Clear();
+    reply.out().resize(start);
+    TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
+    lookups = counted;
+  }
+  return {};
+}
+
+/// Makes room in the log for the batch. While the log reserves more space, the client waits: a
+/// record without space would hold up the replies after it. Inside EXEC the space was reserved
+/// before, and a command that needs more is refused. A read records little, and nothing while
+/// writes are refused.
+Result<void> Dispatcher::Impl::FitLog(const CommandContext& ctx) {
+  if ((ctx.command.spec->flags & kWrite) == 0) return {};
+  const uint64_t bytes = batch.bytes().size();
+  const bool by_script = scripts != nullptr && scripts->Is(ctx.client);
+  const LogRoom room = ctx.client.in_exec && !by_script ? LogRoom::kNo : shard.MakeLogRoom(bytes);
+  if (room == LogRoom::kYes || (room == LogRoom::kLater && by_script)) return {};
+  if (room == LogRoom::kLater) ctx.client.awaited_log_bytes = bytes;
+  return Fail(Code::kRefused, "{}", shard.log_denial());
+}
+
+/// Whether a command that has waited for space in the log must wait longer.
+bool Dispatcher::Impl::MustWaitLongerForLog(ClientState& client) {
+  const uint64_t bytes = std::exchange(client.awaited_log_bytes, 0);
+  if (server.paused() != PauseMode::kOff) return false;
+  if (shard.MakeLogRoom(bytes) != LogRoom::kLater) return false;
+  client.awaited_log_bytes = bytes;
+  return true;
+}
+
+Result<void> Dispatcher::MakeRoomForQueue(ClientState& client) {
+  // The log comes first, because evicted entries are lost even if the log has no room.
+  TRY_VOID(impl_->FitQueueInLog(client));
+  return impl_->FitQueueInMemory(client);
+}
+
+Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
+  if (!shard.has_journal()) return {};
+  uint64_t bytes = client.queued_log_bytes;
+  if (client.queue_copies) {
+    RoomPlan plan(shard.keys());
+    bytes =
+        std::max(bytes, ProbeQueue(self, registry, shard, server, random, client, &plan).log_bytes);
+  }
+  if (shard.HasLogRoom(bytes) || !gate.AnyQueued(client, Writes)) return {};
+  switch (shard.MakeLogRoom(bytes)) {
+    case LogRoom::kYes:
+      return {};
+    case LogRoom::kLater:
+      client.awaited_log_bytes = bytes;
+      return Fail(Code::kRefused, "");
+    case LogRoom::kNo:
+      break;
+  }
+  self.Forget(client);
+  return Fail(Code::kExecAbort, "Transaction discarded because of: {}",
+              ErrorLine(Error{Code::kRefused, shard.log_denial()}));
+}
+
+Result<void> Dispatcher::Impl::FitQueueInMemory(ClientState& client) {
+  if (!budget.limited() || !client.queue_grows) return {};
+  // Far from the limit, a rough bound is enough.
+  if (!client.queue_copies &&
+      budget.Fits(ProbeQueue(self, registry, shard, server, random, client, nullptr).reach))
+    return {};
+  const size_t credit = std::min(client.queued_memory_bytes, client.queued_counted_bytes);
+  size_t reserved = 0;
+  for (int runs = 0;; ++runs) {
+    RoomPlan plan(shard.keys());
+    const QueueProbe probe = ProbeQueue(self, registry, shard, server, random, client, &plan);
+    const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
+    if (room == Shard::Room::kYes) break;
+    if (room == Shard::Room::kLater) {
+      client.awaited_memory_bytes = reserved;
+      return Fail(Code::kNoMemory, "");
+    }
+    if (room == Shard::Room::kAgain && runs < kRunsMax) continue;
+    self.Forget(client);
+    return Fail(Code::kExecAbort, "Transaction discarded because of: {}",
+                ErrorLine(Error{Code::kNoMemory, ""}));
+  }
+  return {};
+}
+
+// How a command that runs a script begins and ends, and what other clients get meanwhile
+
+ScriptRunner& Dispatcher::Impl::Scripts() {
+  if (scripts == nullptr)
+    scripts = std::make_unique<ScriptRunner>(
+        ScriptRunner::Parts{registry, shard, server, clock, pubsub, gate, acks, meter},
+        [this](ClientState& client, Args args, const Command& command, const KeyRef& first_key,
+               std::string& out) {
+          Prepared prepared;
+          prepared.first_key = first_key;
+          Call(client, args, command, prepared, out);
+        },
+        ScriptEngine::Options{.redis_version = kRedisVersion,
+                              .memory_bytes_max = server.ScriptMemoryMax()});
+  scripts->engine().set_memory_bytes_max(server.ScriptMemoryMax());
+  return *scripts;
+}
+
+bool Dispatcher::Impl::ScriptOnlyReads(Args args) const {
+  const Script* const known = scripts == nullptr ? nullptr : scripts->engine().Find(args[1]);
+  const Result<Shebang> shebang = known != nullptr ? known->shebang : ReadShebang(args[1]);
+  return shebang && shebang->Has(Shebang::kNoWrites);
+}
+
+/// Moves the reply of the command on the fiber to its client's output.
+void Dispatcher::Impl::TakeScriptReply(std::string& out) {
+  const size_t start = out.size();
+  scripts->MoveOutputTo(out);
+  acks.Shift(0, start);
+}
+
+bool Dispatcher::busy() const { return impl_->scripts != nullptr && impl_->scripts->busy(); }
+
+bool Dispatcher::answers_while_busy() const { return impl_->scripts->slow(); }
+
+std::optional<Dispatcher::Outcome> Dispatcher::ContinueScript(std::string& out) {
+  Impl& impl = *impl_;
+  if (!impl.scripts->Resume()) return std::nullopt;
+  const size_t start = out.size();
+  impl.TakeScriptReply(out);
+  Outcome outcome = impl.OutcomeOf(impl.scripts->caller(), &impl.scripts->command(),
+                                   impl.newest_before_script, start, out);
+  impl.pubsub.EndCommand(out);
+  return outcome;
+}
+
+void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared& prepared,
+                                  std::string& out) {
+  Impl& impl = *impl_;
+  const size_t start = out.size();
+  const Command* const command = prepared.command;
+  std::optional<Error> refusal = impl.gate.Refusal(client, args, command);
+  if (!refusal && (command->spec->flags & kAllowBusy) == 0) refusal = Error{Code::kBusy, ""};
+  ++client.commands;
+  client.output_bytes_max = SIZE_MAX;  // the replies of these commands are short
+  if (client.reply_mode == ReplyMode::kSkipNext) client.reply_mode = ReplyMode::kSkip;
+  if (command != nullptr) client.last_command = command->full_name;
+  if (refusal) {
+    client.EndWait();
+    impl.Refuse(client, command, *std::move(refusal), out);
+  } else if (client.in_multi && (command->spec->flags & kNotQueued) == 0) {
+    impl.Queue(client, args, *command, out);
+  } else {
+    // The paused script continues with its own values of these.
+    AckDemand of_script = std::exchange(impl.acks, {});
+    const int64_t began_us = impl.began_reading_us;
+    impl.Call(client, args, *command, prepared, out);
+    impl.acks = std::move(of_script);
+    impl.began_reading_us = began_us;
+  }
+  if (client.reply_mode == ReplyMode::kOn) return;
+  out.resize(start);
+  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+}
+
+ScriptEngine& Dispatcher::scripts() { return impl_->Scripts().engine(); }
+
+Result<void> Dispatcher::RunScript(CommandContext& ctx, const ScriptCall& call, Reply& reply) {
+  return impl_->Scripts().Run(ctx, call, reply);
+}
+
+Result<void> Dispatcher::KillScript() { return impl_->Scripts().Kill(); }
+
+Dispatcher::ScriptFigures Dispatcher::script_figures() const {
+  if (impl_->scripts == nullptr) return {};
+  const ScriptEngine& engine = std::as_const(*impl_->scripts).engine();
+  return {engine.memory_bytes(), engine.text_bytes(), engine.size()};
+}
+
+// MULTI, EXEC and WATCH
+
+void Dispatcher::Impl::Queue(ClientState& client, Args args, const Command& command,
+                             std::string& out) {
+  // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
+  if (client.is_forwarded && registry.Resolve(args) == nullptr)
+    return Refuse(client, nullptr, UnknownCommand(registry, args), out);
+  // EXEC will abort, so the queue is not needed.
+  if (!client.multi_broken && !client.watch_dirty) {
+    client.queued.emplace_back(args.words().begin(), args.words().end());
+    client.queued_memory_bytes += sizeof(std::vector<std::string>);
+    client.queued_log_bytes += kLoggedBesidesCommand;
+    for (const std::string_view word : args.words()) {
+      client.queued_bytes += word.size();
+      client.queued_log_bytes += word.size() + kLoggedBesidesWord;
+      client.queued_memory_bytes += sizeof(std::string) + word.size();
+    }
+    client.queue_denies_oom = client.queue_denies_oom || (command.spec->flags & kDenyOom) != 0;
+    client.queue_grows = client.queue_grows || MayGrow(*command.spec);
+    client.queue_copies = client.queue_copies || (command.spec->flags & kCopiesValues) != 0;
+    client.queue_runs_scripts =
+        client.queue_runs_scripts || (command.spec->flags & kRunsScripts) != 0;
+  }
+  out.append("+QUEUED\r\n");
+}
+
+void Dispatcher::Forget(ClientState& client) {
+  impl_->watches.Unwatch(client);
+  client.in_multi = false;
+  client.multi_broken = client.multi_mixed = false;
+  client.queue_denies_oom = client.queue_grows = client.queue_runs_scripts = false;
+  client.queued = std::vector<std::vector<std::string>>();  // = {} would keep the memory
+  client.queued_bytes = client.queued_memory_bytes = 0;
+  client.queued_log_bytes = 0;
+  client.queue_copies = false;
+}
+
+void Dispatcher::Watch(ClientState& client, std::string_view key) {
+  impl_->watches.Watch(client, key);
+}
+
+void Dispatcher::Unwatch(ClientState& client) { impl_->watches.Unwatch(client); }
+
+bool Dispatcher::WatchBroken(const ClientState& client) const {
+  return impl_->watches.Broken(client);
+}
+
+Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
+  CHECK(client.in_multi && !client.in_exec);
+  const std::vector<std::vector<std::string>> queued = std::move(client.queued);
+  // The queue's words are freed when EXEC ends, so its commands may use that memory.
+  MemoryBudget& budget = impl_->budget;
+  budget.set_outside(budget.outside() - std::min({budget.outside(), client.queued_memory_bytes,
+                                                  client.queued_counted_bytes}));
+  Forget(client);  // before the commands run: they must not break the transaction's own watches
+  client.in_exec = true;
+  impl_->shard.OpenRecord();
+  if (impl_->scripts != nullptr) impl_->scripts->BeginTransaction();
+  const bool was_following = impl_->shard.following();
+  static_cast<void>(reply.Array(queued.size()));
+  std::vector<std::string_view> words;
+  for (const std::vector<std::string>& command_words : queued) {
+    words.assign(command_words.begin(), command_words.end());
+    const Args args(words);
+    const Command* command = impl_->registry.Resolve(args);
+    CHECK(command != nullptr);  // it was found when it was queued
+    if (client.reply_is_cut && (command->spec->flags & kReadonly) != 0) [[unlikely]]
+      continue;
+    // An earlier command of the queue may have made this server a replica.
+    std::optional<Error> refusal;
+    if (!was_following && impl_->shard.following()) [[unlikely]]
+      refusal = impl_->gate.RoleRefusal(client, args, *command);
+    if (!refusal && client.rights != nullptr) [[unlikely]]
+      refusal = impl_->server.RightsRefusal(client, *command, args, CheckedAt::kExec);
+    if (refusal)
+      impl_->Refuse(client, command, *std::move(refusal), reply.out());
+    else
+      impl_->Call(client, args, *command, Prepared{}, reply.out());
+  }
+  impl_->shard.CloseRecord();
+  client.in_exec = false;
+  return {};
+}
+
+Result<void> Dispatcher::ChangeRole(const ClientState& client, FunctionRef<Result<void>()> change) {
+  if (!client.in_exec) return change();
+  impl_->shard.CloseRecord();
+  Result<void> changed = change();
+  impl_->shard.OpenRecord();
+  return changed;
+}
 
 }  // namespace cloakroom

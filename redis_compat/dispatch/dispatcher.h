@@ -1,14 +1,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/client_state.h"
@@ -16,26 +12,18 @@
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/dispatch/ack_demand.h"
+#include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/dispatch/undelivered_token.h"
 #include "store/base/function_ref.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
 
-struct Script;
-class ScriptEngine;
-
-/// A call of a script, with the client's KEYS and ARGV.
-struct ScriptCall {
-  const Script& script;
-  std::span<const std::string_view> keys;
-  std::span<const std::string_view> arguments;
-  bool reads_only = false;  // the script may not call commands that write
-};
-
-class LatencyEvents;
-class LatencyHistograms;
+class CommandGate;
 class RemoteListeners;
+class ScriptEngine;
+struct ScriptCall;
 
 /// Executes commands. It finds the command, checks arity, authentication, MULTI and pause, and
 /// calls the handler. It commits the handler's batch on success and drops it on failure. It keeps
@@ -66,18 +54,10 @@ class Dispatcher {
     /// for a turn when it has made progress.
     bool waits_for_log = false;
 
-    /// Some part of the reply waits for replicas. See awaited().
+    /// Some part of the reply waits for replicas. See AckDemand::awaited.
     bool awaits_replicas = false;
     /// The command runs a slow script that is not finished. See busy().
     bool busy = false;
-  };
-  /// A reply that waits for replicas, and where it stands in the output. EXEC may have several.
-  struct Awaited {
-    size_t from = 0;
-    size_t to = 0;
-    size_t replicas = 0;
-    TimeMs timeout_ms = 0;  // 0: no limit
-    UndeliveredToken undelivered;
   };
 
   /// What Prepare has found out about a command.
@@ -106,9 +86,8 @@ class Dispatcher {
   /// Prepare for `args`.
   Outcome Execute(ClientState& client, Args args, const Prepared& prepared, std::string& out);
 
-  /// Has the next commands answer `error`, because they do not belong to this node, or to any one
-  /// shard. Empty: they are executed.
-  void SetMisroute(std::string error);
+  /// Decides which commands are refused.
+  [[nodiscard]] CommandGate& gate();
 
   // A slow script runs in slices. Between them other clients are served by ExecuteWhileBusy. Until
   // the script has ended, its client must exist and nobody else may use the shard.
@@ -125,10 +104,8 @@ class Dispatcher {
 
   // Logins that wait for replicas.
 
-  /// The parts of the last command's reply that wait for replicas, in order.
-  [[nodiscard]] const std::vector<Awaited>& awaited() const;
-  /// Called by a handler whose reply waits for replicas and holds a new token.
-  void SetNewToken(const UndeliveredToken& undelivered);
+  /// What the reply of the current or last command waits for.
+  [[nodiscard]] AckDemand& acks();
   /// Undoes a login whose client gets an error instead of the token. Called between two commands,
   /// on a shard that takes writes.
   ///   returns  the number of the record; 0 if there was nothing to undo
@@ -200,23 +177,9 @@ class Dispatcher {
   };
   [[nodiscard]] ScriptFigures script_figures() const;
 
-  /// The counters of INFO stats and errorstats.
-  struct Counters {
-    uint64_t commands = 0;
-    uint64_t error_replies = 0;
-    std::map<std::string, uint64_t, std::less<>> errors;  // by the reply's first word
-    uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
-    uint64_t expired_fields_before = 0;  // its count of expired hash fields at the last reset
-    uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
-    int64_t longest_us = 0;              // duration of the slowest command
-    const Command* longest = nullptr;    // the slowest command
-  };
-  [[nodiscard]] const Counters& counters() const;
-  [[nodiscard]] LatencyEvents& latency_events();
-  [[nodiscard]] const LatencyHistograms& latency_histograms() const;
-  /// Counts an error reply that the server has sent by itself, such as a protocol error.
-  void CountError(std::string_view reply);
-  /// CONFIG RESETSTAT: resets these counters, those of lookups, and those of each command.
+  [[nodiscard]] CommandMeter& meter();
+  [[nodiscard]] const CommandMeter& meter() const;
+  /// CONFIG RESETSTAT: resets the meter, the counters of lookups, and those of each command.
   void ResetStats();
 
   /// The monotonic time at which the last command ended. Costs no system call.
@@ -229,7 +192,6 @@ class Dispatcher {
   [[nodiscard]] LookupCounters& lookups();
 
  private:
-  friend class ScriptRunner;
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "redis_compat/dispatch/dispatcher_impl.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -37,9 +36,8 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
 
 }  // namespace
 
-QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& random,
-                      ClientState& client, RoomPlan* plan) {
-  const Shard& shard = dispatcher.shard();
+QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry, const Shard& shard,
+                      ServerControl& server, Random& random, ClientState& client, RoomPlan* plan) {
   const uint32_t db = client.db;
   const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use
   QueueProbe probe;
@@ -50,7 +48,7 @@ QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& ran
   for (const std::vector<std::string>& queued : client.queued) {
     words.assign(queued.begin(), queued.end());
     const Args args(words);
-    const Command* const command = dispatcher.registry().Resolve(args);
+    const Command* const command = registry.Resolve(args);
     CHECK(command != nullptr);  // it was found when it was queued
     const CommandSpec& spec = *command->spec;
     const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);

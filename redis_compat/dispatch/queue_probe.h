@@ -5,11 +5,16 @@
 #include <vector>
 
 #include "redis_compat/command/client_state.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/command/context.h"
 #include "store/base/position.h"
 #include "store/keyspace/room_plan.h"
 
 namespace cloakroom {
+
+/// Whether the command may need more memory.
+[[nodiscard]] inline bool MayGrow(const CommandSpec& spec) {
+  return (spec.flags & (kDenyOom | kMayGrow)) != 0;
+}
 
 /// What EXEC would write.
 struct QueueProbe {
@@ -20,10 +25,12 @@ struct QueueProbe {
 
 /// Runs the handlers of a queue, each on the keyspace as it is now. It commits and counts nothing,
 /// and drops the replies. O(the queue).
+///   dispatcher  is only handed to the handlers
 ///   plan  gets an upper bound of the memory that the queue needs, which includes copies of values
 ///         that earlier commands of the queue write. nullptr: runs only commands that may need
 ///         memory, each as if it were alone.
-[[nodiscard]] QueueProbe ProbeQueue(Dispatcher& dispatcher, ServerControl& server, Random& random,
+[[nodiscard]] QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry,
+                                    const Shard& shard, ServerControl& server, Random& random,
                                     ClientState& client, RoomPlan* plan);
 
 }  // namespace cloakroom

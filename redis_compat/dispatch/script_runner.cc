@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/dispatch/dispatcher_impl.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
@@ -16,8 +15,7 @@ namespace {
 
 constexpr int64_t kBusySliceUs = 5000;       // how long a slow script runs between two pauses
 constexpr int64_t kClusterSliceUs = 20'000;  // the same in a cluster, for one that is not slow yet
-constexpr size_t kKeptBytesMax = size_t{64} << 10;
-constexpr size_t kRecordCopies = 2;  // the open record, and the log's
+constexpr size_t kRecordCopies = 2;          // the open record, and the log's
 
 /// Whether the text of a script, or one of its words, names a SESSION.* command.
 bool NamesSessions(std::string_view text) {
@@ -29,13 +27,6 @@ bool NamesSessions(std::string_view text) {
 size_t DataBytes(const Keyspace& keys) {
   constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
   return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
-}
-
-/// Whether there is room for the record of a command, which may hold all of its words.
-bool RecordFits(Args args, size_t room_bytes) {
-  size_t bytes = 0;
-  for (const std::string_view word : args.words()) bytes += word.size();
-  return kRecordCopies * bytes <= room_bytes;
 }
 
 /// A command that may write, in place of a script without flags.
@@ -52,8 +43,9 @@ constexpr CommandSpec kAnyWrite = {.name = "eval",
 
 }  // namespace
 
-ScriptRunner::ScriptRunner(Dispatcher::Impl& impl, const ScriptEngine::Options& options)
-    : impl_(impl), engine_(*this, options) {
+ScriptRunner::ScriptRunner(const Parts& parts, CallHandler call,
+                           const ScriptEngine::Options& options)
+    : parts_(parts), call_(std::move(call)), engine_(*this, options) {
   client_.address = "lua";
   client_.authenticated = true;
   client_.in_exec = true;
@@ -62,7 +54,7 @@ ScriptRunner::ScriptRunner(Dispatcher::Impl& impl, const ScriptEngine::Options& 
 // The command on the fiber
 
 bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
-                         const KeyRef& first_key) {
+                         const KeyRef& first_key, int64_t began_us) {
   known_key_ = first_key.bytes;
   known_position_ = first_key.position;
   size_t bytes = 0;
@@ -75,8 +67,8 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
     bytes_ += word;
   }
   told_ = false;
-  began_us_ = impl_.Begin();
-  const int64_t patience_ms = impl_.server.BusyThresholdMs();
+  began_us_ = began_us;
+  const int64_t patience_ms = parts_.server.BusyThresholdMs();
   slow_us_ = patience_ms == 0 || patience_ms > INT64_MAX / 2000 ? INT64_MAX
                                                                 : began_us_ + patience_ms * 1000;
   pause_us_ = NextPause(began_us_);
@@ -85,8 +77,8 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
   return fiber_.Run(
       [](void* self) {
         auto& runner = *static_cast<ScriptRunner*>(self);
-        runner.impl_.Call(*runner.caller_, Args(runner.words_), *runner.command_,
-                          Dispatcher::Prepared{}, runner.output_);
+        runner.call_(*runner.caller_, Args(runner.words_), *runner.command_, KeyRef{},
+                     runner.output_);
       },
       this);
 }
@@ -98,12 +90,12 @@ void ScriptRunner::MoveOutputTo(std::string& out) {
 
 int64_t ScriptRunner::NextPause(int64_t now_us) const {
   if (told_) return now_us + kBusySliceUs;
-  const bool in_cluster = impl_.server.cluster() != nullptr;
+  const bool in_cluster = parts_.server.cluster() != nullptr;
   return in_cluster ? std::min(slow_us_, now_us + kClusterSliceUs) : slow_us_;
 }
 
 bool ScriptRunner::LetOthersRun() {
-  const int64_t now_us = impl_.clock.MonotonicUs();
+  const int64_t now_us = parts_.clock.MonotonicUs();
   if (killed_ || now_us < pause_us_) return killed_;
   if (now_us >= slow_us_ && !std::exchange(told_, true))
     Log(LogLevel::kWarning,
@@ -111,7 +103,7 @@ bool ScriptRunner::LetOthersRun() {
         "KILL ends it if it has changed nothing",
         (now_us - began_us_) / 1000);
   fiber_.Pause();
-  pause_us_ = NextPause(impl_.clock.MonotonicUs());
+  pause_us_ = NextPause(parts_.clock.MonotonicUs());
   return killed_;
 }
 
@@ -130,18 +122,19 @@ Result<void> ScriptRunner::Kill() {
 
 std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const ScriptCall& call) {
   const Shebang& says = call.script.shebang;
-  const Shard::Lag& lag = impl_.shard.lag();
-  if (impl_.shard.following() && lag.cut_off && !says.Has(Shebang::kAllowStale))
+  const Shard::Lag& lag = parts_.shard.lag();
+  if (parts_.shard.following() && lag.cut_off && !says.Has(Shebang::kAllowStale))
     return Error{Code::kPrimaryLost, ""};
   if (!says.given || says.Has(Shebang::kNoWrites)) return std::nullopt;
   Command any;
   any.spec = &kAnyWrite;
   any.full_name = "eval";
   constexpr std::string_view kWords[] = {"eval"};
-  if (impl_.shard.Refuses() && !impl_.TakesWrite(client, Args(kWords), any))
-    return impl_.shard.refusal();
-  if (impl_.shard.guarded())
-    if (std::optional<Error> refusal = impl_.RoleRefusal(client, Args(kWords), any)) return refusal;
+  if (parts_.shard.Refuses() && !parts_.gate.TakesWrite(client, Args(kWords), any))
+    return parts_.shard.refusal();
+  if (parts_.shard.guarded())
+    if (std::optional<Error> refusal = parts_.gate.RoleRefusal(client, Args(kWords), any))
+      return refusal;
   if (lacks_memory_ && !says.Has(Shebang::kAllowOom)) return Error{Code::kNoMemory, ""};
   if (call.reads_only)
     return Error{Code::kInvalid, "Can not execute a script with write flag using *_ro command."};
@@ -154,8 +147,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   in_exec_ = caller.in_exec;
   TRY_VOID(AwaitLogRoom(caller, call));
   // Eviction makes records, which is not possible while EXEC's record is open.
-  lacks_memory_ =
-      impl_.budget.limited() && impl_.budget.IsOver() && (in_exec_ || !impl_.shard.MakeRoom());
+  lacks_memory_ = parts_.shard.budget().limited() && parts_.shard.budget().IsOver() &&
+                  (in_exec_ || !parts_.shard.MakeRoom());
   if (std::optional<Error> refusal = Refusal(caller, call))
     return tl::unexpected(*std::move(refusal));
   if (says.Has(Shebang::kAllowOom)) lacks_memory_ = false;
@@ -179,45 +172,28 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
 
   std::string& out = reply.out();
   const size_t start = out.size();
-  const size_t awaited = impl_.awaited.size();
-  impl_.pubsub.set_holds(true);
+  const size_t awaited = parts_.acks.awaited().size();
+  parts_.pubsub.set_holds(true);
   engine_.Run(call.script, call.keys, call.arguments, reply.protocol(), out, reply.bytes_max());
-  impl_.pubsub.set_holds(false);
+  parts_.pubsub.set_holds(false);
   failed_ = out[start] == '-';
-  if (record_open_) impl_.shard.CloseRecord();
+  if (record_open_) parts_.shard.CloseRecord();
   if (client_.written != 0) caller.written = client_.written;
-  MergeAwaited(awaited, start, out.size());
+  parts_.acks.Merge(awaited, start, out.size());
   return {};
 }
 
 /// Asks for as much space in the log as the script's words need, and has the client wait for it.
 /// Larger records of the script delay its reply, and are refused only if the disk is full.
 Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& call) {
-  if (in_exec_ || call.reads_only || impl_.shard.following()) return {};
+  if (in_exec_ || call.reads_only || parts_.shard.following()) return {};
   uint64_t bytes = kLoggedBesidesCommand;
   for (const std::string_view word : call.keys) bytes += word.size() + kLoggedBesidesWord;
   for (const std::string_view word : call.arguments) bytes += word.size() + kLoggedBesidesWord;
-  if (impl_.shard.HasLogRoom(bytes) || impl_.shard.MakeLogRoom(bytes) != LogRoom::kLater) return {};
+  if (parts_.shard.HasLogRoom(bytes) || parts_.shard.MakeLogRoom(bytes) != LogRoom::kLater)
+    return {};
   client.awaited_log_bytes = bytes;
   return Fail(Code::kRefused, "");
-}
-
-/// Joins the waiting replies of the script's commands into one, because the script's reply waits
-/// for all of them. Only the script knows what it did with a new token, so nothing is undone.
-void ScriptRunner::MergeAwaited(size_t before, size_t from, size_t to) {
-  if (impl_.awaited.size() == before) return;
-  Dispatcher::Awaited all{
-      .from = from, .to = to, .replicas = 0, .timeout_ms = 0, .undelivered = {}};
-  bool forever = false;
-  for (size_t i = before; i < impl_.awaited.size(); ++i) {
-    const Dispatcher::Awaited& each = impl_.awaited[i];
-    all.replicas = std::max(all.replicas, each.replicas);
-    all.timeout_ms = std::max(all.timeout_ms, each.timeout_ms);
-    forever = forever || each.timeout_ms == 0;
-  }
-  if (forever) all.timeout_ms = 0;
-  impl_.awaited.resize(before);
-  impl_.awaited.push_back(all);
 }
 
 bool ScriptRunner::MayHaveSecrets() {
@@ -234,14 +210,14 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
   // Measuring costs more than a small change, so it is done for many of them together.
   constexpr size_t kUnmeasuredMax = size_t{64} << 10;
   constexpr size_t kBesidesOp = 1024;
-  if (!in_exec_ && !std::exchange(record_open_, true)) impl_.shard.OpenRecord();
+  if (!in_exec_ && !std::exchange(record_open_, true)) parts_.shard.OpenRecord();
   built_bytes_ += kRecordCopies * batch.bytes().size();
   unmeasured_bytes_ += batch.reach() + kBesidesOp;
   if (unmeasured_bytes_ <= kUnmeasuredMax) [[likely]]
-    return impl_.shard.Commit(batch);
-  const Keyspace& keys = std::as_const(impl_.shard).keys();
+    return parts_.shard.Commit(batch);
+  const Keyspace& keys = std::as_const(parts_.shard).keys();
   const size_t before = measured_bytes_ ? *measured_bytes_ : DataBytes(keys);
-  const uint64_t record = impl_.shard.Commit(batch);
+  const uint64_t record = parts_.shard.Commit(batch);
   measured_bytes_ = DataBytes(keys);
   built_bytes_ += std::max(*measured_bytes_, before) - before;
   unmeasured_bytes_ = 0;
@@ -250,8 +226,8 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
 
 // The commands of the script
 
-std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command,
-                                               size_t room_bytes) {
+std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
+                                               const Command* command, size_t room_bytes) {
   if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
@@ -259,18 +235,18 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, const Command* command
   if ((flags & kNoScript) != 0)
     return Error{Code::kInvalid, "This Redis command is not allowed from script"};
   if (caller_->rights != nullptr) [[unlikely]]
-    if (auto refusal = impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
+    if (auto refusal = parts_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
       return refusal;
-  if (!std::as_const(impl_.shard).keys().sessions().OwnsAll()) [[unlikely]]
+  if (!std::as_const(parts_.shard).keys().sessions().OwnsAll()) [[unlikely]]
     if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
-  if (writes && !RecordFits(args, room_bytes))
+  if (writes && kRecordCopies * words_bytes > room_bytes)  // its record may hold all of its words
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {
-    if (std::optional<Error> refusal = impl_.Refusal(client_, args, command)) return refusal;
+    if (std::optional<Error> refusal = parts_.gate.Refusal(client_, args, command)) return refusal;
     if (lacks_memory_ && (flags & kDenyOom) != 0) return Error{Code::kNoMemory, ""};
   }
   writes_ = writes_ || writes;
@@ -285,7 +261,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                  "CROSSSLOT This command asks several shards, so a script cannot call it"};
   std::vector<size_t> found;
   if (!FindKeys(spec, args, found)) return std::nullopt;
-  const SessionSpace& sessions = std::as_const(impl_.shard).keys().sessions();
+  const SessionSpace& sessions = std::as_const(parts_.shard).keys().sessions();
   for (const size_t at : found) {
     const uint32_t slot = SlotOf(args[at]);
     if (!sessions.IsOpen(slot))
@@ -297,27 +273,25 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   return std::nullopt;
 }
 
-size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, int protocol,
-                                    size_t room_bytes, std::string& out) {
+size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, size_t words_bytes,
+                                    int protocol, size_t room_bytes, std::string& out) {
   const Args args(words);
-  const Command* const command = impl_.registry.Resolve(args);
+  const Command* const command = parts_.registry.Resolve(args);
   client_.protocol = protocol;
   // An unknown command may be a misspelled one with secrets.
   calls_secret_command_ =
       calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
   // At the first call, the engine knows nothing of the transaction's earlier scripts.
   if (!std::exchange(calls_, true)) room_bytes -= std::min(room_bytes, built_bytes_);
-  if (const std::optional<Error> refusal = CallRefusal(args, command, room_bytes)) {
+  if (const std::optional<Error> refusal = CallRefusal(args, words_bytes, command, room_bytes)) {
     if (command != nullptr) ++command->stats.rejected;
     AppendError(out, *refusal);
-    impl_.CountError(out);
+    parts_.meter.CountError(out);
   } else {
-    Dispatcher::Prepared prepared;
-    prepared.first_key = FirstKey(*command->spec, args);
     client_.output_bytes_max = room_bytes;
-    impl_.Call(client_, args, *command, prepared, out);
+    call_(client_, args, *command, FirstKey(*command->spec, args), out);
   }
-  return built_bytes_ + monitored_.size() + impl_.pubsub.kept_bytes();
+  return built_bytes_ + monitored_.size() + parts_.pubsub.kept_bytes();
 }
 
 /// Most scripts call several commands with the same key. It is hashed once.
@@ -326,18 +300,18 @@ KeyRef ScriptRunner::FirstKey(const CommandSpec& spec, Args args) {
   const std::string_view key = args[static_cast<size_t>(spec.keys.first)];
   if (key != known_key_ || key.empty()) {  // an empty known_key_ means that none is known
     known_key_ = key;
-    known_position_ = std::as_const(impl_.shard).keys().Ref(key).position;
+    known_position_ = std::as_const(parts_.shard).keys().Ref(key).position;
   }
   return {key, known_position_};
 }
 
 std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> words) const {
   const Args args(words);
-  const Command* const command = impl_.registry.Resolve(args);
+  const Command* const command = parts_.registry.Resolve(args);
   if (command == nullptr) return std::nullopt;
   if (caller_->rights == nullptr) return true;
   return ArityFits(command->spec->arity, args.size()) &&
-         !impl_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
+         !parts_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
 }
 
 void ScriptRunner::LogFromScript(int level, std::string_view line) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -8,7 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/pubsub.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/dispatch/ack_demand.h"
+#include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/script/fiber.h"
 #include "redis_compat/script/script_engine.h"
 
@@ -22,7 +28,23 @@ namespace cloakroom {
 /// Meanwhile nothing else may use the shard, and no time passes on it.
 class ScriptRunner final : private ScriptHost {
  public:
-  ScriptRunner(Dispatcher::Impl& impl, const ScriptEngine::Options& options);
+  /// What the runner shares with its dispatcher.
+  struct Parts {
+    const Registry& registry;
+    Shard& shard;
+    ServerControl& server;
+    Clock& clock;
+    PubSub& pubsub;
+    const CommandGate& gate;
+    AckDemand& acks;
+    CommandMeter& meter;
+  };
+  /// Runs the handler of a command, commits or drops its batch, and appends its reply to `out`.
+  ///   first_key  with its hash, if that is known
+  using CallHandler = std::function<void(ClientState& client, Args args, const Command& command,
+                                         const KeyRef& first_key, std::string& out)>;
+
+  ScriptRunner(const Parts& parts, CallHandler call, const ScriptEngine::Options& options);
 
   [[nodiscard]] ScriptEngine& engine() { return engine_; }
   [[nodiscard]] const ScriptEngine& engine() const { return engine_; }
@@ -37,7 +59,7 @@ class ScriptRunner final : private ScriptHost {
   ///   first_key  the script's first key, if it is hashed already
   ///   returns    whether the command has ended; if not, the server calls Resume between its events
   [[nodiscard]] bool Begin(ClientState& client, Args args, const Command& command,
-                           const KeyRef& first_key);
+                           const KeyRef& first_key, int64_t began_us);
   [[nodiscard]] bool Resume() { return fiber_.Resume(); }
   [[nodiscard]] bool busy() const { return fiber_.paused(); }
   /// Whether the command on the fiber has taken longer than busy-reply-threshold.
@@ -77,22 +99,22 @@ class ScriptRunner final : private ScriptHost {
 
  private:
   // ScriptHost
-  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, int protocol,
-                                      size_t room_bytes, std::string& out) override;
+  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, size_t words_bytes,
+                                      int protocol, size_t room_bytes, std::string& out) override;
   [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> words) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
 
   [[nodiscard]] int64_t NextPause(int64_t now_us) const;
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);
-  [[nodiscard]] std::optional<Error> CallRefusal(Args args, const Command* command,
-                                                 size_t room_bytes);
+  [[nodiscard]] std::optional<Error> CallRefusal(Args args, size_t words_bytes,
+                                                 const Command* command, size_t room_bytes);
   [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
   [[nodiscard]] Result<void> AwaitLogRoom(ClientState& client, const ScriptCall& call);
   [[nodiscard]] KeyRef FirstKey(const CommandSpec& spec, Args args);
-  void MergeAwaited(size_t before, size_t from, size_t to);
 
-  Dispatcher::Impl& impl_;
+  const Parts parts_;
+  const CallHandler call_;
   ScriptEngine engine_;
   ClientState client_;  // calls the scripts' commands
 

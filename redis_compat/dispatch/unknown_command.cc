@@ -9,7 +9,6 @@
 
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/secret_words.h"
-#include "redis_compat/dispatch/dispatcher_impl.h"
 #include "store/base/format.h"
 
 namespace cloakroom {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
@@ -177,7 +178,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
                                      const KeyRef& first_key, std::string_view bytes) {
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
-    dispatcher_.SetMisroute({});
+    dispatcher_.gate().SetMisroute({});
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   if (!is_here() && command != nullptr) {
@@ -360,7 +361,7 @@ void Forwarding::LeaveIdle() {
   });
   if (!routes_.empty()) return;
   turn_.SetForwarder(nullptr);
-  if (std::exchange(misroutes_, false)) dispatcher_.SetMisroute({});
+  if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
   control_.ForEachClient([](ClientState& client) { client.queues_for_primary = false; });
 }
 
@@ -378,7 +379,7 @@ bool Forwarding::AnyHeld() const {
 
 /// Has the next command answer an error.
 void Forwarding::Misroute(std::string error) {
-  dispatcher_.SetMisroute(std::move(error));
+  dispatcher_.gate().SetMisroute(std::move(error));
   misroutes_ = true;
 }
 

@@ -54,7 +54,7 @@ const char* TakeWords(lua_State* lua, ScriptState& state) {
 
 int CallCommand(lua_State* lua, bool raises) {
   ScriptState& state = ScriptState::Of(lua);
-  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
+  ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
   const char* wrong = TakeWords(lua, state);
   size_t bytes = 0;
   for (const std::string_view word : state.words) bytes += word.size();
@@ -65,14 +65,14 @@ int CallCommand(lua_State* lua, bool raises) {
     return raises ? lua_error(lua) : 1;
   }
   const size_t built_bytes =
-      state.host->CallFromScript(state.words, state.protocol, state.room(), state.reply);
+      state.host->CallFromScript(state.words, bytes, state.protocol, state.room(), state.reply);
   lua_settop(lua, 0);
   state.built_bytes = built_bytes + state.reply.size();
   std::string_view reply = state.reply;
-  if (reply.size() > ScriptState::kKeptBytesMax) static_cast<void>(state.MakeRoom(reply.size()));
+  if (reply.size() > ScriptHost::kKeptBytesMax) static_cast<void>(state.MakeRoom(reply.size()));
   PushReplyValue(lua, reply);
   const bool has_failed = state.reply[0] == '-';
-  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
+  ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
   state.built_bytes = built_bytes;
   return raises && has_failed ? lua_error(lua) : 1;
 }
@@ -135,7 +135,7 @@ int WriteLog(lua_State* lua) {
     AppendPrintable(state.reply, {text, size});
   }
   state.host->LogFromScript(static_cast<int>(level), state.reply);
-  ClearBuffer(state.reply, ScriptState::kKeptBytesMax);
+  ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
   return 0;
 }
 

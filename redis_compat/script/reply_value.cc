@@ -198,7 +198,7 @@ class Appender {
   /// A short reply always has room: the script may have made its changes.
   void CheckRoom(size_t more_bytes) {
     const size_t bytes = out_.size() + more_bytes;
-    if (bytes > ScriptState::kKeptBytesMax && !state_.MakeRoom(bytes))
+    if (bytes > ScriptHost::kKeptBytesMax && !state_.MakeRoom(bytes))
       luaL_error(lua_, "the reply is larger than script-memory-max");
   }
 

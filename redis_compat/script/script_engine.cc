@@ -386,7 +386,7 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
   lua_settop(lua, kErrorHandler);
   script.used = ++impl.runs;
   impl.state.built_bytes = 0;
-  ClearBuffer(impl.state.reply, ScriptState::kKeptBytesMax);
+  ClearBuffer(impl.state.reply, ScriptHost::kKeptBytesMax);
   impl.Collect();
 }
 

@@ -23,6 +23,14 @@ struct Script {
   mutable uint64_t used = 0;  // number of the run that has used it last
 };
 
+/// A call of a script, with the client's KEYS and ARGV.
+struct ScriptCall {
+  const Script& script;
+  std::span<const std::string_view> keys;
+  std::span<const std::string_view> arguments;
+  bool reads_only = false;  // the script may not call commands that write
+};
+
 /// Compiles and runs scripts in one Lua state. It keeps them by their text and by its SHA-1.
 class ScriptEngine {
  public:

@@ -17,8 +17,6 @@ namespace cloakroom {
 /// The state of `redis` and `math` in a Lua state. A Lua error is a longjmp, which runs no
 /// destructor. So all memory that these functions allocate belongs to this.
 struct ScriptState {
-  static constexpr size_t kKeptBytesMax = size_t{64} << 10;  // of `reply`, between two commands
-
   ScriptHost* host = nullptr;
   std::string_view redis_version;  // what scripts see
   int protocol = 2;                // protocol of replies to the running script, which may change it

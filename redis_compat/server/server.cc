@@ -33,7 +33,7 @@ Server::Server(const ServerEnv& env, Options&& options, const Registry& registry
       replication_(replication),
       cluster_(cluster),
       dispatcher_(registry, shard, *this, env.clock, env.random),
-      meter_(env.clock, &dispatcher_.latency_events()),
+      meter_(env.clock, &dispatcher_.meter().latency_events()),
       turn_(dispatcher_, meter_, env.scheduler, *this, config_.settings(),
             [this](Connection& connection) {
               monitors_.Remove(connection);
@@ -282,7 +282,7 @@ void Server::Housekeep() {
   housekeeping_timer_->StartRound(kHousekeepingMs);
   if (dispatcher_.busy()) return;  // no time passes on the shard until the script has ended
   const int64_t now_us = env_.clock.MonotonicUs();
-  rates_.requests.Sample(dispatcher_.counters().commands, now_us);
+  rates_.requests.Sample(dispatcher_.meter().counters().commands, now_us);
   rates_.input.Sample(turn_.counters().net_input_bytes, now_us);
   rates_.output.Sample(turn_.counters().net_output_bytes, now_us);
   shard_.BeginTurn();

@@ -174,7 +174,7 @@ void Server::ApplyOptions() {
   if (redis_ != nullptr) redis_->SetAuth(now);
   accounts_.log().set_items_max(now.denials_logged_max);
   dispatcher_.SetEventClasses(now.event_classes);
-  dispatcher_.latency_events().set_threshold_ms(now.latency_threshold_ms);
+  dispatcher_.meter().latency_events().set_threshold_ms(now.latency_threshold_ms);
   ApplyMemoryOptions();
 }
 

@@ -109,8 +109,8 @@ Result<void> Server::AbortShutdown() {
 
 const ServerMetrics& Server::metrics() const {
   const ConnectionCounters& counted = turn_.counters();
-  metrics_.commands_processed = dispatcher_.counters().commands;
-  metrics_.error_replies = dispatcher_.counters().error_replies;
+  metrics_.commands_processed = dispatcher_.meter().counters().commands;
+  metrics_.error_replies = dispatcher_.meter().counters().error_replies;
   metrics_.reads = counted.reads;
   metrics_.writes = counted.writes;
   metrics_.net_input_bytes = counted.net_input_bytes;

@@ -21,8 +21,8 @@ constexpr size_t kRepeatsMax = 3;
 /// Calls commands on a whole shard.
 class Host final : public ScriptHost {
  public:
-  size_t CallFromScript(std::span<const std::string_view> words, int protocol,
-                        size_t /*room_bytes*/, std::string& out) override {
+  size_t CallFromScript(std::span<const std::string_view> words, size_t /*words_bytes*/,
+                        int protocol, size_t /*room_bytes*/, std::string& out) override {
     const Command* const command = harness.registry.Resolve(Args(words));
     if (command == nullptr || (command->spec->flags & (kNoScript | kAdmin)) != 0) {
       out += "-ERR not from a script\r\n";

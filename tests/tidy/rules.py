@@ -54,7 +54,7 @@ MAY_INCLUDE = {
                              "store/replication/replication_status.h",
                              "store/cluster/topology/topology.h", "store/env/network.h"],
     "redis_compat/dispatch": [*STATE, "redis_compat/command", "redis_compat/script",
-                              "store/shard/shard.h"],
+                              "store/shard/shard.h", "store/env/clock.h"],
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
     "redis_compat/modules": ["redis_compat/command", "redis_compat/dispatch/dispatcher.h"],
     "redis_compat/modules/data": [*COMMANDS, *STATE, "store/types", "store/rdb"],

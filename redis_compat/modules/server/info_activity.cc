@@ -40,7 +40,7 @@ void NoDefragmentation(InfoText& info) {
 }
 
 /// Figures about the event loop, which explain how long clients may have waited.
-void InfoLoop(const Dispatcher::Counters& counters, const LoopMetrics& loop, InfoText& info) {
+void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, InfoText& info) {
   info.Field("eventloop_cycles", loop.turns);
   info.Field("eventloop_duration_sum", loop.turn_sum_us);
   info.Field("eventloop_duration_max_usec", loop.turn_max_us);
@@ -57,7 +57,7 @@ void InfoLoop(const Dispatcher::Counters& counters, const LoopMetrics& loop, Inf
 
 void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   const ServerMetrics& metrics = ctx.server.metrics();
-  const Dispatcher::Counters& counters = ctx.dispatcher.counters();
+  const CommandMeter::Counters& counters = ctx.dispatcher.meter().counters();
   const Evictor& evictor = ctx.dispatcher.shard().evictor();
   const uint64_t expired = ctx.keys.counters().expired_keys - counters.expired_keys_before;
   info.Section("Stats");
@@ -131,7 +131,7 @@ void InfoCommandStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
 
 void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Errorstats");
-  for (const auto& [word, count] : ctx.dispatcher.counters().errors)
+  for (const auto& [word, count] : ctx.dispatcher.meter().counters().errors)
     info.Field("errorstat_" + word, fmt::format("count={}", count));
 }
 

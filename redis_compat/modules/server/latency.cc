@@ -27,7 +27,7 @@ namespace {
 using Series = LatencyEvents::Series;
 
 const Series* FindSeries(CommandContext& ctx, std::string_view event) {
-  const auto& all = ctx.dispatcher.latency_events().all();
+  const auto& all = ctx.dispatcher.meter().latency_events().all();
   const auto found = all.find(event);
   return found == all.end() ? nullptr : &found->second;
 }
@@ -35,7 +35,7 @@ const Series* FindSeries(CommandContext& ctx, std::string_view event) {
 /// LATENCY LATEST -> for each event its name, the time and duration of its newest sample, and its
 /// longest duration.
 Result<void> LatencyLatest(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const auto& all = ctx.dispatcher.latency_events().all();
+  const auto& all = ctx.dispatcher.meter().latency_events().all();
   TRY_VOID(reply.Array(all.size()));
   for (const auto& [event, series] : all) {
     TRY_VOID(reply.Array(4));
@@ -62,7 +62,7 @@ Result<void> LatencyHistory(CommandContext& ctx, Args args, Reply& reply) {
 
 /// LATENCY RESET [event ...] -> how many events were forgotten.
 Result<void> LatencyReset(CommandContext& ctx, Args args, Reply& reply) {
-  LatencyEvents& events = ctx.dispatcher.latency_events();
+  LatencyEvents& events = ctx.dispatcher.meter().latency_events();
   size_t count = args.size() == 2 ? events.Reset() : 0;
   for (const std::string_view event : args.From(2)) count += events.Reset(event);
   return reply.Integer(static_cast<int64_t>(count));
@@ -104,7 +104,7 @@ std::string_view AdviceOn(std::string_view event) {
 
 /// LATENCY DOCTOR -> a report for a person.
 Result<void> LatencyDoctor(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const LatencyEvents& events = ctx.dispatcher.latency_events();
+  const LatencyEvents& events = ctx.dispatcher.meter().latency_events();
   if (events.all().empty())
     return reply.Verbatim(events.enabled()
                               ? "Nothing has taken as long as latency-monitor-threshold.\n"
@@ -144,7 +144,7 @@ Result<void> LatencyHistogram(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(reply.Map(called.size()));
   for (const Command* command : called) {
     std::map<uint64_t, uint64_t> calls_within;
-    for (const auto& step : ctx.dispatcher.latency_histograms().StepsOf(*command))
+    for (const auto& step : ctx.dispatcher.meter().latency_histograms().StepsOf(*command))
       calls_within[std::bit_ceil(static_cast<uint64_t>(step.within_us))] = step.calls;
     TRY_VOID(reply.Bulk(command->full_name));
     TRY_VOID(reply.Map(2));
@@ -202,7 +202,7 @@ void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
   info.Section("Latencystats");
   const std::string option = ctx.server.ConfigGet("latency-tracking-info-percentiles").value_or("");
   for (const Command* command : AllCalled(ctx.dispatcher.registry())) {
-    const auto steps = ctx.dispatcher.latency_histograms().StepsOf(*command);
+    const auto steps = ctx.dispatcher.meter().latency_histograms().StepsOf(*command);
     std::string line;
     ForEachWord(option, [&](std::string_view word) {
       long double percent = 0;

@@ -52,7 +52,7 @@ Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
                          UndeliveredToken undelivered, Reply& reply) {
   if (ctx.awaited != nullptr) [[unlikely]] {
     undelivered.token = KeyOfToken(minted.token);
-    ctx.dispatcher.SetNewToken(undelivered);
+    ctx.dispatcher.acks().SetNewToken(undelivered);
   }
   reply.Map(6);
   reply.Pair("token", minted.token);

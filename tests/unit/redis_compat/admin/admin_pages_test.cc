@@ -136,9 +136,9 @@ TEST_F(AdminPagesTest, ListsALimitedNumberOfNamespaces) {
 }
 
 TEST_F(AdminPagesTest, CountsErrorsByWordsThatScriptsCannotAddTo) {
-  h.dispatcher.CountError("-OOM command not allowed\r\n");
-  h.dispatcher.CountError("-OOPS of a script\r\n");
-  h.dispatcher.CountError("-AHA of a script\r\n");
+  h.dispatcher.meter().CountError("-OOM command not allowed\r\n");
+  h.dispatcher.meter().CountError("-OOPS of a script\r\n");
+  h.dispatcher.meter().CountError("-AHA of a script\r\n");
   const std::string text = Metrics();
   EXPECT_EQ(ValueOf(text, "errors_total{error=\"OOM\"}"), "1");
   EXPECT_EQ(ValueOf(text, "errors_total{error=\"MISCONF\"}"), "0")

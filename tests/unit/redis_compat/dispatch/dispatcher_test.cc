@@ -84,14 +84,14 @@ TEST_F(DispatcherTest, FailedCommandsLeaveNoTrace) {
   EXPECT_EQ(h.Records(), 0U);
   EXPECT_EQ(h.Run("look", "k"), "$-1\r\n");
   EXPECT_EQ(h.registry.Find("fail")->stats.failed, 1U);
-  EXPECT_EQ(h.dispatcher.counters().errors.at("ERR"), 1U);
+  EXPECT_EQ(h.dispatcher.meter().counters().errors.at("ERR"), 1U);
 }
 
 TEST_F(DispatcherTest, ARefusalMayCommit) {
   EXPECT_EQ(h.Run("refuse", "k", "v"), "-NOSESSION no such session\r\n");
   EXPECT_EQ(h.Records(), 1U);
   EXPECT_EQ(h.registry.Find("refuse")->stats.failed, 1U);
-  EXPECT_EQ(h.dispatcher.counters().errors.at("NOSESSION"), 1U);
+  EXPECT_EQ(h.dispatcher.meter().counters().errors.at("NOSESSION"), 1U);
 }
 
 TEST_F(DispatcherTest, RepliesDependOnTheNewestRecord) {
@@ -195,14 +195,14 @@ TEST_F(DispatcherTest, StatsAddUpAndReset) {
   for (int i = 0; i < 3; ++i) static_cast<void>(h.Run("look", "k"));
   static_cast<void>(h.Run("fail", "k", "v"));
   EXPECT_EQ(h.registry.Find("look")->stats.calls, 3U);
-  EXPECT_EQ(h.dispatcher.counters().commands, 4U);
-  EXPECT_EQ(h.dispatcher.counters().error_replies, 1U);
+  EXPECT_EQ(h.dispatcher.meter().counters().commands, 4U);
+  EXPECT_EQ(h.dispatcher.meter().counters().error_replies, 1U);
   EXPECT_EQ(h.client().commands, 4U);
   EXPECT_EQ(h.client().last_command, "fail");
   h.dispatcher.ResetStats();
   EXPECT_EQ(h.registry.Find("look")->stats.calls, 0U);
-  EXPECT_EQ(h.dispatcher.counters().commands, 0U);
-  EXPECT_TRUE(h.dispatcher.counters().errors.empty());
+  EXPECT_EQ(h.dispatcher.meter().counters().commands, 0U);
+  EXPECT_TRUE(h.dispatcher.meter().counters().errors.empty());
   EXPECT_EQ(h.dispatcher.lookups().misses, 0U);
 }
 

@@ -143,7 +143,8 @@ TEST_F(AofLoaderTest, AnExtendedDeadlineKeepsItsKey) {
   EXPECT_EQ(AccessClock::IdleSeconds(kept, clock.WallMs()), 0U);
   h->clock.Advance(5000);
   EXPECT_EQ(h->Run("GET", "late"), "$-1\r\n") << "time goes on";
-  EXPECT_EQ(h->dispatcher.counters().commands, 1U) << "only the command of the client counts";
+  EXPECT_EQ(h->dispatcher.meter().counters().commands, 1U)
+      << "only the command of the client counts";
 }
 
 /// Commands, each with a key of its own, and where each ends; a transaction counts as one.

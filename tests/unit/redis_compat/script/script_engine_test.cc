@@ -14,8 +14,8 @@ constexpr size_t kMemoryMax = size_t{8} << 20;
 /// Replies with the words of each command, and notes what else scripts ask for.
 class EchoingHost final : public ScriptHost {
  public:
-  size_t CallFromScript(std::span<const std::string_view> words, int /*protocol*/,
-                        size_t /*room_bytes*/, std::string& out) override {
+  size_t CallFromScript(std::span<const std::string_view> words, size_t /*words_bytes*/,
+                        int /*protocol*/, size_t /*room_bytes*/, std::string& out) override {
     if (words[0] == "FAIL") {
       out += "-CODE no\r\n";
       return 0;

@@ -1,0 +1,85 @@
+#include "redis_compat/dispatch/command_gate.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/dispatch/unknown_command.h"
+
+namespace cloakroom {
+
+std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
+                                          const Command* command) const {
+  if (command == nullptr) [[unlikely]]
+    return UnknownCommand(registry_, args);
+  if (!ArityFits(command->spec->arity, args.size())) [[unlikely]]
+    return Error{Code::kInvalid,
+                 fmt::format("wrong number of arguments for '{}' command", command->full_name)};
+  if (!misroute_.empty()) [[unlikely]]
+    return Error{Code::kVerbatim, misroute_};
+  const uint64_t flags = command->spec->flags;
+  if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server_.PasswordRequired())
+      [[unlikely]]
+    return Error{Code::kNoAuth, ""};
+  if (client.in_multi && (flags & kNoMulti) != 0) [[unlikely]]
+    return Error{Code::kInvalid, "Command not allowed inside a transaction"};
+  // A script checks the rights for its commands by itself.
+  if (client.rights != nullptr && !client.in_exec) [[unlikely]]
+    if (auto refusal = server_.RightsRefusal(client, *command, args, CheckedAt::kArrival))
+      return refusal;
+  if (shard_.Refuses() && !client.queues_for_primary && !TakesWrite(client, args, *command))
+      [[unlikely]]
+    return shard_.refusal();
+  if (client.subscribed() && client.protocol == 2 && (flags & kForSubscribers) == 0) [[unlikely]]
+    return Error{Code::kInvalid,
+                 fmt::format("Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+                             "QUIT / RESET are allowed in this context",
+                             command->full_name)};
+  if (shard_.loading() && (flags & kLoading) == 0 && !client.queues_for_primary) [[unlikely]]
+    return Error{Code::kLoading, ""};
+  if (shard_.guarded() && !client.queues_for_primary) [[unlikely]]
+    return RoleRefusal(client, args, *command);
+  return std::nullopt;
+}
+
+std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args args,
+                                              const Command& command) const {
+  if (client.cluster_aware && shard_.following())
+    if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster()))
+      return moved;
+  if (AnyOf(client, args, command, Writes)) {
+    if (shard_.following())
+      return Error{Code::kVerbatim, "READONLY You can't write against a read only replica."};
+    if (shard_.lacks_replicas())
+      return Error{Code::kVerbatim, "NOREPLICAS Not enough good replicas to write."};
+  }
+  if (!shard_.following()) return std::nullopt;
+  const Shard::Lag& lag = shard_.lag();
+  if (lag.cut_off && (command.spec->flags & kStale) == 0) return Error{Code::kPrimaryLost, ""};
+  const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
+  if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
+      (command.spec->flags & (kReadonly | kRunsQueue)) != 0)
+    return Error{Code::kVerbatim,
+                 fmt::format("STALE This replica is further behind its primary than {} allows.",
+                             client.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
+  return std::nullopt;
+}
+
+bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {
+  if (!AnyOf(client, args, command, Writes)) return true;
+  uint64_t bytes = client.queued_log_bytes;
+  for (const std::string_view word : args.words()) bytes += word.size() + kLoggedBesidesWord;
+  return shard_.CanAccept(bytes);
+}
+
+bool CommandGate::AnyQueued(const ClientState& client, IsSo is) const {
+  return std::any_of(client.queued.begin(), client.queued.end(), [&](const auto& queued) {
+    const std::vector<std::string_view> words(queued.begin(), queued.end());
+    const Command* const command = registry_.Resolve(Args(words));
+    return command != nullptr && is(*command->spec, words.size());
+  });
+}
+
+}  // namespace cloakroom

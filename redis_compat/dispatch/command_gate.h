@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/client_state.h"
+#include "redis_compat/command/registry.h"
+#include "redis_compat/command/server_control.h"
+#include "store/base/result.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// About how much a record holds beside the words of a command: for each word, and for the command.
+inline constexpr uint64_t kLoggedBesidesWord = 32;
+inline constexpr uint64_t kLoggedBesidesCommand = 128;
+
+/// Whether a command of `words` words may change anything.
+[[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
+  if ((spec.flags & kWrite) == 0) return false;
+  return (spec.flags & kShowsAlone) == 0 || words > static_cast<size_t>(-spec.arity);
+}
+
+/// Decides whether a command is refused before its handler runs: for its words, for the state or
+/// the rights of its client, or for the role of the shard. Clients and scripts pass the same gate.
+class CommandGate {
+ public:
+  CommandGate(const Registry& registry, const Shard& shard, ServerControl& server)
+      : registry_(registry), shard_(shard), server_(server) {}
+
+  /// Has the next commands answer `error`, because they do not belong to this node, or to any one
+  /// shard. Empty: they are executed.
+  void SetMisroute(std::string error) { misroute_ = std::move(error); }
+
+  /// Why `command` is refused, if it is. nullptr: there is no such command.
+  [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, Args args,
+                                             const Command* command) const;
+  /// The errors of a replica, and of a primary without enough replicas.
+  [[nodiscard]] std::optional<Error> RoleRefusal(const ClientState& client, Args args,
+                                                 const Command& command) const;
+  /// Whether the log accepts what the command may write.
+  [[nodiscard]] bool TakesWrite(const ClientState& client, Args args, const Command& command) const;
+
+  using IsSo = bool (*)(const CommandSpec& spec, size_t words);
+  /// Whether `is` holds for any queued command.
+  [[nodiscard]] bool AnyQueued(const ClientState& client, IsSo is) const;
+  /// Whether `is` holds for `command`, or for any queued command if `command` is EXEC.
+  [[nodiscard]] bool AnyOf(const ClientState& client, Args args, const Command& command,
+                           IsSo is) const {
+    return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, is)
+                                                   : is(*command.spec, args.size());
+  }
+
+ private:
+  const Registry& registry_;
+  const Shard& shard_;
+  ServerControl& server_;
+  std::string misroute_;  // see SetMisroute
+};
+
+}  // namespace cloakroom

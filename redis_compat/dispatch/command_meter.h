@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/command/latency.h"
+#include "redis_compat/command/registry.h"
+#include "store/env/clock.h"
+#include "store/keyspace/keyspace.h"
+
+namespace cloakroom {
+
+/// Counts commands, their errors and their durations, for INFO and LATENCY.
+class CommandMeter {
+ public:
+  /// The counters of INFO stats and errorstats.
+  struct Counters {
+    uint64_t commands = 0;
+    uint64_t error_replies = 0;
+    std::map<std::string, uint64_t, std::less<>> errors;  // by the reply's first word
+    uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
+    uint64_t expired_fields_before = 0;  // its count of expired hash fields at the last reset
+    uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
+    int64_t longest_us = 0;              // duration of the slowest command
+    const Command* longest = nullptr;    // the slowest command
+  };
+
+  explicit CommandMeter(Clock& clock) : clock_(clock) {}
+
+  /// Counts a call of a handler.
+  void CountCall(const Command& command, int64_t duration_us) {
+    ++counters_.commands;
+    ++command.stats.calls;
+    command.stats.usec += static_cast<uint64_t>(duration_us);
+    if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
+      NoteDuration(command, duration_us);
+  }
+  /// Counts an error reply, also one that the server sends by itself, such as a protocol error.
+  void CountError(std::string_view reply);
+  /// Resets the counters and the histograms. `counted` is what the keyspace has counted so far.
+  void Reset(const Keyspace::Counters& counted);
+
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] LatencyEvents& latency_events() { return latency_events_; }
+  [[nodiscard]] const LatencyHistograms& latency_histograms() const { return latency_histograms_; }
+
+ private:
+  void NoteDuration(const Command& command, int64_t duration_us);
+
+  Clock& clock_;
+  Counters counters_;
+  LatencyEvents latency_events_;
+  LatencyHistograms latency_histograms_;
+};
+
+}  // namespace cloakroom
