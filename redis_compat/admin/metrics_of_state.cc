@@ -42,7 +42,7 @@ void AddQuotas(const SessionSpace& space, const std::vector<SessionSpace::Counte
                MetricsText& text) {
   const auto add = [&](uint64_t SessionQuota::*limit) {
     for (const auto& [ns, counts] : listed)
-      if (const uint64_t part = space.PartOf(space.PolicyOf(ns).quota).*limit; part != 0)
+      if (const uint64_t part = space.quotas().PartOf(space.PolicyOf(ns).quota).*limit; part != 0)
         text.Add(part, {{"namespace", ns->name}});
   };
   text.Begin(kGauge, "sessions_limit", "max-sessions of a namespace, or this shard's part of it.");

@@ -321,7 +321,7 @@ void Dispatcher::PrefetchBucket(const Prepared& prepared) const {
   const Keyspace& keys = std::as_const(impl_->shard).keys();
   const Position& position = prepared.first_key.position;
   if (prepared.has_token) keys.sessions().PrefetchBucket(prepared.first_token);
-  if (prepared.of_user) keys.sessions().PrefetchUserBucket(position.slot);
+  if (prepared.of_user) keys.sessions().users().index().PrefetchBucket(position.slot);
   if (prepared.OfDatabase()) keys.PrefetchBucket(prepared.db, position);
 }
 
@@ -329,7 +329,7 @@ void Dispatcher::PrefetchEntry(const Prepared& prepared) const {
   const Keyspace& keys = std::as_const(impl_->shard).keys();
   const Position& position = prepared.first_key.position;
   if (prepared.has_token) keys.sessions().PrefetchEntry(prepared.first_token);
-  if (prepared.of_user) keys.sessions().PrefetchUserEntry(position.slot);
+  if (prepared.of_user) keys.sessions().users().index().PrefetchEntry(position.slot);
   if (prepared.OfDatabase()) keys.PrefetchEntry(prepared.db, position);
 }
 

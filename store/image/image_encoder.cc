@@ -19,7 +19,7 @@ constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have 
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
   if (!origin.empty()) return 3;
-  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().HasQuotas() ? 2 : 1;
+  return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ struct Keyspace::Impl {
   [[nodiscard]] const Table* TableAt(uint32_t db) const { return databases[db].table(); }
   void UseChangeObservers() {
     change_observer = change_observers.empty() ? nullptr : &change_observers;
-    sessions.set_change_observer(change_observer);
+    sessions.writer().set_change_observer(change_observer);
   }
   size_t SweepDue(TimeMs now, size_t budget, bool& done);
 
@@ -52,7 +52,7 @@ void Keyspace::Reset() {
   fresh->own_slots = impl_->own_slots;
   fresh->held_slots = impl_->held_slots;
   fresh->sessions.SetOwnSlots(impl_->own_slots, impl_->held_slots);
-  fresh->sessions.set_observer(event_observer());
+  fresh->sessions.writer().set_observer(event_observer());
   fresh->change_observers = impl_->change_observers;
   fresh->UseChangeObservers();
   impl_ = std::move(fresh);
@@ -354,7 +354,7 @@ void Keyspace::set_observer(KeyObserver* observer) {
 }
 void Keyspace::set_event_observer(EventObserver* observer) {
   impl_->databases.settings().event_observer = observer;
-  impl_->sessions.set_observer(observer);
+  impl_->sessions.writer().set_observer(observer);
 }
 EventObserver* Keyspace::event_observer() const {
   return impl_->databases.settings().event_observer;

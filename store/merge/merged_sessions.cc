@@ -52,8 +52,8 @@ bool HasEndedSince(const SessionSpace& sessions, const SessionView& session, Tim
                    const PastLogins& logins, TimeMs now) {
   if (!session.anonymous()) {
     const Namespace& ns = sessions.NamespaceOf(session);
-    return sessions.RevokedAt(ns, session.user, now) > as_of ||
-           sessions.RevokedAt(ns, SharedRevocationName(session.user), now) > as_of;
+    return sessions.users().RevokedAt(ns, session.user, now) > as_of ||
+           sessions.users().RevokedAt(ns, SharedRevocationName(session.user), now) > as_of;
   }
   const auto login = logins.at.find(session.handle());
   return login != logins.at.end() && login->second >= as_of;

@@ -91,14 +91,16 @@ class MergedState {
     const SlotSet all = ~SlotSet();
     uint64_t cursor = 0;
     do {
-      cursor = from.ScanRevoked(all, cursor, header_.time_ms - shift, [&](UserRevokedOp revoked) {
-        ShiftTimes(revoked, shift);
-        const Namespace* const ns = sessions.FindNamespace(revoked.ns);
-        if (ns != nullptr && sessions.RevokedAt(*ns, revoked.user, header_.time_ms) >= revoked.at)
-          return;
-        Add(batch_, revoked);
-        Commit(batch_);
-      });
+      cursor = from.users().ScanRevoked(
+          all, cursor, header_.time_ms - shift, [&](UserRevokedOp revoked) {
+            ShiftTimes(revoked, shift);
+            const Namespace* const ns = sessions.FindNamespace(revoked.ns);
+            if (ns != nullptr &&
+                sessions.users().RevokedAt(*ns, revoked.user, header_.time_ms) >= revoked.at)
+              return;
+            Add(batch_, revoked);
+            Commit(batch_);
+          });
     } while (cursor != 0);
   }
 

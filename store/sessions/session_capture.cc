@@ -5,7 +5,6 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/sessions/session_space_impl.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
@@ -13,24 +12,18 @@ namespace cloakroom {
 SessionCapture::SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& sink)
     : space_(space),
       time_(time),
-      serial_(space.impl_->serial),
+      serial_(space.serial()),
       sink_(sink),
-      namespaces_(&space.impl_->namespaces),
-      table_(space.impl_->sessions.get()),
+      table_(&space.table()),
       expected_(table_->size()),
       session_sink_(*this),
       user_sink_(*this) {
   sink.OnSerial(serial_);
-  namespaces_->ForEach([&](const Namespace& ns) {
+  std::as_const(space).namespaces().ForEach([&](const Namespace& ns) {
     sink.OnNamespace(ns.id, ns.name, ns.policy ? &*ns.policy : nullptr);
   });
-  sessions_ = std::make_unique<TableCapture>(*space.impl_->sessions, session_sink_);
-  users_ = space.impl_->users->Capture(user_sink_);
-  space.impl_->capture = this;
-}
-
-SessionCapture::~SessionCapture() {
-  if (space_.impl_->capture == this) space_.impl_->capture = nullptr;
+  sessions_ = std::make_unique<TableCapture>(space.table(), session_sink_);
+  users_ = space.users().index().Capture(user_sink_);
 }
 
 bool SessionCapture::Step(size_t& budget) {
@@ -46,8 +39,9 @@ void SessionCapture::TakeEntry(const Entry& entry) {
     if (!listed && entry.LiveAt(time_)) sink_.OnTombstone(key, entry.deadline());
     return;
   }
-  const SessionView view = ViewSession(entry, namespaces_->shapes());
-  if (const auto ending = EndingOf(*namespaces_, entry, view, time_, serial_)) {
+  const Namespaces& namespaces = space_.NamespacesOf(*table_);
+  const SessionView view = ViewSession(entry, namespaces.shapes());
+  if (const auto ending = EndingOf(namespaces, entry, view, time_, serial_)) {
     if (ending->tombstone_until <= time_ || InjectBug(Bug::kLosesTombstones)) return;
     sink_.OnTombstone(key, ending->tombstone_until);
     for (size_t i = 0; i < view.spent_count(); ++i)
@@ -63,12 +57,12 @@ void SessionCapture::TakeEntry(const Entry& entry) {
     spent[i] = SpentToken::Read(*token);
   }
   const auto hand_out = [&](const Entry& plain, const SessionView& its_view) {
-    sink_.OnSession({plain.value(), plain.deadline(), its_view, *namespaces_->At(view.ns).names,
+    sink_.OnSession({plain.value(), plain.deadline(), its_view, *namespaces.At(view.ns).names,
                      std::span(spent).first(view.spent_count())});
   };
   if (!entry.compressed()) return hand_out(entry, view);
-  const Entry& copy = space_.impl_->compressed->PlainCopy(entry, HeadBytes(view, entry));
-  hand_out(copy, ViewSession(copy, namespaces_->shapes()));
+  const Entry& copy = space_.compressed()->PlainCopy(entry, HeadBytes(view, entry));
+  hand_out(copy, ViewSession(copy, namespaces.shapes()));
 }
 
 void SessionCapture::TakeUser(const Entry& entry) {

@@ -19,7 +19,6 @@ class SessionCapture {
  public:
   /// Begins a capture of the state as of `time`. Hands out the namespaces at once: O(namespaces).
   SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& sink);
-  ~SessionCapture();
   SessionCapture(const SessionCapture&) = delete;
   SessionCapture& operator=(const SessionCapture&) = delete;
 
@@ -32,9 +31,6 @@ class SessionCapture {
     return (sessions_ == nullptr ? 0 : sessions_->memory_bytes()) +
            (users_ == nullptr ? 0 : users_->memory_bytes());
   }
-
-  /// Tells that the space was flushed. From now on `kept` is used to read its sessions.
-  void Flushed(const Namespaces& kept) { namespaces_ = &kept; }
 
  private:
   struct SessionSink final : TableCapture::Sink {
@@ -51,12 +47,11 @@ class SessionCapture {
   void TakeEntry(const Entry& entry);
   void TakeUser(const Entry& entry);
 
-  SessionSpace& space_;
+  const SessionSpace& space_;
   const TimeMs time_;
   const uint64_t serial_;
   CaptureSink& sink_;
-  const Namespaces* namespaces_;
-  const Table* table_;
+  const Table* table_;  // the space's, or one that was flushed since
   size_t expected_;
   SessionSink session_sink_;
   UserSink user_sink_;

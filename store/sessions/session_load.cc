@@ -1,10 +1,9 @@
 #include "store/sessions/session_load.h"
 
-#include <cstring>
+#include <utility>
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/sessions/session_space_impl.h"
 
 namespace cloakroom {
 namespace {
@@ -20,17 +19,17 @@ SessionLoader::~SessionLoader() {
   for (const Loaded& shape : shapes_) Release(shape);
 }
 
-void SessionLoader::SetSerial(uint64_t serial) { space_.impl_->serial = serial; }
+void SessionLoader::SetSerial(uint64_t serial) { space_.set_serial(serial); }
 
 Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
                                          const SessionPolicy* policy) {
   if (id > kNamespaceIdMax) return Fail(Code::kDamaged, "a namespace has the number {}", id);
   if (id >= namespaces_.size()) namespaces_.resize(id + size_t{1});
   if (namespaces_[id] != 0) return Fail(Code::kDamaged, "two namespaces have the number {}", id);
-  Namespace& ns = space_.impl_->namespaces.Make(name);
+  Namespace& ns = space_.namespaces().Make(name);
   if (!named_.insert(ns.id).second) return Fail(Code::kDamaged, "a namespace comes twice");
   namespaces_[id] = ns.id + 1;
-  if (policy != nullptr) space_.impl_->namespaces.LoadPolicy(ns, *policy);
+  if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
   return {};
 }
 
@@ -41,11 +40,10 @@ Result<uint32_t> SessionLoader::FindNamespace(uint32_t id) const {
 }
 
 Result<void> SessionLoader::AddShape(const Shape& shape) {
-  SessionSpace::Impl& space = *space_.impl_;
   TRY(const uint32_t ns, FindNamespace(shape.ns));
   if (!IsTime(shape.idle_ms) || !IsTime(shape.abs_ms) || shape.meta_count > shape.names.size())
     return Fail(Code::kDamaged, "the lifetimes or numbers of a shape make no sense");
-  FieldNames& names = *space.namespaces.At(ns).names;
+  FieldNames& names = *space_.namespaces().At(ns).names;
   SessionShape whole;
   whole.ns = ns;
   whole.idle_ms = static_cast<TimeMs>(shape.idle_ms);
@@ -55,7 +53,7 @@ Result<void> SessionLoader::AddShape(const Shape& shape) {
   Loaded loaded{ns, 0, {}, whole.meta_count, whole.field_count};
   whole.AppendHead(loaded.description);
   for (const std::string_view name : shape.names) names.Append(loaded.description, name);
-  loaded.id = space.namespaces.shapes().Use(loaded.description, names);
+  loaded.id = space_.namespaces().shapes().Use(loaded.description, names);
   if (loaded.id != 0) loaded.description.clear();
   shapes_.push_back(std::move(loaded));
   return {};
@@ -67,7 +65,7 @@ void SessionLoader::DropShape() {
 }
 
 void SessionLoader::Release(const Loaded& shape) {
-  Namespaces& namespaces = space_.impl_->namespaces;
+  Namespaces& namespaces = space_.namespaces();
   FieldNames& names = *namespaces.At(shape.ns).names;
   if (shape.id != 0)
     namespaces.shapes().Release(shape.id, names);
@@ -77,7 +75,7 @@ void SessionLoader::Release(const Loaded& shape) {
 
 /// Appends the shape to the value, and counts its use by a session.
 void SessionLoader::AppendShape(const Loaded& shape) {
-  Namespaces& namespaces = space_.impl_->namespaces;
+  Namespaces& namespaces = space_.namespaces();
   AppendVarint(value_, shape.id);
   if (shape.id != 0) return namespaces.shapes().UseAgain(shape.id);
   FieldNames& names = *namespaces.At(shape.ns).names;
@@ -90,13 +88,11 @@ void SessionLoader::AppendShape(const Loaded& shape) {
 
 Result<void> SessionLoader::CheckPlace(const SessionKey& key) const {
   if (key.slot() >= kSlotCount) return Fail(Code::kDamaged, "a token has the slot {}", key.slot());
-  if (space_.impl_->sessions->Find(key.ref()) != nullptr)
-    return Fail(Code::kDamaged, "a token comes twice");
+  if (space_.table().Find(key.ref()) != nullptr) return Fail(Code::kDamaged, "a token comes twice");
   return {};
 }
 
 Result<void> SessionLoader::Add(const Session& session) {
-  SessionSpace::Impl& space = *space_.impl_;
   if (session.shape == 0 || session.shape > shapes_.size())
     return Fail(Code::kDamaged, "there is no shape with the number {}", session.shape);
   const Loaded& shape = shapes_[session.shape - 1];
@@ -105,8 +101,8 @@ Result<void> SessionLoader::Add(const Session& session) {
   if (!body) return Fail(Code::kDamaged, "the bytes of a session are not well formed");
   if (session.deadline <= time_ || session.deadline > kDeadlineMax)
     return Fail(Code::kDamaged, "a session ends at {}", session.deadline);
-  if (body->serial == 0 || body->serial > space.serial)
-    return Fail(Code::kDamaged, "a session has the serial {} of {}", body->serial, space.serial);
+  if (body->serial == 0 || body->serial > space_.serial())
+    return Fail(Code::kDamaged, "a session has the serial {} of {}", body->serial, space_.serial());
   if (body->spent.size() != session.spent.size() * SessionKey::kBytes)
     return Fail(Code::kDamaged, "a session lacks some of its spent tokens");
   TRY_VOID(CheckPlace(session.key));
@@ -117,22 +113,17 @@ Result<void> SessionLoader::Add(const Session& session) {
   value_ += session.body.substr(0, body->options_at);
   if (shape.id == 0) AppendSized(value_, shape.description);
   value_ += session.body.substr(body->options_at);
-  const KeyRef ref = session.key.ref();
-  Entry* entry = space.sessions->Insert(ref, ValueType::kSession, Encoding::kPlain, value_.size());
-  std::memcpy(entry->value_data(), value_.data(), value_.size());
-  space.sessions->SetDeadline(ref, entry, session.deadline);
-  space.Count(*entry, space.View(*entry));
+  Entry* entry = space_.writer().Insert(session.key, value_, session.deadline);
   if (!session.spent.empty()) {
     TRY_VOID(AddSpent(session, body->spent));
-    entry = space.Live(session.key);
+    entry = space_.At(session.key);
   }
-  if (!space.AddToIndex(session.key, entry))
+  if (!space_.writer().AddToIndex(session.key, entry))
     return Fail(Code::kDamaged, "two sessions of a user have one handle or serial");
   return {};
 }
 
 Result<void> SessionLoader::AddSpent(const Session& session, std::string_view keys) {
-  Table& sessions = *space_.impl_->sessions;
   for (const SpentToken& given : session.spent) {
     const SessionKey key = SessionKey::FromBytes(keys);
     keys.remove_prefix(SessionKey::kBytes);
@@ -142,8 +133,7 @@ Result<void> SessionLoader::AddSpent(const Session& session, std::string_view ke
       return Fail(Code::kDamaged, "a spent token has a time that is none");
     SpentToken spent = given;
     spent.session = session.key;
-    spent.Write(
-        *sessions.Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, SpentToken::kBytes));
+    space_.AddSpent(key, spent);
   }
   return {};
 }
@@ -152,10 +142,7 @@ Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until) {
   if (until <= time_ || until > kDeadlineMax)
     return Fail(Code::kDamaged, "a tombstone stands until {}", until);
   TRY_VOID(CheckPlace(key));
-  Table& sessions = *space_.impl_->sessions;
-  Entry* const entry = sessions.Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, 0);
-  sessions.SetDeadline(key.ref(), entry, until);
-  ++space_.impl_->tombstones;
+  space_.AddTombstone(key, until);
   return {};
 }
 
@@ -164,9 +151,9 @@ Result<void> SessionLoader::AddUserRevoked(uint32_t ns, std::string_view user, T
   TRY(const uint32_t id, FindNamespace(ns));
   if (at <= 0 || at > kDeadlineMax || until <= time_ || until > kDeadlineMax)
     return Fail(Code::kDamaged, "a user's sessions were revoked at {}, until {}", at, until);
-  if (space_.impl_->users->Find(id, user).revoked_at != 0)
+  if (space_.users().index().Find(id, user).revoked_at != 0)
     return Fail(Code::kDamaged, "a user's sessions were revoked twice");
-  space_.impl_->users->NoteRevoked(id, user, at, until);
+  space_.users().index().NoteRevoked(id, user, at, until);
   return {};
 }
 

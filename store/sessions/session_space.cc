@@ -1,226 +1,213 @@
 #include "store/sessions/session_space.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <unordered_map>
 
 #include "store/base/check.h"
+#include "store/base/format.h"
 #include "store/base/prefetch.h"
-#include "store/sessions/session_space_impl.h"
-#include "store/table/access_clock.h"
+#include "store/op/session_op.h"
+#include "store/op/session_place_op.h"
 
 namespace cloakroom {
 namespace {
 
-Position LocateSession(const void*, std::string_view key) {
-  return SessionKey::FromBytes(key).position();
+std::string SessionLine(const SessionKey& key, const Entry& entry, const SessionView& view,
+                        const Namespace& ns) {
+  std::string line = fmt::format(
+      "session {} serial={} ns={} user={} handle={} created={} seen={} auth_at={} idle={} "
+      "abs_start={} "
+      "abs={} version={} by_put={} deadline={} forgotten={} spent={} meta",
+      HexText(key.view()), view.serial, HexText(ns.name), HexText(view.user),
+      HexText(view.handle().view()), view.created, view.seen, view.auth_at, view.idle_ms,
+      view.abs_start, view.abs_ms, view.version, view.flags & SessionView::kByPut, entry.deadline(),
+      view.forgotten, HexText(view.spent));
+  ForEachMeta(view, *ns.names, [&](const SessionItem& item) {
+    line += fmt::format(" {}={}", HexText(item.name), HexText(item.value));
+  });
+  line += " fields";
+  ForEachField(view, *ns.names, [&](const SessionItem& item) {
+    line += fmt::format(" {}@{}{}", HexText(item.name), item.version,
+                        item.deleted ? std::string(" gone") : "=" + HexText(item.value));
+  });
+  return line;
 }
 
 }  // namespace
 
-SessionSpace::Impl::Impl(uint64_t hash_seed, CompressedValues* compressed_values)
-    : seed(hash_seed), compressed(compressed_values), namespaces(hash_seed) {
-  Table::Options options;
-  options.locate = &LocateSession;
-  options.compressed = compressed;
-  sessions = std::make_unique<Table>(options);
-  users = std::make_unique<UserIndex>(seed);
-}
-
-SessionSpace::SessionSpace(uint64_t hash_seed, CompressedValues* compressed)
-    : impl_(std::make_unique<Impl>(hash_seed, compressed)) {}
+SessionSpace::SessionSpace(uint64_t seed, CompressedValues* compressed_values)
+    : SessionTable(seed, compressed_values) {}
 SessionSpace::~SessionSpace() = default;
 
-std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry& entry,
-                                      const SessionView& session, TimeMs now, uint64_t serial_max) {
-  const Namespace& ns = namespaces.At(session.ns);
-  const Revocation* const revocation = ns.Covering(session.user, session.order());
-  const TimeMs deadline = entry.deadline();
-  // Whatever came first has ended the session. It may have expired before the revocation.
-  if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
-    return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until};
-  if (now < deadline) [[likely]]
-    return std::nullopt;
-  return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline)};
-}
-
-SessionSpace::Found SessionSpace::Find(const SessionKey& token, TimeMs now) const {
-  Found found;
-  const Entry* entry = impl_->sessions->Find(token.ref());
-  if (entry == nullptr) return found;
-  found.key = token;
-  SpentToken spent;
-  const bool is_session = entry->type() == ValueType::kSession;
-  if (!is_session) {
-    if (!SpentToken::HasSession(*entry)) {
-      if (entry->LiveAt(now)) found.state = TokenState::kEnded;
-      if (entry->LiveAt(now) && entry->value_size() > 0) FollowSpent(*entry, now, found);
-      return found;
-    }
-    spent = SpentToken::Read(*entry);
-    found.key = spent.session;
-    entry = impl_->sessions->Find(found.key.ref());
-    CHECK(entry != nullptr && entry->type() == ValueType::kSession);
+// The primary's handlers make ops from this very state, at the record's time. So what an op names
+// exists. A replica that finds otherwise has diverged and must stop.
+void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
+  if (op.kind == kOpSessionSlide) {
+    SessionSlideOp slide;
+    CHECK(Decode(op, slide));
+    writer_.Slide(slide);
+  } else if (op.kind == kOpSessionPut) {
+    SessionPutOp put;
+    CHECK(Decode(op, put, words_));
+    writer_.Put(header, put);
+  } else if (op.kind == kOpSessionMerge) {
+    SessionMergeOp merge;
+    CHECK(Decode(op, merge, words_));
+    writer_.Merge(merge);
+  } else if (op.kind == kOpSessionEnd) {
+    SessionEndOp end;
+    CHECK(Decode(op, end));
+    writer_.Free(end.key.ref(), At(end.key), {end.reason, end.tombstone_until}, header.time_ms);
+  } else if (op.kind == kOpSessionRotate) {
+    SessionRotateOp rotate;
+    CHECK(Decode(op, rotate));
+    writer_.Rotate(header, rotate);
+  } else if (op.kind == kOpSessionMarkUser) {
+    SessionMarkUserOp revocation;
+    CHECK(Decode(op, revocation));
+    revoker_.RevokeUser(header, revocation);
+  } else if (op.kind == kOpSessionTrimUser) {
+    SessionTrimUserOp trim;
+    CHECK(Decode(op, trim));
+    revoker_.TrimUser(header, trim);
+  } else if (op.kind == kOpSessionMarkNamespace) {
+    SessionMarkNamespaceOp revocation;
+    CHECK(Decode(op, revocation));
+    revoker_.RevokeNamespace(header, revocation);
+  } else if (op.kind == kOpSessionPlace) {
+    SessionPlaceOp place;
+    PlacedParts parts;
+    CHECK(Decode(op, place, parts));
+    writer_.Place(header.time_ms, place);
+  } else if (op.kind == kOpUserRevoked) {
+    UserRevokedOp revoked;
+    CHECK(Decode(op, revoked));
+    users_.index().Remember(namespaces().Make(revoked.ns).id, revoked.user, revoked.at,
+                            revoked.until);
+  } else {
+    SessionPolicyOp policy;
+    CHECK(op.kind == kOpSessionPolicy && Decode(op, policy));
+    quotas_.SetPolicy(policy, header.time_ms);
   }
-  found.view = impl_->View(*entry);
-  if (const auto ending = impl_->EndOf(*entry, found.view, now)) {
-    if (now < ending->tombstone_until) found.state = TokenState::kEnded;
-    return found;
-  }
-  found.entry = entry;
-  found.state = is_session || now < spent.grace_until ? TokenState::kLive : TokenState::kSpent;
-  found.old_token = !is_session && found.state == TokenState::kLive;
-  found.nonce = spent.nonce;
-  return found;
+  EndSpentTokens(header.time_ms);
 }
 
-/// Finds the session of a spent token that it does not list, as it has come from another shard, or
-/// has gone to one.
-void SessionSpace::FollowSpent(const Entry& entry, TimeMs now, Found& found) const {
-  const SpentToken spent = SpentToken::Read(entry);
-  const Found session = Find(spent.session, now);
-  if (session.entry == nullptr) {
-    found.elsewhere = spent.session;
-    return;
-  }
-  found = session;
-  found.nonce = spent.nonce;
-  found.old_token = now < spent.grace_until && session.state == TokenState::kLive;
-  if (!found.old_token) found.state = TokenState::kSpent;
+void SessionSpace::FlushAll() {
+  flushed_.push_back({Flush(), users_.Flush(), quotas_.Flush()});
+  revoker_.Flush();
 }
 
-void SessionSpace::PrefetchBucket(const SessionKey& token) const {
-  impl_->sessions->PrefetchBucket(token.position());
-}
-
-void SessionSpace::PrefetchEntry(const SessionKey& token) const {
-  impl_->sessions->PrefetchEntry(token.position());
-}
-
-void SessionSpace::PrefetchUserBucket(uint16_t slot) const { impl_->users->PrefetchBucket(slot); }
-void SessionSpace::PrefetchUserEntry(uint16_t slot) const { impl_->users->PrefetchEntry(slot); }
-
-SessionView SessionSpace::View(const Entry& session) const { return impl_->View(session); }
-
-const Namespace* SessionSpace::FindNamespace(std::string_view name) const {
-  return impl_->namespaces.Find(name);
-}
-
-const Namespace& SessionSpace::NamespaceOf(const SessionView& session) const {
-  return std::as_const(impl_->namespaces).At(session.ns);
-}
-
-const SessionPolicy& SessionSpace::PolicyOf(const Namespace* ns) const {
-  return impl_->namespaces.PolicyOf(ns);
-}
-bool SessionSpace::HasAcks() const { return impl_->namespaces.has_acks(); }
-const SessionPolicy& SessionSpace::MostReplicas() const { return impl_->namespaces.MostReplicas(); }
-
-void SessionSpace::Impl::ForEachUnswept(
-    TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const {
-  sessions->ForEachDue(now, [&](const Entry& entry) {
-    if (entry.type() != ValueType::kSession) return;
-    const SessionView view = View(entry);
-    if (!Covered(view)) visit(entry, view);
+const Namespaces& SessionSpace::NamespacesOf(const Table& entries) const {
+  if (&entries == &table()) return namespaces();
+  const auto old = std::find_if(flushed_.begin(), flushed_.end(), [&](const FlushedSpace& each) {
+    return each.sessions.table.get() == &entries;
   });
+  CHECK(old != flushed_.end());
+  return *old->sessions.namespaces;
 }
 
-void SessionSpace::Impl::ForEachForeign(
-    TimeMs now, FunctionRef<void(const Entry&, const SessionView&)> visit) const {
-  if (own_slots == nullptr) return;
-  const SlotSet foreign = ~*own_slots;
-  uint64_t cursor = 0;
-  do {
-    cursor = sessions->ScanSlots(foreign, false, seed, cursor, [&](const Entry& entry) {
-      if (entry.type() != ValueType::kSession) return;
-      const SessionView view = View(entry);
-      if (!EndOf(entry, view, now)) visit(entry, view);
-    });
-  } while (cursor != 0);
+// Freeing
+
+bool SessionSpace::Sweep(TimeMs now, size_t budget) {
+  const bool fired = table().FireDue(now, budget, [&](const KeyRef& key, Entry* entry) {
+    if (entry->type() == ValueType::kTombstone) return EraseTombstone(key, entry);
+    const auto ending = EndOf(*entry, View(*entry), now);
+    CHECK(ending.has_value());
+    writer_.Free(key, entry, *ending, now);
+  });
+  EndSpentTokens(now);
+  if (fired) namespaces().ForgetPastTombstones(now);
+  const bool forgotten = users_.index().Sweep(now, budget);
+  size_t left = budget;
+  const bool done = revoker_.Sweep(now, left) && SweepFlushed(left) && quotas_.FindVisitors(left);
+  EndSpentTokens(now);
+  if (!fired || !forgotten || !done) return false;
+  const bool packed_sessions = table().Compact(budget);
+  const bool packed_users = users_.index().Compact(budget);
+  return packed_sessions && packed_users;
 }
 
-uint64_t SessionSpace::Scan(uint64_t cursor, TimeMs now,
-                            FunctionRef<void(const Entry&, const SessionView&)> visit) const {
-  const auto take = [&](const Entry& entry) {
-    if (entry.type() != ValueType::kSession) return;
-    const SessionView view = impl_->View(entry);
-    if (!impl_->EndOf(entry, view, now)) visit(entry, view);
-  };
-  if (impl_->own_slots == nullptr) return impl_->sessions->Scan(cursor, take);
-  return impl_->sessions->ScanSlots(*impl_->own_slots, false, impl_->seed, cursor, take);
+bool SessionSpace::SweepFlushed(size_t& budget) {
+  // Skips the tables that a capture still reads. There is at most one capture.
+  while (!flushed_.empty()) {
+    const auto at = flushed_.begin() + (flushed_.front().captured() ? 1 : 0);
+    if (at == flushed_.end()) return true;
+    if (budget == 0) return false;
+    FlushedSpace& old = *at;
+    const size_t slice = budget;
+    budget = 0;
+    if (!old.sessions.table->Drain(slice, [](Entry*) {}) || !old.visitors->Drain(slice) ||
+        !old.users.Drain(slice))
+      return false;
+    flushed_.erase(at);
+  }
+  return true;
 }
 
-uint64_t SessionSpace::ScanOwnRun(uint64_t cursor, TimeMs now,
-                                  FunctionRef<void(const Entry&, const SessionView&)> visit) const {
-  if (impl_->own_slots == nullptr) return Scan(cursor, now, visit);
-  return impl_->sessions->ScanSlots(*impl_->own_slots, true, impl_->seed, cursor,
-                                    [&](const Entry& entry) {
-                                      if (entry.type() != ValueType::kSession) return;
-                                      const SessionView view = impl_->View(entry);
-                                      if (!impl_->EndOf(entry, view, now)) visit(entry, view);
-                                    });
+void SessionSpace::MarkStablePages() {
+  table().MarkStablePages();
+  users_.index().MarkStablePages();
 }
 
-uint64_t SessionSpace::AfterOwnRun(uint64_t cursor) const {
-  if (impl_->own_slots == nullptr) return 0;
-  uint64_t slot = cursor >> Table::kSlotOfCursorShift;
-  while (slot < kSlotCount && (*impl_->own_slots)[slot]) ++slot;
-  return slot >= kSlotCount ? 0 : slot << Table::kSlotOfCursorShift;
+TimeMs SessionSpace::NextDue() const {
+  const TimeMs sessions = table().NextDue();
+  const TimeMs users = users_.index().NextDue();
+  if (sessions == kNoDeadline) return users;
+  return users == kNoDeadline ? sessions : std::min(sessions, users);
 }
 
-bool SessionSpace::Owns(uint32_t slot) const { return impl_->Owns(slot); }
+// Memory
 
-void SessionSpace::SetOwnSlots(const SlotSet* own, const SlotSet* held) {
-  impl_->own_slots = own;
-  impl_->held_slots = held;
+Table::Memory SessionSpace::memory() const {
+  Table::Memory sum;
+  sum += table().memory();
+  sum += users_.index().memory();
+  for (const FlushedSpace& old : flushed_) {
+    sum += old.sessions.table->memory();
+    sum += old.users.index->memory();
+    sum.index_bytes += old.visitors->bytes();
+  }
+  sum.index_bytes += namespaces().bytes() + quotas_.bytes();
+  return sum;
 }
 
-bool SessionSpace::OwnsAll() const { return impl_->own_slots == nullptr; }
-
-bool SessionSpace::IsOpen(uint32_t slot) const {
-  return Owns(slot) && (impl_->own_slots == nullptr || !(*impl_->held_slots)[slot]);
+SessionSpace::Parts SessionSpace::MemoryParts() const {
+  Parts parts = {table().memory(), users_.index().memory(), namespaces().bytes()};
+  parts.user_index.index_bytes += quotas_.bytes();
+  return parts;
 }
 
-std::optional<uint16_t> SessionSpace::OpenSlot(uint16_t wanted, DrawBits draw) const {
-  constexpr int kDrawsMax = 1000;  // a shard with few slots is new, or about to leave
-  for (int draws = 0; draws < kDrawsMax && !IsOpen(wanted); ++draws)
-    wanted = static_cast<uint16_t>(draw() % kSlotCount);
-  for (uint32_t slot = 0; slot < kSlotCount && !IsOpen(wanted); ++slot)
-    wanted = static_cast<uint16_t>(slot);
-  return IsOpen(wanted) ? std::optional(wanted) : std::nullopt;
+MemoryUse SessionSpace::Use() const {
+  MemoryUse use;
+  for (const FlushedSpace& old : flushed_)
+    use.freeing += old.sessions.table->memory().InUse() + old.users.index->memory().InUse() +
+                   old.visitors->bytes();
+  const Table::Memory sessions = table().memory();
+  use.used = use.freeing + sessions.InUse() + users_.index().memory().InUse() + quotas_.bytes();
+  use.freeing += sessions.freeing_bytes + users_.SetAsideBytes();
+  return use;
 }
 
-Table& SessionSpace::table() { return *impl_->sessions; }
-
-size_t SessionSpace::SavedBytes(const SessionKey& key) const {
-  const Entry* const entry = impl_->sessions->Find(key.ref());
-  return entry == nullptr ? 0 : entry->plain_size() - entry->value_size();
-}
+// Eviction
 
 size_t SessionSpace::StoredAnonymous() const {
   size_t anonymous = 0;
-  std::as_const(impl_->namespaces).ForEach([&](const Namespace& ns) {
-    anonymous += ns.counts.anonymous;
-  });
+  namespaces().ForEach([&](const Namespace& ns) { anonymous += ns.counts.anonymous; });
   return anonymous;
-}
-
-TimeMs SessionSpace::LastUse(const Entry& entry, const SessionView& session, TimeMs now) {
-  if (entry.clock() == 0) return session.seen;  // not used since it was made or loaded
-  constexpr TimeMs kSecond = 1000;
-  const TimeMs second = now / kSecond - AccessClock::IdleSeconds(entry, now);
-  return std::max(session.seen, second * kSecond + kSecond - 1);
 }
 
 bool SessionSpace::DrawAnonymous(TimeMs now, size_t count, DrawBits draw,
                                  VisitAnonymous visit) const {
   constexpr size_t kFew = 8;  // few: less than one session in so many
-  if (StoredAnonymous() < impl_->sessions->size() / kFew) return false;
+  if (StoredAnonymous() < table().size() / kFew) return false;
   size_t found = 0;
   for (size_t tries = 2 * kFew * count; tries > 0 && found < count; --tries) {
-    const Entry* const entry = impl_->sessions->Pick(draw);
+    const Entry* const entry = table().Pick(draw);
     if (entry == nullptr || entry->type() != ValueType::kSession) continue;
-    const SessionView view = impl_->View(*entry);
-    if (!view.anonymous() || impl_->EndOf(*entry, view, now)) continue;
+    const SessionView view = View(*entry);
+    if (!view.anonymous() || EndOf(*entry, view, now)) continue;
     ++found;
     visit(*entry, LastUse(*entry, view, now));
   }
@@ -238,48 +225,46 @@ size_t SessionSpace::WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor,
   return taken;
 }
 
-size_t SessionSpace::TombstoneBytes() const {
-  constexpr size_t kBytesEach = 64;  // its block, its place in the index, its timer in the wheel
-  return impl_->tombstones * kBytesEach;
-}
+// Statistics
 
-SessionSpace::Counts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) const {
-  Counts counts;
+SessionCounts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) const {
+  SessionCounts counts;
   const auto add = [&](const Namespace& each) { counts += each.counts; };
   if (ns != nullptr)
     add(*ns);
   else
-    std::as_const(impl_->namespaces).ForEach(add);
-  impl_->ForEachUnswept(now, [&](const Entry& entry, const SessionView& dead) {
-    if (ns == nullptr || dead.ns == ns->id) counts -= impl_->CountsOf(entry, dead);
+    namespaces().ForEach(add);
+  ForEachUnswept(now, [&](const Entry& entry, const SessionView& dead) {
+    if (ns == nullptr || dead.ns == ns->id) counts -= CountsOfOne(entry, dead);
   });
   return counts;
 }
 
-SessionSpace::Counts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
-  Counts counts = CountsOf(ns, now);
-  impl_->ForEachForeign(now, [&](const Entry& entry, const SessionView& session) {
-    if (ns == nullptr || session.ns == ns->id) counts -= impl_->CountsOf(entry, session);
+SessionCounts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
+  SessionCounts counts = CountsOf(ns, now);
+  ForEachForeign([&](const Entry& entry, const SessionView& session) {
+    if ((ns == nullptr || session.ns == ns->id) && !EndOf(entry, session, now))
+      counts -= CountsOfOne(entry, session);
   });
   return counts;
 }
 
 SessionCounters SessionSpace::CountersOf(const Namespace* ns) const {
   if (ns != nullptr) return ns->counters;
-  SessionCounters sum = impl_->namespaces.freed_counters();
-  std::as_const(impl_->namespaces).ForEach([&](const Namespace& each) { sum += each.counters; });
+  SessionCounters sum = namespaces().freed_counters();
+  namespaces().ForEach([&](const Namespace& each) { sum += each.counters; });
   return sum;
 }
 
 std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now,
                                                                       size_t limit) const {
-  std::unordered_map<uint32_t, Counts> dead;  // by namespace
-  impl_->ForEachUnswept(now, [&](const Entry& entry, const SessionView& session) {
-    dead[session.ns] += impl_->CountsOf(entry, session);
+  std::unordered_map<uint32_t, SessionCounts> dead;  // by namespace
+  ForEachUnswept(now, [&](const Entry& entry, const SessionView& session) {
+    dead[session.ns] += CountsOfOne(entry, session);
   });
   std::vector<CountedNamespace> out;
-  out.reserve(std::min(limit, impl_->namespaces.size()));
-  impl_->namespaces.ForEachByName([&](const Namespace& ns) {
+  out.reserve(std::min(limit, namespaces().size()));
+  namespaces().ForEachByName([&](const Namespace& ns) {
     if (out.size() == limit) return false;
     out.push_back({&ns, {}});
     return true;
@@ -299,50 +284,63 @@ std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now
   return out;
 }
 
-size_t SessionSpace::NamespaceCount() const { return impl_->namespaces.size(); }
+// Checks
 
-Table::Memory SessionSpace::memory() const {
-  Table::Memory sum;
-  sum += impl_->sessions->memory();
-  sum += impl_->users->memory();
-  for (const Impl::Flushed& old : impl_->flushed) {
-    sum += old.sessions->memory();
-    sum += old.users->memory();
-    sum.index_bytes += old.visitors->bytes();
-  }
-  sum.index_bytes += impl_->namespaces.bytes() + impl_->visitors->bytes();
-  return sum;
+void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)> emit) const {
+  ForEachEntry([&](const Entry& entry) {
+    const SessionKey key = SessionKey::FromBytes(entry.key());
+    const Entry* session = &entry;
+    if (entry.type() == ValueType::kTombstone) {
+      if (!SpentToken::HasSession(entry)) {
+        if (entry.LiveAt(now))
+          emit(fmt::format("ended {} until {}", HexText(key.view()), entry.deadline()));
+        return;
+      }
+      session = table().Find(SpentToken::Read(entry).session.ref());
+    }
+    const SessionView view = View(*session);
+    if (const auto ending = EndOf(*session, view, now)) {
+      if (now < ending->tombstone_until)
+        emit(fmt::format("ended {} until {}", HexText(key.view()), ending->tombstone_until));
+    } else if (session != &entry) {
+      const SpentToken spent = SpentToken::Read(entry);
+      emit(fmt::format("spent {} session={} nonce={} grace_until={} rotated_at={}",
+                       HexText(key.view()), HexText(spent.session.view()),
+                       HexText(spent.nonce.view()), spent.grace_until, spent.rotated_at));
+    } else {
+      emit(SessionLine(key, entry, view, namespaces().At(view.ns)));
+    }
+  });
+
+  users_.Describe(now, emit);
+
+  namespaces().ForEach([&](const Namespace& ns) {
+    const SessionCounts counts = CountsOf(&ns, now);
+    if (counts.live > 0)
+      emit(fmt::format("count ns={} live={} anonymous={} bytes={} anonymous_bytes={}",
+                       HexText(ns.name), counts.live, counts.anonymous, counts.bytes,
+                       counts.anonymous_bytes));
+    if (!ns.policy) return;
+    const SessionPolicy& policy = *ns.policy;
+    emit(fmt::format("policy ns={} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {} {}",
+                     HexText(ns.name), policy.idle_ms, policy.abs_ms, policy.anon_idle_ms,
+                     policy.anon_abs_ms, policy.max, static_cast<int>(policy.on_limit),
+                     policy.grace_ms, policy.quantum_ms, policy.tombstone_ms, policy.max_bytes,
+                     static_cast<int>(policy.on_reuse), policy.strict_login,
+                     static_cast<int>(policy.ack), policy.ack_replicas, policy.ack_timeout_ms,
+                     static_cast<int>(policy.preset)));
+    if (policy.quota.any())
+      emit(fmt::format("quota ns={} {} {}", HexText(ns.name), policy.quota.sessions,
+                       policy.quota.bytes));
+  });
 }
 
-SessionSpace::Parts SessionSpace::MemoryParts() const {
-  Parts parts = {impl_->sessions->memory(), impl_->users->memory(), impl_->namespaces.bytes()};
-  parts.user_index.index_bytes += impl_->visitors->bytes();
-  return parts;
-}
-
-MemoryUse SessionSpace::Use() const {
-  MemoryUse use;
-  for (const Impl::Flushed& old : impl_->flushed)
-    use.freeing +=
-        old.sessions->memory().InUse() + old.users->memory().InUse() + old.visitors->bytes();
-  const Table::Memory sessions = impl_->sessions->memory();
-  use.used =
-      use.freeing + sessions.InUse() + impl_->users->memory().InUse() + impl_->visitors->bytes();
-  use.freeing += sessions.freeing_bytes;
-  for (const Impl::SetAside& aside : impl_->set_aside)
-    use.freeing += aside.sessions->size() * ManySessions::kBytesEach;
-  return use;
-}
-
-void SessionSpace::set_observer(EventObserver* observer) { impl_->observer = observer; }
-void SessionSpace::set_change_observer(ChangeObserver* observer) { impl_->changes = observer; }
-bool SessionSpace::IsFreeingRevoked() const { return impl_->walking || !impl_->set_aside.empty(); }
-
-TimeMs SessionSpace::NextDue() const {
-  const TimeMs sessions = impl_->sessions->NextDue();
-  const TimeMs users = impl_->users->NextDue();
-  if (sessions == kNoDeadline) return users;
-  return users == kNoDeadline ? sessions : std::min(sessions, users);
+std::vector<std::string> SessionSpace::Inconsistencies() const {
+  std::vector<std::string> wrong;
+  AddInconsistencies(wrong);
+  quotas_.AddInconsistencies(wrong);
+  users_.AddInconsistencies(wrong);
+  return wrong;
 }
 
 }  // namespace cloakroom

@@ -249,15 +249,15 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
 // A namespace that wants more than its quota loses its visitors before any other namespace does.
 bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   const SessionSpace& sessions = keys_.sessions();
-  const Namespace* const ns = sessions.Crowded(now);
+  const Namespace* const ns = sessions.quotas().Crowded(now);
   if (ns == nullptr || ns->counts.anonymous == 0) return false;
   std::optional<SessionKey> oldest;
-  sessions.OldestVisitors(*ns, now, [&](const SessionKey& key) {
+  sessions.quotas().OldestVisitors(*ns, now, [&](const SessionKey& key) {
     if (!IsProtected(key.position())) oldest = key;
     return !oldest;
   });
   if (!oldest) return false;
-  sessions.NoteCrowded(*ns, now);  // only these evictions keep it below its quota
+  sessions.quotas().NoteCrowded(*ns, now);  // only these evictions keep it below its quota
   EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
   return true;
 }

@@ -16,7 +16,7 @@ constexpr uint64_t kTombstonesLeast = 10'000;
 }  // namespace
 
 uint64_t TombstonesMax(const SessionSpace& space, const Namespace& ns) {
-  const SessionQuota part = space.PartOf(space.PolicyOf(&ns).quota);
+  const SessionQuota part = space.quotas().PartOf(space.PolicyOf(&ns).quota);
   uint64_t most = part.bytes == 0 ? UINT64_MAX : part.bytes / kTombstoneBytes;
   if (part.sessions != 0) most = std::min(most, part.sessions * kTombstonesForEachSession);
   return std::max(most, kTombstonesLeast);
@@ -44,8 +44,8 @@ bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now)
 bool SharesRevocation(const SessionSpace& space, const Namespace& ns, std::string_view user,
                       TimeMs now) {
   return space.PolicyOf(&ns).quota.any() &&
-         space.RevocationBytes(ns) / kTombstoneBytes >= TombstonesMax(space, ns) &&
-         space.RevokedAt(ns, user, now) == 0;
+         space.users().RevocationBytes(ns) / kTombstoneBytes >= TombstonesMax(space, ns) &&
+         space.users().RevokedAt(ns, user, now) == 0;
 }
 
 std::string SharedRevocationName(std::string_view user) {

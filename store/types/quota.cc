@@ -58,7 +58,7 @@ void EndVisitors(const SessionSpace& space, const QuotaChange& change, Amount ne
   if (excess.sessions <= 0) need.sessions = 0;
   if (excess.bytes <= 0) need.bytes = 0;
   uint64_t ended = 0;
-  space.OldestVisitors(ns, now, [&](const SessionKey& key) {
+  space.quotas().OldestVisitors(ns, now, [&](const SessionKey& key) {
     if (change.old != nullptr && key == change.old->key) return true;
     const SessionSpace::Found found = space.Find(key, now);
     if (IsLeaving(space, found, now)) return true;
@@ -95,19 +95,19 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   if (whole.bytes != 0)
     need.bytes = static_cast<int64_t>(bytes()) - static_cast<int64_t>(old_bytes);
   if (!need.any()) return {};
-  const SessionQuota quota = space.PartOf(whole);
-  SessionCounts counts = ns == nullptr ? SessionCounts() : space.StoredCountsOf(*ns);
+  const SessionQuota quota = space.quotas().PartOf(whole);
+  SessionCounts counts = ns == nullptr ? SessionCounts() : space.quotas().StoredCountsOf(*ns);
   if (!Excess(quota, counts.live, counts.bytes, need).any()) [[likely]]
     return {};
   if (ns == nullptr) return Refusal(whole, quota, Excess(quota, 0, 0, need));
 
   for (const SessionHandle& handle : change.evicted)
-    if (const std::optional<SessionKey> key = space.FindHandle(*ns, user, handle, now))
+    if (const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, handle, now))
       need.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
-  counts = space.QuotaCountsOf(*ns, now);
+  counts = space.quotas().LiveCountsOf(*ns, now);
   const Amount excess = Excess(quota, counts.live, counts.bytes, need);
   if (!excess.any()) return {};
-  space.NoteCrowded(*ns, now);
+  space.quotas().NoteCrowded(*ns, now);
   const bool is_visitor = change.old != nullptr && change.old->view.anonymous();
   const Amount lacking =
       Excess(quota, counts.live - counts.anonymous,

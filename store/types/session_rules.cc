@@ -89,10 +89,10 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
-    TimeMs revoked = space.RevokedAt(*ns, user, now);
+    TimeMs revoked = space.users().RevokedAt(*ns, user, now);
     // A shared revocation may be that of another user. So it refuses only new logins.
-    if (space.RevocationBytes(*ns) != 0 && (otherwise == now || given->at > otherwise))
-      revoked = std::max(revoked, space.RevokedAt(*ns, SharedRevocationName(user), now));
+    if (space.users().RevocationBytes(*ns) != 0 && (otherwise == now || given->at > otherwise))
+      revoked = std::max(revoked, space.users().RevokedAt(*ns, SharedRevocationName(user), now));
     if (revoked != 0 && given->earliest <= revoked)
       return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
                   revoked - given->earliest);
@@ -119,12 +119,12 @@ std::optional<std::vector<SessionHandle>> Trim(const SessionSpace& space, const 
                                                WriteBatch& batch) {
   std::vector<SessionHandle> evicted;
   for (const UserSession& oldest :
-       space.OldestOfUser(ns, user, now, self, std::min(over, kEvictedListedMax) + cut.size())) {
+       space.users().Oldest(ns, user, now, self, std::min(over, kEvictedListedMax) + cut.size())) {
     if (cut.count(oldest.key) == 0 && evicted.size() < std::min(over, kEvictedListedMax))
       evicted.push_back(oldest.handle);
   }
-  std::vector<SessionSpace::LiveSession> newest =
-      space.NewestOfUser(ns, user, now, nullptr, max + 1 + cut.size());
+  std::vector<UserSessions::LiveSession> newest =
+      space.users().Newest(ns, user, now, nullptr, max + 1 + cut.size());
   std::erase_if(newest, [&](const UserSession& session) { return cut.count(session.key) > 0; });
   if (self != nullptr)
     std::erase_if(newest, [&](const UserSession& session) { return session.key == *self; });
@@ -145,7 +145,7 @@ std::set<SessionKey> EndOverByPreset(const SessionSpace& space, const Namespace&
                                      std::string_view user, TimeMs now, WriteBatch& batch) {
   std::set<SessionKey> ended;
   if (space.PolicyOf(&ns).preset == PolicyPreset::kNone) return ended;
-  for (const UserSession& oldest : space.OldestOfUser(ns, user, now, nullptr, kEndedAtOnceMax)) {
+  for (const UserSession& oldest : space.users().Oldest(ns, user, now, nullptr, kEndedAtOnceMax)) {
     const FoundSession found = FindSession(space, oldest.key, now);
     if (!found.cut || found.state != SessionSpace::TokenState::kEnded) continue;
     AddCut(space, found, now, batch);
@@ -163,7 +163,7 @@ Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Nam
   const SessionPolicy& policy = space.PolicyOf(ns);
   if (!cap) cap = SessionCap{policy.max, policy.on_limit};
   if (ns == nullptr || user.empty() || cap->max == 0) return evicted;
-  size_t live = space.CountOfUser(*ns, user, now);
+  size_t live = space.users().Count(*ns, user, now);
   if (self == nullptr) ++live;
   if (live <= cap->max) return evicted;
   const std::set<SessionKey> cut = EndOverByPreset(space, *ns, user, now, batch);
@@ -175,7 +175,7 @@ Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Nam
     if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))
       return *std::move(trimmed);
   for (const UserSession& oldest :
-       space.OldestOfUser(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
+       space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
     if (cut.count(oldest.key) > 0) continue;
     AddEnd(space, *ns, oldest.key, SessionEnd::kEvicted, now, batch);
     evicted.push_back(oldest.handle);

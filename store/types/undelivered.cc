@@ -40,12 +40,13 @@ void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Fo
   if (found.view.spent_count() == 0) return;
   const Namespace& ns = space.NamespaceOf(found.view);
   const std::string name = NameInSlot(found.key);
-  if (space.RevokedAt(ns, name, now) != 0) Add(batch, UserRevokedOp{.ns = ns.name, .user = name});
+  if (space.users().RevokedAt(ns, name, now) != 0)
+    Add(batch, UserRevokedOp{.ns = ns.name, .user = name});
 }
 
 bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
   return found.state == SessionSpace::TokenState::kSpent &&
-         space.RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now) != 0;
+         space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now) != 0;
 }
 
 }  // namespace cloakroom

@@ -44,7 +44,7 @@ Result<SessionPage> ListSessions(const SessionSpace& space, std::string_view ns,
   }
   const Namespace* const found = space.FindNamespace(ns);
   if (found == nullptr) return page;
-  page.sessions = space.NewestOfUser(*found, user, now, after ? &*after : nullptr, count + 1);
+  page.sessions = space.users().Newest(*found, user, now, after ? &*after : nullptr, count + 1);
   if (page.sessions.size() > count) {
     page.sessions.pop_back();
     page.cursor = CursorText(page.sessions.back());
@@ -68,7 +68,7 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
                   const NamedSession& except, TimeMs now, WriteBatch& batch) {
   const Namespace* const found = space.FindNamespace(ns);
-  size_t ended = found == nullptr ? 0 : space.CountOfUser(*found, user, now);
+  size_t ended = found == nullptr ? 0 : space.users().Count(*found, user, now);
   if (except.live) --ended;
   const SessionPolicy& policy = space.PolicyOf(found);
   SessionMarkUserOp op;
@@ -93,8 +93,8 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
 bool IsKnownUser(const SessionSpace& space, std::string_view ns, std::string_view user,
                  TimeMs now) {
   const Namespace* const found = space.FindNamespace(ns);
-  return found != nullptr &&
-         (space.CountOfUser(*found, user, now) > 0 || space.RevokedAt(*found, user, now) != 0);
+  return found != nullptr && (space.users().Count(*found, user, now) > 0 ||
+                              space.users().RevokedAt(*found, user, now) != 0);
 }
 
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,
@@ -109,7 +109,7 @@ size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string
   for (const std::string_view text : handles) {
     const auto handle = ParseHandle(text);
     if (!handle) continue;
-    const auto session = space.FindHandle(*found, user, *handle, now);
+    const auto session = space.users().FindHandle(*found, user, *handle, now);
     if (!session || !done.insert(*session).second) continue;
     AddEnd(space, *found, *session, SessionEnd::kRevoked, now, batch);
     ++ended;

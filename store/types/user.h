@@ -19,7 +19,7 @@ namespace cloakroom {
 /// One page of a list of sessions.
 struct SessionPage {
   std::string cursor;  // "0": this is the last page
-  std::vector<SessionSpace::LiveSession> sessions;
+  std::vector<UserSessions::LiveSession> sessions;
 };
 
 /// A user's live sessions, last seen first, at most `count`, beginning at `cursor` ("0": the

@@ -75,7 +75,7 @@ void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
     std::string figures =
         fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,
                     counts.anonymous, counters.created, counters.expired, counters.revoked);
-    if (const SessionQuota quota = space.PartOf(space.PolicyOf(ns).quota); quota.any())
+    if (const SessionQuota quota = space.quotas().PartOf(space.PolicyOf(ns).quota); quota.any())
       AppendFormat(figures, ",evicted={},refused={},bytes={},max_sessions={},max_memory={}",
                    counters.evicted, counters.refused, counts.bytes, quota.sessions, quota.bytes);
     info.Field(FieldNameOf(ns->name), figures);

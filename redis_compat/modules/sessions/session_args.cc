@@ -359,14 +359,14 @@ void WaitAsPolicySays(CommandContext& ctx, std::string_view ns) {
 
 void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
-  if (!space.HasAcks()) [[likely]]
+  if (!space.namespaces().has_acks()) [[likely]]
     return;
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
   if (found.entry != nullptr) WaitAsPolicySays(ctx, space.PolicyOf(&space.NamespaceOf(found.view)));
   // The session has ended, and its namespace is not known. Replicas may not have its end yet, if an
   // earlier reply has failed to wait for them.
   else if (found.state == SessionSpace::TokenState::kEnded)
-    WaitAsPolicySays(ctx, space.MostReplicas());
+    WaitAsPolicySays(ctx, space.namespaces().MostReplicas());
 }
 
 }  // namespace cloakroom

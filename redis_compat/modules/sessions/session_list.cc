@@ -73,7 +73,7 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   reply.Array(2);
   reply.Bulk(page.cursor);
   reply.Array(page.sessions.size());
-  for (const SessionSpace::LiveSession& each : page.sessions) {
+  for (const UserSessions::LiveSession& each : page.sessions) {
     const SessionView view = space.View(*each.entry);
     WriteListed(ctx, view, each.handle, each.entry->deadline(), *space.NamespaceOf(view).names,
                 false, current.live && *current.live == each.key, reply);
@@ -225,7 +225,7 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "unknown option '{}', a namespace is all it takes", Shown(args[2]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* ns = nullptr;
-  SessionSpace::Counts counts;
+  SessionCounts counts;
   SessionCounters counters;
   if (args.size() == 2) {
     TRY_VOID(CheckNamespace(args[1]));

@@ -113,9 +113,9 @@ UserAnswer UserAnswers::Count(const UserMessage& message) const {
   const Namespace* const ns = sessions.FindNamespace(message.ns);
   if (ns == nullptr) return answer;
   const TimeMs now = shard_.now();
-  answer.count = sessions.CountOfUser(*ns, message.user, now);
+  answer.count = sessions.users().Count(*ns, message.user, now);
   for (const UserSession& each :
-       sessions.OldestOfUser(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
+       sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
     // A newer preset may have cut its lifetimes.
     if (FindSession(sessions, each.key, now).state == SessionSpace::TokenState::kEnded)
       --answer.count;
@@ -135,7 +135,7 @@ std::optional<UserAnswer> UserAnswers::Evict(const UserMessage& message) {
   const Namespace* const ns = sessions.FindNamespace(message.ns);
   if (ns == nullptr) return answer;
   for (const SessionHandle& handle : message.handles) {
-    const auto key = sessions.FindHandle(*ns, message.user, handle, shard_.now());
+    const auto key = sessions.users().FindHandle(*ns, message.user, handle, shard_.now());
     if (!key) continue;
     if (!sessions.IsOpen(key->slot())) return std::nullopt;
     AddEnd(sessions, *ns, *key, SessionEnd::kEvicted, shard_.now(), batch_);

@@ -82,8 +82,8 @@ void SlotSender::Walk(TimeMs now, WriteBatch& out) {
     cursor_ = sessions.ScanSlots(slots_, cursor_,
                                  [this](const SessionKey& key) { found_sessions_.push_back(key); });
   } else {
-    cursor_ = sessions.ScanRevoked(slots_, cursor_, now,
-                                   [&out](const UserRevokedOp& revoked) { Add(out, revoked); });
+    cursor_ = sessions.users().ScanRevoked(
+        slots_, cursor_, now, [&out](const UserRevokedOp& revoked) { Add(out, revoked); });
     walked_ = cursor_ == 0;
   }
   if (cursor_ == 0) ++stage_;

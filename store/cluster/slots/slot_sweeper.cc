@@ -59,8 +59,8 @@ void SlotSweeper::SweepSessions() {
 
 void SlotSweeper::SweepRevoked() {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
-  cursor_ =
-      sessions.ScanRevoked(passing_, cursor_, shard_.now(), [this](const UserRevokedOp& revoked) {
+  cursor_ = sessions.users().ScanRevoked(
+      passing_, cursor_, shard_.now(), [this](const UserRevokedOp& revoked) {
         cloakroom::Add(batch_, UserRevokedOp{.ns = revoked.ns, .user = revoked.user});
       });
 }

@@ -86,7 +86,7 @@ void StateOps::PutPolicy(std::string_view ns, WriteBatch& out) const {
 void StateOps::PutRevoked(const StatePart& part, TimeMs now, WriteBatch& out) const {
   const Namespace* const ns = keys_.sessions().FindNamespace(part.element);
   if (ns == nullptr) return;
-  const UserRevokedOp revoked = keys_.sessions().RevocationOf(*ns, part.key, now);
+  const UserRevokedOp revoked = keys_.sessions().users().RevocationOf(*ns, part.key, now);
   if (revoked.at != 0) Add(out, revoked);
 }
 

@@ -247,7 +247,7 @@ TEST_F(MemoryLimitTest, FindsTheFewAnonymousSessions) {
     token = Word(h.Run("SESSION.ANON", "web", "FIELDS", "1", "f", std::string(2000, 'x')), "token");
   Limit(-4000, EvictionPolicy::kSessionsAnonymousFirst);
   EXPECT_EQ(h.Run("SET", "k", "v"), "+OK\r\n");
-  const SessionSpace::Counts counts = h.shard.keys().sessions().CountsOf(nullptr, h.shard.now());
+  const SessionCounts counts = h.shard.keys().sessions().CountsOf(nullptr, h.shard.now());
   EXPECT_GE(counts.anonymous, 2U);
   EXPECT_LE(counts.anonymous, 3U);
   EXPECT_EQ(counts.live, 2000 + counts.anonymous);

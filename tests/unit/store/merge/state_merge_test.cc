@@ -207,8 +207,9 @@ TEST_F(StateMergeTest, ARevocationReachesTheSessionsOfAnOlderBackup) {
   EXPECT_FALSE(Lives(revoked));
   EXPECT_TRUE(Lives(of_another));
   EXPECT_TRUE(Lives(later));
-  EXPECT_NE(merged.sessions().RevokedAt(*merged.sessions().FindNamespace("web"), kUserOfOne, now),
-            0);
+  EXPECT_NE(
+      merged.sessions().users().RevokedAt(*merged.sessions().FindNamespace("web"), kUserOfOne, now),
+      0);
 }
 
 }  // namespace

@@ -153,7 +153,7 @@ TEST_F(FirstStateTest, StartsWithABackup) {
 size_t SessionsOf(const Shard& shard, std::string_view user) {
   const SessionSpace& sessions = shard.keys().sessions();
   const Namespace* const ns = sessions.FindNamespace("web");
-  return ns == nullptr ? 0 : sessions.CountOfUser(*ns, user, shard.now());
+  return ns == nullptr ? 0 : sessions.users().Count(*ns, user, shard.now());
 }
 
 // Users who were logged out after the backup must not be logged in again. This also holds after a

@@ -55,7 +55,7 @@ void SessionMachine::Check() {
     ASSERT_EQ(counts.anonymous, anonymous);
     for (const std::string& user : kUsers) {
       const size_t count = model_.OfUser(ns, user).size();
-      ASSERT_EQ(shard_.space.CountOfUser(*found, user, shard_.now), count);
+      ASSERT_EQ(shard_.space.users().Count(*found, user, shard_.now), count);
       most_of_a_user_ = std::max(most_of_a_user_, count);
     }
   }

@@ -66,9 +66,9 @@ TEST_F(SessionSpaceTest, RevokingManyIsOneRecordSeenAtOnce) {
 
   for (size_t i = 0; i < kMany; ++i) ASSERT_EQ(Lives(tokens[i]), i == 7);
   EXPECT_TRUE(Lives(other));
-  EXPECT_EQ(shard.space.CountOfUser(Ns(), "crowd", shard.now), 1U);
+  EXPECT_EQ(shard.space.users().Count(Ns(), "crowd", shard.now), 1U);
   EXPECT_EQ(shard.space.CountsOf(&Ns(), shard.now).live, 2U);
-  EXPECT_EQ(shard.space.NewestOfUser(Ns(), "crowd", shard.now, nullptr, kMany).size(), 1U);
+  EXPECT_EQ(shard.space.users().Newest(Ns(), "crowd", shard.now, nullptr, kMany).size(), 1U);
   EXPECT_EQ(shard.space.CountersOf(&Ns()).revoked, kMany - 1);
 
   const std::string after = Create("crowd").token;
@@ -92,7 +92,7 @@ TEST_F(SessionSpaceTest, RevokingANamespaceSparesTheOthers) {
   EXPECT_TRUE(Lives(other));
   EXPECT_EQ(shard.space.CountsOf(&Ns(), shard.now).live, 0U);
   EXPECT_EQ(shard.space.CountsOf(&Ns(), shard.now).anonymous, 0U);
-  EXPECT_EQ(shard.space.CountOfUser(Ns(), "crowd", shard.now), 0U);
+  EXPECT_EQ(shard.space.users().Count(Ns(), "crowd", shard.now), 0U);
   const std::string after = Create("crowd").token;
   EXPECT_EQ(RevokeNamespace(shard.space, "shop", shard.now, shard.batch), 1U);
   shard.Commit();
@@ -128,7 +128,7 @@ TEST_F(SessionSpaceTest, CapOverManyIsOneSmallRecord) {
   for (size_t i = 0; i < kEvictedListedMax; ++i) ASSERT_EQ(last->evicted[i], made[i].handle);
 
   for (size_t i = 0; i < kMany; ++i) ASSERT_EQ(Lives(made[i].token), i > kMany - kCap);
-  EXPECT_EQ(shard.space.CountOfUser(Ns(), "crowd", shard.now), kCap);
+  EXPECT_EQ(shard.space.users().Count(Ns(), "crowd", shard.now), kCap);
   EXPECT_EQ(shard.space.CountsOf(&Ns(), shard.now).live, kCap);
   EXPECT_EQ(shard.space.CountersOf(&Ns()).evicted, kMany - kCap + 1);
   ExpectConsistent();
@@ -163,7 +163,7 @@ TEST_F(SessionSpaceTest, CapOverManySparesTheRotatedOne) {
   EXPECT_TRUE(Lives(next->token));
   for (size_t i = 1; i < made.size(); ++i) ASSERT_EQ(Lives(made[i].token), i >= 196);
   shard.SweepAll();
-  EXPECT_EQ(shard.space.CountOfUser(Ns(), "crowd", shard.now), 5U);
+  EXPECT_EQ(shard.space.users().Count(Ns(), "crowd", shard.now), 5U);
   ExpectConsistent();
 }
 
@@ -199,7 +199,7 @@ TEST_F(SessionSpaceTest, LargeCapIsReachedByAndBy) {
     shard.Commit();
     EXPECT_LE(made->evicted.size(), 256U);
     count = std::max(kMany / 2, count + 1 - 256);
-    ASSERT_EQ(shard.space.CountOfUser(Ns(), "crowd", shard.now), count);
+    ASSERT_EQ(shard.space.users().Count(Ns(), "crowd", shard.now), count);
   }
   ExpectConsistent();
 }
@@ -229,7 +229,7 @@ TEST_F(SessionSpaceTest, ListsManyInOrderPageByPage) {
   } while (cursor != "0");
   EXPECT_EQ(seen.size(), made.size());
   EXPECT_FALSE(ListSessions(shard.space, "shop", "crowd", "1", 7, shard.now).has_value());
-  EXPECT_EQ(shard.space.OldestOfUser(Ns(), "crowd", shard.now, nullptr, 1)[0].seen,
+  EXPECT_EQ(shard.space.users().Oldest(Ns(), "crowd", shard.now, nullptr, 1)[0].seen,
             made[0].deadline - 30 * kMinuteMs);
 }
 
@@ -257,7 +257,7 @@ TEST_F(SessionSpaceTest, IndexChangesFormBothWays) {
     shard.Commit();
     tokens.pop_back();
     ExpectConsistent();
-    EXPECT_EQ(shard.space.CountOfUser(Ns(), "ana", shard.now), tokens.size());
+    EXPECT_EQ(shard.space.users().Count(Ns(), "ana", shard.now), tokens.size());
   }
 }
 

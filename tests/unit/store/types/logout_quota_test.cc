@@ -56,7 +56,7 @@ TEST_F(LogoutQuotaTest, RevocationsOfAnyNumberOfUsersHoldInBoundedMemory) {
   shard.now += 1;
   while (!space().Sweep(shard.now, 1000)) {
   }
-  EXPECT_LT(space().RevocationBytes(*space().FindNamespace("shop")), size_t{5} << 19);
+  EXPECT_LT(space().users().RevocationBytes(*space().FindNamespace("shop")), size_t{5} << 19);
   late.user = "{spared}ana";
   EXPECT_TRUE(Create(late).token.starts_with("AUTHAT is"));
   EXPECT_TRUE(Put(kForeign, saved)) << "another user of that slot stays logged in";

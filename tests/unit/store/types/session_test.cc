@@ -36,7 +36,7 @@ TEST_F(SessionTest, IsGoneAtItsDeadlineForEveryCommand) {
   EXPECT_FALSE(Rotate(made.token).has_value());
   EXPECT_EQ(Destroy({made.token}), 0U);
   const Namespace& ns = *space().FindNamespace("shop");
-  EXPECT_EQ(space().CountOfUser(ns, "ana", shard.now), 0U);
+  EXPECT_EQ(space().users().Count(ns, "ana", shard.now), 0U);
   EXPECT_EQ(space().CountsOf(&ns, shard.now).live, 0U) << "counts see it before it is freed";
   EXPECT_EQ(RevokeUser(space(), "shop", "ana", {}, shard.now, shard.batch), 0U);
 }

@@ -1,0 +1,147 @@
+#include "store/sessions/session_revoker.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+
+void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUserOp& op) {
+  Namespace& ns = sessions_.namespaces().Make(op.ns);
+  const ManySessions* const many = users_.ManyOf(ns, op.user);
+  // The serial advances on every role alike, however many sessions each has freed.
+  const uint64_t serial = sessions_.NextSerial();
+  if (many == nullptr) {
+    // The user has few sessions. They end at once.
+    std::vector<SessionKey> keys;
+    users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
+      keys.push_back(SessionKey::FromBytes(session.key));
+    });
+    for (const SessionKey& key : keys) {
+      if (op.has_except && key == op.except) {
+        writer_.Renumber(key);
+        continue;
+      }
+      End(key, {SessionEnd::kRevoked, op.tombstone_until}, header.time_ms);
+    }
+  } else {
+    if (op.has_except) {
+      const Entry& spared = *sessions_.At(op.except);
+      const SessionHandle handle = sessions_.View(spared).handle();
+      CHECK(users_.index().RemoveOrdered(ns.id, op.user, op.except, handle));
+      users_.index().AddBytes(ns.id, op.user, 0, sessions_.BytesOf(spared));
+      writer_.Renumber(op.except);
+    }
+    ns.counters.revoked +=
+        RevokeMany(ns, op.user, {serial, header.time_ms, op.tombstone_until}, {});
+    if (op.has_except) CHECK(writer_.AddToIndex(op.except, sessions_.At(op.except)));
+  }
+  users_.index().NoteRevoked(ns.id, op.user, header.time_ms, op.until);
+}
+
+void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserOp& op) {
+  Namespace& ns = sessions_.namespaces().Make(op.ns);
+  const ManySessions* const many = users_.ManyOf(ns, op.user);
+  const SeenSerial last = {op.seen, op.serial};
+  const uint64_t serial = sessions_.NextSerial();
+  std::vector<SessionKey> keys;
+  if (many == nullptr) {
+    users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
+      if (session.order() <= last) keys.push_back(SessionKey::FromBytes(session.key));
+    });
+    for (const SessionKey& key : keys)
+      End(key, {SessionEnd::kEvicted, op.tombstone_until}, header.time_ms);
+    return;
+  }
+  // Few sessions stay. They are taken out of the order and put into a new one.
+  many->NewestFirst(nullptr, [&](const UserSession& session) {
+    if (session.order() <= last) return false;
+    keys.push_back(session.key);
+    return true;
+  });
+  SessionCounts spared;
+  for (const SessionKey& key : keys) {
+    const Entry& entry = *sessions_.At(key);
+    spared += sessions_.CountsOfOne(entry, sessions_.View(entry));
+  }
+  ns.counters.evicted +=
+      RevokeMany(ns, op.user, {serial, header.time_ms, op.tombstone_until, last}, spared);
+  for (const SessionKey& key : keys) CHECK(writer_.AddToIndex(key, sessions_.At(key)));
+}
+
+size_t SessionRevoker::RevokeMany(Namespace& ns, std::string_view user,
+                                  const Revocation& revocation, const SessionCounts& spared) {
+  size_t dead = 0;
+  sessions_.ForEachUnswept(revocation.time, [&](const Entry&, const SessionView& session) {
+    if (session.ns == ns.id && session.user == user && session.order() <= revocation.last) ++dead;
+  });
+  const ManySessions& many = *users_.ManyOf(ns, user);
+  const SessionCounts covered = {.live = many.size() - spared.live,
+                                 .bytes = many.bytes() - spared.bytes};
+  CHECK(covered.live >= dead);
+  quotas_.UncountCovered(ns, covered);
+  users_.SetAside(ns, user, revocation);
+  return covered.live - dead;
+}
+
+void SessionRevoker::End(const SessionKey& key, const SessionEnding& ending, TimeMs now) {
+  Entry* const entry = sessions_.At(key);
+  // The session may have expired before.
+  const auto ended = sessions_.EndOf(*entry, sessions_.View(*entry), now);
+  writer_.Free(key.ref(), entry, ended.value_or(ending), now);
+}
+
+void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMarkNamespaceOp& op) {
+  Namespace& ns = sessions_.namespaces().Make(op.ns);
+  const uint64_t serial = sessions_.NextSerial();
+  if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
+  uint64_t dead = 0;
+  sessions_.ForEachUnswept(header.time_ms, [&](const Entry&, const SessionView& session) {
+    if (session.ns == ns.id) ++dead;
+  });
+  ns.counters.revoked += ns.counts.live - dead;
+  QuotaLedger::UncountAll(ns);
+  ns.revocations.push_back({serial, header.time_ms, op.tombstone_until});
+  if (walking_) return;  // the present walk starts the next at its end
+  walking_ = true;
+  walk_cursor_ = 0;
+  walk_serial_ = serial;
+}
+
+bool SessionRevoker::Sweep(TimeMs now, size_t& budget) {
+  const auto free_ended = [&](const SessionKey& key, Entry* entry) {
+    if (const auto ending = sessions_.EndOf(*entry, sessions_.View(*entry), now))
+      writer_.Free(key.ref(), entry, *ending, now);
+  };
+  return users_.SweepSetAside(budget, free_ended) && Walk(now, budget);
+}
+
+bool SessionRevoker::Walk(TimeMs now, size_t& budget) {
+  std::vector<SessionKey> ended;
+  while (walking_) {
+    if (budget == 0) return false;
+    --budget;
+    ended.clear();
+    walk_cursor_ = sessions_.table().Scan(walk_cursor_, [&](const Entry& entry) {
+      if (entry.type() == ValueType::kSession && sessions_.EndOf(entry, sessions_.View(entry), now))
+        ended.push_back(SessionKey::FromBytes(entry.key()));
+    });
+    for (const SessionKey& key : ended) {
+      Entry* const entry = sessions_.At(key);
+      writer_.Free(key.ref(), entry, *sessions_.EndOf(*entry, sessions_.View(*entry), now), now);
+    }
+    budget -= std::min(budget, ended.size());
+    if (walk_cursor_ != 0) continue;
+    walking_ = false;
+    sessions_.namespaces().ForEach([&](Namespace& ns) {
+      std::erase_if(ns.revocations,
+                    [&](const auto& revocation) { return revocation.serial <= walk_serial_; });
+      if (!ns.revocations.empty()) walking_ = true;
+    });
+    walk_serial_ = sessions_.serial();
+  }
+  return true;
+}
+
+}  // namespace cloakroom

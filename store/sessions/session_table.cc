@@ -1,0 +1,370 @@
+#include "store/sessions/session_table.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "store/base/format.h"
+#include "store/table/access_clock.h"
+
+namespace cloakroom {
+namespace {
+
+Position LocateSession(const void*, std::string_view key) {
+  return SessionKey::FromBytes(key).position();
+}
+
+std::unique_ptr<Table> MakeSessionTable(CompressedValues* compressed) {
+  Table::Options options;
+  options.locate = &LocateSession;
+  options.compressed = compressed;
+  return std::make_unique<Table>(options);
+}
+
+PlacedToken PlacedTokenOf(const SessionKey& key, const SpentToken& spent) {
+  return {.key = key,
+          .nonce = spent.nonce,
+          .grace_until = spent.grace_until,
+          .rotated_at = spent.rotated_at};
+}
+
+}  // namespace
+
+std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry& entry,
+                                      const SessionView& session, TimeMs now, uint64_t serial_max) {
+  const Namespace& ns = namespaces.At(session.ns);
+  const Revocation* const revocation = ns.Covering(session.user, session.order());
+  const TimeMs deadline = entry.deadline();
+  // Whatever came first has ended the session. It may have expired before the revocation.
+  if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
+    return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until};
+  if (now < deadline) [[likely]]
+    return std::nullopt;
+  return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline)};
+}
+
+SessionTable::SessionTable(uint64_t hash_seed, CompressedValues* compressed)
+    : seed_(hash_seed),
+      compressed_(compressed),
+      table_(MakeSessionTable(compressed)),
+      namespaces_(hash_seed) {}
+
+SessionTable::Flushed SessionTable::Flush() {
+  tombstones_ = 0;
+  return {std::exchange(table_, MakeSessionTable(compressed_)), namespaces_.Flush()};
+}
+
+// Tokens
+
+SessionTable::Found SessionTable::Find(const SessionKey& token, TimeMs now) const {
+  Found found;
+  const Entry* entry = table_->Find(token.ref());
+  if (entry == nullptr) return found;
+  found.key = token;
+  SpentToken spent;
+  const bool is_session = entry->type() == ValueType::kSession;
+  if (!is_session) {
+    if (!SpentToken::HasSession(*entry)) {
+      if (entry->LiveAt(now)) found.state = TokenState::kEnded;
+      if (entry->LiveAt(now) && entry->value_size() > 0) FollowSpent(*entry, now, found);
+      return found;
+    }
+    spent = SpentToken::Read(*entry);
+    found.key = spent.session;
+    entry = At(found.key);
+  }
+  found.view = View(*entry);
+  if (const auto ending = EndOf(*entry, found.view, now)) {
+    if (now < ending->tombstone_until) found.state = TokenState::kEnded;
+    return found;
+  }
+  found.entry = entry;
+  found.state = is_session || now < spent.grace_until ? TokenState::kLive : TokenState::kSpent;
+  found.old_token = !is_session && found.state == TokenState::kLive;
+  found.nonce = spent.nonce;
+  return found;
+}
+
+/// Finds the session of a spent token that it does not list, as it has come from another shard, or
+/// has gone to one.
+void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) const {
+  const SpentToken spent = SpentToken::Read(entry);
+  const Found session = Find(spent.session, now);
+  if (session.entry == nullptr) {
+    found.elsewhere = spent.session;
+    return;
+  }
+  found = session;
+  found.nonce = spent.nonce;
+  found.old_token = now < spent.grace_until && session.state == TokenState::kLive;
+  if (!found.old_token) found.state = TokenState::kSpent;
+}
+
+const Entry* SessionTable::FindLive(const SessionKey& key, TimeMs now) const {
+  const Entry* const entry = Owns(key.slot()) ? table_->Find(key.ref()) : nullptr;
+  const bool lives =
+      entry != nullptr && entry->type() == ValueType::kSession && !EndOf(*entry, View(*entry), now);
+  return lives ? entry : nullptr;
+}
+
+void SessionTable::NoteReuseElsewhere(const SessionKey& session, std::string_view only_ns) const {
+  constexpr size_t kNotedMax = 1000;  // whoever shows more tokens is noticed by the first ones
+  if (reused_elsewhere_.size() < kNotedMax && only_ns != kNoNamespace)
+    reused_elsewhere_.insert({session, std::string(only_ns)});
+}
+
+std::set<SessionTable::Reuse> SessionTable::TakeReusedElsewhere() const {
+  return std::exchange(reused_elsewhere_, {});
+}
+
+TimeMs SessionTable::LastUse(const Entry& entry, const SessionView& session, TimeMs now) {
+  if (entry.clock() == 0) return session.seen;  // not used since it was made or loaded
+  constexpr TimeMs kSecond = 1000;
+  const TimeMs second = now / kSecond - AccessClock::IdleSeconds(entry, now);
+  return std::max(session.seen, second * kSecond + kSecond - 1);
+}
+
+size_t SessionTable::SavedBytes(const SessionKey& key) const {
+  const Entry* const entry = table_->Find(key.ref());
+  return entry == nullptr ? 0 : entry->plain_size() - entry->value_size();
+}
+
+// Slots
+
+void SessionTable::SetOwnSlots(const SlotSet* own, const SlotSet* held) {
+  own_slots_ = own;
+  held_slots_ = held;
+}
+
+bool SessionTable::IsOpen(uint32_t slot) const {
+  return Owns(slot) && (own_slots_ == nullptr || !(*held_slots_)[slot]);
+}
+
+std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, DrawBits draw) const {
+  constexpr int kDrawsMax = 1000;  // a shard with few slots is new, or about to leave
+  for (int draws = 0; draws < kDrawsMax && !IsOpen(wanted); ++draws)
+    wanted = static_cast<uint16_t>(draw() % kSlotCount);
+  for (uint32_t slot = 0; slot < kSlotCount && !IsOpen(wanted); ++slot)
+    wanted = static_cast<uint16_t>(slot);
+  return IsOpen(wanted) ? std::optional(wanted) : std::nullopt;
+}
+
+// Scans
+
+uint64_t SessionTable::ScanLive(bool stops, uint64_t cursor, TimeMs now, VisitSession visit) const {
+  const auto take = [&](const Entry& entry) {
+    if (entry.type() != ValueType::kSession) return;
+    const SessionView view = View(entry);
+    if (!EndOf(entry, view, now)) visit(entry, view);
+  };
+  if (own_slots_ == nullptr) return table_->Scan(cursor, take);
+  return table_->ScanSlots(*own_slots_, stops, seed_, cursor, take);
+}
+
+uint64_t SessionTable::Scan(uint64_t cursor, TimeMs now, VisitSession visit) const {
+  return ScanLive(false, cursor, now, visit);
+}
+
+uint64_t SessionTable::ScanOwnRun(uint64_t cursor, TimeMs now, VisitSession visit) const {
+  return ScanLive(true, cursor, now, visit);
+}
+
+uint64_t SessionTable::AfterOwnRun(uint64_t cursor) const {
+  if (own_slots_ == nullptr) return 0;
+  uint64_t slot = cursor >> Table::kSlotOfCursorShift;
+  while (slot < kSlotCount && (*own_slots_)[slot]) ++slot;
+  return slot >= kSlotCount ? 0 : slot << Table::kSlotOfCursorShift;
+}
+
+uint64_t SessionTable::ScanSlots(const SlotSet& slots, uint64_t cursor,
+                                 FunctionRef<void(const SessionKey& key)> visit) const {
+  return table_->ScanSlots(slots, false, seed_, cursor,
+                           [&visit](Entry& entry) { visit(SessionKey::FromBytes(entry.key())); });
+}
+
+void SessionTable::ForEachForeign(VisitSession visit) const {
+  if (own_slots_ == nullptr) return;
+  const SlotSet foreign = ~*own_slots_;
+  uint64_t cursor = 0;
+  do {
+    cursor = table_->ScanSlots(foreign, false, seed_, cursor, [&](const Entry& entry) {
+      if (entry.type() == ValueType::kSession) visit(entry, View(entry));
+    });
+  } while (cursor != 0);
+}
+
+void SessionTable::ForEachUnswept(TimeMs now, VisitSession visit) const {
+  table_->ForEachDue(now, [&](const Entry& entry) {
+    if (entry.type() != ValueType::kSession) return;
+    const SessionView view = View(entry);
+    if (!Covered(view)) visit(entry, view);
+  });
+}
+
+void SessionTable::ForEachEntry(FunctionRef<void(const Entry&)> visit) const {
+  uint64_t cursor = 0;
+  do {
+    cursor = table_->Scan(cursor, [&](const Entry& entry) { visit(entry); });
+  } while (cursor != 0);
+}
+
+// Moves
+
+bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slots,
+                           Placed& out) const {
+  using Form = SessionPlaceOp::Form;
+  out.op = {};
+  out.op.key = key;
+  const Entry* const entry = table_->Find(key.ref());
+  if (entry == nullptr) return true;
+  const Entry* session = entry;
+  SpentToken spent;
+  if (entry->type() == ValueType::kTombstone) {
+    if (entry->value_size() > 0) spent = SpentToken::Read(*entry);
+    if (!SpentToken::HasSession(*entry)) {
+      if (!entry->LiveAt(now)) return true;
+      out.op.until = entry->deadline();
+      out.op.form = entry->value_size() > 0 ? Form::kSpent : Form::kEnded;
+      if (entry->value_size() > 0) out.op.spent = PlacedTokenOf(spent.session, spent);
+      return true;
+    }
+    if (slots[spent.session.slot()]) return false;
+    session = At(spent.session);
+  }
+  const SessionView view = View(*session);
+  if (const auto ending = EndOf(*session, view, now)) {
+    if (now >= ending->tombstone_until) return true;
+    out.op.form = Form::kEnded;
+    out.op.until = ending->tombstone_until;
+  } else if (session != entry) {
+    out.op.form = Form::kSpent;
+    out.op.until = std::max(now + view.idle_ms, spent.grace_until);
+    out.op.spent = PlacedTokenOf(spent.session, spent);
+  } else {
+    out.op.form = Form::kSession;
+    PlaceOfSession(view, slots, out);
+  }
+  return true;
+}
+
+void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
+                                  Placed& out) const {
+  const Namespace& ns = NamespaceOf(view);
+  out.op.ns = ns.name;
+  out.op.user = view.user;
+  out.op.handle = view.handle();
+  out.op.created = view.created;
+  out.op.seen = view.seen;
+  out.op.auth_at = view.auth_at;
+  out.op.abs_start = view.abs_start;
+  out.op.idle_ms = view.idle_ms;
+  out.op.abs_ms = view.abs_ms;
+  out.op.version = view.version;
+  out.op.forgotten = view.forgotten;
+  out.op.by_put = (view.flags & SessionView::kByPut) != 0;
+  // The visits unpack values into a buffer of their own, so the values are copied.
+  size_t count = view.meta_count + size_t{view.field_count};
+  if (out.values.size() < count) out.values.resize(count);
+  out.parts.meta.clear();
+  out.parts.fields.clear();
+  out.parts.tokens.clear();
+  ForEachMeta(view, *ns.names, [&](const SessionItem& item) {
+    std::string& value = out.values[--count];
+    value.assign(item.value);
+    out.parts.meta.push_back(item.name);
+    out.parts.meta.push_back(value);
+  });
+  ForEachField(view, *ns.names, [&](const SessionItem& item) {
+    std::string& value = out.values[--count];
+    value.assign(item.deleted ? std::string_view() : item.value);
+    out.parts.fields.push_back({item.name, value, item.version, item.deleted});
+  });
+  for (size_t i = 0; i < view.spent_count(); ++i) {
+    const SessionKey token = view.spent_key(i);
+    if (!slots[token.slot()]) continue;
+    const Entry* const spent = table_->Find(token.ref());
+    CHECK(spent != nullptr);
+    out.parts.tokens.push_back(PlacedTokenOf(token, SpentToken::Read(*spent)));
+  }
+  out.op.meta = out.parts.meta;
+  out.op.fields = out.parts.fields;
+  out.op.tokens = out.parts.tokens;
+}
+
+// Tombstones
+
+void SessionTable::AddSpent(const SessionKey& key, const SpentToken& spent) {
+  spent.Write(
+      *table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, SpentToken::kBytes));
+}
+
+void SessionTable::AddTombstone(const SessionKey& key, TimeMs until, const SpentToken* spent) {
+  Entry* const entry = table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain,
+                                      spent != nullptr ? SpentToken::kBytes : 0);
+  if (spent != nullptr) spent->Write(*entry);
+  table_->SetDeadline(key.ref(), entry, until);
+  ++tombstones_;
+}
+
+void SessionTable::LeaveTombstone(const SessionKey& key, Entry* entry, TimeMs until, TimeMs now) {
+  if (until <= now) return table_->Erase(key.ref(), entry);
+  table_->WillReplace(key.ref(), *entry);
+  entry = table_->Resize(key.ref(), entry, 0);
+  entry->set_type(ValueType::kTombstone, Encoding::kPlain);
+  table_->SetDeadline(key.ref(), entry, until);
+  ++tombstones_;
+}
+
+void SessionTable::OrphanSpent(const SessionKey& key, TimeMs until, TimeMs now) {
+  Entry* const entry = table_->Find(key.ref());
+  CHECK(entry != nullptr);
+  if (until <= now) return table_->Erase(key.ref(), entry);
+  table_->SetDeadline(key.ref(), entry, until);
+  ++tombstones_;
+}
+
+void SessionTable::EraseTombstone(const KeyRef& key, Entry* entry) {
+  CHECK(entry->type() == ValueType::kTombstone && !SpentToken::HasSession(*entry));
+  CHECK(tombstones_ > 0);
+  --tombstones_;
+  table_->Erase(key, entry);
+}
+
+void SessionTable::EndSpentTokens(TimeMs now) {
+  for (const auto& [key, until] : ended_spent_) {
+    Entry* entry = table_->Find(key.ref());
+    CHECK(entry != nullptr && entry->type() == ValueType::kTombstone);
+    if (until <= now) {
+      table_->Erase(key.ref(), entry);
+      continue;
+    }
+    entry = table_->Resize(key.ref(), entry, 0);
+    table_->SetDeadline(key.ref(), entry, until);
+    ++tombstones_;
+  }
+  ended_spent_.clear();
+}
+
+size_t SessionTable::TombstoneBytes() const {
+  constexpr size_t kBytesEach = 64;  // its block, its place in the index, its timer in the wheel
+  return tombstones_ * kBytesEach;
+}
+
+void SessionTable::AddInconsistencies(std::vector<std::string>& wrong) const {
+  size_t tombstones = 0;
+  ForEachEntry([&](const Entry& entry) {
+    if (entry.type() == ValueType::kTombstone && !SpentToken::HasSession(entry)) ++tombstones;
+    if (entry.type() != ValueType::kSession) return;
+    const SessionKey key = SessionKey::FromBytes(entry.key());
+    const SessionView view = View(entry);
+    for (size_t i = 0; i < view.spent_count(); ++i) {
+      const Entry* const spent = table_->Find(view.spent_key(i).ref());
+      if (spent == nullptr || spent->value_size() == 0 || SpentToken::Read(*spent).session != key)
+        wrong.push_back("a spent token that does not name its session: " + HexText(key.view()));
+    }
+  });
+  if (tombstones_ != tombstones)
+    wrong.push_back(fmt::format("tombstones {} ({})", tombstones_, tombstones));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,414 @@
+#include "store/sessions/session_writer.h"
+
+#include <algorithm>
+#include <cstring>
+#include <vector>
+
+#include "store/base/check.h"
+#include "store/sessions/spent_token.h"
+#include "store/table/compressed_values.h"
+
+namespace cloakroom {
+namespace {
+
+SessionChange ChangeOf(SessionEnd reason) {
+  switch (reason) {
+    case SessionEnd::kDestroyed:
+      return SessionChange::kDestroyed;
+    case SessionEnd::kEvicted:
+      return SessionChange::kEvicted;
+    case SessionEnd::kRevoked:
+      return SessionChange::kRevoked;
+    case SessionEnd::kExpired:
+      break;
+  }
+  return SessionChange::kExpired;
+}
+
+}  // namespace
+
+// Entries
+
+Entry* SessionWriter::ClearPlace(const SessionKey& key, TimeMs now) {
+  Entry* entry = sessions_.table().Find(key.ref());
+  if (entry == nullptr) return nullptr;
+  SessionKey session = key;
+  if (entry->type() == ValueType::kTombstone && SpentToken::HasSession(*entry)) {
+    session = SpentToken::Read(*entry).session;
+    entry = sessions_.At(session);
+  }
+  if (entry->type() == ValueType::kSession) {
+    const auto ending = sessions_.EndOf(*entry, sessions_.View(*entry), now);
+    if (!ending) {
+      CHECK(session == key);
+      return entry;
+    }
+    Free(session.ref(), entry, *ending, now);
+    sessions_.EndSpentTokens(now);
+  }
+  if ((entry = sessions_.table().Find(key.ref())) != nullptr)
+    sessions_.EraseTombstone(key.ref(), entry);
+  return nullptr;
+}
+
+Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, TimeMs deadline) {
+  Table& table = sessions_.table();
+  Entry* const entry = table.Insert(key.ref(), ValueType::kSession, Encoding::kPlain, value.size());
+  std::memcpy(entry->value_data(), value.data(), value.size());
+  table.SetDeadline(key.ref(), entry, deadline);
+  quotas_.Count(*entry, sessions_.View(*entry));
+  return entry;
+}
+
+Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
+  Namespace& ns = sessions_.namespaces().At(draft_.head.ns);
+  uint64_t bytes_before = 0;
+  size_t kept = 0;
+  if (entry != nullptr) {
+    sessions_.table().WillChange(key.ref());  // the draft may release its shape
+    const SessionView old = sessions_.View(*entry);
+    bytes_before = quotas_.Uncount(*entry, old);
+    kept = HeadBytes(old, *entry);
+  }
+  value_.clear();
+  const size_t head_bytes = draft_.Encode(sessions_.namespaces().shapes(), *ns.names, value_);
+  if (entry == nullptr) return Insert(key, value_, draft_.head.deadline());
+  if (entry->compressed()) [[unlikely]] {
+    entry = OverwriteCompressed(key, entry, kept, head_bytes);
+  } else {
+    entry = Overwrite(key, entry);
+  }
+  sessions_.table().SetDeadline(key.ref(), entry, draft_.head.deadline());
+  Recount(*entry, bytes_before);
+  return entry;
+}
+
+Entry* SessionWriter::OverwriteCompressed(const SessionKey& key, Entry* entry, size_t kept,
+                                          size_t head_bytes) {
+  const std::string_view bytes = value_;
+  if (bytes.size() <= CompressedTrailer::kPlainBytesMax &&
+      bytes.substr(head_bytes) == sessions_.compressed()->PlainRest(*entry, kept))
+    return sessions_.table().ReplaceKept(key.ref(), entry, kept, bytes.substr(0, head_bytes));
+  sessions_.table().WillReplace(key.ref(), *entry);
+  return Overwrite(key, entry);
+}
+
+Entry* SessionWriter::Overwrite(const SessionKey& key, Entry* entry) {
+  entry = sessions_.table().Resize(key.ref(), entry, value_.size());
+  std::memcpy(entry->value_data(), value_.data(), value_.size());
+  return entry;
+}
+
+void SessionWriter::Recount(const Entry& entry, uint64_t bytes_before) {
+  const SessionView session = sessions_.View(entry);
+  const uint64_t bytes = quotas_.Count(entry, session);
+  // A covered session counts for no bytes, and its order was set aside.
+  if ((session.flags & SessionView::kOrdered) != 0 && bytes_before != 0 && bytes != bytes_before)
+    users_.index().AddBytes(session.ns, session.user, bytes, bytes_before);
+}
+
+bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
+  const SessionView session = sessions_.View(*entry);
+  if (!session.anonymous()) return users_.Add(key, *entry, session);
+  quotas_.AddVisitor(session);
+  return true;
+}
+
+bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
+                             const SessionView& session) {
+  const uint64_t bytes = quotas_.Uncount(entry, session);
+  if (session.anonymous())
+    quotas_.RemoveVisitor(session);
+  else
+    users_.Remove(key, session, bytes);
+  return bytes != 0;
+}
+
+void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {
+  const SessionKey session_key = SessionKey::FromBytes(key.bytes);  // `key` may be in the entry
+  sessions_.table().WillChange(session_key.ref());
+  const SessionView session = sessions_.View(*entry);
+  Report(session, ChangeOf(ending.reason));
+  if (changes_ != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
+    changes_->SessionEnded(session_key);
+  Namespace& ns = sessions_.namespaces().At(session.ns);
+  const bool counted = Withdraw(session_key, *entry, session);
+  if (ending.reason == SessionEnd::kExpired)
+    ++ns.counters.expired;
+  else if (counted) {  // revocations have counted what they cover
+    if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
+    if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
+    if (ending.reason == SessionEnd::kRevoked) ++ns.counters.revoked;
+  }
+  for (size_t i = 0; i < session.spent_count(); ++i)
+    sessions_.EndSpentLater(session.spent_key(i), ending.tombstone_until);
+  if (sessions_.PolicyOf(&ns).quota.any()) [[unlikely]]
+    ns.quota_notes.TombstonesOf(session.anonymous())
+        .Add(1 + session.spent_count(), ending.tombstone_until, now);
+  ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
+  sessions_.LeaveTombstone(session_key, entry, ending.tombstone_until, now);
+}
+
+void SessionWriter::Renumber(const SessionKey& key) {
+  Entry* const entry = sessions_.At(key);
+  const SessionView session = sessions_.View(*entry);
+  draft_.Load(session, *sessions_.NamespaceOf(session).names);
+  draft_.head.serial = sessions_.serial();
+  Store(key, entry);
+}
+
+// Ops
+
+void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
+  sessions_.table().WillChange(key.ref());  // its spent tokens change with it
+  for (size_t i = 0; i < session.spent_count(); ++i) {
+    Entry* const entry = sessions_.table().Find(session.spent_key(i).ref());
+    CHECK(entry != nullptr);
+    SpentToken spent = SpentToken::Read(*entry);
+    spent.grace_until = std::min(spent.grace_until, now);
+    spent.Write(*entry);
+  }
+}
+
+void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
+  Namespace& ns = sessions_.namespaces().Make(op.ns);
+  Entry* entry = ClearPlace(op.key, header.time_ms);
+  draft_.Clear();
+  SessionView old;
+  if (entry != nullptr) {
+    old = sessions_.View(*entry);
+    CHECK(old.ns == ns.id);
+    if (old.user != op.user || op.auth_at > old.auth_at) EndGraces(op.key, old, header.time_ms);
+    draft_.Load(old, *ns.names);
+  } else {
+    draft_.head.ns = ns.id;
+    ++ns.counters.created;
+  }
+  const auto change = entry == nullptr ? SessionChange::kCreated : SessionChange::kSet;
+  // An op that only slides the session, or cuts its lifetimes, leaves the version. It is no event.
+  const bool is_event = entry == nullptr || op.version != old.version;
+  const bool new_owner = entry == nullptr || old.user != op.user;
+  if (new_owner) {
+    if (entry != nullptr) {
+      CHECK(old.anonymous());  // a session never goes from one user to another
+      quotas_.RemoveVisitor(old);
+    }
+    // Earlier revocations do not cover the session, as its owner is new.
+    draft_.head.serial = sessions_.NextSerial();
+  }
+  SessionView& head = draft_.head;
+  head.flags = static_cast<uint8_t>((head.flags & ~SessionView::kByPut) |
+                                    (op.by_put ? SessionView::kByPut : 0));
+  head.user = op.user;
+  draft_.own_handle.reset();
+  if (op.handle != DerivedHandle(op.key)) draft_.own_handle = op.handle;
+  head.created = op.created;
+  head.seen = op.seen;
+  head.auth_at = op.auth_at;
+  head.abs_start = op.abs_start;
+  head.idle_ms = op.idle_ms;
+  head.abs_ms = op.abs_ms;
+  head.version = op.version;
+  draft_.SetItems(op);
+  const bool slid = entry != nullptr && !new_owner && old.seen != op.seen &&
+                    (old.flags & SessionView::kOrdered) != 0;
+  entry = Store(op.key, entry);
+  if (new_owner) CHECK(AddToIndex(op.key, entry));
+  if (slid) users_.index().SetSeen(ns.id, op.user, op.handle, op.seen);
+  if (is_event && observer_ != nullptr) [[unlikely]]
+    Report(sessions_.View(*entry), change);
+}
+
+void SessionWriter::Slide(const SessionSlideOp& op) {
+  Entry* const entry = sessions_.At(op.key);
+  const SessionView session = sessions_.View(*entry);
+  if ((session.flags & SessionView::kOrdered) != 0)
+    users_.index().SetSeen(session.ns, session.user, session.handle(), op.seen);
+  const TimeMs deadline = op.seen + op.idle_ms;
+  if (op.idle_ms == session.idle_ms && deadline <= session.abs() &&
+      (session.flags & SessionView::kSeen) == 0) [[likely]] {
+    sessions_.table().SetDeadline(op.key.ref(), entry, deadline);
+    return;
+  }
+  draft_.Load(session, *sessions_.NamespaceOf(session).names);
+  draft_.head.seen = op.seen;
+  draft_.head.idle_ms = op.idle_ms;
+  Store(op.key, entry);
+}
+
+void SessionWriter::Merge(const SessionMergeOp& op) {
+  Entry* const entry = sessions_.At(op.key);
+  const SessionView session = sessions_.View(*entry);
+  Namespace& ns = sessions_.namespaces().At(session.ns);
+  Report(session, SessionChange::kSet);
+  const bool was_compressed = entry->compressed();
+  if (op.deleted.empty() && op.meta.empty() && !was_compressed &&
+      ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value_)) [[likely]] {
+    const uint64_t bytes_before = quotas_.Uncount(*entry, session);
+    Recount(*Overwrite(op.key, entry), bytes_before);
+    return;
+  }
+  draft_.Load(session, *ns.names);
+  draft_.head.version = op.version;
+  draft_.SetItems(op);
+  const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
+  Entry* const stored = Store(op.key, entry);
+  // A full server takes deletions, so they must not need memory.
+  if (was_compressed && op.meta.empty() && op.fields.empty() && !stored->compressed() &&
+      stored->value_size() <= CompressedTrailer::kPlainBytesMax)
+    sessions_.table().Compress(op.key.ref(), stored, HeadBytes(sessions_.View(*stored), *stored),
+                               dictionary);
+}
+
+void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op) {
+  sessions_.table().WillChange(op.key.ref());  // its spent tokens change with it
+  Entry* old_entry = sessions_.At(op.key);
+  const SessionView old = sessions_.View(*old_entry);
+  Namespace& ns = sessions_.namespaces().At(old.ns);
+  CHECK(ClearPlace(op.next, header.time_ms) == nullptr);
+  Report(old, SessionChange::kRotated);
+
+  // The spent tokens stay with the session. The grace of an older one ends with that of the newest
+  // at the latest. Otherwise the older token would give access when the newer one no longer does.
+  draft_.Load(old, *ns.names);
+  if (old.spent_count() >= SpentToken::kMax) {
+    const SessionKey oldest = old.spent_key(0);
+    const Entry* const entry = sessions_.table().Find(oldest.ref());
+    CHECK(entry != nullptr);
+    const TimeMs until = SpentToken::Read(*entry).rotated_at + op.tombstone_ms;
+    sessions_.EndSpentLater(oldest, until);
+    if (sessions_.PolicyOf(&ns).quota.any())
+      ns.quota_notes.TombstonesOf(op.user.empty()).Add(1, until, header.time_ms);
+    draft_.spent.erase(0, SessionKey::kBytes);
+  }
+  for (size_t at = 0; at < draft_.spent.size(); at += SessionKey::kBytes) {
+    Entry* const entry = sessions_.table().Find(
+        SessionKey::FromBytes(std::string_view(draft_.spent).substr(at)).ref());
+    CHECK(entry != nullptr);
+    SpentToken spent = SpentToken::Read(*entry);
+    spent.session = op.next;
+    spent.grace_until = std::min(spent.grace_until, op.grace_until);
+    spent.Write(*entry);
+  }
+  draft_.spent += op.key.view();
+  draft_.own_handle = old.handle();
+
+  SessionView& head = draft_.head;
+  if (old.user != op.user) {
+    CHECK(old.anonymous());
+    head.serial = sessions_.NextSerial();
+  }
+  head.flags = static_cast<uint8_t>(head.flags & ~SessionView::kByPut);  // the new token is ours
+  head.user = op.user;
+  head.seen = op.seen;
+  head.auth_at = op.auth_at;
+  head.abs_start = op.abs_start;
+  head.idle_ms = op.idle_ms;
+  head.abs_ms = op.abs_ms;
+  head.version = op.version;
+  Withdraw(op.key, *old_entry, old);
+  Entry* const next = Store(op.next, nullptr);
+  CHECK(AddToIndex(op.next, next));
+
+  // The draft has taken over the use of the shape.
+  old_entry = sessions_.At(op.key);
+  sessions_.table().WillReplace(op.key.ref(), *old_entry);
+  old_entry = sessions_.table().Resize(op.key.ref(), old_entry, SpentToken::kBytes);
+  old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
+  SpentToken{op.next, op.nonce, op.grace_until, header.time_ms}.Write(*old_entry);
+  sessions_.table().SetDeadline(op.key.ref(), old_entry, kNoDeadline);
+}
+
+// Moves
+
+void SessionWriter::Place(TimeMs time, const SessionPlaceOp& op) {
+  using Form = SessionPlaceOp::Form;
+  Vacate(op.key, time, op.form == Form::kEmpty ? op.until : 0);
+  if (op.form == Form::kSession) return PlaceSession(time, op);
+  if (op.form == Form::kEmpty || op.until <= time) return;
+  const SpentToken spent = {op.spent.key, op.spent.nonce, op.spent.grace_until,
+                            op.spent.rotated_at};
+  sessions_.AddTombstone(op.key, op.until, op.form == Form::kSpent ? &spent : nullptr);
+}
+
+void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
+  Entry* entry = sessions_.table().Find(key.ref());
+  if (entry == nullptr) return;
+  if (entry->type() == ValueType::kTombstone) {
+    if (!SpentToken::HasSession(*entry)) return sessions_.EraseTombstone(key.ref(), entry);
+    RemoveSpent(key, SpentToken::Read(*entry).session);
+    return sessions_.table().Erase(key.ref(), sessions_.table().Find(key.ref()));
+  }
+  // Nodes differ in which ended sessions they have freed.
+  if (const auto ending = sessions_.EndOf(*entry, sessions_.View(*entry), time)) {
+    Free(key.ref(), entry, *ending, time);
+    sessions_.EndSpentTokens(time);
+    if (Entry* const left = sessions_.table().Find(key.ref()))
+      sessions_.EraseTombstone(key.ref(), left);
+    return;
+  }
+  sessions_.table().WillChange(key.ref());
+  const SessionView session = sessions_.View(*entry);
+  Namespace& ns = sessions_.namespaces().At(session.ns);
+  Withdraw(key, *entry, session);
+  std::vector<SessionKey> spent;
+  for (size_t i = 0; i < session.spent_count(); ++i) spent.push_back(session.spent_key(i));
+  ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
+  sessions_.table().Erase(key.ref(), entry);
+  for (const SessionKey& token : spent) sessions_.OrphanSpent(token, until, time);
+}
+
+void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& session) {
+  Entry* const entry = sessions_.At(session);
+  const SessionView view = sessions_.View(*entry);
+  draft_.Load(view, *sessions_.NamespaceOf(view).names);
+  for (size_t at = 0; at < draft_.spent.size(); at += SessionKey::kBytes)
+    if (std::string_view(draft_.spent).substr(at, SessionKey::kBytes) == token.view()) {
+      draft_.spent.erase(at, SessionKey::kBytes);
+      break;
+    }
+  Store(session, entry);
+}
+
+// A session that has been rotated several times since it was sent may come under a token that this
+// shard has never heard of.
+void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
+  if (op.user.empty()) return;
+  const Namespace& ns = sessions_.namespaces().Make(op.ns);
+  std::vector<SessionKey> twins;
+  if (const UserIndex::User user = users_.index().Find(ns.id, op.user); user.many != nullptr) {
+    if (const SessionKey* const twin = user.many->Find(op.handle)) twins.push_back(*twin);
+  }
+  users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
+    if (session.handle() == op.handle) twins.push_back(SessionKey::FromBytes(session.key));
+  });
+  for (const SessionKey& twin : twins) Vacate(twin, time, 0);
+}
+
+void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
+  for (const PlacedToken& token : op.tokens) Vacate(token.key, time, 0);
+  VacateTwins(time, op);
+  const Namespace& ns = sessions_.namespaces().Make(op.ns);
+  draft_.Clear();
+  SessionView& head = draft_.head;
+  head.ns = ns.id;
+  head.serial = sessions_.NextSerial();
+  head.flags = op.by_put ? SessionView::kByPut : 0;
+  head.user = op.user;
+  head.created = op.created;
+  head.seen = op.seen;
+  head.auth_at = op.auth_at;
+  head.abs_start = op.abs_start;
+  head.idle_ms = op.idle_ms;
+  head.abs_ms = op.abs_ms;
+  head.version = op.version;
+  head.forgotten = op.forgotten;
+  if (op.handle != DerivedHandle(op.key)) draft_.own_handle = op.handle;
+  draft_.SetItems(op);
+  for (const PlacedToken& token : op.tokens) draft_.spent += token.key.view();
+  CHECK(AddToIndex(op.key, Store(op.key, nullptr)));
+  for (const PlacedToken& token : op.tokens)
+    sessions_.AddSpent(token.key, {op.key, token.nonce, token.grace_until, token.rotated_at});
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,385 @@
+#include "store/sessions/user_sessions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <span>
+
+#include "store/base/check.h"
+#include "store/base/format.h"
+#include "store/sessions/session_draft.h"
+
+namespace cloakroom {
+namespace {
+
+/// The order of lists: last seen first. Of sessions seen in one millisecond, the newest is first.
+bool SeenLater(const UserSession& a, const UserSession& b) { return a.order() > b.order(); }
+
+}  // namespace
+
+UserSessions::UserSessions(SessionTable& sessions)
+    : sessions_(sessions), index_(std::make_unique<UserIndex>(sessions.hash_seed())) {}
+
+// Reading
+
+const ManySessions* UserSessions::ManyOf(const Namespace& ns, std::string_view user) const {
+  const ManySessions* const many = index_->Find(ns.id, user).many;
+  const bool covered =
+      many != nullptr && !ns.revocations.empty() && ns.revocations.back().serial > many->made_at();
+  return covered ? nullptr : many;
+}
+
+void UserSessions::ForEachFew(const Namespace& ns, std::string_view user,
+                              SessionTable::VisitSession visit) const {
+  const std::vector<BriefPosition> places = index_->Few(ns.id, user);
+  // The sessions are far apart in memory. So all are prefetched before the first is read.
+  if (places.size() > 1) {
+    for (const BriefPosition& at : places) sessions_.table().PrefetchBucket(at.First());
+    for (const BriefPosition& at : places) sessions_.table().PrefetchEntry(at.First());
+  }
+  for (const BriefPosition& at : places)
+    sessions_.table().ForEachAt(at, [&](Entry* entry) {
+      if (entry->type() != ValueType::kSession) return;
+      const SessionView session = sessions_.View(*entry);
+      if (session.ns == ns.id && session.user == user) visit(*entry, session);
+    });
+}
+
+std::vector<UserSessions::LiveSession> UserSessions::LiveFew(const Namespace& ns,
+                                                             std::string_view user,
+                                                             TimeMs now) const {
+  std::vector<LiveSession> out;
+  ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
+    const SessionKey key = SessionKey::FromBytes(session.key);
+    if (sessions_.Owns(key.slot()) && !sessions_.EndOf(entry, session, now))
+      out.push_back({{session.seen, session.serial, session.handle(), key}, &entry});
+  });
+  return out;
+}
+
+size_t UserSessions::Count(const Namespace& ns, std::string_view user, TimeMs now) const {
+  const ManySessions* const many = ManyOf(ns, user);
+  size_t count = 0;
+  if (many != nullptr) {
+    count = many->size();
+    sessions_.ForEachUnswept(now, [&](const Entry& /*entry*/, const SessionView& dead) {
+      if (dead.ns == ns.id && dead.user == user) --count;
+    });
+    sessions_.ForEachForeign([&](const Entry& entry, const SessionView& session) {
+      if (session.ns == ns.id && session.user == user && !sessions_.EndOf(entry, session, now))
+        --count;
+    });
+    return count;
+  }
+  ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
+    if (sessions_.Owns(SessionKey::FromBytes(session.key).slot()) &&
+        !sessions_.EndOf(entry, session, now))
+      ++count;
+  });
+  return count;
+}
+
+std::vector<UserSessions::LiveSession> UserSessions::Newest(const Namespace& ns,
+                                                            std::string_view user, TimeMs now,
+                                                            const SeenSerial* after,
+                                                            size_t limit) const {
+  std::vector<LiveSession> out;
+  const ManySessions* const many = ManyOf(ns, user);
+  if (many != nullptr) {
+    if (limit > 0)
+      many->NewestFirst(after, [&](const UserSession& session) {
+        if (const Entry* const entry = sessions_.FindLive(session.key, now))
+          out.push_back({session, entry});
+        return out.size() < limit;
+      });
+    return out;
+  }
+  out = LiveFew(ns, user, now);
+  if (after != nullptr)
+    std::erase_if(out, [&](const UserSession& session) { return session.order() >= *after; });
+  std::sort(out.begin(), out.end(), SeenLater);
+  if (out.size() > limit) out.resize(limit);
+  return out;
+}
+
+std::vector<UserSessions::LiveSession> UserSessions::Oldest(const Namespace& ns,
+                                                            std::string_view user, TimeMs now,
+                                                            const SessionKey* except,
+                                                            size_t limit) const {
+  std::vector<LiveSession> out;
+  if (limit == 0) return out;
+  const ManySessions* const many = ManyOf(ns, user);
+  const auto wanted = [&](const UserSession& session) {
+    return except == nullptr || session.key != *except;
+  };
+  if (many != nullptr) {
+    many->OldestFirst([&](const UserSession& session) {
+      const Entry* const entry = wanted(session) ? sessions_.FindLive(session.key, now) : nullptr;
+      if (entry != nullptr) out.push_back({session, entry});
+      return out.size() < limit;
+    });
+    return out;
+  }
+  out = LiveFew(ns, user, now);
+  std::erase_if(out, [&](const UserSession& session) { return !wanted(session); });
+  std::sort(out.begin(), out.end(),
+            [](const UserSession& a, const UserSession& b) { return SeenLater(b, a); });
+  if (out.size() > limit) out.resize(limit);
+  return out;
+}
+
+std::optional<SessionKey> UserSessions::FindHandle(const Namespace& ns, std::string_view user,
+                                                   const SessionHandle& handle, TimeMs now) const {
+  const ManySessions* const many = ManyOf(ns, user);
+  if (many != nullptr) {
+    const SessionKey* const key = many->Find(handle);
+    if (key == nullptr || sessions_.FindLive(*key, now) == nullptr) return std::nullopt;
+    return *key;
+  }
+  std::optional<SessionKey> key;
+  for (const UserSession& session : LiveFew(ns, user, now))
+    if (session.handle == handle) key = session.key;
+  return key;
+}
+
+TimeMs UserSessions::RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const {
+  const UserIndex::User found = index_->Find(ns.id, user);
+  return found.revoked_at != 0 && now < found.revoked_until ? found.revoked_at : 0;
+}
+
+uint64_t UserSessions::ScanRevoked(const SlotSet& slots, uint64_t cursor, TimeMs now,
+                                   FunctionRef<void(const UserRevokedOp& revoked)> visit) const {
+  return index_->ScanSlots(slots, cursor, [&](const Entry& entry) {
+    const UserIndex::RevokedUser revocation = UserIndex::ReadRevoked(entry);
+    if (revocation.revoked_at == 0 || !entry.LiveAt(now)) return;
+    const Namespace& ns = sessions_.namespaces().At(revocation.ns);
+    visit({.ns = ns.name,
+           .user = revocation.user,
+           .at = revocation.revoked_at,
+           .until = revocation.revoked_until});
+  });
+}
+
+UserRevokedOp UserSessions::RevocationOf(const Namespace& ns, std::string_view user,
+                                         TimeMs now) const {
+  const TimeMs at = RevokedAt(ns, user, now);
+  return {.ns = ns.name,
+          .user = user,
+          .at = at,
+          .until = at == 0 ? 0 : index_->Find(ns.id, user).revoked_until};
+}
+
+// Changing
+
+bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& session) {
+  const Namespace& ns = sessions_.NamespaceOf(session);
+  if (index_->Find(ns.id, session.user).many != nullptr && ManyOf(ns, session.user) == nullptr)
+    set_aside_.push_back(
+        {ns.id, std::string(session.user), 0, index_->Detach(ns.id, session.user)});
+
+  const bool ordered = index_->Find(ns.id, session.user).many != nullptr;
+  StoreOrdered(entry, ordered);
+  if (ordered) {
+    index_->AddBytes(ns.id, session.user, sessions_.CountsOfOne(entry, session).bytes, 0);
+    return index_->AddOrdered(ns.id, session.user,
+                              {session.seen, session.serial, session.handle(), key});
+  }
+  return index_->AddFew(ns.id, session.user, key) <= UserIndex::kFewMax ||
+         OrderMany(ns, session.user);
+}
+
+bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
+  std::vector<UserSession> living;
+  std::vector<SessionKey> covered;
+  uint64_t bytes = 0;
+  ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
+    const SessionKey key = SessionKey::FromBytes(session.key);
+    if (sessions_.Covered(session)) return covered.push_back(key);
+    living.push_back({session.seen, session.serial, session.handle(), key});
+    bytes += sessions_.CountsOfOne(entry, session).bytes;
+  });
+  if (living.size() <= UserIndex::kFewMax) return true;
+  // Covered sessions need no order. They are treated as if a revocation had set them aside.
+  for (const UserSession& session : living) covered.push_back(session.key);
+  for (const SessionKey& key : covered) {
+    index_->RemoveFew(ns.id, user, key);
+    StoreOrdered(*sessions_.At(key), true);
+  }
+  if (!index_->Order(ns.id, user, living, sessions_.serial())) return false;
+  index_->AddBytes(ns.id, user, bytes, 0);
+  return true;
+}
+
+void UserSessions::Remove(const SessionKey& key, const SessionView& session, uint64_t bytes) {
+  if ((session.flags & SessionView::kOrdered) == 0) {
+    index_->RemoveFew(session.ns, session.user, key);
+  } else if (index_->RemoveOrdered(session.ns, session.user, key, session.handle())) {
+    index_->AddBytes(session.ns, session.user, 0, bytes);
+    for (const SessionKey& other : index_->Unorder(session.ns, session.user))
+      StoreOrdered(*sessions_.At(other), false);
+  }
+}
+
+// Freeing
+
+void UserSessions::SetAside(Namespace& ns, std::string_view user, const Revocation& revocation) {
+  ns.user_revocations[std::string(user)].push_back(revocation);
+  set_aside_.push_back({ns.id, std::string(user), revocation.serial, index_->Detach(ns.id, user)});
+}
+
+bool UserSessions::SweepSetAside(size_t& budget,
+                                 FunctionRef<void(const SessionKey&, Entry*)> release) {
+  constexpr size_t kUnitsEach = 4;  // freeing one costs as much as so many erased entries
+  while (!set_aside_.empty()) {
+    Detached& aside = set_aside_.front();
+    while (aside.sessions->size() > 0) {
+      if (budget == 0) return false;
+      // They are scattered over memory, so a few are prefetched together.
+      std::array<SessionKey, 8> keys;
+      const size_t affordable = (budget + kUnitsEach - 1) / kUnitsEach;
+      const size_t count = std::min({keys.size(), affordable, aside.sessions->size()});
+      const std::span<SessionKey> taken(keys.data(), count);
+      for (SessionKey& key : taken) {
+        key = aside.sessions->TakeAny();
+        sessions_.PrefetchBucket(key);
+      }
+      for (const SessionKey& key : taken) sessions_.PrefetchEntry(key);
+      for (const SessionKey& key : taken) {
+        Entry* const entry = sessions_.table().Find(key.ref());
+        if (entry != nullptr && entry->type() == ValueType::kSession) release(key, entry);
+      }
+      budget -= std::min(budget, count * kUnitsEach);
+    }
+    if (aside.serial != 0) {
+      auto& revocations = sessions_.namespaces().At(aside.ns).user_revocations;
+      const auto it = revocations.find(aside.user);
+      CHECK(it != revocations.end());
+      std::erase_if(it->second, [&](const Revocation& revocation) {
+        return revocation.serial == aside.serial;
+      });
+      if (it->second.empty()) revocations.erase(it);
+    }
+    set_aside_.pop_front();
+  }
+  return true;
+}
+
+size_t UserSessions::SetAsideBytes() const {
+  size_t bytes = 0;
+  for (const Detached& aside : set_aside_)
+    bytes += aside.sessions->size() * ManySessions::kBytesEach;
+  return bytes;
+}
+
+UserSessions::Flushed UserSessions::Flush() {
+  return {std::exchange(index_, std::make_unique<UserIndex>(sessions_.hash_seed())),
+          std::exchange(set_aside_, {})};
+}
+
+bool UserSessions::Flushed::Drain(size_t budget) {
+  const bool drained = index->Drain(budget, [&](std::unique_ptr<ManySessions> many) {
+    set_aside.push_back({0, {}, 0, std::move(many)});
+  });
+  if (!drained) return false;
+  for (; !set_aside.empty(); --budget) {
+    if (budget == 0) return false;
+    if (set_aside.front().sessions->size() == 0)
+      set_aside.pop_front();
+    else
+      (void)set_aside.front().sessions->TakeAny();
+  }
+  return true;
+}
+
+// Checks
+
+std::set<std::pair<uint32_t, std::string>> UserSessions::Owners() const {
+  std::set<std::pair<uint32_t, std::string>> owners;
+  sessions_.ForEachEntry([&](const Entry& entry) {
+    if (entry.type() != ValueType::kSession) return;
+    const SessionView session = sessions_.View(entry);
+    if (!session.anonymous()) owners.emplace(session.ns, session.user);
+  });
+  return owners;
+}
+
+void UserSessions::Describe(TimeMs now, FunctionRef<void(std::string_view line)> emit) const {
+  index_->ForEach([&](uint32_t ns_id, std::string_view user, const UserIndex::User& known) {
+    const Namespace& ns = sessions_.namespaces().At(ns_id);
+    const TimeMs revoked = RevokedAt(ns, user, now);
+    if (revoked != 0)
+      emit(fmt::format("revocation ns={} user={} at {} until {}", HexText(ns.name), HexText(user),
+                       revoked, known.revoked_until));
+  });
+  for (const auto& [ns_id, user] : Owners()) {
+    const Namespace& ns = sessions_.namespaces().At(ns_id);
+    for (const UserSession& session : Newest(ns, user, now, nullptr, SIZE_MAX))
+      emit(fmt::format("indexed ns={} user={} seen={} handle={} key={}", HexText(ns.name),
+                       HexText(user), session.seen, HexText(session.handle.view()),
+                       HexText(session.key.view())));
+  }
+}
+
+void UserSessions::AddInconsistencies(std::vector<std::string>& wrong) const {
+  std::map<const ManySessions*, uint64_t> bytes_of_many;
+  size_t few = 0;
+  std::map<std::pair<uint32_t, std::string>, std::set<SessionKey>> of_user;
+  sessions_.ForEachEntry([&](const Entry& entry) {
+    if (entry.type() != ValueType::kSession) return;
+    const SessionKey key = SessionKey::FromBytes(entry.key());
+    const SessionView view = sessions_.View(entry);
+    if (view.anonymous()) return;
+    if ((view.flags & SessionView::kOrdered) == 0) ++few;
+    if (sessions_.Covered(view)) return;
+    of_user[{view.ns, std::string(view.user)}].insert(key);
+    const Namespace& ns = sessions_.NamespaceOf(view);
+    const ManySessions* const many = ManyOf(ns, view.user);
+    const bool ordered = many != nullptr;
+    if (ordered) {
+      SessionDraft draft;
+      draft.Load(view, *ns.names);
+      bytes_of_many[many] += draft.CountedBytes();
+    }
+    const bool flagged = (view.flags & SessionView::kOrdered) != 0;
+    if (ordered != flagged) wrong.push_back("ordered or not: " + HexText(key.view()));
+  });
+  for (const auto& [many, bytes] : bytes_of_many)
+    if (many->bytes() != bytes)
+      wrong.push_back(fmt::format("bytes of a user's sessions {} ({})", many->bytes(), bytes));
+  const auto check = [&](uint32_t ns_id, std::string_view user, const SessionKey& key) {
+    const Entry* const entry = sessions_.table().Find(key.ref());
+    if (entry == nullptr || entry->type() != ValueType::kSession)
+      wrong.push_back("indexed, but no session: " + HexText(key.view()));
+    else if (of_user[{ns_id, std::string(user)}].erase(key) == 0 &&
+             !sessions_.Covered(sessions_.View(*entry)))
+      wrong.push_back("indexed twice, or under another user: " + HexText(key.view()));
+  };
+  index_->ForEach([&](uint32_t ns_id, std::string_view user, const UserIndex::User&) {
+    const ManySessions* const many = ManyOf(sessions_.namespaces().At(ns_id), user);
+    if (many == nullptr) return;
+    many->OldestFirst([&](const UserSession& session) {
+      const Entry* const entry = sessions_.table().Find(session.key.ref());
+      if (entry != nullptr && entry->type() == ValueType::kSession &&
+          (sessions_.View(*entry).seen != session.seen ||
+           sessions_.View(*entry).serial != session.serial))
+        wrong.push_back("out of order: " + HexText(session.key.view()));
+      check(ns_id, user, session.key);
+      return true;
+    });
+  });
+  for (const auto& [ns_id, user] : Owners())
+    ForEachFew(sessions_.namespaces().At(ns_id), user,
+               [&, ns_id = ns_id, &user = user](const Entry&, const SessionView& session) {
+                 if ((session.flags & SessionView::kOrdered) == 0)
+                   check(ns_id, user, SessionKey::FromBytes(session.key));
+               });
+  if (index_->few() != few)
+    wrong.push_back(fmt::format("{} places of few sessions, but {} of those", index_->few(), few));
+  for (const auto& [user, keys] : of_user)
+    for (const SessionKey& key : keys)
+      wrong.push_back(fmt::format("not indexed: {} of {}", HexText(key.view()), user.second));
+}
+
+}  // namespace cloakroom
