@@ -7,7 +7,7 @@
 #include "redis_compat/command/registry.h"
 #include "redis_compat/config/config_reader.h"
 #include "redis_compat/data_files.h"
-#include "redis_compat/server/server.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -15,7 +15,7 @@ namespace cloakroom {
 /// What the command line asks for. It contains passwords, so it must be on the heap: core dumps
 /// contain the stack, but not the heap.
 struct Invocation {
-  Server::Options server;
+  ServerSetup server;
   DataRequest data;
   Registry registry;  // all commands, under the names that the configuration gives them
   std::vector<ConfigReader::Remark> remarks;

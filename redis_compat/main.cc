@@ -21,7 +21,10 @@
 #include "redis_compat/admin/admin_pages.h"
 #include "redis_compat/admin/http_server.h"
 #include "redis_compat/clients/file_limit.h"
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/server_tls.h"
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/command_line.h"
 #include "redis_compat/config/cluster_secrets.h"
@@ -246,7 +249,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
       Assembly::Make({clock, *random, loop, network, process, &disk, tls.get()},
                      std::move(invocation.server), invocation.registry, std::move(directory)));
   Server* const server = &assembly->server();
-  AdminPages pages(clock, *server, server->dispatcher());
+  AdminPages pages(clock, server->control(), server->dispatcher());
   HttpServer admin({clock, loop, tls->for_admin()}, kAdminConnectionsMax,
                    [&pages](const HttpRequest& request) { return pages.Answer(request); });
   TRY_VOID(ListenForAdmin(server->settings(), admin));
@@ -256,8 +259,8 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
     loop.Stop();
   });
   server->OnReady([&] {
-    if (server->cluster() != nullptr && !invocation.data.recover_from.empty()) {
-      const Result<uint64_t> founded = server->cluster()->Create();
+    if (server->control().cluster != nullptr && !invocation.data.recover_from.empty()) {
+      const Result<JobId> founded = server->control().cluster->Create();
       LogLine(LogLevel::kWarning, founded ? "--recover-from founds a new cluster with this node"
                                           : "No cluster was founded: " + founded.error().message);
     }

@@ -89,7 +89,7 @@ void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState
   }
   default_ = users_.find(kDefaultUser)->second;
   std::vector<uint64_t> subscribers;
-  server_.ForEachClient([&](ClientState& client) {
+  server_.clients.ForEach([&](ClientState& client) {
     const auto change = changes.find(client.user);
     if (change == changes.end()) return;
     const bool authenticated = client.authenticated;
@@ -100,12 +100,12 @@ void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState
   for (const auto& [name, user] : changes) {
     ClientFilter filter;
     filter.user = name;
-    if (user == nullptr) server_.KillClients(filter, self);
+    if (user == nullptr) server_.clients.Kill(filter, self);
   }
   for (const uint64_t id : subscribers) {
     ClientFilter filter;
     filter.id = id;
-    server_.KillClients(filter, self);
+    server_.clients.Kill(filter, self);
   }
 }
 
@@ -142,7 +142,7 @@ bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_vie
   const AclUser* const user = Find(name);
   const bool matches = (user != nullptr ? *user : *default_).passwords.Has(password);
   if (user != nullptr && (matches || user->needs_no_password) && LogIn(client, name)) return true;
-  server_.NoteFailedLogin(client);
+  server_.users.NoteFailedLogin(client);
   LogDenial(client, DenialReason::kAuth, "AUTH", name,
             client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return false;

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 void AddClusterMetrics(const MetricsSource& source, MetricsText& text) {
-  ClusterControl* const cluster = source.server.cluster();
+  ClusterControl* const cluster = source.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return;
   const Topology& topology = *cluster->topology();
   const ClusterHealth health = cluster->Health();

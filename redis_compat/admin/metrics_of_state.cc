@@ -77,7 +77,7 @@ bool HasNoCopy(const ClusterControl* cluster) {
 }  // namespace
 
 void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
-  const MemoryMetrics memory = source.server.Memory();
+  const MemoryMetrics memory = source.server.process.Memory();
   const uint64_t limit = source.dispatcher.shard().budget().limit();
   text.Gauge("memory_used_bytes", "Memory in use, as maxmemory counts it.", memory.used);
   if (limit != 0) text.Gauge("memory_limit_bytes", "maxmemory. Absent if there is none.", limit);
@@ -136,7 +136,7 @@ void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {
 }
 
 void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
-  const PersistenceStatus status = source.server.persistence_status();
+  const PersistenceStatus status = source.server.persistence.status();
   text.Gauge("loading", "Whether the server is loading its data.", status.loading ? 1 : 0);
   text.Gauge("log_enabled", "Whether there is a log on disk.", status.log ? 1 : 0);
   text.Gauge("log_ok", "0 while the log cannot be written, and writes are refused.",
@@ -154,8 +154,8 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
 }
 
 void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
-  const ReplicationStatus status = source.server.replication_status();
-  const bool is_replica = status.is_replica && !HasNoCopy(source.server.cluster());
+  const ReplicationStatus status = source.server.replication.status();
+  const bool is_replica = status.is_replica && !HasNoCopy(source.server.cluster);
   text.Gauge("is_replica", "1: a replica. 0: a primary, or a node of a cluster without a copy.",
              is_replica ? 1 : 0);
   text.Gauge("newest_record", "Number of the newest record.", status.newest);
@@ -171,7 +171,7 @@ void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
              status.failover == FailoverState::kNone ? 0 : 1);
   text.Counter("full_syncs_total", "Images that were sent to replicas.", status.full_syncs);
   bool diverged = false;
-  source.server.ForEachFact([&diverged](std::string_view name, const std::string& value) {
+  source.server.process.ForEachFact([&diverged](std::string_view name, const std::string& value) {
     if (name == "diverged_kept_in") diverged = !value.empty();
   });
   text.Gauge("diverged_data_kept", "1 if changes were replaced by a primary's, and saved.",

@@ -46,7 +46,7 @@ void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
 }  // namespace
 
 void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
-  const LoopMetrics& loop = source.server.metrics().loop;
+  const LoopMetrics& loop = source.server.process.metrics().loop;
   text.Begin(kGauge, "build_info", "Always 1. The labels have the version.");
   text.Add(1, {{"version", kCloakroomVersion}, {"redis_version", kRedisVersion}});
   text.Gauge("start_time_seconds", "Unix time at which the process has started.",
@@ -61,7 +61,7 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
   text.Begin(kGauge, "tls_certificate_expiry_timestamp_seconds",
              "Unix time at which an own certificate ends.");
-  source.server.ForEachFact([&text](std::string_view name, const std::string& value) {
+  source.server.process.ForEachFact([&text](std::string_view name, const std::string& value) {
     for (const std::string_view role : {"server", "client"})
       if (int64_t seconds = 0;
           name == fmt::format("tls_{}_cert_expires_at", role) && ParseInteger(value, seconds))
@@ -70,7 +70,7 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
 }
 
 void AddClientMetrics(const MetricsSource& source, MetricsText& text) {
-  const ServerMetrics& metrics = source.server.metrics();
+  const ServerMetrics& metrics = source.server.process.metrics();
   text.Gauge("connected_clients", "Connected clients, without replicas.",
              metrics.connected_clients);
   text.Gauge("blocked_clients", "Clients whose command waits.", metrics.blocked_clients);

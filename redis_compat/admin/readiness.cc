@@ -24,16 +24,16 @@ std::string WhyReplicaNotReady(const ReplicationStatus& status, const Shard& sha
 }  // namespace
 
 std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
-  if (server.metrics().stopping) return "the server is stopping";
+  if (server.process.metrics().stopping) return "the server is stopping";
   const Shard& shard = dispatcher.shard();
   if (shard.loading()) {
-    const PersistenceStatus status = server.persistence_status();
+    const PersistenceStatus status = server.persistence.status();
     if (!status.loading) return "this replica is receiving the data of its primary";
     return fmt::format("loading the data: {} of {} bytes", status.loaded_bytes, status.total_bytes);
   }
   if (dispatcher.busy()) return "a slow script is running, and other clients get BUSY";
-  if (ClusterControl* const cluster = server.cluster()) return cluster->Health().why_not_ready;
-  return shard.following() ? WhyReplicaNotReady(server.replication_status(), shard) : std::string();
+  if (ClusterControl* const cluster = server.cluster) return cluster->Health().why_not_ready;
+  return shard.following() ? WhyReplicaNotReady(server.replication.status(), shard) : std::string();
 }
 
 }  // namespace cloakroom

@@ -115,7 +115,8 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
 bool AckWaiter::CanUndo() const {
   constexpr uint64_t kRecordBytes = 256;
   const Shard& shard = dispatcher_.shard();
-  const bool paused = control_.paused() != PauseMode::kOff && failover_until_us_ == INT64_MAX;
+  const bool paused =
+      control_.clients.paused() != PauseMode::kOff && failover_until_us_ == INT64_MAX;
   return !stopped_ && !shard.loading() && !paused && shard.CanAccept(kRecordBytes);
 }
 

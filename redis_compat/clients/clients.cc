@@ -21,22 +21,25 @@ constexpr TimeMs kOverLimitMs = 2000;
 
 }  // namespace
 
-bool Matches(const ClientFilter& filter, const ClientState& client, TimeMs now) {
-  if (filter.id && client.id != *filter.id) return false;
-  if (filter.address && client.address != *filter.address) return false;
-  if (filter.local_address && client.local_address != *filter.local_address) return false;
-  if (filter.user && (*filter.user != client.user || !client.authenticated)) return false;
-  if (filter.type && *filter.type != client.type()) return false;
-  if (filter.max_age_s && (now - client.created_ms) / 1000 < *filter.max_age_s) return false;
-  return !filter.skip_id || client.id != *filter.skip_id;
-}
+Clients::Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
+                 Accounts& accounts, JobTable& jobs, Replication* replication)
+    : turn_(turn),
+      dispatcher_(dispatcher),
+      settings_(settings),
+      accounts_(accounts),
+      replication_(replication),
+      tls_(env.tls),
+      peers_(env.clock, dispatcher.shard(), replication, [this] { return next_id_++; }),
+      monitors_(turn),
+      pause_(env.scheduler, [&turn] { turn.ResumePaused(); }),
+      waiting_(env.scheduler, [&jobs] { jobs.Announce(AwaitedEvent::kTimeOrAck); }) {}
 
 Clients::~Clients() {
   for (auto& [id, connection] : connections_) dispatcher_.Leave(connection->client);
 }
 
-void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
-  const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(speech);
+void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
+  const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(tls_mode);
   const size_t replicas = replication_ == nullptr ? 0 : replication_->feeds().size();
   const size_t files =
       connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
@@ -58,7 +61,7 @@ void Clients::Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware) {
   if (!full && !denied) ++turn_.counters().accepted_connections;
   stream->SetKeepAlive(settings_.tcp_keepalive_s);
   if (with_tls)
-    stream = tls_->Accept(std::move(stream), speech,
+    stream = tls_->Accept(std::move(stream), tls_mode,
                           [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
   Connection& connection = Add(std::move(stream));
   accounts_.LogOut(connection.client);
@@ -87,7 +90,7 @@ void Clients::Secured(uint64_t id, const TlsPeer& peer) {
 }
 
 Connection& Clients::Add(StreamPtr stream) {
-  const uint64_t id = TakeId();
+  const uint64_t id = next_id_++;
   auto owned =
       std::make_unique<Connection>(id, std::move(stream), turn_, dispatcher_.shard().steady());
   Connection& connection = *owned;
@@ -132,6 +135,8 @@ void Clients::EndForwarded() {
 }
 
 void Clients::Destroy(Connection& connection) {
+  monitors_.Remove(connection);
+  if (connection.client.becomes_replica) peers_.NoteUser(connection.client);
   Log(LogLevel::kVerbose, "Client closed connection id={} addr={}", connection.client.id,
       connection.client.address);
   std::erase(over_limit_, &connection);
@@ -198,14 +203,14 @@ void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
         std::max(client.output_buffer_max_bytes, connection->output.memory_bytes());
     visit(client);
   }
+  peers_.ForEach(visit);
 }
 
 size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
   const TimeMs now = dispatcher_.shard().steady();
   size_t killed = 0;
   for (auto& [id, connection] : connections_) {
-    if (connection->queue == Connection::Queue::kClosed ||
-        !Matches(filter, connection->client, now))
+    if (connection->queue == Connection::Queue::kClosed || !filter.Matches(connection->client, now))
       continue;
     ++killed;
     if (&connection->client == &self) {
@@ -215,7 +220,28 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
     turn_.queues().Close(*connection);
     dispatcher_.Leave(connection->client);  // PUBLISH must not count it any more
   }
-  return killed;
+  return killed + peers_.Kill(filter);
+}
+
+void Clients::DirtyWatches() {
+  for (auto& [id, connection] : connections_)
+    if (!connection->client.watched.empty()) connection->client.watch_dirty = true;
+}
+
+void Clients::Push(ClientState& client, std::string_view message) {
+  turn_.replies().Push(*client.connection, message);
+}
+
+void Clients::Pause(PauseMode mode, TimeMs until_ms) {
+  pause_.Begin(mode, until_ms, dispatcher_.shard().steady());
+}
+
+void Clients::ResumeWaitingAt(TimeMs until_ms) {
+  waiting_.Add(until_ms, dispatcher_.shard().steady());
+}
+
+void Clients::StartMonitor(ClientState& client) {
+  if (client.connection != nullptr) monitors_.Add(*client.connection);
 }
 
 size_t Clients::UnsentBytes() const {

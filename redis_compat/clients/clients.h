@@ -4,14 +4,20 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/clients/client_greeting.h"
+#include "redis_compat/clients/client_pause.h"
 #include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/monitors.h"
+#include "redis_compat/clients/peer_nodes.h"
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/server_tls.h"
 #include "redis_compat/clients/turn.h"
+#include "redis_compat/clients/waiting_clients.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
@@ -23,33 +29,24 @@
 
 namespace cloakroom {
 
-/// Whether CLIENT KILL with `filter` ends `client`. `now` is Shard::steady().
-[[nodiscard]] bool Matches(const ClientFilter& filter, const ClientState& client, TimeMs now);
-
 /// Owns the connections of all clients. Accepts up to maxclients of them, and closes those that are
 /// idle for too long. The turn serves them.
 ///
 /// A few connections are accepted above maxclients, because the peer may be a replica. The turn
 /// closes such a connection if its first request is not that of a replica.
-class Clients {
+class Clients final : public ClientControl {
  public:
-  /// `replication` and `tls` are nullptr if the server has none.
-  Clients(Turn& turn, Dispatcher& dispatcher, const Settings& settings, Accounts& accounts,
-          const Replication* replication, ServerTls* tls)
-      : turn_(turn),
-        dispatcher_(dispatcher),
-        settings_(settings),
-        accounts_(accounts),
-        replication_(replication),
-        tls_(tls) {}
-  ~Clients();
+  /// `replication` is nullptr if the server has none.
+  Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
+          Accounts& accounts, JobTable& jobs, Replication* replication);
+  ~Clients() override;
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
   /// Makes a client of a new connection, or refuses it. It counts from now on, also while its
   /// TLS handshake is under way.
   ///   cluster_aware  see ClientState
-  void Accept(StreamPtr stream, PortSpeech speech, bool cluster_aware);
+  void Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware);
   /// Makes a client of a channel that another node has opened for it. It is never refused.
   ClientState& AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
   /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
@@ -64,12 +61,24 @@ class Clients {
   /// connections above maxclients that have not become replicas in time. Called ten times a second.
   void Housekeep();
 
-  /// Visits each client, with the figures that CLIENT LIST shows.
-  void ForEach(FunctionRef<void(ClientState&)> visit);
-  /// Ends the clients that match `filter`, and returns how many. `self` ends after its reply.
-  size_t Kill(const ClientFilter& filter, const ClientState& self);
-  /// Returns a new number for a connection, which CLIENT ID shows.
-  [[nodiscard]] uint64_t TakeId() { return next_id_++; }
+  /// Fails the next EXEC of each client that watches keys.
+  void DirtyWatches();
+  /// Begins or ends the pause of writes for a failover. The caller resumes the waiting clients.
+  void HoldWrites(bool held) { pause_.HoldWrites(held); }
+  /// Resumes the commands that wait for acknowledgements of records.
+  void OnAcknowledged() { waiting_.Wake(); }
+
+  // ClientControl
+  void ForEach(FunctionRef<void(ClientState&)> visit) override;
+  size_t Kill(const ClientFilter& filter, const ClientState& self) override;
+  void Push(ClientState& client, std::string_view message) override;
+  void Pause(PauseMode mode, TimeMs until_ms) override;
+  void Unpause() override { pause_.End(); }
+  [[nodiscard]] PauseMode paused() const override { return pause_.mode(); }
+  void ResumeWaitingAt(TimeMs until_ms) override;
+  [[nodiscard]] bool HasMonitors() const override { return !monitors_.empty(); }
+  void StartMonitor(ClientState& client) override;
+  void FeedMonitors(std::string_view line) override { monitors_.Feed(line); }
 
   /// The number of connections, with those above maxclients.
   [[nodiscard]] size_t size() const { return connections_.size(); }
@@ -98,6 +107,10 @@ class Clients {
   size_t forwarded_ = 0;                                         // see forwarded()
   uint64_t next_id_ = 1;
   uint64_t visited_id_ = 0;  // the client that VisitSome has visited last
+  PeerNodes peers_;
+  Monitors monitors_;
+  ClientPause pause_;
+  WaitingClients waiting_;
 };
 
 }  // namespace cloakroom

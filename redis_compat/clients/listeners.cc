@@ -51,17 +51,25 @@ void WarnWithoutPassword(const Settings& settings) {
                               : "whoever can connect may read, change and end every session");
 }
 
-Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port, PortSpeech speech,
-                      const std::function<void(StreamPtr stream)>& accepted,
-                      std::vector<ListenerPtr>& listeners) {
+/// Only cluster-client-port speaks as the others do.
+std::function<void(StreamPtr)> Listeners::Acceptor(TlsMode tls_mode) const {
+  return [this, tls_mode](StreamPtr stream) {
+    accepted_(std::move(stream), tls_mode, /*cluster_aware=*/tls_mode == TlsMode::kAsOthers);
+  };
+}
+
+/// Listens at `port` on each address of `bind`, and adds the listeners to `listeners`.
+Result<void> Listeners::ListenAt(const Settings& settings, uint16_t port, TlsMode tls_mode,
+                                 std::vector<ListenerPtr>& listeners) {
+  if (port == 0) return {};
   ListenAddress address;
   address.backlog = settings.tcp_backlog;
   address.port = port;
-  if (speech != PortSpeech::kClear && settings.tls.port != 0) address.batch = kTlsAcceptBatch;
+  if (tls_mode != TlsMode::kClear && settings.tls.port != 0) address.batch = kTlsAcceptBatch;
   for (const std::string& host : settings.bind) {
     const bool optional = host.starts_with('-');  // this machine may lack such an address
     address.host = optional ? host.substr(1) : host;
-    Result<ListenerPtr> listener = network.Listen(address, accepted);
+    Result<ListenerPtr> listener = network_.Listen(address, Acceptor(tls_mode));
     if (listener) {
       listeners.push_back(*std::move(listener));
       continue;
@@ -77,23 +85,32 @@ Result<void> ListenAt(Network& network, const Settings& settings, uint16_t port,
   return {};
 }
 
-Result<std::vector<ListenerPtr>> OpenListeners(
-    Network& network, const Settings& settings,
-    const std::function<void(StreamPtr stream)>& accepted) {
-  std::vector<ListenerPtr> listeners;
-  if (settings.port != 0)
-    TRY_VOID(ListenAt(network, settings, settings.port, PortSpeech::kClear, accepted, listeners));
-  ListenAddress address;
-  address.backlog = settings.tcp_backlog;
+Result<void> Listeners::Open(const Settings& settings, uint16_t cluster_client_port) {
+  TRY_VOID(ListenAt(settings, settings.port, TlsMode::kClear, others_));
   if (!settings.unix_socket.empty()) {
+    ListenAddress address;
+    address.backlog = settings.tcp_backlog;
     address.path = settings.unix_socket;
     address.path_mode = settings.unix_socket_mode;
     address.path_group = settings.unix_socket_group;
-    Result<ListenerPtr> listener = network.Listen(address, accepted);
+    Result<ListenerPtr> listener = network_.Listen(address, Acceptor(TlsMode::kClear));
     if (!listener) return tl::unexpected(Describe(address, std::move(listener).error()));
-    listeners.push_back(*std::move(listener));
+    others_.push_back(*std::move(listener));
   }
+  TRY(of_tls_port_, OpenTls(settings));
+  if (size() == 0) return Fail(Code::kInvalid, "Configured to not listen anywhere, exiting.");
+  return ListenAt(settings, cluster_client_port, TlsMode::kAsOthers, others_);
+}
+
+Result<std::vector<ListenerPtr>> Listeners::OpenTls(const Settings& settings) {
+  std::vector<ListenerPtr> listeners;
+  TRY_VOID(ListenAt(settings, settings.tls.port, TlsMode::kTls, listeners));
   return listeners;
+}
+
+void Listeners::Close() {
+  others_.clear();
+  of_tls_port_.clear();
 }
 
 }  // namespace cloakroom

@@ -24,7 +24,7 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   });
   const ReplicaLink* const link = replication_->link();
   if (link == nullptr || !link->online()) return;
-  if (primary_id_ == 0) primary_id_ = clients_.TakeId();
+  if (primary_id_ == 0) primary_id_ = take_id_();
   const int64_t now_us = clock_.MonotonicUs();
   ClientState peer;
   peer.peer = ClientState::Peer::kPrimary;
@@ -46,7 +46,7 @@ void PeerNodes::NoteUser(const ClientState& replica) {
 size_t PeerNodes::Kill(const ClientFilter& filter) {
   std::vector<ClientState> peers;
   ForEach([&](ClientState& peer) {
-    if (Matches(filter, peer, shard_.steady())) peers.push_back(peer);
+    if (filter.Matches(peer, shard_.steady())) peers.push_back(peer);
   });
   for (const ClientState& peer : peers) End(peer);
   return peers.size();

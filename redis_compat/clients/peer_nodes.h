@@ -2,10 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
-#include "redis_compat/clients/clients.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/function_ref.h"
@@ -19,9 +20,10 @@ namespace cloakroom {
 /// and CLIENT KILL ends them.
 class PeerNodes {
  public:
-  /// `replication` is nullptr if the server has none. `clients` number the connections.
-  PeerNodes(Clock& clock, const Shard& shard, Replication* replication, Clients& clients)
-      : clock_(clock), shard_(shard), replication_(replication), clients_(clients) {}
+  /// `replication` is nullptr if the server has none. `take_id` numbers a connection.
+  PeerNodes(Clock& clock, const Shard& shard, Replication* replication,
+            std::function<uint64_t()> take_id)
+      : clock_(clock), shard_(shard), replication_(replication), take_id_(std::move(take_id)) {}
 
   void ForEach(FunctionRef<void(ClientState&)> visit);
   /// Ends the connections that match `filter`, and returns how many.
@@ -35,7 +37,7 @@ class PeerNodes {
   Clock& clock_;
   const Shard& shard_;
   Replication* const replication_;
-  Clients& clients_;
+  const std::function<uint64_t()> take_id_;
   std::map<uint64_t, std::string> users_;  // of replicas, by the id of their client
   uint64_t primary_id_ = 0;  // of the connection to the primary; 0: it has no number yet
 };

@@ -70,7 +70,7 @@ Result<void> CheckValidAt(TimeMs now, const std::optional<CertificateFacts>& cer
 ServerTls::ServerTls(Clock& clock, Scheduler& scheduler, Network& network)
     : clock_(clock),
       layer_(scheduler),
-      admin_(network, layer_, [this] { return ChoiceFor(PortSpeech::kAsOthers); }),
+      admin_(network, layer_, [this] { return ChoiceFor(TlsMode::kAsOthers); }),
       primary_(
           network, layer_,
           [this] {
@@ -146,15 +146,15 @@ Result<void> ServerTls::ReloadIfChanged() {
   return {};
 }
 
-TlsNetwork::Choice ServerTls::ChoiceFor(PortSpeech speech) const {
-  if (speech == PortSpeech::kClear || !loaded_.accepting) return {};
-  const bool both = speech == PortSpeech::kAsOthers && !loaded_.only_tls;
+TlsNetwork::Choice ServerTls::ChoiceFor(TlsMode tls_mode) const {
+  if (tls_mode == TlsMode::kClear || !loaded_.accepting) return {};
+  const bool both = tls_mode == TlsMode::kAsOthers && !loaded_.only_tls;
   return {&*loaded_.accepting, both ? TlsSide::kServerOrClear : TlsSide::kServer};
 }
 
-StreamPtr ServerTls::Accept(StreamPtr stream, PortSpeech speech,
+StreamPtr ServerTls::Accept(StreamPtr stream, TlsMode tls_mode,
                             std::function<void(const TlsPeer& peer)> secured) {
-  const TlsNetwork::Choice choice = ChoiceFor(speech);
+  const TlsNetwork::Choice choice = ChoiceFor(tls_mode);
   if (choice.context == nullptr) return stream;
   auto ended = [this, from = stream->info().peer,
                 secured = std::move(secured)](const Result<TlsPeer>& peer) {

@@ -20,7 +20,7 @@
 namespace cloakroom {
 
 /// What the clients of a port speak.
-enum class PortSpeech : uint8_t {
+enum class TlsMode : uint8_t {
   kClear,
   kTls,
   kAsOthers,  // TLS if there is a tls-port; in the clear unless there is nothing but a tls-port
@@ -56,14 +56,14 @@ class ServerTls {
   /// Returns the stream of a client that was accepted at a port. Without TLS that is `stream`
   /// itself, and `secured` is not called. Otherwise it is called from the loop after the handshake,
   /// before the first request arrives. A failed handshake is logged, and breaks the stream.
-  [[nodiscard]] StreamPtr Accept(StreamPtr stream, PortSpeech speech,
+  [[nodiscard]] StreamPtr Accept(StreamPtr stream, TlsMode tls_mode,
                                  std::function<void(const TlsPeer& peer)> secured);
   /// Whether a client of such a port may speak TLS.
-  [[nodiscard]] bool MaySpeakTls(PortSpeech speech) const {
-    return speech != PortSpeech::kClear && loaded_.accepting.has_value();
+  [[nodiscard]] bool MaySpeakTls(TlsMode tls_mode) const {
+    return tls_mode != TlsMode::kClear && loaded_.accepting.has_value();
   }
 
-  /// The network for admin-port, which speaks as PortSpeech::kAsOthers says.
+  /// The network for admin-port, which speaks as TlsMode::kAsOthers says.
   [[nodiscard]] Network& for_admin() { return admin_; }
   /// The network for connections to a primary.
   [[nodiscard]] Network& to_primary() { return primary_; }
@@ -75,7 +75,7 @@ class ServerTls {
   void ForEachFact(FunctionRef<void(std::string_view name, std::string value)> visit) const;
 
  private:
-  [[nodiscard]] TlsNetwork::Choice ChoiceFor(PortSpeech speech) const;
+  [[nodiscard]] TlsNetwork::Choice ChoiceFor(TlsMode tls_mode) const;
   [[nodiscard]] Result<void> CheckDates(const Loaded& loaded) const;
   [[nodiscard]] Result<void> ReloadIfChanged();
   void Reload();

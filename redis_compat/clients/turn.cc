@@ -151,7 +151,7 @@ void Turn::AnswerBusy(Connection& connection) {
 // Nothing ends during CLIENT PAUSE.
 void Turn::EndDue() {
   Shard& shard = dispatcher_.shard();
-  if (!stopped_ && !shard.loading() && control_.paused() == PauseMode::kOff)
+  if (!stopped_ && !shard.loading() && control_.clients.paused() == PauseMode::kOff)
     shard.EndDue(kDueBudget);
 }
 
@@ -181,7 +181,7 @@ void Turn::Parse(Connection& connection) {
   NoteServed(connection, visit.fresh);
   const RequestLimits limits{
       .word_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kWordBytesMax)),
-      .unauthenticated = !connection.client.authenticated && control_.PasswordRequired()};
+      .unauthenticated = !connection.client.authenticated && control_.users.PasswordRequired()};
   // If this request is AUTH, the next ones have other limits.
   const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
   const size_t items_before = items_.size();
@@ -440,9 +440,12 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
   }
 }
 
-void Turn::ResumePaused() {
-  if (!queues_.Empty(Queue::kScript)) return;  // RunBusy does it when the script has ended
-  while (Connection* const connection = queues_.First(Queue::kPaused)) queues_.Resume(*connection);
+void Turn::ResumeIf(FunctionRef<bool(const ClientState&)> is_due) {
+  if (!queues_.Empty(Queue::kScript)) return;  // RunBusy resumes all when the script has ended
+  for (Connection* next = queues_.First(Queue::kPaused); next != nullptr;) {
+    Connection& connection = *std::exchange(next, next->next_in_queue);
+    if (is_due(connection.client)) queues_.Resume(connection);
+  }
   scheduler_.RequestTurn();
 }
 

@@ -16,6 +16,7 @@
 #include "redis_compat/clients/reply_writer.h"
 #include "redis_compat/config/settings.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "store/base/function_ref.h"
 #include "store/env/scheduler.h"
 
 namespace cloakroom {
@@ -76,8 +77,13 @@ class Turn final : public ConnectionEvents {
     acks_.Stop();
   }
 
-  /// Continues the clients that have waited for the end of CLIENT PAUSE.
-  void ResumePaused();
+  /// Runs the commands of those postponed clients again for which `is_due` holds.
+  void ResumeIf(FunctionRef<bool(const ClientState&)> is_due);
+  /// Runs the commands of all postponed clients again, because a pause has ended or requests go
+  /// another way.
+  void ResumePaused() {
+    ResumeIf([](const ClientState& /*client*/) { return true; });
+  }
 
   [[nodiscard]] ConnectionQueues& queues() { return queues_; }
   [[nodiscard]] ReplyWriter& replies() { return replies_; }

@@ -1,39 +1,40 @@
 #include "redis_compat/cluster/cluster_jobs.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kJobsKept = 64;
+constexpr size_t kUnderWayMax = 64;
 constexpr int64_t kLookAgainUs = 100'000;  // for trouble
 
 }  // namespace
 
-uint64_t ClusterJobs::Begin(Job job) {
+JobId ClusterJobs::Begin(Job job) {
+  if (jobs_.size() == kUnderWayMax) {
+    table_.End(jobs_.front().number, JobTable::Forgotten());
+    jobs_.pop_front();
+  }
   const int64_t now_us = clock_.MonotonicUs();
-  jobs_.push_back({++last_, std::move(job), now_us, now_us, std::nullopt});
-  if (jobs_.size() > kJobsKept) jobs_.pop_front();
-  return last_;
+  jobs_.push_back({table_.Begin(), std::move(job), now_us, now_us});
+  return jobs_.back().number;
 }
 
 bool ClusterJobs::Change(Topology& next) {
   bool changes = false;
   for (Entry& entry : jobs_)
-    if (!entry.outcome && !entry.job.check && entry.job.change && entry.job.change(next))
-      changes = true;
+    if (!entry.job.check && entry.job.change && entry.job.change(next)) changes = true;
   return changes;
 }
 
-bool ClusterJobs::Step(const Topology* newest) {
-  bool ended = false;
-  for (Entry& entry : jobs_) {
-    if (entry.outcome) continue;
-    entry.outcome = Look(entry, newest);
-    ended = ended || entry.outcome;
+void ClusterJobs::Step(const Topology* newest) {
+  for (auto at = jobs_.begin(); at != jobs_.end();) {
+    const std::optional<Result<void>> outcome = Look(*at, newest);
+    if (outcome) table_.End(at->number, *outcome);
+    at = outcome ? jobs_.erase(at) : std::next(at);
   }
-  return ended;
 }
 
 /// The outcome of a job, if it ends now.
@@ -58,12 +59,6 @@ std::optional<Result<void>> ClusterJobs::Look(Entry& entry, const Topology* newe
               "STATUS",
               std::min(job.patience_ms, (now_us - entry.began_us) / 1000),
               trouble.empty() ? "" : ": ", trouble);
-}
-
-std::optional<Result<void>> ClusterJobs::OutcomeOf(uint64_t number) const {
-  for (const Entry& entry : jobs_)
-    if (entry.number == number) return entry.outcome;
-  return Fail(Code::kUnavailable, "This job was too long ago");
 }
 
 }  // namespace cloakroom

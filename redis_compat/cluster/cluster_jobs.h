@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "redis_compat/command/job_table.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/cluster/topology/topology.h"
@@ -32,30 +33,27 @@ class ClusterJobs {
     std::function<std::optional<Result<void>>()> check{};
   };
 
-  explicit ClusterJobs(Clock& clock) : clock_(clock) {}
+  ClusterJobs(Clock& clock, JobTable& table) : clock_(clock), table_(table) {}
 
-  /// Returns the number of the job, which is never 0.
-  [[nodiscard]] uint64_t Begin(Job job);
+  /// Returns the job's number in the table, which gets its outcome.
+  [[nodiscard]] JobId Begin(Job job);
   /// Makes the changes that all jobs want. See ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Looks which jobs have ended. True: some have.
-  [[nodiscard]] bool Step(const Topology* newest);
-  /// The outcome of a job. Without a value it is under way. Old jobs are forgotten.
-  [[nodiscard]] std::optional<Result<void>> OutcomeOf(uint64_t number) const;
+  /// Ends the jobs that have an outcome.
+  void Step(const Topology* newest);
 
  private:
   struct Entry {
-    uint64_t number;
+    JobId number;
     Job job;
     int64_t began_us;
     int64_t untroubled_us;  // when it had no trouble last
-    std::optional<Result<void>> outcome;
   };
   [[nodiscard]] std::optional<Result<void>> Look(Entry& entry, const Topology* newest);
 
   Clock& clock_;
-  std::deque<Entry> jobs_;
-  uint64_t last_ = 0;
+  JobTable& table_;
+  std::deque<Entry> jobs_;  // those under way
 };
 
 }  // namespace cloakroom

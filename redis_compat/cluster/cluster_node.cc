@@ -91,7 +91,6 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
     : env_(env),
       started_us_(env.clock.MonotonicUs()),
       is_witness_(settings.cluster.witness),
-      jobs_(env.clock),
       survey_(env.clock, {.send =
                               [this](NodeId to, std::string_view payload) {
                                 member_->Post(to, NodeMessageKind::kMemory, payload);
@@ -133,7 +132,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                [this](Topology& next) {
                  const bool moves = moves_ != nullptr && moves_->Change(next);
                  const bool tells = logins_ != nullptr && logins_->Change(next);
-                 return jobs_.Change(next) || moves || tells;
+                 return (jobs_ && jobs_->Change(next)) || moves || tells;
                },
            .wind_down = [this] { return logins_->cross_shard().WindDown(); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
@@ -328,7 +327,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
     member_->HandOver();
   }
   if (now_us >= health_due_us_) static_cast<void>(Health());
-  if (jobs_.Step(member_->topology())) events_.job_ended();
+  jobs_->Step(member_->topology());
   if (member_->topology() != nullptr && events_.has_subscribers()) {
     event_relay_.Announce(*member_->topology(), self());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);

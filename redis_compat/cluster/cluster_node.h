@@ -66,8 +66,6 @@ class ClusterNode final : public ClusterControl {
     std::function<void(StreamPtr channel, std::string_view greeting)> client_accepted;
     /// Another node has connected, and will say REPLICATE.
     std::function<void(StreamPtr stream)> replica_accepted;
-    /// Commands that wait for a job are to run again.
-    std::function<void()> job_ended;
     /// Whether this node has subscribers.
     std::function<bool()> has_subscribers;
     /// Another node has sent a key event or a message for them.
@@ -90,7 +88,12 @@ class ClusterNode final : public ClusterControl {
   /// Replaces the secrets. None: they stay as they are.
   ///   errors  those of TlsContext::WithKeys; then the old ones stay, too
   [[nodiscard]] Result<void> SetSecrets(const std::vector<std::string>& secrets);
-  void SetEvents(Events events) { events_ = std::move(events); }
+  /// Connects this node with its server, before the first turn. `jobs` gets the outcomes of
+  /// requests.
+  void Attach(JobTable& jobs, Events events) {
+    jobs_.emplace(env_.clock, jobs);
+    events_ = std::move(events);
+  }
   /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection to it
   /// now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
@@ -157,18 +160,15 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
   [[nodiscard]] ClusterHealth Health() override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
-  [[nodiscard]] Result<uint64_t> Create() override;
-  [[nodiscard]] Result<uint64_t> Join(const PeerAddress& member) override;
-  [[nodiscard]] Result<uint64_t> Remove(NodeId node) override;
-  [[nodiscard]] Result<uint64_t> Failover(NodeId node) override;
-  [[nodiscard]] Result<uint64_t> Reweigh(ShardId shard, Weight weight) override;
-  [[nodiscard]] Result<uint64_t> Set(std::string_view name, std::string_view value) override;
-  [[nodiscard]] Result<uint64_t> Exchange(std::vector<SettingChange> changes) override;
-  [[nodiscard]] Result<uint64_t> Abandon(ShardId shard) override;
-  [[nodiscard]] Result<uint64_t> Recover() override;
-  [[nodiscard]] std::optional<Result<void>> OutcomeOf(uint64_t job) const override {
-    return jobs_.OutcomeOf(job);
-  }
+  [[nodiscard]] Result<JobId> Create() override;
+  [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override;
+  [[nodiscard]] Result<JobId> Remove(NodeId node) override;
+  [[nodiscard]] Result<JobId> Failover(NodeId node) override;
+  [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override;
+  [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override;
+  [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
+  [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
+  [[nodiscard]] Result<JobId> Recover() override;
 
  private:
   ClusterNode(const Env& env, const Settings& settings);
@@ -179,8 +179,8 @@ class ClusterNode final : public ClusterControl {
   void TopologyChanged();
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
-  [[nodiscard]] uint64_t Begin(ClusterJobs::Job job);
-  [[nodiscard]] Result<uint64_t> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
+  [[nodiscard]] JobId Begin(ClusterJobs::Job job);
+  [[nodiscard]] Result<JobId> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
   [[nodiscard]] std::optional<NodeMemory> MeasureMemory();
   [[nodiscard]] std::string TroubleOfRemoval(NodeId node) const;
   [[nodiscard]] Result<void> CheckAlive(const TopologyShard& shard) const;
@@ -195,7 +195,7 @@ class ClusterNode final : public ClusterControl {
   const int64_t started_us_;
   const bool is_witness_;
   Events events_;
-  ClusterJobs jobs_;
+  std::optional<ClusterJobs> jobs_;  // no value: Attach was not called
   MemorySurvey survey_;
   TlsLayer tls_;
   std::unique_ptr<ClusterMember> member_;

@@ -43,12 +43,12 @@ Result<void> ClusterNode::CheckEmpty() const {
       "an empty directory, or move the data away first");
 }
 
-uint64_t ClusterNode::Begin(ClusterJobs::Job job) {
+JobId ClusterNode::Begin(ClusterJobs::Job job) {
   member_->Consider();
-  return jobs_.Begin(std::move(job));
+  return jobs_->Begin(std::move(job));
 }
 
-Result<uint64_t> ClusterNode::Create() {
+Result<JobId> ClusterNode::Create() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (is_witness_)
     return Fail(Code::kUnavailable,
@@ -65,7 +65,7 @@ Result<uint64_t> ClusterNode::Create() {
                 }});
 }
 
-Result<uint64_t> ClusterNode::Join(const PeerAddress& member) {
+Result<JobId> ClusterNode::Join(const PeerAddress& member) {
   if (member_->has_cluster())
     return Fail(Code::kUnavailable,
                 "this node belongs to a cluster already, or was removed from one. Start it with an "
@@ -110,7 +110,7 @@ bool ClusterNode::IsThere(NodeId node) const {
   return node == self() || member_->SilentMs(node).value_or(up_ms) < kAwayMs;
 }
 
-Result<uint64_t> ClusterNode::Remove(NodeId node) {
+Result<JobId> ClusterNode::Remove(NodeId node) {
   TRY_VOID(CheckVoters());
   const Topology* const newest = topology();
   if (newest->Find(node) == nullptr)
@@ -173,7 +173,7 @@ Result<void> ClusterNode::CheckAlive(const TopologyShard& shard) const {
 /// Begins a job that may have shards give all their slots away. Then it changes nothing unless the
 /// other shards have memory for them.
 ///   awaits_slots  whether the job ends only when the slots have moved
-Result<uint64_t> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
+Result<JobId> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
   const Topology& now = *topology();
   Topology after = now;
   static_cast<void>(job.change(after));
@@ -255,7 +255,7 @@ ClusterControl::Moves ClusterNode::moves() const {
   return moves;
 }
 
-Result<uint64_t> ClusterNode::Reweigh(ShardId shard, Weight weight) {
+Result<JobId> ClusterNode::Reweigh(ShardId shard, Weight weight) {
   TRY_VOID(CheckVoters());
   // Other changes may come before this one, so it is checked again each time.
   const auto check = [shard, weight](const Topology& now) -> Result<void> {
@@ -282,7 +282,7 @@ Result<uint64_t> ClusterNode::Reweigh(ShardId shard, Weight weight) {
   return BeginIfFits({.change = change, .outcome = outcome}, false);
 }
 
-Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
+Result<JobId> ClusterNode::Abandon(ShardId shard) {
   TRY_VOID(CheckVoters());
   const Topology* const newest = topology();
   const TopologyShard* const found = newest->FindShard(shard);
@@ -312,7 +312,7 @@ Result<uint64_t> ClusterNode::Abandon(ShardId shard) {
   }));
 }
 
-Result<uint64_t> ClusterNode::Set(std::string_view name, std::string_view value) {
+Result<JobId> ClusterNode::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
   const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
     return std::exchange(next.settings[name], value) != value;
@@ -320,7 +320,7 @@ Result<uint64_t> ClusterNode::Set(std::string_view name, std::string_view value)
   return BeginIfFits(JobOf(change), false);
 }
 
-Result<uint64_t> ClusterNode::Exchange(std::vector<SettingChange> changes) {
+Result<JobId> ClusterNode::Exchange(std::vector<SettingChange> changes) {
   TRY_VOID(CheckVoters());
   const auto all = std::make_shared<const std::vector<SettingChange>>(std::move(changes));
   const auto has_all = [all](const Topology& topology, auto SettingChange::*side) {
@@ -343,7 +343,7 @@ Result<uint64_t> ClusterNode::Exchange(std::vector<SettingChange> changes) {
   return Begin({.change = change, .outcome = outcome});
 }
 
-Result<uint64_t> ClusterNode::Recover() {
+Result<JobId> ClusterNode::Recover() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (!member_->has_cluster())
     return Fail(Code::kUnavailable, "this node belongs to no cluster: CLUSTER CREATE founds one");
@@ -366,7 +366,7 @@ Result<uint64_t> ClusterNode::Recover() {
                 }});
 }
 
-Result<uint64_t> ClusterNode::Failover(NodeId node) {
+Result<JobId> ClusterNode::Failover(NodeId node) {
   TRY_VOID(CheckVoters());
   const TopologyShard* const shard = topology()->ShardWith(node == kNoNode ? self() : node);
   if (shard == nullptr) return Fail(Code::kUnavailable, "the node has no copy of a shard");

@@ -26,6 +26,15 @@ struct AclUser;
 /// the client so and the client has written again.
 enum class WriteLoss : uint8_t { kNone, kTold, kUntold };
 
+/// What a command can wait for besides the end of its own job. See JobTable::Announce.
+enum class AwaitedEvent : uint8_t {
+  kNone,
+  kTimeOrAck,       // a time has come, or a replica has acknowledged records
+  kSaveEnded,       // any image, backup or dump file has ended
+  kPromotionEnded,  // this replica has become a primary, or has failed to
+  kCopyChanged,     // the copy to a Redis has reached another state
+};
+
 inline constexpr std::string_view kDefaultUser = "default";
 
 /// What commands know of a client. The connection owns it, and handlers may change it. It has no
@@ -119,7 +128,8 @@ struct ClientState {
   Connection* connection = nullptr;  // where the server sends messages; unused by commands
 
   // What the next command waits for. It has run before without an effect, and will run again.
-  bool waits = false;                   // its handler has set CommandContext::waits
+  bool waits = false;  // its handler has set CommandContext::waits
+  AwaitedEvent awaited_event = AwaitedEvent::kNone;
   size_t awaited_memory_bytes = 0;      // 0: it does not wait for memory
   uint64_t awaited_log_bytes = 0;       // space in the log; 0: it does not wait for that
   uint64_t awaited_job = 0;             // a job that it has begun, such as an image; 0: none
@@ -129,6 +139,7 @@ struct ClientState {
   /// it has waited for.
   void EndWait() {
     waits = false;
+    awaited_event = AwaitedEvent::kNone;
     awaited_memory_bytes = 0;
     awaited_log_bytes = 0;
     awaited_job = 0;

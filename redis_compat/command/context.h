@@ -15,7 +15,7 @@
 
 namespace cloakroom {
 
-class ServerControl;
+struct ServerControl;
 class Dispatcher;
 
 /// Counters of lookups, for INFO stats.
@@ -73,7 +73,7 @@ struct CommandContext {
   /// The policy whose `ack replicas N` this command's reply waits for, or nullptr.
   const SessionPolicy* awaited = nullptr;
   /// Set by a handler that must wait. Its batch is empty, and the dispatcher drops its reply. The
-  /// command runs again when the server resumes postponed clients.
+  /// command runs again when the server resumes the client: see modules/await_job.h.
   bool waits = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;

@@ -158,7 +158,7 @@ size_t PubSub::Send(const Subject& subject) {
       used_ = true;
       kept_ += message_;
     } else {
-      server_.Push(*client, message_);
+      server_.clients.Push(*client, message_);
     }
   }
   return subject.subscribers.size();

@@ -16,7 +16,7 @@
 
 namespace cloakroom {
 
-class ServerControl;
+struct ServerControl;
 
 /// Gets every message that a client publishes, to pass it on to replicas. Key events are not among
 /// them, because each node makes its own.

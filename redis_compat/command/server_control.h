@@ -14,6 +14,8 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/copy_status.h"
+#include "redis_compat/command/job_table.h"
+#include "redis_compat/command/slow_log.h"
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
@@ -23,16 +25,6 @@
 namespace cloakroom {
 
 class ClusterControl;
-
-/// One line of SLOWLOG GET.
-struct SlowLogEntry {
-  int64_t id = 0;
-  int64_t unix_seconds = 0;
-  int64_t duration_us = 0;
-  std::vector<std::string> words;  // truncated, and without secrets
-  std::string client_address;
-  std::string client_name;
-};
 
 /// Figures of the event loop since the start or CONFIG RESETSTAT. A turn is all work between two
 /// waits for the network: reading, executing, writing and upkeep.
@@ -107,6 +99,17 @@ struct ClientFilter {
   std::optional<std::string> type;  // normal, pubsub, master, replica
   std::optional<int64_t> max_age_s;
   std::optional<uint64_t> skip_id;
+
+  /// `now` is Shard::steady().
+  [[nodiscard]] bool Matches(const ClientState& client, TimeMs now) const {
+    if (id && client.id != *id) return false;
+    if (address && client.address != *address) return false;
+    if (local_address && client.local_address != *local_address) return false;
+    if (user && (*user != client.user || !client.authenticated)) return false;
+    if (type && *type != client.type()) return false;
+    if (max_age_s && (now - client.created_ms) / 1000 < *max_age_s) return false;
+    return !skip_id || client.id != *skip_id;
+  }
 };
 
 class Accounts;
@@ -127,25 +130,31 @@ enum class ShutdownSave : uint8_t { kAsConfigured, kYes, kNo };
 /// What a save writes: an image, or also the dump file that dbfilename names.
 enum class SaveOf : uint8_t { kImage, kImageAndDump };
 
-/// What commands can ask of the server process. Server implements it, and FakeServerControl stands
-/// in for it in tests.
-class ServerControl {
+/// The options of the server.
+class OptionControl {
  public:
-  virtual ~ServerControl() = default;
+  virtual ~OptionControl() = default;
 
-  // Options
   /// The value of option `name`, or nullopt if there is no such option.
-  [[nodiscard]] virtual std::optional<std::string> ConfigGet(std::string_view name) const = 0;
+  [[nodiscard]] virtual std::optional<std::string> Get(std::string_view name) const = 0;
   /// Visits all options, with their values as CONFIG GET shows them.
-  virtual void ConfigForEach(
+  virtual void ForEach(
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const = 0;
-  /// Sets all `settings`, or none if one is invalid. The error has the message that Redis gives.
-  [[nodiscard]] virtual Result<void> ConfigSet(
-      const std::vector<std::pair<std::string, std::string>>& settings) = 0;
-  [[nodiscard]] virtual Result<void> ConfigRewrite() = 0;
-  virtual void ResetStats() = 0;
+  /// Sets all `values`, or none if one is invalid. The error has the message that Redis gives.
+  [[nodiscard]] virtual Result<void> Set(
+      const std::vector<std::pair<std::string, std::string>>& values) = 0;
+  [[nodiscard]] virtual Result<void> Rewrite() = 0;
+  /// How long a script may run before other clients get BUSY. 0: they never get it.
+  [[nodiscard]] virtual TimeMs BusyThresholdMs() const = 0;
+  /// The memory limit of scripts, in bytes.
+  [[nodiscard]] virtual size_t ScriptMemoryMax() const = 0;
+};
 
-  // Users
+/// The users of the server, and their rights.
+class UserControl {
+ public:
+  virtual ~UserControl() = default;
+
   /// Whether a client must log in before it is served.
   [[nodiscard]] virtual bool PasswordRequired() const = 0;
   [[nodiscard]] virtual Accounts& accounts() = 0;
@@ -154,23 +163,28 @@ class ServerControl {
                                                            const Command& command, Args args,
                                                            CheckedAt at) = 0;
   /// Adds, replaces and removes users, in all nodes of a cluster. See Accounts::Change.
-  ///   returns  the number of a job for UsersChanged; 0: the change is made
-  [[nodiscard]] virtual Result<uint64_t> ChangeUsers(const AclUsers& changes,
-                                                     const ClientState& self) = 0;
-  /// The outcome of that job. Without a value it is under way. After a success this node has the
-  /// new users.
-  [[nodiscard]] virtual std::optional<Result<void>> UsersChanged(uint64_t job) = 0;
+  ///   returns  a job, after whose success this node has the new users; kNoJob: the change is made
+  ///   errors   kVersionConflict  also from the job: the users have changed, so compute the
+  ///                              changes anew
+  [[nodiscard]] virtual Result<JobId> Change(const AclUsers& changes, const ClientState& self) = 0;
   /// The changes that would make the users those of option aclfile.
-  [[nodiscard]] virtual Result<AclUsers> ReadUserFile() = 0;
-  [[nodiscard]] virtual Result<void> WriteUserFile() = 0;
+  [[nodiscard]] virtual Result<AclUsers> ReadFile() const = 0;
+  [[nodiscard]] virtual Result<void> WriteFile() const = 0;
   /// Logs that a client has sent a wrong password or an unknown user.
   virtual void NoteFailedLogin(const ClientState& client) = 0;
+};
 
-  // Clients
-  virtual void ForEachClient(FunctionRef<void(ClientState&)> visit) = 0;
+/// The connected clients.
+class ClientControl {
+ public:
+  virtual ~ClientControl() = default;
+
+  /// Visits each client, with the figures that CLIENT LIST shows. The connections to the primary
+  /// and to replicas count as clients.
+  virtual void ForEach(FunctionRef<void(ClientState&)> visit) = 0;
   /// Closes the clients that match, and returns how many. The connection of `self` is closed after
   /// its reply.
-  virtual size_t KillClients(const ClientFilter& filter, const ClientState& self) = 0;
+  virtual size_t Kill(const ClientFilter& filter, const ClientState& self) = 0;
   /// Sends a message to a client. The client must not be the one whose command is running.
   virtual void Push(ClientState& client, std::string_view message) = 0;
   /// Pauses clients until `until_ms`, in steady time. A pause that is under way never becomes
@@ -178,32 +192,28 @@ class ServerControl {
   virtual void Pause(PauseMode mode, TimeMs until_ms) = 0;
   virtual void Unpause() = 0;
   [[nodiscard]] virtual PauseMode paused() const = 0;
-
-  // Slow log and monitor
-  [[nodiscard]] virtual int64_t SlowLogThresholdUs() const = 0;  // -1: off
-  /// How long a script may run before other clients get BUSY. 0: they never get it.
-  [[nodiscard]] virtual TimeMs BusyThresholdMs() const = 0;
-  /// The memory limit of scripts, in bytes.
-  [[nodiscard]] virtual size_t ScriptMemoryMax() const = 0;
-  virtual void SlowLogAdd(SlowLogEntry entry) = 0;
-  virtual void SlowLogForEach(
-      FunctionRef<bool(const SlowLogEntry&)> visit) const = 0;  // newest first
-  [[nodiscard]] virtual size_t SlowLogSize() const = 0;
-  virtual void SlowLogReset() = 0;
+  /// Announces AwaitedEvent::kTimeOrAck at `until_ms`, in steady time, or sooner if a replica
+  /// acknowledges records.
+  virtual void ResumeWaitingAt(TimeMs until_ms) = 0;
   [[nodiscard]] virtual bool HasMonitors() const = 0;
   virtual void StartMonitor(ClientState& client) = 0;
   /// Sends `line`, which has its + and CRLF, to every monitor.
   virtual void FeedMonitors(std::string_view line) = 0;
+};
 
-  // Persistence
-  [[nodiscard]] virtual PersistenceStatus persistence_status() const = 0;
+/// Images, backups, dump files and digests of the state.
+class PersistenceControl {
+ public:
+  virtual ~PersistenceControl() = default;
+
+  [[nodiscard]] virtual PersistenceStatus status() const = 0;
   /// Whether an image or a backup is under way. Only one can be at a time.
+  /// AwaitedEvent::kSaveEnded is announced when it has ended.
   [[nodiscard]] virtual bool IsSaving() const = 0;
   /// Begins a save.
-  ///   returns  the number of the job, for SaveResult
   ///   errors   kSaving       an image or a backup is under way
   ///            kUnavailable  there is no disk
-  [[nodiscard]] virtual Result<uint64_t> BeginSave(SaveOf what) = 0;
+  [[nodiscard]] virtual Result<JobId> BeginSave(SaveOf what) = 0;
   /// Begins a save, at once or when the one under way has ended. Returns whether it was at once.
   [[nodiscard]] virtual Result<bool> ScheduleSave(SaveOf what) = 0;
   /// Sends the client a dump file, and then closes its connection.
@@ -211,19 +221,18 @@ class ServerControl {
   /// Begins a backup in a file of backup-dir.
   ///   name     the name of the file; if `keep` is not 0, a pattern as DatedName reads it
   ///   keep     once the backup is safe, all but the newest `keep` files of the pattern are removed
-  ///   returns  the number of the job, for SaveResult
   ///   errors   kInvalid  the name is not allowed, or taken; those of BeginSave
-  [[nodiscard]] virtual Result<uint64_t> BeginBackup(std::string_view name, uint32_t keep) = 0;
-  /// The result of a job, or nullopt while it is under way.
-  [[nodiscard]] virtual std::optional<Result<void>> SaveResult(uint64_t job) const = 0;
+  [[nodiscard]] virtual Result<JobId> BeginBackup(std::string_view name, uint32_t keep) = 0;
+  /// Begins a digest of the whole state. The digest is the text of the job's outcome.
+  [[nodiscard]] virtual JobId BeginDigest() = 0;
+};
 
-  /// Begins a digest of the whole state. Returns its number, for DigestResult.
-  [[nodiscard]] virtual uint64_t BeginDigest() = 0;
-  /// The digest, or nullopt while it is being taken.
-  [[nodiscard]] virtual std::optional<std::string> DigestResult(uint64_t number) const = 0;
+/// The role of the server as a primary or a replica.
+class ReplicationControl {
+ public:
+  virtual ~ReplicationControl() = default;
 
-  // Replication
-  [[nodiscard]] virtual ReplicationStatus replication_status() const = 0;
+  [[nodiscard]] virtual ReplicationStatus status() const = 0;
   /// Makes this server a replica of the primary at `host`, or a primary if `host` is empty.
   ///   errors  kUnavailable  this server has no replication
   ///           kInvalid      this replica holds records back: use Promote
@@ -231,7 +240,7 @@ class ServerControl {
   [[nodiscard]] virtual Result<void> ReplicaOf(std::string_view host, uint16_t port) = 0;
   /// Makes this replica a primary after it has applied the records that it holds back, up to
   /// `point`.
-  ///   returns  false if that takes longer; waiting commands run again when it has ended
+  ///   returns  false if that takes longer; AwaitedEvent::kPromotionEnded follows
   ///   errors   kOutOfRange  the point is before the newest applied record, or beyond what is here
   ///            those of ReplicaOf
   [[nodiscard]] virtual Result<bool> Promote(const PromotionPoint& point) = 0;
@@ -244,33 +253,36 @@ class ServerControl {
   [[nodiscard]] virtual Result<void> AbortFailover() = 0;
   /// How many replicas have applied record `sequence`, or have it on disk if `on_disk` is set.
   [[nodiscard]] virtual size_t ReplicasAt(uint64_t sequence, bool on_disk) const = 0;
-  /// Has waiting commands run again at `until_ms`, in steady time, and whenever a replica
-  /// acknowledges records. A command waits if its handler has set CommandContext::waits.
-  virtual void ResumeWaitingAt(TimeMs until_ms) = 0;
+};
 
-  // Cluster
-  /// This server as the node of a cluster, or nullptr without cluster-enabled.
-  [[nodiscard]] virtual ClusterControl* cluster() { return nullptr; }
+/// Copying the state out to a Redis.
+class CopyOutControl {
+ public:
+  virtual ~CopyOutControl() = default;
 
-  // Copying out to a Redis
-  /// Begins to copy the state into the Redis at `url`, and then all changes. Waiting commands run
-  /// again whenever copy_status().state changes.
+  /// Begins to copy the state into the Redis at `url`, and then all changes.
+  /// AwaitedEvent::kCopyChanged is announced whenever status().state changes.
   ///   replace  whether the Redis may hold other data, which is deleted
-  ///   returns  the number of the job
+  ///   returns  the number of the copy: see CopyStatus::job
   ///   errors   kInvalid  `url` is wrong, a copy is under way, or this server is a replica
-  [[nodiscard]] virtual Result<uint64_t> CopyOut(std::string_view url, bool replace) = 0;
+  [[nodiscard]] virtual Result<uint64_t> Begin(std::string_view url, bool replace) = 0;
   /// Ends the copying: at once if `now` is set, otherwise when all changes so far have arrived.
-  virtual void StopCopyOut(bool now) = 0;
+  virtual void Stop(bool now) = 0;
   /// The status of the newest copy.
-  [[nodiscard]] virtual CopyStatus copy_status() const = 0;
+  [[nodiscard]] virtual CopyStatus status() const = 0;
+};
 
-  // Process
+/// The process: its figures, its memory and its end.
+class ProcessControl {
+ public:
+  virtual ~ProcessControl() = default;
+
   /// Stops the server gracefully, as SIGTERM does. Saves an image first if `save` asks for it.
   ///   force   whether to stop even if the image cannot be saved
   ///   errors  kUnavailable  the image could not be saved
   [[nodiscard]] virtual Result<void> Shutdown(ShutdownSave save, bool force) = 0;
-  [[nodiscard]] virtual Result<void> AbortShutdown() = 0;
   [[nodiscard]] virtual const ServerMetrics& metrics() const = 0;
+  virtual void ResetStats() = 0;
   /// Visits facts about the process for INFO, such as process_id, tcp_port and config_file.
   virtual void ForEachFact(
       FunctionRef<void(std::string_view name, std::string value)> visit) const = 0;
@@ -279,6 +291,21 @@ class ServerControl {
   /// Frees what is detached, and returns unused memory to the system at once.
   virtual void PurgeMemory() = 0;
   [[nodiscard]] virtual std::string AllocatorReport() const = 0;
+};
+
+/// What commands can ask of the server, by subject. The part of Server that does the work
+/// implements each interface. FakeServerControl stands in for all of them in tests.
+struct ServerControl {
+  OptionControl& options;
+  UserControl& users;
+  ClientControl& clients;
+  PersistenceControl& persistence;
+  ReplicationControl& replication;
+  CopyOutControl& copy_out;
+  ProcessControl& process;
+  JobTable& jobs;
+  SlowLog& slow_log;
+  ClusterControl* cluster = nullptr;  // nullptr: cluster-enabled is no
 };
 
 }  // namespace cloakroom

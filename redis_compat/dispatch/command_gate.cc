@@ -20,14 +20,14 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
   if (!misroute_.empty()) [[unlikely]]
     return Error{Code::kVerbatim, misroute_};
   const uint64_t flags = command->spec->flags;
-  if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server_.PasswordRequired())
+  if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server_.users.PasswordRequired())
       [[unlikely]]
     return Error{Code::kNoAuth, ""};
   if (client.in_multi && (flags & kNoMulti) != 0) [[unlikely]]
     return Error{Code::kInvalid, "Command not allowed inside a transaction"};
   // A script checks the rights for its commands by itself.
   if (client.rights != nullptr && !client.in_exec) [[unlikely]]
-    if (auto refusal = server_.RightsRefusal(client, *command, args, CheckedAt::kArrival))
+    if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
   if (shard_.Refuses() && !client.queues_for_primary && !TakesWrite(client, args, *command))
       [[unlikely]]
@@ -47,7 +47,7 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
 std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args args,
                                               const Command& command) const {
   if (client.cluster_aware && shard_.following())
-    if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster()))
+    if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster))
       return moved;
   if (AnyOf(client, args, command, Writes)) {
     if (shard_.following())

@@ -174,7 +174,7 @@ void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error
 
 bool Dispatcher::Impl::Postpones(const ClientState& client, Args args,
                                  const Command& command) const {
-  const PauseMode mode = server.paused();
+  const PauseMode mode = server.clients.paused();
   if (mode == PauseMode::kOff) [[likely]]
     return false;
   if (mode == PauseMode::kAll) return true;
@@ -460,12 +460,12 @@ uint64_t Dispatcher::UndoLogin(const UndeliveredToken& undelivered) {
 void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
                                const Command& command, int64_t duration_us) {
   const uint64_t flags = command.spec->flags;
-  const int64_t threshold_us = server.SlowLogThresholdUs();
+  const int64_t threshold_us = server.slow_log.threshold_us();
   const bool is_slow =
       threshold_us >= 0 && duration_us >= threshold_us && (flags & kSkipSlowlog) == 0;
   // Redis shows a script's line although the command is flagged as hidden.
   const bool hidden = (flags & (kSkipMonitor | kAdmin)) != 0 && (flags & kRunsScripts) == 0;
-  const bool is_shown = server.HasMonitors() && !hidden;
+  const bool is_shown = server.clients.HasMonitors() && !hidden;
   if (!is_slow && !is_shown) [[likely]]
     return;
   std::vector<std::string_view> words;
@@ -476,14 +476,14 @@ void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args
     if (is_secret) args = WithoutArguments(args, runs_script, words);
   }
   if (is_slow)
-    server.SlowLogAdd(MakeSlowLogEntry(client, command, args, shard.wall(), duration_us));
+    server.slow_log.Add(MakeSlowLogEntry(client, command, args, shard.wall(), duration_us));
   if (!is_shown) return;
   const std::string line = MonitorLine(client, db, command, args, shard.wall());
   if (by_script) return scripts->Monitor(line);
-  server.FeedMonitors(line);
+  server.clients.FeedMonitors(line);
   if (runs_script)
     if (const std::string called = scripts->TakeMonitored(); !called.empty())
-      server.FeedMonitors(called);
+      server.clients.FeedMonitors(called);
 }
 
 void Dispatcher::ResetStats() {
@@ -540,7 +540,7 @@ bool Dispatcher::Impl::RefusesMemory(const ClientState& client, const Command& c
   const bool grows = (flags & kDenyOom) != 0 ||
                      ((flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
                      (client.in_multi && (flags & kEndsQueue) == 0);
-  if (!grows || server.paused() != PauseMode::kOff) return false;
+  if (!grows || server.clients.paused() != PauseMode::kOff) return false;
   (void)Begin();  // the time for evicting counts as the command's
   return !shard.MakeRoom();
 }
@@ -548,7 +548,7 @@ bool Dispatcher::Impl::RefusesMemory(const ClientState& client, const Command& c
 /// Whether a large command that has waited for memory must wait for another turn.
 bool Dispatcher::Impl::MustWaitLongerForMemory(ClientState& client) {
   const size_t bytes = std::exchange(client.awaited_memory_bytes, 0);
-  if (!budget.limited() || server.paused() != PauseMode::kOff) return false;
+  if (!budget.limited() || server.clients.paused() != PauseMode::kOff) return false;
   (void)Begin();
   if (!shard.ContinueEvictingFor(bytes)) return false;
   client.awaited_memory_bytes = bytes;
@@ -593,7 +593,7 @@ Result<void> Dispatcher::Impl::FitLog(const CommandContext& ctx) {
 /// Whether a command that has waited for space in the log must wait longer.
 bool Dispatcher::Impl::MustWaitLongerForLog(ClientState& client) {
   const uint64_t bytes = std::exchange(client.awaited_log_bytes, 0);
-  if (server.paused() != PauseMode::kOff) return false;
+  if (server.clients.paused() != PauseMode::kOff) return false;
   if (shard.MakeLogRoom(bytes) != LogRoom::kLater) return false;
   client.awaited_log_bytes = bytes;
   return true;
@@ -666,8 +666,8 @@ ScriptRunner& Dispatcher::Impl::Scripts() {
           Call(client, args, command, prepared, out);
         },
         ScriptEngine::Options{.redis_version = kRedisVersion,
-                              .memory_bytes_max = server.ScriptMemoryMax()});
-  scripts->engine().set_memory_bytes_max(server.ScriptMemoryMax());
+                              .memory_bytes_max = server.options.ScriptMemoryMax()});
+  scripts->engine().set_memory_bytes_max(server.options.ScriptMemoryMax());
   return *scripts;
 }
 
@@ -815,7 +815,7 @@ Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
     if (!was_following && impl_->shard.following()) [[unlikely]]
       refusal = impl_->gate.RoleRefusal(client, args, *command);
     if (!refusal && client.rights != nullptr) [[unlikely]]
-      refusal = impl_->server.RightsRefusal(client, *command, args, CheckedAt::kExec);
+      refusal = impl_->server.users.RightsRefusal(client, *command, args, CheckedAt::kExec);
     if (refusal)
       impl_->Refuse(client, command, *std::move(refusal), reply.out());
     else

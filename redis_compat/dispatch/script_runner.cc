@@ -68,7 +68,7 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
   }
   told_ = false;
   began_us_ = began_us;
-  const int64_t patience_ms = parts_.server.BusyThresholdMs();
+  const int64_t patience_ms = parts_.server.options.BusyThresholdMs();
   slow_us_ = patience_ms == 0 || patience_ms > INT64_MAX / 2000 ? INT64_MAX
                                                                 : began_us_ + patience_ms * 1000;
   pause_us_ = NextPause(began_us_);
@@ -90,7 +90,7 @@ void ScriptRunner::MoveOutputTo(std::string& out) {
 
 int64_t ScriptRunner::NextPause(int64_t now_us) const {
   if (told_) return now_us + kBusySliceUs;
-  const bool in_cluster = parts_.server.cluster() != nullptr;
+  const bool in_cluster = parts_.server.cluster != nullptr;
   return in_cluster ? std::min(slow_us_, now_us + kClusterSliceUs) : slow_us_;
 }
 
@@ -235,7 +235,8 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
   if ((flags & kNoScript) != 0)
     return Error{Code::kInvalid, "This Redis command is not allowed from script"};
   if (caller_->rights != nullptr) [[unlikely]]
-    if (auto refusal = parts_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
+    if (auto refusal =
+            parts_.server.users.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
       return refusal;
   if (!std::as_const(parts_.shard).keys().sessions().OwnsAll()) [[unlikely]]
     if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
@@ -311,7 +312,7 @@ std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> word
   if (command == nullptr) return std::nullopt;
   if (caller_->rights == nullptr) return true;
   return ArityFits(command->spec->arity, args.size()) &&
-         !parts_.server.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
+         !parts_.server.users.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
 }
 
 void ScriptRunner::LogFromScript(int level, std::string_view line) {

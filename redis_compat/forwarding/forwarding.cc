@@ -72,7 +72,7 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
 
 /// Tells the turn which slots this node serves, and whether it must ask about requests at all.
 void Forwarding::TellTurn() {
-  const ClusterControl* const cluster = control_.cluster();
+  const ClusterControl* const cluster = control_.cluster;
   held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
   for (uint32_t slot = 0; held_ != nullptr && slot < kSlotCount; ++slot)
     owned_[slot] = router_.OwnerOf(slot) == router_.own();
@@ -87,7 +87,7 @@ void Forwarding::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel
 
 /// Notes which clients may have lost their last write to a shard that has just gone.
 void Forwarding::CheckWritesToGone(ShardId shard) {
-  control_.ForEachClient([&](ClientState& client) {
+  control_.clients.ForEach([&](ClientState& client) {
     const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
     if (shard != primaries_.led_shard() || !has_written || client.is_forwarded) return;
     primaries_.TakeOwnWrites(client, shard, RouteOf(*client.connection).To(shard).last_write());
@@ -106,7 +106,7 @@ bool Forwarding::Admit(ClientGreeting& greeting) const {
 }
 
 void Forwarding::TopologyChanged() {
-  const ClusterControl* const cluster = control_.cluster();
+  const ClusterControl* const cluster = control_.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return;
   const ShardId home = router_.home();
   if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
@@ -186,10 +186,10 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     if (HasBegun(client, *command))
       return Refuse(connection, command,
                     "UNCERTAIN The primary was lost: the login may or may not have been made");
-    const bool is_blind = router_.moves() == 0 && control_.cluster()->expects_topology() &&
+    const bool is_blind = router_.moves() == 0 && control_.cluster->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
     if (is_blind && (NeedsPrimary(spec) || (spec.flags & (kRunsQueue | kShowsSlots)) != 0) &&
-        (client.authenticated || !control_.PasswordRequired()))
+        (client.authenticated || !control_.users.PasswordRequired()))
       return AwaitTopology(connection, *command);
   }
   const bool is_bound =
@@ -236,7 +236,7 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
 bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args words) const {
   return command != nullptr && !client.is_forwarded &&
          ArityFits(command->spec->arity, words.size()) &&
-         control_.RightsRefusal(client, *command, words, CheckedAt::kTrial);
+         control_.users.RightsRefusal(client, *command, words, CheckedAt::kTrial);
 }
 
 /// Whether a cluster-aware client has sent something that its library cannot know where to send:
@@ -288,7 +288,7 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
   // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
   if (client.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
-                          (!client.authenticated && control_.PasswordRequired());
+                          (!client.authenticated && control_.users.PasswordRequired());
   return !is_refused;
 }
 
@@ -297,7 +297,7 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec) const {
   if ((spec.flags & kReadonly) == 0) return false;
   if (!connection.client.reads_here && !settings_.replica_reads) return false;
-  if (!control_.cluster()->has_fresh_copy()) return false;
+  if (!control_.cluster->has_fresh_copy()) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
 
@@ -320,7 +320,7 @@ Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* c
 /// Whether CLIENT PAUSE on this node holds up a request, which could change something unless it is
 /// repeatable.
 bool Forwarding::IsPaused(bool repeatable) const {
-  const PauseMode mode = control_.paused();
+  const PauseMode mode = control_.clients.paused();
   return mode == PauseMode::kAll || (mode == PauseMode::kWrite && !repeatable);
 }
 
@@ -362,18 +362,18 @@ void Forwarding::LeaveIdle() {
   if (!routes_.empty()) return;
   turn_.SetForwarder(nullptr);
   if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
-  control_.ForEachClient([](ClientState& client) { client.queues_for_primary = false; });
+  control_.clients.ForEach([](ClientState& client) { client.queues_for_primary = false; });
 }
 
 // Requests in a cluster of several shards
 
 bool Forwarding::IsHeld(uint32_t slot) const {
-  const SlotSet* const held = control_.cluster()->held_slots();
+  const SlotSet* const held = control_.cluster->held_slots();
   return held != nullptr && (*held)[slot];
 }
 
 bool Forwarding::AnyHeld() const {
-  const SlotSet* const held = control_.cluster()->held_slots();
+  const SlotSet* const held = control_.cluster->held_slots();
   return held != nullptr && held->any();
 }
 
@@ -462,7 +462,7 @@ void Forwarding::GatherKeys(Connection& connection, const Command& command, Args
 /// Whether any node of a shard was heard a moment ago.
 bool Forwarding::IsThere(ShardId shard) {
   constexpr TimeMs kSilentMsMax = 2000;
-  const ClusterControl& cluster = *control_.cluster();
+  const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr) return false;
   // This node may have just started.
@@ -527,14 +527,14 @@ bool Forwarding::GatherAgain(Connection& connection, const Gathering& last) {
 /// up when they are told that there is none.
 bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                const KeyRef& first_key) {
-  const Topology* const topology = control_.cluster()->topology();
+  const Topology* const topology = control_.cluster->topology();
   const bool reads_here = client.reads_here && (spec.flags & kReadonly) != 0;
   if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   if (to.kind != Kind::kSlot) return false;
   const TopologyShard* const owner = topology->OwnerOf(to.slot);
   if (owner == nullptr) return false;
-  const bool is_due = owner->primary == control_.cluster()->self() && !is_here();
+  const bool is_due = owner->primary == control_.cluster->self() && !is_here();
   if (owner->primary != kNoNode && !is_due) return false;
   if (primaries_.SinceChangeUs(owner->id) >= kAwareWaitMs * 1000) return false;
   holds_paused_ = true;
@@ -592,7 +592,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return Verdict::kHere;  // on a replica the dispatcher decides
   }
   if (client.is_forwarded) return Verdict::kElsewhere;
-  Misroute(MovedTo(client, to.slot, *control_.cluster()).message);
+  Misroute(MovedTo(client, to.slot, *control_.cluster).message);
   return Verdict::kHere;
 }
 

@@ -30,7 +30,7 @@ void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
 /// Finds the writes of this node's clients that the shard has lost since they were answered.
 void Primaries::BeginLeading() {
   const ShardId home = router_.home();
-  control_.ForEachClient([&](ClientState& client) {
+  control_.clients.ForEach([&](ClientState& client) {
     if (client.written == 0 || client.is_forwarded) return;
     if (led_shard_ == home && keeps_(led_epoch_, client.written)) return;
     client.loss = WriteLoss::kUntold;
@@ -55,12 +55,12 @@ std::vector<ShardId> Primaries::OnTopologyChanged(const Topology& topology) {
 }
 
 bool Primaries::has_cluster() const {
-  const ClusterControl* const cluster = control_.cluster();
+  const ClusterControl* const cluster = control_.cluster;
   return cluster == nullptr || cluster->topology() != nullptr;
 }
 
 StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
-  const Topology* const topology = control_.cluster()->topology();
+  const Topology* const topology = control_.cluster->topology();
   const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
   const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
   if (primary != nullptr && primary->build >= 4) greeting.shard = shard;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -19,12 +20,8 @@ bool IsLink(const std::string& path) {
 
 }  // namespace
 
-void BackupRotation::JobEnded(bool safe) {
-  began_ = true;
-  if (!safe) {
-    result_ = Result<void>();
-    return;
-  }
+void BackupRotation::OnBackupEnded(const Result<void>& saved) {
+  if (!saved) return done_(saved);
   if (Result<void> found = FindOld(); !found) return End(std::move(found));
   RemoveNext();
 }
@@ -64,8 +61,7 @@ void BackupRotation::End(Result<void> result) {
                   plan_.path, result.error().message);
     Log(LogLevel::kWarning, "{}", result.error().message);
   }
-  result_ = std::move(result);
-  done_();
+  done_(result);
 }
 
 }  // namespace cloakroom

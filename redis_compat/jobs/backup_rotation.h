@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,22 +16,16 @@ namespace cloakroom {
 class BackupRotation {
  public:
   struct Plan {
-    uint64_t job = 0;  // number of the job that makes the new backup
     std::string path;  // path of the new backup
     DatedName pattern;
     uint32_t keep = 1;  // how many backups to keep, the new one included
   };
-  /// `done` is called on the loop when the last old backup is removed, or after an error.
-  BackupRotation(Disk& disk, Plan plan, std::function<void()> done)
+  /// `done` is called once: when the last old backup is removed, or with the first error.
+  BackupRotation(Disk& disk, Plan plan, std::function<void(const Result<void>& result)> done)
       : disk_(disk), plan_(std::move(plan)), done_(std::move(done)) {}
 
-  [[nodiscard]] uint64_t job() const { return plan_.job; }
-  /// Removes the old backups if the new one is `safe`. Called once, when its job has ended.
-  void JobEnded(bool safe);
-  /// Whether JobEnded was called.
-  [[nodiscard]] bool began() const { return began_; }
-  /// The result of the removal, or nullopt while it is under way.
-  [[nodiscard]] const std::optional<Result<void>>& result() const { return result_; }
+  /// Removes the old backups if the new one was `saved`. Called once.
+  void OnBackupEnded(const Result<void>& saved);
 
  private:
   [[nodiscard]] Result<void> FindOld();
@@ -41,10 +34,8 @@ class BackupRotation {
 
   Disk& disk_;
   const Plan plan_;
-  const std::function<void()> done_;
-  bool began_ = false;
+  const std::function<void(const Result<void>& result)> done_;
   std::vector<std::string> old_;  // paths, the oldest last
-  std::optional<Result<void>> result_;
 };
 
 }  // namespace cloakroom

@@ -20,15 +20,15 @@ bool IsUnsettled(CopyOutJobs::Source source) {
 }  // namespace
 
 CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication,
-                         Config& config, std::string run_id, std::function<Source()> source,
-                         std::function<void()> changed)
+                         Config& config, std::string run_id, JobTable& table,
+                         std::function<Source()> source)
     : env_(env),
       shard_(shard),
       replication_(replication),
       config_(config),
       run_id_(std::move(run_id)),
-      source_(std::move(source)),
-      changed_(std::move(changed)) {}
+      table_(table),
+      source_(std::move(source)) {}
 
 void CopyOutJobs::ResumeIfKnown() {
   const std::string url = config_.settings().copy_out;
@@ -76,7 +76,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, *network, shard_.keys(),
                                          std::move(options), [this] {
                                            if (!status().active()) config_.NoteCopyOut("");
-                                           changed_();
+                                           table_.Announce(AwaitedEvent::kCopyChanged);
                                          });
   config_.NoteCopyOut(url);
   has_all_ = source_() != Source::kOneShard;

@@ -8,6 +8,8 @@
 
 #include "redis_compat/clients/server_env.h"
 #include "redis_compat/command/copy_status.h"
+#include "redis_compat/command/job_table.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
 #include "redis_compat/migrate/copy_out/copier_link.h"
 #include "store/base/result.h"
@@ -18,7 +20,7 @@ namespace cloakroom {
 
 /// COPYOUT: copies a primary's state out to a Redis or a cluster, one job at a time. Option
 /// copy-out holds the address meanwhile, so that a restarted server goes on with the job.
-class CopyOutJobs {
+class CopyOutJobs final : public CopyOutControl {
  public:
   /// Where the server's state comes from.
   enum class Source : uint8_t {
@@ -30,15 +32,10 @@ class CopyOutJobs {
   };
 
   /// `replication` is nullptr if the server has none. `run_id` names this process in the Redis.
-  /// `changed` is called when a job has reached another state.
   CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication, Config& config,
-              std::string run_id, std::function<Source()> source, std::function<void()> changed);
+              std::string run_id, JobTable& table, std::function<Source()> source);
 
-  /// Begins a job.
-  ///   replace  whether what the Redis holds is removed
-  ///   returns  the job's number
-  ///   errors   kInvalid  `url` is wrong, another job is under way, or this is a replica
-  [[nodiscard]] Result<uint64_t> Begin(std::string_view url, bool replace) {
+  [[nodiscard]] Result<uint64_t> Begin(std::string_view url, bool replace) override {
     return BeginJob(url, {.replace = replace, .resumes = false});
   }
   /// Goes on with the job of an earlier process, if option copy-out names one. Called when the
@@ -47,16 +44,14 @@ class CopyOutJobs {
     resumes_ = true;
     ResumeIfKnown();
   }
-  /// Ends the job, either `now` or when all changes so far have arrived.
-  void Stop(bool now);
+  void Stop(bool now) override;
   /// Closes the connection, because the server stops. The option keeps the address.
   void Disconnect() { copier_.reset(); }
 
   /// Sends what has changed. Called each turn.
   ///   returns  whether there is more to do at once
   [[nodiscard]] bool Step();
-  /// Where the newest job stands.
-  [[nodiscard]] CopyStatus status() const;
+  [[nodiscard]] CopyStatus status() const override;
 
  private:
   struct Mode {
@@ -71,8 +66,8 @@ class CopyOutJobs {
   const Replication* const replication_;
   Config& config_;
   const std::string run_id_;
+  JobTable& table_;
   const std::function<Source()> source_;
-  const std::function<void()> changed_;
   bool resumes_ = false;                // Resume waits for the primary
   bool has_all_ = false;                // there was no other shard when the job began
   uint64_t jobs_ = 0;                   // how many were begun

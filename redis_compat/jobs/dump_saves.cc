@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -16,12 +17,8 @@ DumpJob::Options DumpOptions(const Settings& settings) {
 }
 
 DumpSaves::DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard,
-                     Persistence* persistence, std::function<void()> ended)
-    : env_(env),
-      settings_(settings),
-      shard_(shard),
-      persistence_(persistence),
-      ended_(std::move(ended)) {
+                     Persistence* persistence, JobTable& jobs)
+    : env_(env), settings_(settings), shard_(shard), persistence_(persistence), jobs_(jobs) {
   NoteImages();
 }
 
@@ -41,7 +38,7 @@ Result<void> DumpSaves::CheckName() const {
   return Fail(Code::kInvalid, "dbfilename cannot be '{}': the server itself uses such names", name);
 }
 
-Result<uint64_t> DumpSaves::Begin() {
+Result<JobId> DumpSaves::Begin() {
   if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
   const PersistenceStatus status = persistence_->status();
   if (stage_ != Stage::kNone || status.saving_backup) return Fail(Code::kSaving, "");
@@ -52,11 +49,12 @@ Result<uint64_t> DumpSaves::Begin() {
   else
     TRY_VOID(BeginImage());
   began_us_ = env_.clock.MonotonicUs();
-  return ++job_;
+  job_ = jobs_.Begin();
+  return job_;
 }
 
 Result<bool> DumpSaves::Schedule() {
-  const Result<uint64_t> begun = Begin();
+  const Result<JobId> begun = Begin();
   if (!begun && begun.error().code != Code::kSaving) return tl::unexpected(begun.error());
   scheduled_ = !begun;
   return begun.has_value();
@@ -66,13 +64,6 @@ Result<void> DumpSaves::BeginImage() {
   TRY(image_job_, persistence_->BeginImage());
   stage_ = Stage::kImage;
   return {};
-}
-
-// A job that ended before the newest one has the newest one's result. That file is newer than the
-// job's own.
-std::optional<Result<void>> DumpSaves::JobResult(uint64_t job) const {
-  if (job == job_ && stage_ != Stage::kNone) return std::nullopt;
-  return result_;
 }
 
 void DumpSaves::NoteImages() {
@@ -103,7 +94,6 @@ void DumpSaves::JobEnded() {
       End(*image);
   } else if (stage_ == Stage::kNone && persistence_->status().last_save_ms != image_ms_ &&
              Renews()) {
-    ++job_;
     began_us_ = env_.clock.MonotonicUs();
     BeginDump();
   }
@@ -147,7 +137,7 @@ bool DumpSaves::StepDump() {
   return true;
 }
 
-void DumpSaves::End(Result<void> result) {
+void DumpSaves::End(const Result<void>& result) {
   took_ms_ = (env_.clock.MonotonicUs() - began_us_) / 1000;
   if (stage_ == Stage::kDump) {
     dump_failed_ = !result;
@@ -159,11 +149,12 @@ void DumpSaves::End(Result<void> result) {
   }
   NoteImages();
   if (result) saved_ms_ = env_.clock.WallMs();
-  result_ = std::move(result);
+  if (job_ != kNoJob) jobs_.End(std::exchange(job_, kNoJob), result);
   stage_ = Stage::kNone;
   dump_.reset();
   saver_.reset();
-  ended_();
+  jobs_.Announce(AwaitedEvent::kSaveEnded);
+  env_.scheduler.RequestTurn();  // another save may be scheduled
 }
 
 void DumpSaves::Describe(PersistenceStatus& status) const {

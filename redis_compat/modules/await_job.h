@@ -1,9 +1,11 @@
 #pragma once
 
-#include <cstdint>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "redis_compat/command/context.h"
+#include "redis_compat/command/job_table.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/result.h"
 
@@ -11,30 +13,37 @@ namespace cloakroom {
 
 /// Begins a job, and has the client wait until it has ended. The handler runs again then, and other
 /// clients are served meanwhile.
-///   begin    begins the job, and returns its number as a Result<uint64_t>
-///   outcome  returns the job's outcome, or nullopt while it is under way
-///   returns  whether the job has ended
+///   begin    begins the job, and returns a Result<JobId>; kNoJob: the work is done already
+///   returns  the text of the job's outcome; no value: the client waits
 ///   errors   those of `begin`, and those of the job
-template <typename Begin, typename Outcome>
-Result<bool> AwaitJob(CommandContext& ctx, Begin begin, Outcome outcome) {
-  uint64_t& job = ctx.client.awaited_job;
-  if (job == 0) {
+template <typename Begin>
+Result<std::optional<std::string>> AwaitJob(CommandContext& ctx, Begin begin) {
+  JobId& job = ctx.client.awaited_job;
+  if (job == kNoJob) {
     TRY(job, begin());
+    if (job == kNoJob) return std::string();
   }
-  const std::optional<Result<void>> ended = outcome(job);
-  if (!ended) {
+  std::optional<JobOutcome> outcome = ctx.server.jobs.OutcomeOf(job);
+  if (!outcome) {
     ctx.waits = true;
-    return false;
+    return std::nullopt;
   }
-  job = 0;
-  TRY_VOID(*ended);
-  return true;
+  job = kNoJob;
+  TRY(std::string text, *std::move(outcome));
+  return text;
 }
 
-/// Begins an image or a backup, and has the client wait until its file is safe.
-template <typename Begin>
-Result<bool> AwaitJob(CommandContext& ctx, Begin begin) {
-  return AwaitJob(ctx, begin, [&ctx](uint64_t job) { return ctx.server.SaveResult(job); });
+/// Has the client wait for `event`. The handler runs again then.
+inline void AwaitEvent(CommandContext& ctx, AwaitedEvent event) {
+  ctx.waits = true;
+  ctx.client.awaited_event = event;
+}
+
+/// Has the client wait at most until `until_ms`, in steady time, or until a replica acknowledges
+/// records. The handler runs again then.
+inline void AwaitTime(CommandContext& ctx, TimeMs until_ms) {
+  AwaitEvent(ctx, AwaitedEvent::kTimeOrAck);
+  ctx.server.clients.ResumeWaitingAt(until_ms);
 }
 
 }  // namespace cloakroom

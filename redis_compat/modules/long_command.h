@@ -7,6 +7,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/await_job.h"
 
 namespace cloakroom {
 
@@ -17,14 +18,13 @@ namespace cloakroom {
 inline bool AwaitsLongLease(CommandContext& ctx, uint64_t elements) {
   constexpr uint64_t kElementsPerMs = 2000;  // a slow machine visits this many
   constexpr TimeMs kShortMs = 100, kLongestMs = 5000, kLookAgainMs = 2;
-  ClusterControl* const cluster = ctx.server.cluster();
+  ClusterControl* const cluster = ctx.server.cluster;
   const auto busy_ms = static_cast<TimeMs>(elements / kElementsPerMs);
   if (cluster == nullptr || busy_ms < kShortMs) [[likely]]
     return false;
   // No command can wait within a transaction or a script.
   if (ctx.client.in_exec || cluster->MayServeFor(std::min(busy_ms, kLongestMs))) return false;
-  ctx.waits = true;
-  ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);
+  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
   return true;
 }
 

@@ -44,15 +44,16 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
 
 }  // namespace
 
-AccountKeeper::AccountKeeper(Accounts& accounts, Dispatcher& dispatcher, const Config& config,
-                             const std::string& directory, Disk* disk,
+AccountKeeper::AccountKeeper(const ServerEnv& env, ServerControl& server, Dispatcher& dispatcher,
+                             const Config& config, const std::string& directory,
                              std::function<void()> changed)
-    : accounts_(accounts),
+    : clock_(env.clock),
       dispatcher_(dispatcher),
       config_(config),
       directory_(directory),
-      disk_(disk),
-      changed_(std::move(changed)) {}
+      disk_(env.disk),
+      changed_(std::move(changed)),
+      accounts_(server, dispatcher.registry(), [this] { return dispatcher_.shard().steady(); }) {}
 
 RuleContext AccountKeeper::rule_context() const {
   return {dispatcher_.registry(), config_.settings().new_users_have_channels};
@@ -83,10 +84,12 @@ Result<void> AccountKeeper::Start(ClusterControl* cluster) {
   return {};
 }
 
-Result<uint64_t> AccountKeeper::Change(const AclUsers& changes, const ClientState& self) {
+// The job of the cluster ends after the commands of a turn, and FollowCluster is called before
+// those of the next. So the client that is resumed finds the new users.
+Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& self) {
   if (cluster_ == nullptr || cluster_->topology() == nullptr) {
     Apply(changes, self);
-    return 0;
+    return kNoJob;
   }
   if (self.in_exec)
     return Fail(
@@ -107,11 +110,9 @@ Result<uint64_t> AccountKeeper::Change(const AclUsers& changes, const ClientStat
   return cluster_->Exchange(std::move(settings));
 }
 
-std::optional<Result<void>> AccountKeeper::OutcomeOf(uint64_t job) const {
-  std::optional<Result<void>> outcome = cluster_->OutcomeOf(job);
-  // FollowCluster is called between turns.
-  if (outcome && *outcome && !News(*cluster_->topology()).empty()) return std::nullopt;
-  return outcome;
+void AccountKeeper::Housekeep(int64_t now_us) {
+  FollowCluster();
+  failed_logins_.LogSummary(now_us);
 }
 
 void AccountKeeper::Require(std::string_view password) {

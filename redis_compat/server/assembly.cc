@@ -2,14 +2,23 @@
 
 #include <utility>
 
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/server_tls.h"
+#include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/cluster/topology/vote_file.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/replication.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 
-Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, Server::Options&& options,
+Assembly::Assembly() = default;
+Assembly::~Assembly() = default;
+
+Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, ServerSetup&& setup,
                                                  const Registry& registry, Directory directory) {
-  const Settings& settings = options.config.settings();  // valid until the server is constructed
+  const Settings& settings = setup.config.settings();  // valid until the server is constructed
   Disk& disk = *env.disk;
   std::unique_ptr<Assembly> self(new Assembly);
   self->shard_ = std::make_unique<Shard>(
@@ -38,9 +47,9 @@ Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, Server::O
   self->replication_ = std::make_unique<Replication>(
       Replication::Env{env.clock, env.random, env.scheduler, *to_primary, &disk}, *self->shard_,
       self->persistence_.get(), Replication::Options{});
-  self->server_ = std::make_unique<Server>(env, std::move(options), registry, *self->shard_,
-                                           self->persistence_.get(), self->replication_.get(),
-                                           self->cluster_.get());
+  self->server_ =
+      Server::Make(env, std::move(setup), registry, *self->shard_, self->persistence_.get(),
+                   self->replication_.get(), self->cluster_.get());
   return self;
 }
 

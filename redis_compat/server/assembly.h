@@ -4,14 +4,9 @@
 #include <functional>
 #include <memory>
 
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/cluster/cluster_node.h"
-#include "redis_compat/command/registry.h"
 #include "redis_compat/server/server.h"
 #include "store/base/result.h"
-#include "store/persistence/persistence.h"
-#include "store/replication/replication.h"
-#include "store/shard/shard.h"
+#include "store/persistence/persistence_options.h"
 
 namespace cloakroom {
 
@@ -33,14 +28,18 @@ class Assembly {
   ///   errors  those of ClusterNode::Start; kInvalid: the directory is that of a node of a cluster,
   ///           and cluster-enabled is no
   [[nodiscard]] static Result<std::unique_ptr<Assembly>> Make(const ServerEnv& env,
-                                                              Server::Options&& options,
+                                                              ServerSetup&& setup,
                                                               const Registry& registry,
                                                               Directory directory);
+
+  ~Assembly();
+  Assembly(const Assembly&) = delete;
+  Assembly& operator=(const Assembly&) = delete;
 
   [[nodiscard]] Server& server() { return *server_; }
 
  private:
-  Assembly() = default;
+  Assembly();
 
   // Each part uses those above it.
   std::unique_ptr<Shard> shard_;

@@ -1,115 +1,275 @@
 #include "redis_compat/server/server.h"
 
 #include <fmt/format.h>
-
+#include <cstdint>
+#include <optional>
+#include <string>
 #include <utility>
 
+#include "redis_compat/clients/client_greeting.h"
+#include "redis_compat/clients/clients.h"
+#include "redis_compat/clients/listeners.h"
+#include "redis_compat/clients/loop_meter.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/command/job_table.h"
+#include "redis_compat/command/latency.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/command/slow_log.h"
 #include "redis_compat/config/cluster_settings.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/forwarding/forwarding.h"
+#include "redis_compat/jobs/login_key_keeper.h"
+#include "redis_compat/jobs/memory_return.h"
+#include "redis_compat/jobs/saves.h"
+#include "redis_compat/jobs/sweeper.h"
+#include "redis_compat/jobs/upkeep_slices.h"
 #include "redis_compat/migrate/aof_loader.h"
+#include "redis_compat/server/account_keeper.h"
+#include "redis_compat/server/graceful_shutdown.h"
+#include "redis_compat/server/server_options.h"
+#include "redis_compat/server/server_process.h"
+#include "redis_compat/server/server_replication.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/env/process_id.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/replication.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDigestUnits = 32;        // between two readings of the clock
+constexpr TimeMs kHousekeepingMs = 100;
 constexpr int64_t kLoadFirstUs = 100'000;  // of loading before the first client is answered
 
-}  // namespace
+class ServerImpl final : public Server {
+ public:
+  ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry& registry, Shard& shard,
+             Persistence* persistence, Replication* replication, ClusterNode* cluster);
+  ~ServerImpl() override;
+  ServerImpl(const ServerImpl&) = delete;
+  ServerImpl& operator=(const ServerImpl&) = delete;
 
-Server::Server(const ServerEnv& env, Options&& options, const Registry& registry, Shard& shard,
-               Persistence* persistence, Replication* replication, ClusterNode* cluster)
+  [[nodiscard]] Result<void> Start() override;
+  void OnReady(std::function<void()> ready) override { ready_ = std::move(ready); }
+  void OnFailed(std::function<void(const Error& error)> failed) override {
+    failed_ = std::move(failed);
+  }
+  void Stop() override;
+  void SaveAndStop() override;
+  void OnStopped(std::function<void()> stopped) override { stop_.OnStopped(std::move(stopped)); }
+  void JoinCluster(ClusterControl& cluster, Forwarding::Open open) override;
+  void PrimaryChanged(bool is_here) override;
+  void AcceptForwarded(StreamPtr stream, std::string_view greeting) override;
+  [[nodiscard]] ServerControl& control() override { return control_; }
+  [[nodiscard]] const Settings& settings() const override { return options_.settings(); }
+  [[nodiscard]] Dispatcher& dispatcher() override { return dispatcher_; }
+  [[nodiscard]] Turn& turn() override { return turn_; }
+  [[nodiscard]] const Clients& clients() const override { return clients_; }
+  [[nodiscard]] const Listeners& listeners() const override { return listeners_; }
+  [[nodiscard]] Forwarding* forwarding() override { return forwarding_.get(); }
+
+ private:
+  void WirePersistence();
+  void WireCluster();
+  void ApplyOptions();
+  bool LoadSlice();
+  [[nodiscard]] Result<void> BeginServing();
+  void OnImageEnded();
+  void GiveUp(const Error& error);
+  bool RunTurn();
+  bool RunBusyTurn();
+  bool RunUpkeep();
+  void Sweep(bool served);
+  void Housekeep();
+  void TopologyChanged();
+
+  ServerEnv env_;
+  const std::string directory_;
+  const std::string run_id_;
+  Shard& shard_;
+  Persistence* const persistence_;  // nullptr: there is none
+  Replication* const replication_;  // nullptr: there is none
+  ClusterNode* const cluster_;      // nullptr: this server stands alone
+
+  // A part may keep a reference to one that stands below it, but its constructor must not use it.
+  JobTable jobs_;
+  SlowLog slow_log_;
+  ServerOptions options_;
+  Dispatcher dispatcher_;
+  LoopMeter meter_;
+  Turn turn_;
+  AccountKeeper users_;
+  std::unique_ptr<Forwarding> forwarding_;  // nullptr: this server is in no cluster
+  Clients clients_;
+  Listeners listeners_;
+  std::unique_ptr<Timer> housekeeping_timer_;
+  MemoryReturn memory_return_;
+  UpkeepSlices upkeep_;
+  Sweeper sweeper_;
+  Saves saves_;
+  LoginKeyKeeper login_key_;
+  ServerReplication role_;
+  GracefulShutdown stop_;
+  ServerProcess process_;
+  ServerControl control_;
+
+  std::function<void()> ready_;
+  std::function<void(const Error& error)> failed_;
+  bool serves_ = false;  // BeginServing was called
+  bool has_failed_ = false;
+  bool stops_after_script_ = false;  // SaveAndStop was called while a slow script was under way
+};
+
+ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry& registry,
+                       Shard& shard, Persistence* persistence, Replication* replication,
+                       ClusterNode* cluster)
     : env_(env),
-      config_(std::move(options.config)),
-      config_file_(std::move(options.config_file)),
-      executable_(std::move(options.executable)),
-      supervisor_(options.supervisor),
-      directory_(std::move(options.directory)),
+      directory_(std::move(setup.directory)),
       run_id_(DrawProcessId(env.random)),
       shard_(shard),
       persistence_(persistence),
       replication_(replication),
       cluster_(cluster),
-      dispatcher_(registry, shard, *this, env.clock, env.random),
+      jobs_([this](FunctionRef<bool(const ClientState&)> is_due) { turn_.ResumeIf(is_due); }),
+      options_(env, std::move(setup.config), std::move(setup.config_file),
+               {users_, listeners_, replication, cluster},
+               [this] {
+                 ApplyOptions();
+                 login_key_.EnsureKey();
+               }),
+      dispatcher_(registry, shard, control_, env.clock, env.random),
       meter_(env.clock, &dispatcher_.meter().latency_events()),
-      turn_(dispatcher_, meter_, env.scheduler, *this, config_.settings(),
+      turn_(dispatcher_, meter_, env.scheduler, control_, options_.settings(),
             [this](Connection& connection) {
-              monitors_.Remove(connection);
-              if (connection.client.becomes_replica) peers_.NoteUser(connection.client);
-              dump_transfers_.Remove(connection);
+              saves_.Forget(connection);
               if (connection.route != nullptr) forwarding_->Leave(connection);
               clients_.Destroy(connection);
             }),
-      accounts_(*this, registry, [this] { return shard_.steady(); }),
-      account_keeper_(accounts_, dispatcher_, config_, directory_, env.disk,
-                      [this] {
-                        if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());
-                      }),
-      clients_(turn_, dispatcher_, config_.settings(), accounts_, replication, env.tls),
-      peers_(env.clock, shard, replication, clients_),
-      monitors_(turn_),
-      pause_(env.scheduler, [this] { turn_.ResumePaused(); }),
-      waiting_(env.scheduler, [this] { turn_.ResumePaused(); }),
+      users_(env, control_, dispatcher_, options_.config(), directory_,
+             [this] { role_.ApplyOptions(); }),
+      clients_(env, turn_, dispatcher_, options_.settings(), users_.accounts(), jobs_, replication),
+      listeners_(env.network,
+                 [this](StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
+                   meter_.Wake();
+                   clients_.Accept(std::move(stream), tls_mode, cluster_aware);
+                 }),
       housekeeping_timer_(env.scheduler.MakeTimer([this] { Housekeep(); })),
-      memory_meter_(env.process, shard, turn_, persistence, replication,
-                    [this] { return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes(); }),
       memory_return_(env.clock, env.scheduler, env.process, meter_),
       upkeep_(env.clock, meter_),
       sweeper_(env.clock, env.scheduler, shard, meter_, upkeep_),
-      digest_(shard, persistence, [this] { turn_.ResumePaused(); }),
-      backups_(env, config_.settings(), directory_, persistence, [this] { turn_.ResumePaused(); }),
-      dump_saves_(env, config_.settings(), shard, persistence, [this] { turn_.ResumePaused(); }),
-      dump_transfers_(env, config_.settings(), shard, persistence, turn_),
+      saves_(env, options_.settings(), directory_, shard, persistence, turn_, jobs_),
       login_key_(env, shard, dispatcher_, persistence),
-      copy_out_(
-          env, shard, replication, config_, run_id_, [this] { return StateSource(); },
-          [this] { turn_.ResumePaused(); }),
-      stop_(env.clock, clients_, persistence, [this] {
-        redis_.reset();
-        copy_out_.Disconnect();
-        if (replication_ != nullptr) replication_->Stop();
-      }) {
-  metrics_.started_ms = shard_.steady();
-  config_.NoteDirectory(directory_);
+      role_(env,
+            {options_.config(), dispatcher_, turn_, clients_, users_.accounts(), jobs_, replication,
+             cluster},
+            run_id_, [this](const Error& error) { GiveUp(error); }),
+      stop_(env.clock, clients_, persistence, [this] { role_.Stop(); }),
+      process_(env,
+               {options_.settings(), dispatcher_, turn_, meter_, clients_, users_.accounts().log(),
+                saves_, stop_, persistence, replication},
+               {run_id_, std::move(setup.executable), options_.file(), setup.supervisor},
+               [this] { Stop(); }),
+      control_{options_,         users_,   clients_, saves_,   role_,
+               role_.copy_out(), process_, jobs_,    slow_log_} {
+  options_.config().NoteDirectory(directory_);
   ApplyOptions();
   shard_.BeginTurn();
   if (persistence_ != nullptr) WirePersistence();
-  if (replication_ != nullptr) WireReplication();
   if (cluster_ != nullptr) WireCluster();
   env_.scheduler.SetTurn([this] { return RunTurn(); });
   housekeeping_timer_->Start(kHousekeepingMs);
 }
 
-void Server::WirePersistence() {
+ServerImpl::~ServerImpl() {
+  env_.scheduler.SetTurn({});
+  listeners_.Close();
+}
+
+void ServerImpl::WirePersistence() {
   persistence_->SetEvents({.changed = [this] { env_.scheduler.RequestTurn(); },
-                           .job_done = [this] { JobEnded(); },
+                           .job_done = [this] { OnImageEnded(); },
                            .failed = [this](const Error& error) { GiveUp(error); }});
   persistence_->SetCommandImport([this](const FirstState& first) {
     return std::make_unique<AofLoader>(
         *env_.disk, shard_, dispatcher_,
         AofLoader::Options{.path = first.commands,
                            .skip_other_types = first.skip_other_types,
-                           .refuse_torn_end = ConfigGet("aof-load-truncated") == "no"});
+                           .refuse_torn_end = options_.Get("aof-load-truncated") == "no"});
   });
 }
 
-Server::~Server() {
-  env_.scheduler.SetTurn({});
-  listeners_.clear();
-  tls_listeners_.clear();
+void ServerImpl::WireCluster() {
+  JoinCluster(*cluster_, [this](ShardId shard, std::string_view greeting) {
+    return cluster_->OpenChannel(shard, greeting);
+  });
+  dispatcher_.SetRemoteListeners(&cluster_->remote_listeners());
+  turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
+  cluster_->Attach(
+      jobs_,
+      {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
+       .other_primary_changed =
+           [this](ShardId shard) {
+             forwarding_->PrimaryChanged(shard, false);
+             turn_.ResumePaused();  // a waiting command may concern it
+           },
+       .topology_changed = [this] { TopologyChanged(); },
+       .slots_released = [this] { turn_.ResumePaused(); },
+       .link_is_up = [this] { forwarding_->LinkIsUp(); },
+       .client_accepted =
+           [this](StreamPtr channel, std::string_view greeting) {
+             AcceptForwarded(std::move(channel), greeting);
+           },
+       .replica_accepted =
+           [this](StreamPtr stream) {
+             meter_.Wake();
+             clients_.AcceptNode(std::move(stream));
+           },
+       .has_subscribers =
+           [this] {
+             const PubSub& pubsub = dispatcher_.pubsub();
+             return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
+           },
+       .message = [this](std::string_view channel, std::string_view payload,
+                         bool sharded) { dispatcher_.pubsub().Deliver(channel, payload, sharded); },
+       .is_busy = [this] { return dispatcher_.busy(); },
+       .failed = [this](const Error& error) { GiveUp(error); }});
 }
 
-Result<void> Server::Start() {
-  TRY_VOID(LowerClientsMax());
-  TRY_VOID(account_keeper_.Start(cluster_control_));
-  if (accounts_.default_user().IsOpen()) WarnWithoutPassword(settings());
+/// Hands the options to those who do not read them from settings() whenever they need one.
+void ServerImpl::ApplyOptions() {
+  const Settings& now = settings();
+  SetLogLevel(now.log_level);
+  PackedLimits& packed = shard_.keys().packed_limits();
+  packed.hash_entries_max = now.hash_packed_entries_max;
+  packed.hash_value_bytes_max = now.hash_packed_value_bytes_max;
+  packed.set_intset_entries_max = now.set_intset_entries_max;
+  env_.scheduler.SetPollPause(now.poll_pause_us);
+  if (persistence_ != nullptr) persistence_->SetOptions(now.persistence);
+  role_.ApplyOptions();
+  users_.accounts().log().set_items_max(now.denials_logged_max);
+  dispatcher_.SetEventClasses(now.event_classes);
+  dispatcher_.meter().latency_events().set_threshold_ms(now.latency_threshold_ms);
+  slow_log_.SetOptions({now.slow_log_threshold_us, now.slow_log_entries_max});
+  process_.ApplyMemoryOptions();
+}
+
+// The start
+
+Result<void> ServerImpl::Start() {
+  TRY_VOID(options_.LowerClientsMax());
+  TRY_VOID(users_.Start(control_.cluster));
+  if (!users_.PasswordRequired()) WarnWithoutPassword(settings());
   const Settings& now = settings();
   if (const size_t limit = env_.process.CgroupMemoryBytes(); limit != 0)
     Log(LogLevel::kNotice, "The control group limits memory to {} bytes; maxmemory is {}", limit,
         now.memory_bytes_max == 0 ? "not set" : fmt::format("{} bytes", now.memory_bytes_max));
-  TRY_VOID(Listen());
+  CHECK(now.tls.port == 0 || env_.tls != nullptr);
+  TRY_VOID(listeners_.Open(now, cluster_ == nullptr ? uint16_t{0} : ClusterClientPortOf(now)));
   if (persistence_ != nullptr && !persistence_->started()) {
     TRY_VOID(persistence_->Open());
     const int64_t began_us = env_.clock.MonotonicUs();
@@ -125,39 +285,13 @@ Result<void> Server::Start() {
   return BeginServing();
 }
 
-std::function<void(StreamPtr)> Server::Acceptor(PortSpeech speech, bool cluster_aware) {
-  return [this, speech, cluster_aware](StreamPtr stream) {
-    meter_.Wake();
-    clients_.Accept(std::move(stream), speech, cluster_aware);
-  };
-}
-
-Result<void> Server::Listen() {
-  const Settings& now = settings();
-  TRY(listeners_, OpenListeners(env_.network, now, Acceptor(PortSpeech::kClear, false)));
-  TRY(tls_listeners_, ListenAtTlsPort(now));
-  if (listeners_.empty() && tls_listeners_.empty())
-    return Fail(Code::kInvalid, "Configured to not listen anywhere, exiting.");
-  if (cluster_ == nullptr || ClusterClientPortOf(now) == 0) return {};
-  return ListenAt(env_.network, now, ClusterClientPortOf(now), PortSpeech::kAsOthers,
-                  Acceptor(PortSpeech::kAsOthers, true), listeners_);
-}
-
-Result<std::vector<ListenerPtr>> Server::ListenAtTlsPort(const Settings& settings) {
-  std::vector<ListenerPtr> listeners;
-  if (settings.tls.port == 0) return listeners;
-  CHECK(env_.tls != nullptr);
-  TRY_VOID(ListenAt(env_.network, settings, settings.tls.port, PortSpeech::kTls,
-                    Acceptor(PortSpeech::kTls, false), listeners));
-  return listeners;
-}
-
 /// Called when the state is loaded.
-Result<void> Server::BeginServing() {
+Result<void> ServerImpl::BeginServing() {
   shard_.BeginTurn();
   if (std::exchange(serves_, true)) return cluster_->Reloaded();
   login_key_.EnsureKey();
-  dump_saves_.NoteImages();
+  saves_.OnLoaded();
+  role_.OnLoaded();
   if (cluster_ != nullptr)
     TRY_VOID(cluster_->Begin(shard_, *replication_,
                              persistence_->log_counts() && !persistence_->state_given()));
@@ -166,13 +300,13 @@ Result<void> Server::BeginServing() {
   else
     shard_.clock().Lead();
   shard_.EndTurn();  // the log reserves space for what is to come
-  copy_out_.Resume();
+  role_.copy_out().Resume();
   if (ready_) ready_();
   return {};
 }
 
 /// Loads a part of the state. Returns whether the next turn should begin at once.
-bool Server::LoadSlice() {
+bool ServerImpl::LoadSlice() {
   const Result<bool> more = persistence_->Load();
   if (!more) {
     GiveUp(more.error());
@@ -184,22 +318,23 @@ bool Server::LoadSlice() {
 }
 
 /// Called when an image or a backup has ended.
-void Server::JobEnded() {
-  backups_.JobEnded();
-  dump_saves_.JobEnded();
-  turn_.ResumePaused();
-  sweeper_.SweepSoon();  // some entries were only kept for the image
+void ServerImpl::OnImageEnded() {
+  saves_.OnImageEnded();
+  clients_.OnAcknowledged();  // WAITAOF may wait for this disk
+  sweeper_.SweepSoon();       // some entries were only kept for the image
   login_key_.EnsureKey();
 }
 
 /// Stops serving, because the state cannot be loaded or kept.
-void Server::GiveUp(const Error& error) {
+void ServerImpl::GiveUp(const Error& error) {
   if (std::exchange(has_failed_, true)) return;
   turn_.StopExecuting();
   if (failed_) failed_(error);
 }
 
-bool Server::RunTurn() {
+// Turns, and what is done between them
+
+bool ServerImpl::RunTurn() {
   if (has_failed_) return false;
   if (dispatcher_.busy()) [[unlikely]]
     return RunBusyTurn();
@@ -208,7 +343,7 @@ bool Server::RunTurn() {
   if (forwarding_ != nullptr) forwarding_->BeginTurn();
   // A primary that hands over has answered for a moment longer than it has executed.
   if (cluster_ != nullptr && !forwarding_->is_here()) turn_.replies().CloseUnanswered();
-  if (shard_.following() && replication_ != nullptr) NoteLag();
+  if (shard_.following()) role_.NoteLag();
   bool more = turn_.Run();
   if (pauses) [[unlikely]]
     return false;  // the cluster asks for the next turn
@@ -231,32 +366,26 @@ bool Server::RunTurn() {
 
 /// Does what follows the clients' commands in a turn. It may add to the log. Returns whether there
 /// is more to do at once.
-bool Server::RunUpkeep() {
+bool ServerImpl::RunUpkeep() {
   const bool served = turn_.executed() > 0;
   Sweep(served);
   bool more = sweeper_.more();
   if (persistence_ != nullptr && upkeep_.Run(served, [this] { return persistence_->Step(); }))
     more = true;
-  if (!digest_.idle() && upkeep_.Run(served, [this] { return digest_.Step(kDigestUnits); }))
-    more = true;
-  if (!dump_saves_.idle() && upkeep_.Run(served, [this] { return dump_saves_.Step(); }))
-    more = true;
-  if (!dump_transfers_.idle() && upkeep_.Run(served, [this] { return dump_transfers_.Step(); }))
-    more = true;
+  if (saves_.Step(upkeep_, served)) more = true;
   const int64_t now_us = env_.clock.MonotonicUs();
   if (cluster_ != nullptr &&
       cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2), turn_.executed()))
     more = true;
   shard_.EndTurn();  // what came before may have logged something
-  if (replication_ != nullptr && StepReplication()) more = true;
-  if (copy_out_.Step()) more = true;
+  if (role_.Step()) more = true;
   return more;
 }
 
 /// Sweeps, unless nothing may change: while clients are paused, and during a full sync, when the
 /// state is incomplete.
-void Server::Sweep(bool served) {
-  if (shard_.loading() || paused() != PauseMode::kOff) [[unlikely]]
+void ServerImpl::Sweep(bool served) {
+  if (shard_.loading() || clients_.paused() != PauseMode::kOff) [[unlikely]]
     sweeper_.Skip();
   else
     sweeper_.Run(served);
@@ -264,7 +393,7 @@ void Server::Sweep(bool served) {
 
 /// Runs a turn while a slow script is under way. Nothing happens then but the script and refusals.
 /// Returns whether to go on at once.
-bool Server::RunBusyTurn() {
+bool ServerImpl::RunBusyTurn() {
   if (stop_.began()) {  // by SHUTDOWN NOSAVE
     shard_.AbandonRecord();
     stop_.Advance();
@@ -277,26 +406,19 @@ bool Server::RunBusyTurn() {
   return true;
 }
 
-void Server::Housekeep() {
+void ServerImpl::Housekeep() {
   meter_.Wake();
   housekeeping_timer_->StartRound(kHousekeepingMs);
   if (dispatcher_.busy()) return;  // no time passes on the shard until the script has ended
   const int64_t now_us = env_.clock.MonotonicUs();
-  rates_.requests.Sample(dispatcher_.meter().counters().commands, now_us);
-  rates_.input.Sample(turn_.counters().net_input_bytes, now_us);
-  rates_.output.Sample(turn_.counters().net_output_bytes, now_us);
   shard_.BeginTurn();
   turn_.replies().pool().DropUnused();
-  memory_meter_.Measure();
+  process_.Sample(now_us);
   shard_.keys().MarkStablePages();
   if (persistence_ != nullptr && !stop_.began()) persistence_->Housekeep();
-  if (replication_ != nullptr) {
-    replication_->Housekeep();
-    CountReplicas();
-  }
+  role_.Housekeep();
   clients_.Housekeep();
-  account_keeper_.FollowCluster();
-  failed_logins_.LogSummary(now_us);
+  users_.Housekeep(now_us);
   WipeStack();  // commands have left copies of passwords there
   memory_return_.Begin(sweeper_.more());
   stop_.Advance();
@@ -304,25 +426,81 @@ void Server::Housekeep() {
   env_.scheduler.RequestTurn();  // for the sweep, and to destroy the clients that were closed
 }
 
-void Server::Stop() {
+// The end
+
+void ServerImpl::Stop() {
   if (stop_.began()) return;
   Log(LogLevel::kNotice, "Stopping: sending the last replies");
-  listeners_.clear();
-  tls_listeners_.clear();
+  listeners_.Close();
   turn_.StopExecuting();
   clients_.EndForwarded();
   stop_.Begin(int64_t{settings().shutdown_timeout_s} * 1'000'000);
   env_.scheduler.RequestTurn();
 }
 
-void Server::SaveAndStop() {
+void ServerImpl::SaveAndStop() {
   if (dispatcher_.busy()) {
     stops_after_script_ = true;
     return;
   }
   if (cluster_ != nullptr && cluster_->LeaveBeforeStop([this] { SaveAndStop(); })) return;
-  if (const auto begun = Shutdown(ShutdownSave::kAsConfigured, false); !begun)
+  if (const auto begun = process_.Shutdown(ShutdownSave::kAsConfigured, false); !begun)
     Log(LogLevel::kWarning, "{}: going on", begun.error().message);
+}
+
+// In a cluster
+
+void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
+  control_.cluster = &cluster;
+  forwarding_ = std::make_unique<Forwarding>(
+      env_, turn_, dispatcher_, control_, settings(), std::move(open),
+      [this](StreamPtr stream, const ClientGreeting& greeting) {
+        clients_.AcceptForwarded(std::move(stream), greeting).also_writes_here = true;
+      },
+      [this](uint64_t epoch, uint64_t sequence) {
+        return replication_ == nullptr || replication_->lineage().Keeps(epoch, sequence);
+      });
+}
+
+void ServerImpl::PrimaryChanged(bool is_here) {
+  turn_.SetIsPrimary(is_here);
+  if (!is_here) {
+    turn_.replies().CloseUnanswered();
+    clients_.EndForwarded();
+    clients_.DirtyWatches();  // the next primary does not know what they watch
+  }
+  forwarding_->PrimaryChanged(forwarding_->router().home(), is_here);
+  turn_.ResumePaused();  // a waiting command may concern the other primary
+}
+
+void ServerImpl::TopologyChanged() {
+  users_.FollowCluster();
+  forwarding_->TopologyChanged();
+  turn_.ResumePaused();
+}
+
+void ServerImpl::AcceptForwarded(StreamPtr stream, std::string_view greeting) {
+  meter_.Wake();
+  std::optional<ClientGreeting> client = DecodeGreeting(greeting);
+  if (!client) {
+    Log(LogLevel::kWarning, "Another node has forwarded a client in an unknown way. Closed.");
+    return;
+  }
+  if (!forwarding_->Admit(*client) || stop_.began()) {
+    static_cast<void>(stream->TryWrite({&kFarewell, 1}));
+    return;
+  }
+  clients_.AcceptForwarded(std::move(stream), *client);
+}
+
+}  // namespace
+
+std::unique_ptr<Server> Server::Make(const ServerEnv& env, ServerSetup&& setup,
+                                     const Registry& registry, Shard& shard,
+                                     Persistence* persistence, Replication* replication,
+                                     ClusterNode* cluster) {
+  return std::make_unique<ServerImpl>(env, std::move(setup), registry, shard, persistence,
+                                      replication, cluster);
 }
 
 }  // namespace cloakroom

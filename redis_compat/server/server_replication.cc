@@ -1,10 +1,9 @@
-// Replication: what a turn does for it, and what commands ask about other nodes.
-
-#include <fmt/format.h>
+#include "redis_compat/server/server_replication.h"
 
 #include <utility>
+#include <vector>
 
-#include "redis_compat/server/server.h"
+#include "redis_compat/config/tls_settings.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -25,44 +24,104 @@ ReplicationStatus::Link LinkOf(const ReplicaLink& link) {
 
 }  // namespace
 
-void Server::WireReplication() {
+ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, std::string run_id,
+                                     std::function<void(const Error& error)> failed)
+    : env_(env),
+      config_(parts.config),
+      dispatcher_(parts.dispatcher),
+      shard_(parts.dispatcher.shard()),
+      accounts_(parts.accounts),
+      replication_(parts.replication),
+      cluster_(parts.cluster),
+      failed_(std::move(failed)),
+      copy_out_(env, shard_, replication_, config_, std::move(run_id), parts.jobs,
+                [this] { return StateSource(); }) {
+  if (replication_ != nullptr) Wire(parts);
+}
+
+void ServerReplication::Wire(const Parts& parts) {
+  Turn& turn = parts.turn;
+  Clients& clients = parts.clients;
+  JobTable& jobs = parts.jobs;
   replication_->SetEvents({.wake = [this] { env_.scheduler.RequestTurn(); },
-                           .acknowledged = [this] { waiting_.Wake(); },
+                           .acknowledged = [&clients] { clients.OnAcknowledged(); },
                            .published =
                                [this](const Publish& publish) {
                                  dispatcher_.pubsub().Deliver(publish.channel, publish.message,
                                                               publish.sharded);
                                },
                            .promoted =
-                               [this] {
+                               [this, &jobs] {
                                  if (!replication_->is_replica()) config_.NoteReplicaOf("", 0);
-                                 turn_.ResumePaused();
+                                 jobs.Announce(AwaitedEvent::kPromotionEnded);
                                },
                            .hold_writes =
-                               [this](bool held) {
-                                 pause_.HoldWrites(held);
+                               [&turn, &clients](bool held) {
+                                 clients.HoldWrites(held);
                                  if (held) return;
-                                 turn_.acks().EndFailoverLimit();
-                                 turn_.ResumePaused();
+                                 turn.acks().EndFailoverLimit();
+                                 turn.ResumePaused();
                                },
-                           .settled = [this] { return turn_.acks().SettleForFailover(); },
+                           .settled = [&turn] { return turn.acks().SettleForFailover(); },
                            .role_changed =
                                [this](const PeerAddress* primary) {
                                  if (primary == nullptr) return config_.NoteReplicaOf("", 0);
                                  config_.NoteReplicaOf(primary->host, primary->port);
                                }});
-  turn_.OnReplica([this](StreamPtr stream, std::string_view received, uint64_t client_id) {
+  turn.OnReplica([this](StreamPtr stream, std::string_view received, uint64_t client_id) {
     replication_->Adopt(std::move(stream), received, client_id);
   });
   dispatcher_.pubsub().set_observer(this);
 }
 
-void Server::OnPublished(std::string_view channel, std::string_view payload, bool sharded) {
+void ServerReplication::ApplyOptions() {
+  if (replication_ != nullptr) replication_->SetOptions(ReplicationOptions());
+  if (redis_ != nullptr) redis_->SetAuth(settings());
+}
+
+Replication::Options ServerReplication::ReplicationOptions() const {
+  const Settings& now = settings();
+  Replication::Options options;
+  // The link between two nodes of a cluster has proven who they are.
+  if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
+  if (!options.auth.password.empty())
+    options.auth_mark = PasswordMark(std::vector{PasswordHash(options.auth.password)});
+  options.password_mark = PasswordMark(accounts_.default_user().passwords.hashes);
+  if (!accounts_.default_user().is_on) options.password_mark = kSeveralPasswords;
+  options.host = now.announce_host;
+  const uint16_t own_port = cluster_ == nullptr ? ReplicationPortOf(now) : MainPortOf(now);
+  options.port = now.announce_port != 0 ? now.announce_port : own_port;
+  options.backlog_bytes_max = now.backlog_bytes_max;
+  options.timeout_ms = TimeMs{now.replication_timeout_s} * 1000;
+  options.apply_delay_ms = TimeMs{now.apply_delay_s} * 1000;
+  options.image_bytes_max =
+      now.output_limit_replica.hard_bytes == 0 ? SIZE_MAX : now.output_limit_replica.hard_bytes;
+  return options;
+}
+
+void ServerReplication::OnPublished(std::string_view channel, std::string_view payload,
+                                    bool sharded) {
   replication_->feeds().SendPublished({channel, payload, sharded});
 }
 
-/// Receives from the primary, sends to the replicas. Returns whether there is more to do at once.
-bool Server::StepReplication() {
+bool ServerReplication::Step() {
+  const bool more = replication_ != nullptr && StepReplication();
+  return copy_out_.Step() || more;
+}
+
+void ServerReplication::Housekeep() {
+  if (replication_ == nullptr) return;
+  replication_->Housekeep();
+  CountReplicas();
+}
+
+void ServerReplication::Stop() {
+  redis_.reset();
+  copy_out_.Disconnect();
+  if (replication_ != nullptr) replication_->Stop();
+}
+
+bool ServerReplication::StepReplication() {
   bool more = replication_->Step();
   const ReplicaLink* const link = replication_->link();
   if (redis_ == nullptr && link != nullptr && link->found_redis()) FollowRedis();
@@ -73,7 +132,7 @@ bool Server::StepReplication() {
 }
 
 /// Has the shard refuse writes while fewer replicas follow than min-replicas-to-write asks for.
-void Server::CountReplicas() {
+void ServerReplication::CountReplicas() {
   const Settings& now = settings();
   const bool counts =
       now.replicas_min > 0 && now.replicas_lag_max_s > 0 && !replication_->is_replica();
@@ -82,29 +141,29 @@ void Server::CountReplicas() {
   shard_.set_lacks_replicas(counts && good < static_cast<size_t>(now.replicas_min));
 }
 
-/// Tells the shard how old its state may be. It refuses reads as replica-max-lag and
-/// replica-serve-stale-data say.
-void Server::NoteLag() {
-  if (replication_->link() == nullptr) return;  // the server stops
+void ServerReplication::NoteLag() {
+  if (replication_ == nullptr || replication_->link() == nullptr) return;  // none, or it stops
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
   shard_.set_lag({.behind_ms = LagMs(),
                   .max_ms = settings().replica_lag_max_ms,
                   .cut_off = !up && !settings().serves_stale});
 }
 
-TimeMs Server::LagMs() const { return redis_ != nullptr ? redis_->LagMs() : replication_->LagMs(); }
+TimeMs ServerReplication::LagMs() const {
+  return redis_ != nullptr ? redis_->LagMs() : replication_->LagMs();
+}
 
 /// Called when the primary has turned out to be a Redis, which does not know our protocol.
-void Server::FollowRedis() {
+void ServerReplication::FollowRedis() {
   const PeerAddress& primary = replication_->link()->primary();
   Log(LogLevel::kNotice, "{}:{} is a Redis: it is followed by its own protocol", primary.host,
       primary.port);
   if (const Result<void> begun = replication_->MakeOwnRecords(); !begun)
-    return GiveUp(begun.error());
+    return failed_(begun.error());
   redis_ = std::make_unique<RedisPrimary>(env_, shard_, dispatcher_, *replication_, settings());
 }
 
-CopyOutJobs::Source Server::StateSource() const {
+CopyOutJobs::Source ServerReplication::StateSource() const {
   using Source = CopyOutJobs::Source;
   if (replication_ == nullptr || !replication_->is_replica())
     return cluster_ != nullptr && cluster_->held_slots() != nullptr ? Source::kOneShard
@@ -115,7 +174,7 @@ CopyOutJobs::Source Server::StateSource() const {
   return may_be_redis ? Source::kNotKnown : Source::kCloakroom;
 }
 
-ReplicationStatus Server::replication_status() const {
+ReplicationStatus ServerReplication::status() const {
   ReplicationStatus status;
   const RecordHeader newest = shard_.newest();
   status.newest = newest.sequence;
@@ -146,7 +205,7 @@ ReplicationStatus Server::replication_status() const {
   status.partial_refused = feeds.counters().partial_refused;
   const ReplicaLink* const link = replication_->link();
   status.is_replica = replication_->is_replica();
-  if (!serves_ && link == nullptr && settings().replica_of) {  // the state is still being loaded
+  if (!is_loaded_ && link == nullptr && settings().replica_of) {  // the state is still being loaded
     status.is_replica = true;
     status.primary_host = settings().replica_of->host;
     status.primary_port = settings().replica_of->port;
@@ -176,7 +235,7 @@ ReplicationStatus Server::replication_status() const {
 }
 
 /// Refuses a command that gives this server a role, because a cluster does that.
-Result<void> Server::CheckStandsAlone(std::string_view command) const {
+Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const {
   if (cluster_ == nullptr) return {};
   return Fail(Code::kUnavailable,
               "{} is not possible in a cluster, whose nodes agree on the primary. CLUSTER FAILOVER "
@@ -185,12 +244,12 @@ Result<void> Server::CheckStandsAlone(std::string_view command) const {
               command);
 }
 
-Result<void> Server::ReplicaOf(std::string_view host, uint16_t port) {
+Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (replication_ == nullptr)
     return Fail(Code::kUnavailable, "this server has no network for that");
   // A promotion begins a history, which must follow the whole state.
-  if (host.empty() && !serves_) return Fail(Code::kLoading, "");
+  if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
   redis_.reset();
   if (host.empty())
     TRY_VOID(replication_->Promote());
@@ -200,7 +259,7 @@ Result<void> Server::ReplicaOf(std::string_view host, uint16_t port) {
   return {};
 }
 
-Result<bool> Server::Promote(const PromotionPoint& point) {
+Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
   if (replication_ == nullptr)
     return Fail(Code::kUnavailable, "this server has no network for that");
@@ -211,18 +270,18 @@ Result<bool> Server::Promote(const PromotionPoint& point) {
   return done;
 }
 
-void Server::BeginFailover(const FailoverRequest& request) { replication_->BeginFailover(request); }
+void ServerReplication::BeginFailover(const FailoverRequest& request) {
+  replication_->BeginFailover(request);
+}
 
-Result<void> Server::AbortFailover() {
+Result<void> ServerReplication::AbortFailover() {
   if (replication_ == nullptr) return Fail(Code::kInvalid, "No failover in progress.");
   return replication_->AbortFailover();
 }
 
-size_t Server::ReplicasAt(uint64_t sequence, bool on_disk) const {
+size_t ServerReplication::ReplicasAt(uint64_t sequence, bool on_disk) const {
   if (replication_ == nullptr || shard_.copies().Await(sequence)) return 0;
   return replication_->feeds().CountAt(sequence, on_disk);
 }
-
-void Server::ResumeWaitingAt(TimeMs until_ms) { waiting_.Add(until_ms, shard_.steady()); }
 
 }  // namespace cloakroom

@@ -50,7 +50,7 @@ int Main(const std::vector<int>& ports) {
   for (const bool incoming : {false, true})
     cluster.links.push_back({.node = 2, .incoming = incoming, .created_ms = 1, .queued_bytes = 0});
   Harness harness({RegisterCluster});
-  harness.server.in_cluster = &cluster;
+  harness.server.control.cluster = &cluster;
   for (std::string line; std::getline(std::cin, line);) {
     std::istringstream rest(line);
     int protocol = 0;

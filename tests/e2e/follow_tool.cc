@@ -17,11 +17,14 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/migrate/follower_link.h"
 #include "redis_compat/migrate/shard_target.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/base/log.h"
+#include "store/persistence/persistence.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
 #include "store/uv/uv_loop.h"
@@ -87,14 +90,15 @@ Result<void> Run(const std::vector<std::string>& words) {
   RegisterAllModules(registry);
   Shard shard(clock, random, {.databases = settings.databases});
   Persistence persistence(clock, random, turns, disk, shard, settings.persistence);
-  Server server({clock, random, turns, network, process, &disk},
-                {std::move(config), "", "follow_tool", "."}, registry, shard, &persistence);
-  server.OnFailed([](const Error& error) {
+  const std::unique_ptr<Server> server =
+      Server::Make({clock, random, turns, network, process, &disk},
+                   {std::move(config), "", "follow_tool", "."}, registry, shard, &persistence);
+  server->OnFailed([](const Error& error) {
     Print("failed: " + error.message);
     _exit(1);
   });
-  FakeServerControl control;
-  Dispatcher dispatcher(registry, shard, control, clock, random);
+  FakeServerControl fake;
+  Dispatcher dispatcher(registry, shard, fake.control, clock, random);
   const bool refuse = !settings.import_skips_other_types;
   std::unique_ptr<ShardTarget> target;
   std::unique_ptr<FollowerLink> link;
@@ -103,7 +107,7 @@ Result<void> Run(const std::vector<std::string>& words) {
     shard.BeginTurn();
     return link->Turn();
   });
-  server.OnReady([&] {
+  server->OnReady([&] {
     target = std::make_unique<ShardTarget>(shard, dispatcher,
                                            ShardTarget::Options{.refuse_unsupported = refuse});
     RedisFollower::Options options;
@@ -117,7 +121,7 @@ Result<void> Run(const std::vector<std::string>& words) {
                              [](const std::string& reason) { Print("stopped: " + reason); }});
     link->Start();
   });
-  TRY_VOID(server.Start());
+  TRY_VOID(server->Start());
   std::string told;
   std::unique_ptr<Timer> tell;
   tell = loop.MakeTimer([&] {
@@ -131,9 +135,9 @@ Result<void> Run(const std::vector<std::string>& words) {
   tell->Start(0);
   loop.OnSignal(SIGTERM, [&] {
     if (link != nullptr) link->Stop();
-    server.Stop();
+    server->Stop();
   });
-  server.OnStopped([&] { loop.Stop(); });
+  server->OnStopped([&] { loop.Stop(); });
   loop.Run();
   link.reset();
   target.reset();

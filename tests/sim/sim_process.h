@@ -32,7 +32,7 @@ class SimProcess {
         machine_(machine),
         random_(random),
         oracle_(oracle),
-        dispatcher_(Registered(), shard, control_, machine.clock, random) {
+        dispatcher_(Registered(), shard, server_.control, machine.clock, random) {
     client_.authenticated = true;
     persistence.SetEvents({.changed = [this] { machine_.loop.RequestTurn(); },
                            .job_done = [] {},
@@ -114,7 +114,7 @@ class SimProcess {
   SimMachine& machine_;
   SeededRandom& random_;
   NodeOracle& oracle_;
-  FakeServerControl control_;
+  FakeServerControl server_;
   Dispatcher dispatcher_;
   ClientState client_;
   std::vector<Held> held_;

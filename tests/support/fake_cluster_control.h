@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -11,7 +12,7 @@
 
 namespace cloakroom {
 
-/// A ClusterControl without a cluster. The test sets what it knows, and how jobs end. Requests are
+/// A ClusterControl without a cluster. The test sets what it knows. Requests are
 /// stored as texts.
 class FakeClusterControl final : public ClusterControl {
  public:
@@ -30,32 +31,29 @@ class FakeClusterControl final : public ClusterControl {
     for (const Link& link : links) visit(link);
   }
 
-  [[nodiscard]] Result<uint64_t> Create() override { return Begin("create"); }
-  [[nodiscard]] Result<uint64_t> Join(const PeerAddress& member) override {
+  [[nodiscard]] Result<JobId> Create() override { return Begin("create"); }
+  [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override {
     return Begin("join " + member.host + " " + std::to_string(member.port));
   }
-  [[nodiscard]] Result<uint64_t> Remove(NodeId node) override {
+  [[nodiscard]] Result<JobId> Remove(NodeId node) override {
     return Begin("remove " + std::to_string(node));
   }
-  [[nodiscard]] Result<uint64_t> Failover(NodeId node) override {
+  [[nodiscard]] Result<JobId> Failover(NodeId node) override {
     return Begin("failover " + std::to_string(node));
   }
-  [[nodiscard]] Result<uint64_t> Reweigh(ShardId shard, Weight weight) override {
+  [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override {
     return Begin("reweigh " + std::to_string(shard) + " " + std::to_string(weight));
   }
-  [[nodiscard]] Result<uint64_t> Set(std::string_view name, std::string_view value) override {
+  [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override {
     return Begin("set " + std::string(name) + " " + std::string(value));
   }
-  [[nodiscard]] Result<uint64_t> Exchange(std::vector<SettingChange> changes) override {
+  [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override {
     return Begin("exchange " + std::to_string(changes.size()));
   }
-  [[nodiscard]] Result<uint64_t> Abandon(ShardId shard) override {
+  [[nodiscard]] Result<JobId> Abandon(ShardId shard) override {
     return Begin("abandon " + std::to_string(shard));
   }
-  [[nodiscard]] Result<uint64_t> Recover() override { return Begin("recover"); }
-  [[nodiscard]] std::optional<Result<void>> OutcomeOf(uint64_t job) const override {
-    return job == requests.size() ? outcome : std::nullopt;
-  }
+  [[nodiscard]] Result<JobId> Recover() override { return Begin("recover"); }
 
   NodeId id = 0xa1;
   std::optional<Topology> known;
@@ -67,12 +65,12 @@ class FakeClusterControl final : public ClusterControl {
   std::map<NodeId, Heard> heard;
   std::vector<Link> links;
   std::vector<std::string> requests;
-  std::optional<Result<void>> outcome;  // of the newest job; nullopt: it is under way
+  std::function<JobId()> begin_job = [] { return kNoJob; };  // called for each request
 
  private:
-  Result<uint64_t> Begin(std::string request) {
+  Result<JobId> Begin(std::string request) {
     requests.push_back(std::move(request));
-    return requests.size();
+    return begin_job();
   }
 };
 

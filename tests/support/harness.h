@@ -85,7 +85,7 @@ class Harness {
   Shard shard;
   Registry registry;
   FakeServerControl server;
-  Dispatcher dispatcher{registry, shard, server, clock, random};
+  Dispatcher dispatcher{registry, shard, server.control, clock, random};
   Dispatcher::Outcome last_outcome;
 
  private:

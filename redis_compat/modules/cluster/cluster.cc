@@ -37,7 +37,7 @@ Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx)
   std::vector<const Command*> allowed;
   const ClientState& client = ctx.client;
   if (client.rights == nullptr) return allowed;
-  Accounts& accounts = ctx.server.accounts();
+  Accounts& accounts = ctx.server.users.accounts();
   for (const auto& words : kListAll) {
     const Command* const command = ctx.dispatcher.registry().ResolveOriginal(Args(words));
     if (command != nullptr && !accounts.Check(*client.rights, *command, Args(words)))
@@ -82,7 +82,7 @@ Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
 /// this node as a single server.
 template <Handler kHandler>
 Result<void> InCluster(CommandContext& ctx, Args args, Reply& reply) {
-  if (ctx.server.cluster() == nullptr)
+  if (ctx.server.cluster == nullptr)
     return Fail(Code::kUnavailable, "This instance has cluster support disabled");
   return kHandler(ctx, args, reply);
 }

@@ -10,7 +10,7 @@ namespace cloakroom {
 
 /// Begins a job of the cluster, and answers OK when it has succeeded. In a transaction or a script
 /// no command can wait, so there OK means that the job has begun.
-///   begin  checks the request, and returns the number of the job as a Result<uint64_t>. What it
+///   begin  checks the request, and returns the job as a Result<JobId>. What it
 ///          checks may be different when the job has ended, so it is called only once
 template <typename Begin>
 Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
@@ -18,12 +18,10 @@ Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
     TRY_VOID(begin());
     return reply.Ok();
   }
-  const ClusterControl& cluster = *ctx.server.cluster();
-  TRY(const bool done,
-      AwaitJob(ctx, begin, [&cluster](uint64_t job) { return cluster.OutcomeOf(job); }));
+  TRY(const auto done, AwaitJob(ctx, begin));
   if (done) return reply.Ok();
   constexpr TimeMs kLookAgainMs = 20;
-  ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);
+  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
   return {};
 }
 

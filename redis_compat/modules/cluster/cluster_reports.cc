@@ -203,7 +203,7 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterMyId(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Bulk(NodeIdText(ctx.server.cluster()->self()));
+  return reply.Bulk(NodeIdText(ctx.server.cluster->self()));
 }
 
 /// A new shard does not change the answer, because it has lost nothing.
@@ -216,14 +216,14 @@ Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterOwners(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const Topology* const known = ctx.server.cluster()->topology();
+  const Topology* const known = ctx.server.cluster->topology();
   return reply.Bulk(known == nullptr ? "" : fmt::format("{:016x}", OwnersNumber(*known)));
 }
 
 Result<void> ClusterLinks(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const size_t place = reply.DeferArray();
   size_t links = 0;
-  ctx.server.cluster()->ForEachLink([&](const ClusterControl::Link& link) {
+  ctx.server.cluster->ForEachLink([&](const ClusterControl::Link& link) {
     ++links;
     reply.Map(6);
     reply.Pair("direction", link.incoming ? "from" : "to");

@@ -48,22 +48,22 @@ Result<Weight> ReadWeight(std::string_view text) {
 }  // namespace
 
 Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply) {
-  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     TRY(const ShardId shard, ReadShard(args[2]));
-    return ctx.server.cluster()->Abandon(shard);
+    return ctx.server.cluster->Abandon(shard);
   });
 }
 
 Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply) {
-  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     TRY(const ShardId shard, ReadShard(args[2]));
     TRY(const Weight weight, ReadWeight(args[3]));
-    return ctx.server.cluster()->Reweigh(shard, weight);
+    return ctx.server.cluster->Reweigh(shard, weight);
   });
 }
 
 Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
-  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<uint64_t> {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     for (const ClusterSetting& setting : kClusterSettings) {
       if (!args.Is(2, setting.word)) continue;
       int64_t number = 0;
@@ -75,7 +75,7 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
       const std::string value = setting.max > 0    ? std::to_string(number)
                                 : args.Is(3, "NO") ? "no"
                                                    : "yes";
-      return ctx.server.cluster()->Set(setting.name, value);
+      return ctx.server.cluster->Set(setting.name, value);
     }
     return Fail(Code::kInvalid, "Unknown setting {}, must be REPLICAS, SHARDS or MOVES", args[2]);
   });

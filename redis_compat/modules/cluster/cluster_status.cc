@@ -167,9 +167,9 @@ void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
 }
 
 void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
-  const std::string path = server.ConfigGet("aclfile").value_or("");
+  const std::string path = server.options.Get("aclfile").value_or("");
   if (path.empty()) return;
-  const Result<AclUsers> changes = server.ReadUserFile();
+  const Result<AclUsers> changes = server.users.ReadFile();
   if (changes && changes->empty()) return;
   std::string& text = warnings.emplace_back("This node's ACL file " + path);
   if (!changes) {  // the error may quote the file, which is not for everybody who may ask this
@@ -193,7 +193,7 @@ std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server
     return warnings;
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);
-  WarnOfShards(view, server.cluster()->Health(), warnings);
+  WarnOfShards(view, server.cluster->Health(), warnings);
   WarnOfUserFile(server, warnings);
   return warnings;
 }

@@ -14,7 +14,7 @@ constexpr size_t kQuotedIdMax = 128;  // how much of a wrong id an error quotes
 /// The value of an option that is a port. 0: it is not set.
 uint16_t PortOption(const ServerControl& server, std::string_view name) {
   int64_t port = 0;
-  const bool is_port = ParseInteger(server.ConfigGet(name).value_or("0"), port) && port > 0;
+  const bool is_port = ParseInteger(server.options.Get(name).value_or("0"), port) && port > 0;
   return is_port && port <= UINT16_MAX ? static_cast<uint16_t>(port) : 0;
 }
 
@@ -25,7 +25,7 @@ TopologyNode LoneNode(const ServerControl& server, NodeId id) {
   const uint16_t clear = PortOption(server, "port");
   const uint16_t tls = PortOption(server, "tls-port");
   node.port = clear != 0 ? clear : tls;
-  const uint16_t base = server.ConfigGet("tls-cluster") == "yes" ? tls : node.port;
+  const uint16_t base = server.options.Get("tls-cluster") == "yes" ? tls : node.port;
   node.cluster_client_port = PortOption(server, "cluster-client-port");
   if (node.cluster_client_port == 0 && base != 0)
     node.cluster_client_port = static_cast<uint16_t>(base + kClusterClientDistance);
@@ -37,9 +37,9 @@ TopologyNode LoneNode(const ServerControl& server, NodeId id) {
 }  // namespace
 
 ClusterView::ClusterView(CommandContext& ctx)
-    : control_(*ctx.server.cluster()),
+    : control_(*ctx.server.cluster),
       has_tls_(ctx.client.has_tls),
-      newest_(ctx.server.replication_status().newest),
+      newest_(ctx.server.replication.status().newest),
       topology_(control_.topology()) {
   if (topology_ == nullptr) {
     alone_.nodes.push_back(LoneNode(ctx.server, control_.self()));

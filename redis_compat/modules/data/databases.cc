@@ -18,7 +18,7 @@ Result<void> SwapDb(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t db2, ParseInt32(args, 2, "invalid second DB index"));
   TRY_VOID(CheckDatabase(ctx, db));
   TRY_VOID(CheckDatabase(ctx, db2));
-  const ClusterControl* const cluster = ctx.server.cluster();
+  const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster != nullptr && cluster->topology() != nullptr &&
       cluster->topology()->shards.size() > 1)
     return Fail(Code::kUnavailable, "SWAPDB is not allowed in a cluster of several shards");

@@ -24,8 +24,8 @@ Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};
   const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
   AppendDump(payload, *entry, times,
-             is_timed && ctx.server.ConfigGet("rdb-dialect") == "valkey" ? RdbDialect::kValkey
-                                                                         : RdbDialect::kRedis);
+             is_timed && ctx.server.options.Get("rdb-dialect") == "valkey" ? RdbDialect::kValkey
+                                                                           : RdbDialect::kRedis);
   return reply.Bulk(payload);
 }
 

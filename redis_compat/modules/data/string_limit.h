@@ -17,7 +17,7 @@ inline uint64_t LengthMax(const CommandContext& ctx, uint64_t size) {
   constexpr int64_t kDefault = 512 << 20;
   if (size <= kLeast) return kLeast;
   int64_t limit = kDefault;
-  const auto text = ctx.server.ConfigGet("proto-max-bulk-len");
+  const auto text = ctx.server.options.Get("proto-max-bulk-len");
   if (!text || !ParseInteger(*text, limit) || limit < 0) limit = kDefault;
   return std::min(static_cast<uint64_t>(limit), kStringBytesMax);
 }

@@ -26,17 +26,15 @@ namespace {
 ///   returns  whether the change is made. If not, the handler runs again
 template <typename Plan>
 Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
-  const auto begin = [&]() -> Result<uint64_t> {
+  const auto begin = [&]() -> Result<JobId> {
     TRY(const AclUsers changes, plan());
-    return ctx.server.ChangeUsers(changes, ctx.client);
+    return ctx.server.users.Change(changes, ctx.client);
   };
-  Result<bool> done = AwaitJob(ctx, begin, [&ctx](uint64_t job) {
-    return job == 0 ? std::optional(Result<void>()) : ctx.server.UsersChanged(job);
-  });
-  if (done ? *done : done.error().code != Code::kVersionConflict) return done;
+  const auto ended = AwaitJob(ctx, begin);
+  if (ended && *ended) return true;
+  if (!ended && ended.error().code != Code::kVersionConflict) return tl::unexpected(ended.error());
   constexpr TimeMs kLookAgainMs = 20;
-  ctx.waits = true;
-  ctx.server.ResumeWaitingAt(ctx.dispatcher.shard().steady() + kLookAgainMs);
+  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
   return false;
 }
 
@@ -45,8 +43,8 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
   const auto plan = [&]() -> Result<AclUsers> {
     TRY_VOID(CheckUserName(args[2]));
     const RuleContext context{ctx.dispatcher.registry(),
-                              ctx.server.ConfigGet("acl-pubsub-default") == "allchannels"};
-    const AclUser* const old = ctx.server.accounts().Find(args[2]);
+                              ctx.server.options.Get("acl-pubsub-default") == "allchannels"};
+    const AclUser* const old = ctx.server.users.accounts().Find(args[2]);
     AclUser user = old != nullptr ? *old : NewUser(context);
     std::string refused;
     if (Result<void> applied = ApplyRules(args.From(3), context, user, refused); !applied) {
@@ -68,7 +66,7 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
     AclUsers changes;
     for (const std::string_view name : args.From(2)) {
       if (name == kDefaultUser) return Fail(Code::kInvalid, "The 'default' user cannot be removed");
-      if (ctx.server.accounts().Find(name) != nullptr) changes.emplace(name, nullptr);
+      if (ctx.server.users.accounts().Find(name) != nullptr) changes.emplace(name, nullptr);
     }
     ctx.client.awaited_count = static_cast<int64_t>(changes.size());
     return changes;
@@ -81,7 +79,7 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
 /// default one must log in again.
 Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const auto plan = [&ctx] {
-    Result<AclUsers> changes = ctx.server.ReadUserFile();
+    Result<AclUsers> changes = ctx.server.users.ReadFile();
     if (!changes && changes.error().code == Code::kInvalid)
       changes.error().message +=
           " WARNING: ACL errors detected, no change to the previously active ACL rules was "
@@ -90,17 +88,17 @@ Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
   };
   TRY(const bool done, ChangeUsers(ctx, plan));
   if (!done) return {};
-  for (const auto& [name, user] : ctx.server.accounts().users()) {
+  for (const auto& [name, user] : ctx.server.users.accounts().users()) {
     ClientFilter filter;
     filter.user = name;
-    if (name != kDefaultUser) ctx.server.KillClients(filter, ctx.client);
+    if (name != kDefaultUser) ctx.server.clients.Kill(filter, ctx.client);
   }
   return reply.Ok();
 }
 
 /// ACL SAVE -> OK.
 Result<void> AclSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY_VOID(ctx.server.WriteUserFile());
+  TRY_VOID(ctx.server.users.WriteFile());
   return reply.Ok();
 }
 
@@ -121,7 +119,7 @@ void WriteSelector(const Selector& selector, Reply& reply) {
 /// ACL GETUSER name -> flags, passwords, the rights and the selectors; nil if there is no such
 /// user.
 Result<void> AclGetUser(CommandContext& ctx, Args args, Reply& reply) {
-  const AclUser* const user = ctx.server.accounts().Find(args[2]);
+  const AclUser* const user = ctx.server.users.accounts().Find(args[2]);
   if (user == nullptr) return reply.Null();
   reply.Map(3 + PairsOfSelector(user->selectors.front()));
   reply.Bulk("flags");
@@ -143,7 +141,7 @@ Result<void> AclGetUser(CommandContext& ctx, Args args, Reply& reply) {
 
 /// ACL LIST -> a line of rules for each user.
 Result<void> AclList(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const AclUsers& users = ctx.server.accounts().users();
+  const AclUsers& users = ctx.server.users.accounts().users();
   reply.Array(users.size());
   for (const auto& [name, user] : users) reply.Bulk(UserLine(name, *user));
   return {};
@@ -151,7 +149,7 @@ Result<void> AclList(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// ACL USERS -> their names.
 Result<void> AclUserNames(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const AclUsers& users = ctx.server.accounts().users();
+  const AclUsers& users = ctx.server.users.accounts().users();
   reply.Array(users.size());
   for (const auto& [name, user] : users) reply.Bulk(name);
   return {};
@@ -203,7 +201,7 @@ Result<void> AclGenPass(CommandContext& ctx, Args args, Reply& reply) {
 /// ACL LOG [count | RESET] -> the latest refusals.
 Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
-  DenialLog& log = ctx.server.accounts().log();
+  DenialLog& log = ctx.server.users.accounts().log();
   if (args.size() == 3 && args.Is(2, "RESET")) {
     log.Clear();
     return reply.Ok();
@@ -229,7 +227,7 @@ Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
 
 /// ACL DRYRUN name command [arg ...] -> OK, or why the user may not run it.
 Result<void> AclDryRun(CommandContext& ctx, Args args, Reply& reply) {
-  Accounts& accounts = ctx.server.accounts();
+  Accounts& accounts = ctx.server.users.accounts();
   const AclUser* const user = accounts.Find(args[2]);
   if (user == nullptr) return Fail(Code::kInvalid, "User '{}' not found", args[2]);
   const Args words(args.From(3));

@@ -51,7 +51,7 @@ Result<void> ClientInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   // ForEachClient updates the sizes of the buffers.
   std::string line;
   const TimeMs steady = ctx.dispatcher.shard().steady();
-  ctx.server.ForEachClient([&](ClientState& client) {
+  ctx.server.clients.ForEach([&](ClientState& client) {
     if (&client == &ctx.client) line = ClientLine(client, steady);
   });
   return reply.Verbatim(line);
@@ -75,12 +75,12 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
   const TimeMs steady = ctx.dispatcher.shard().steady();
   std::string lines;
   if (ids.empty()) {
-    ctx.server.ForEachClient([&](ClientState& client) {
+    ctx.server.clients.ForEach([&](ClientState& client) {
       if (!type || *type == client.type()) lines += ClientLine(client, steady);
     });
   } else {
     for (const uint64_t id : ids)
-      ctx.server.ForEachClient([&](ClientState& client) {
+      ctx.server.clients.ForEach([&](ClientState& client) {
         if (client.id == id) lines += ClientLine(client, steady);
       });
   }
@@ -104,13 +104,13 @@ Result<void> ClientPause(CommandContext& ctx, Args args, Reply& reply) {
   const TimeMs steady = ctx.dispatcher.shard().steady();
   if (span_ms > std::numeric_limits<int64_t>::max() - steady)
     return Fail(Code::kInvalid, "timeout is out of range");
-  ctx.server.Pause(mode, steady + span_ms);
+  ctx.server.clients.Pause(mode, steady + span_ms);
   return reply.Ok();
 }
 
 /// CLIENT UNPAUSE -> OK.
 Result<void> ClientUnpause(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.server.Unpause();
+  ctx.server.clients.Unpause();
   return reply.Ok();
 }
 

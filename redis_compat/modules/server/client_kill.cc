@@ -23,7 +23,7 @@ Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFi
   } else if (args.Is(i, "LADDR")) {
     filter.local_address = value;
   } else if (args.Is(i, "USER")) {
-    if (ctx.server.accounts().Find(value) == nullptr)
+    if (ctx.server.users.accounts().Find(value) == nullptr)
       return Fail(Code::kInvalid, "No such user '{}'", value);
     filter.user = value;
   } else if (args.Is(i, "SKIPME") && args.Is(i + 1, "YES")) {
@@ -48,7 +48,7 @@ Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply) {
   ClientFilter filter;
   if (args.size() == 3) {  // the old form, which may close the own connection
     filter.address = args[2];
-    if (ctx.server.KillClients(filter, ctx.client) == 0)
+    if (ctx.server.clients.Kill(filter, ctx.client) == 0)
       return Fail(Code::kInvalid, "No such client");
     return reply.Ok();
   }
@@ -57,7 +57,7 @@ Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply) {
     if (i + 1 == args.size()) return Fail(Code::kInvalid, "syntax error");
     TRY_VOID(ReadFilter(ctx, args, i, filter));
   }
-  return reply.Integer(static_cast<int64_t>(ctx.server.KillClients(filter, ctx.client)));
+  return reply.Integer(static_cast<int64_t>(ctx.server.clients.Kill(filter, ctx.client)));
 }
 
 }  // namespace cloakroom

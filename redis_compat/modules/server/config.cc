@@ -29,11 +29,11 @@ Result<void> ConfigGet(CommandContext& ctx, Args args, Reply& reply) {
       if (c >= 'A' && c <= 'Z') c = static_cast<char>(c | 0x20);
     if (pattern.find_first_of("*?[") == std::string_view::npos) {
       // A name without wildcards is returned as the client has written it.
-      std::optional<std::string> value = ctx.server.ConfigGet(folded);
+      std::optional<std::string> value = ctx.server.options.Get(folded);
       if (value && names.insert(folded).second) found.emplace_back(pattern, std::move(*value));
       continue;
     }
-    ctx.server.ConfigForEach([&](std::string_view name, const std::string& value) {
+    ctx.server.options.ForEach([&](std::string_view name, const std::string& value) {
       if (GlobMatch(folded, name, true) && names.emplace(name).second)
         found.emplace_back(name, value);
     });
@@ -51,7 +51,7 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 != 0) return Fail(Code::kInvalid, "syntax error");
   std::vector<Setting> settings;
   for (size_t i = 2; i < args.size(); i += 2) settings.emplace_back(args[i], args[i + 1]);
-  TRY_VOID(ctx.server.ConfigSet(settings));
+  TRY_VOID(ctx.server.options.Set(settings));
   return reply.Ok();
 }
 
@@ -67,14 +67,14 @@ void RedactConfigSet(std::span<std::string> words) {
 
 /// CONFIG REWRITE -> OK.
 Result<void> ConfigRewrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY_VOID(ctx.server.ConfigRewrite());
+  TRY_VOID(ctx.server.options.Rewrite());
   return reply.Ok();
 }
 
 /// CONFIG RESETSTAT -> OK.
 Result<void> ConfigResetStat(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ctx.dispatcher.ResetStats();
-  ctx.server.ResetStats();
+  ctx.server.process.ResetStats();
   return reply.Ok();
 }
 

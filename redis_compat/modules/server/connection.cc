@@ -42,7 +42,7 @@ Result<void> Select(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::string_view password) {
-  Accounts& accounts = ctx.server.accounts();
+  Accounts& accounts = ctx.server.users.accounts();
   // Only the node that forwards a client sends this on its channel. It has checked the password,
   // and sends the client's rights in its place.
   if (ctx.client.is_forwarded) {
@@ -57,8 +57,8 @@ Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::strin
 /// AUTH [username] password -> OK.
 Result<void> Auth(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return Fail(Code::kInvalid, "syntax error");
-  if (args.size() == 2 && ctx.server.accounts().default_user().needs_no_password) {
-    ctx.server.NoteFailedLogin(ctx.client);
+  if (args.size() == 2 && ctx.server.users.accounts().default_user().needs_no_password) {
+    ctx.server.users.NoteFailedLogin(ctx.client);
     return Fail(Code::kInvalid,
                 "AUTH <password> called without any password configured for the default user. "
                 "Are you sure your configuration is correct?");
@@ -116,7 +116,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
     }
   }
   if (user) TRY_VOID(Authenticate(ctx, *user, password));
-  if (!client.authenticated && ctx.server.PasswordRequired())
+  if (!client.authenticated && ctx.server.users.PasswordRequired())
     return Fail(Code::kNoAuth,
                 "HELLO must be called with the client already authenticated, otherwise the HELLO "
                 "<proto> AUTH <user> <pass> option can be used to authenticate the client and "
@@ -124,7 +124,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
   if (name) TRY_VOID(SetClientName(client, *name));
   client.protocol = static_cast<int>(protocol);
   reply.set_protocol(client.protocol);
-  return WriteGreeting(client, ctx.server.replication_status().is_replica, reply);
+  return WriteGreeting(client, ctx.server.replication.status().is_replica, reply);
 }
 
 /// Hides all words but the protocol's number, the names of options and the client's name.
@@ -157,7 +157,7 @@ Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   client.no_touch = false;
   client.reads_here = false;
   client.lag_max_ms.reset();
-  ctx.server.accounts().LogOut(client);
+  ctx.server.users.accounts().LogOut(client);
   reply.set_protocol(client.protocol);
   return reply.Simple("RESET");
 }

@@ -4,6 +4,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/copy_state.h"
 
@@ -17,11 +18,11 @@ Result<void> CopyOutStart(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "syntax error");
   uint64_t& job = ctx.client.awaited_job;
   if (job == 0) {
-    TRY(job, ctx.server.CopyOut(args[2], replace));
+    TRY(job, ctx.server.copy_out.Begin(args[2], replace));
   }
-  const CopyStatus status = ctx.server.copy_status();
+  const CopyStatus status = ctx.server.copy_out.status();
   if (status.job == job && status.state == CopyStatus::State::kConnecting) {
-    ctx.waits = true;
+    AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
     return {};
   }
   const bool failed = status.job == job && status.state == CopyStatus::State::kFailed;
@@ -36,14 +37,14 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3 || (args.size() == 3 && !now)) return Fail(Code::kInvalid, "syntax error");
   uint64_t& job = ctx.client.awaited_job;
   if (job == 0) {
-    const CopyStatus before = ctx.server.copy_status();
+    const CopyStatus before = ctx.server.copy_out.status();
     if (!before.active()) return Fail(Code::kInvalid, "nothing is being copied out");
     job = before.job;
-    ctx.server.StopCopyOut(now);
+    ctx.server.copy_out.Stop(now);
   }
-  const CopyStatus status = ctx.server.copy_status();
+  const CopyStatus status = ctx.server.copy_out.status();
   if (status.job == job && status.active()) {
-    ctx.waits = true;
+    AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
     return {};
   }
   const bool lacks = !now && status.job == job && !status.error.empty();
@@ -56,18 +57,18 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
 
 /// COPYOUT WAIT -> OK when the full copy is done and changes follow it.
 Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const CopyStatus status = ctx.server.copy_status();
+  const CopyStatus status = ctx.server.copy_out.status();
   if (!status.active())
     return Fail(Code::kUnavailable, "nothing is being copied out{}{}",
                 status.error.empty() ? "" : ": ", status.error);
   if (status.state == CopyStatus::State::kFollowing) return reply.Ok();
-  ctx.waits = true;
+  AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
   return {};
 }
 
 /// COPYOUT STATUS -> a map.
 Result<void> CopyOutStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const CopyStatus status = ctx.server.copy_status();
+  const CopyStatus status = ctx.server.copy_out.status();
   reply.Map(8);
   reply.Pair("state", CopyStateWord(status.state));
   reply.Pair("target", status.target);

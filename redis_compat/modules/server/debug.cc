@@ -7,6 +7,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 
 namespace cloakroom {
@@ -17,15 +18,9 @@ namespace {
 Result<void> Digest(CommandContext& ctx, Reply& reply) {
   if (ctx.client.in_exec)
     return Fail(Code::kInvalid, "DEBUG DIGEST is not allowed inside a transaction");
-  uint64_t& job = ctx.client.awaited_job;
-  if (job == 0) job = ctx.server.BeginDigest();
-  const std::optional<std::string> digest = ctx.server.DigestResult(job);
-  if (!digest) {
-    ctx.waits = true;
-    return {};
-  }
-  job = 0;
-  return reply.Simple(*digest);
+  TRY(const std::optional<std::string> digest,
+      AwaitJob(ctx, [&ctx]() -> Result<JobId> { return ctx.server.persistence.BeginDigest(); }));
+  return digest ? reply.Simple(*digest) : Result<void>();
 }
 
 bool IsLocal(const ClientState& client) {
@@ -36,7 +31,7 @@ bool IsLocal(const ClientState& client) {
 
 /// enable-debug-command; a digest reveals no secret and changes nothing, so it is always allowed.
 bool Allowed(const CommandContext& ctx) {
-  const std::optional<std::string> option = ctx.server.ConfigGet("enable-debug-command");
+  const std::optional<std::string> option = ctx.server.options.Get("enable-debug-command");
   return option == "yes" || (option == "local" && IsLocal(ctx.client));
 }
 

@@ -62,7 +62,7 @@ Result<void> Info(CommandContext& ctx, Args args, Reply& reply) {
   const bool all = asked("all") || asked("everything");
   const bool defaults = all || args.size() == 1 || asked("default");
   Facts facts;
-  ctx.server.ForEachFact([&facts](std::string_view name, std::string value) {
+  ctx.server.process.ForEachFact([&facts](std::string_view name, std::string value) {
     facts.insert_or_assign(std::string(name), std::move(value));
   });
   InfoText info;

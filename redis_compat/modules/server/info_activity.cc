@@ -56,7 +56,7 @@ void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, I
 }  // namespace
 
 void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
-  const ServerMetrics& metrics = ctx.server.metrics();
+  const ServerMetrics& metrics = ctx.server.process.metrics();
   const CommandMeter::Counters& counters = ctx.dispatcher.meter().counters();
   const Evictor& evictor = ctx.dispatcher.shard().evictor();
   const uint64_t expired = ctx.keys.counters().expired_keys - counters.expired_keys_before;
@@ -73,11 +73,11 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("instantaneous_input_repl_kbps", "0.00");
   info.Field("instantaneous_output_repl_kbps", "0.00");
   info.Field("rejected_connections", metrics.connections_rejected);
-  const ReplicationStatus replication = ctx.server.replication_status();
+  const ReplicationStatus replication = ctx.server.replication.status();
   info.Field("sync_full", replication.full_syncs);
   info.Field("sync_partial_ok", replication.partial_syncs);
   info.Field("sync_partial_err", replication.partial_refused);
-  const DenialLog& denials = ctx.server.accounts().log();
+  const DenialLog& denials = ctx.server.users.accounts().log();
   info.Field("acl_access_denied_auth", denials.CountOf(DenialReason::kAuth));
   info.Field("acl_access_denied_cmd", denials.CountOf(DenialReason::kCommand));
   info.Field("acl_access_denied_key", denials.CountOf(DenialReason::kKey));
@@ -137,7 +137,7 @@ void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info)
 
 void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Cluster");
-  info.Field("cluster_enabled", ctx.server.cluster() != nullptr ? 1 : 0);
+  info.Field("cluster_enabled", ctx.server.cluster != nullptr ? 1 : 0);
 }
 
 void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {

@@ -96,9 +96,9 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   Usage(figures, info);
   Scripts(ctx.dispatcher.script_figures(), info);
   info.Bytes("maxmemory", figures.limit);
-  info.Field("maxmemory_policy", ctx.server.ConfigGet("maxmemory-policy").value_or("noeviction"));
+  info.Field("maxmemory_policy", ctx.server.options.Get("maxmemory-policy").value_or("noeviction"));
   Fragmentation(process, info);
-  const PersistenceStatus persisted = ctx.server.persistence_status();
+  const PersistenceStatus persisted = ctx.server.persistence.status();
   info.Field("mem_not_counted_for_evict", figures.uncounted());
   info.Field("mem_replication_backlog", process.log);
   info.Field("mem_total_replication_buffers", process.log + process.replicas);

@@ -89,7 +89,7 @@ void WriteLog(const PersistenceStatus& status, InfoText& info) {
 }  // namespace
 
 void InfoPersistence(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
-  const PersistenceStatus status = ctx.server.persistence_status();
+  const PersistenceStatus status = ctx.server.persistence.status();
   info.Section("Persistence");
   info.Field("loading", status.loading ? 1 : 0);
   info.Field("async_loading", 0);

@@ -26,8 +26,8 @@ double Seconds(const timeval& time) {
 
 void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
   const Shard& shard = ctx.dispatcher.shard();
-  const TimeMs up_s = (shard.steady() - ctx.server.metrics().started_ms) / 1000;
-  const std::string hz = ctx.server.ConfigGet("hz").value_or("10");
+  const TimeMs up_s = (shard.steady() - ctx.server.process.metrics().started_ms) / 1000;
+  const std::string hz = ctx.server.options.Get("hz").value_or("10");
   info.Section("Server");
   info.Field("redis_version", kRedisVersion);
   info.Field("cloakroom_version", kCloakroomVersion);
@@ -61,11 +61,11 @@ void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
 void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   size_t input_max = 0;
   size_t output_max = 0;
-  ctx.server.ForEachClient([&](ClientState& client) {
+  ctx.server.clients.ForEach([&](ClientState& client) {
     input_max = std::max(input_max, client.query_buffer_bytes);
     output_max = std::max(output_max, client.output_buffer_max_bytes);
   });
-  const ServerMetrics& metrics = ctx.server.metrics();
+  const ServerMetrics& metrics = ctx.server.process.metrics();
   info.Section("Clients");
   info.Field("connected_clients", metrics.connected_clients);
   info.Field("cluster_connections", 0);

@@ -64,15 +64,15 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   const bool unfit =
       ctx.dispatcher.shard().loading() || status.apply_delay_ms > 0 || status.stopped;
   info.Field("slave_priority",
-             unfit ? "0" : ctx.server.ConfigGet("replica-priority").value_or("100"));
+             unfit ? "0" : ctx.server.options.Get("replica-priority").value_or("100"));
   info.Field("slave_read_only", 1);
-  info.Field("replica_announced", ctx.server.ConfigGet("replica-announced") == "no" ? 0 : 1);
+  info.Field("replica_announced", ctx.server.options.Get("replica-announced") == "no" ? 0 : 1);
 }
 
 }  // namespace
 
 void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
-  const ReplicationStatus status = ctx.server.replication_status();
+  const ReplicationStatus status = ctx.server.replication.status();
   info.Section("Replication");
   info.Field("role", status.is_replica ? "slave" : "master");
   if (status.is_replica) WritePrimary(ctx, status, info);
@@ -95,14 +95,14 @@ void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
                                        ? int64_t{-1}
                                        : static_cast<int64_t>(status.earlier_last));
   info.Field("repl_backlog_active", status.backlog_bytes > 0 ? 1 : 0);
-  info.Field("repl_backlog_size", ctx.server.ConfigGet("repl-backlog-size").value_or("0"));
+  info.Field("repl_backlog_size", ctx.server.options.Get("repl-backlog-size").value_or("0"));
   info.Field("repl_backlog_first_byte_offset", status.backlog_first);
   info.Field("repl_backlog_histlen", status.backlog_bytes);
   info.Field("replication_epoch", status.epoch);
   if (const auto kept = facts.find("diverged_kept_in");
       kept != facts.end() && !kept->second.empty())
     info.Field(kept->first, kept->second);
-  const CopyStatus copy = ctx.server.copy_status();
+  const CopyStatus copy = ctx.server.copy_out.status();
   if (copy.state != CopyStatus::State::kNone)
     info.Field("copy_out", fmt::format("target={},state={},sent={},total={},waiting={},lag_ms={}",
                                        copy.target, CopyStateWord(copy.state), copy.sent,

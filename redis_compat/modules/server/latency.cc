@@ -200,7 +200,8 @@ constexpr CommandSpec kLatency[] = {
 
 void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Latencystats");
-  const std::string option = ctx.server.ConfigGet("latency-tracking-info-percentiles").value_or("");
+  const std::string option =
+      ctx.server.options.Get("latency-tracking-info-percentiles").value_or("");
   for (const Command* command : AllCalled(ctx.dispatcher.registry())) {
     const auto steps = ctx.dispatcher.meter().latency_histograms().StepsOf(*command);
     std::string line;

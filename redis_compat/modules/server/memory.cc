@@ -104,7 +104,7 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
   map.Bytes("clients.slaves", process.replicas);
   map.Bytes("clients.normal", process.clients);
   map.Bytes("cluster.links", 0);
-  map.Bytes("aof.buffer", ctx.server.persistence_status().log_buffer_bytes);
+  map.Bytes("aof.buffer", ctx.server.persistence.status().log_buffer_bytes);
   map.Bytes("lua.caches", ctx.dispatcher.script_figures().text_bytes);
   map.Bytes("functions.caches", 0);
   for (uint32_t db = 0; db < ctx.keys.databases(); ++db) {
@@ -142,18 +142,18 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
 
 /// MEMORY DOCTOR -> a text with problems and remedies.
 Result<void> MemoryDoctor(CommandContext& ctx, Args, Reply& reply) {
-  return reply.Verbatim(DiagnoseMemory(MeasureMemory(ctx), ctx.server.metrics()));
+  return reply.Verbatim(DiagnoseMemory(MeasureMemory(ctx), ctx.server.process.metrics()));
 }
 
 /// MEMORY PURGE -> OK when all free memory has been returned to the kernel.
 Result<void> MemoryPurge(CommandContext& ctx, Args, Reply& reply) {
-  ctx.server.PurgeMemory();
+  ctx.server.process.PurgeMemory();
   return reply.Ok();
 }
 
 /// MEMORY MALLOC-STATS -> the allocator's own report.
 Result<void> MemoryMallocStats(CommandContext& ctx, Args, Reply& reply) {
-  const std::string report = ctx.server.AllocatorReport();
+  const std::string report = ctx.server.process.AllocatorReport();
   return reply.Verbatim(report.empty() ? "Stats not supported for the current allocator" : report);
 }
 

@@ -8,7 +8,7 @@ namespace cloakroom {
 
 MemoryFigures MeasureMemory(CommandContext& ctx) {
   MemoryFigures figures;
-  figures.process = ctx.server.Memory();
+  figures.process = ctx.server.process.Memory();
   ctx.keys.ForEachDatabase([&](uint32_t db) {
     figures.databases += ctx.keys.memory(db);
     figures.keys += ctx.keys.Size(db);

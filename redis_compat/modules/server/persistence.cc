@@ -10,8 +10,8 @@ namespace {
 
 /// SAVE -> OK when an image and the dump file are safe on disk. Other clients are served meanwhile.
 Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const bool saved,
-      AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(SaveOf::kImageAndDump); }));
+  TRY(const auto saved,
+      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImageAndDump); }));
   return saved ? reply.Ok() : Result<void>();
 }
 
@@ -30,12 +30,14 @@ Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
       return Fail(Code::kOutOfRange, "KEEP {}, must be 1 to {}", keep, kKeepMax);
   }
   // An image of the server may be under way. The backup waits for its end instead of failing.
-  if (ctx.client.awaited_job == 0 && ctx.server.IsSaving()) {
-    ctx.waits = true;
+  if (ctx.client.awaited_job == kNoJob && ctx.server.persistence.IsSaving()) {
+    AwaitEvent(ctx, AwaitedEvent::kSaveEnded);
     return {};
   }
-  const auto begin = [&] { return ctx.server.BeginBackup(args[1], static_cast<uint32_t>(keep)); };
-  TRY(const bool saved, AwaitJob(ctx, begin));
+  const auto begin = [&] {
+    return ctx.server.persistence.BeginBackup(args[1], static_cast<uint32_t>(keep));
+  };
+  TRY(const auto saved, AwaitJob(ctx, begin));
   return saved ? reply.Ok() : Result<void>();
 }
 
@@ -44,17 +46,17 @@ Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2 || (args.size() == 2 && !args.Is(1, "SCHEDULE")))
     return Fail(Code::kInvalid, "syntax error");
   if (args.size() == 1) {
-    TRY_VOID(ctx.server.BeginSave(SaveOf::kImageAndDump));
+    TRY_VOID(ctx.server.persistence.BeginSave(SaveOf::kImageAndDump));
     return reply.Simple("Background saving started");
   }
-  TRY(const bool now, ctx.server.ScheduleSave(SaveOf::kImageAndDump));
+  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kImageAndDump));
   return reply.Simple(now ? "Background saving started" : "Background saving scheduled");
 }
 
 /// BGREWRITEAOF -> a line, at once. Begins an image, after which the log can be cut. An image that
 /// is under way does not count, because it may lack the newest records.
 Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const bool now, ctx.server.ScheduleSave(SaveOf::kImage));
+  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kImage));
   return reply.Simple(now ? "Background append only file rewriting started"
                           : "Background append only file rewriting scheduled");
 }
@@ -62,7 +64,7 @@ Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// LASTSAVE -> when the newest save was safe on disk, in unix seconds. At first it is when the
 /// process began.
 Result<void> LastSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Integer(ctx.server.persistence_status().last_save_ms / 1000);
+  return reply.Integer(ctx.server.persistence.status().last_save_ms / 1000);
 }
 
 constexpr uint64_t kSaveAdmin = kAdmin | kNoScript | kNoAsyncLoading;

@@ -6,6 +6,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "store/image/recover_until.h"
 
 namespace cloakroom {
@@ -34,7 +35,7 @@ Result<PromotionPoint> ReadPoint(Args args, const ReplicationStatus& status) {
 /// primary. Other clients are served meanwhile.
 Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
   uint64_t& asked = ctx.client.awaited_job;
-  const ReplicationStatus status = ctx.server.replication_status();
+  const ReplicationStatus status = ctx.server.replication.status();
   TRY(const PromotionPoint point, ReadPoint(args, status));
   if (status.failover != FailoverState::kNone)
     return Fail(Code::kInvalid, "PROMOTE not allowed while failing over.");
@@ -44,15 +45,15 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
   }
   if (status.promoting) {
     if (asked == 0) return Fail(Code::kInvalid, "This server is becoming a primary already");
-    ctx.waits = true;
+    AwaitEvent(ctx, AwaitedEvent::kPromotionEnded);
     return {};
   }
   if (std::exchange(asked, 0) != 0)
     return Fail(Code::kUnavailable, "This server did not become a primary: its log says why");
-  TRY(const bool done, ctx.server.Promote(point));
+  TRY(const bool done, ctx.server.replication.Promote(point));
   if (done) return reply.Ok();
   asked = 1;
-  ctx.waits = true;
+  AwaitEvent(ctx, AwaitedEvent::kPromotionEnded);
   return {};
 }
 

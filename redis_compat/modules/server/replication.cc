@@ -7,6 +7,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "store/base/host_name.h"
 
 namespace cloakroom {
@@ -15,12 +16,13 @@ namespace {
 using Link = ReplicationStatus::Link;
 
 Result<void> SetPrimary(CommandContext& ctx, std::string_view host, uint16_t port) {
-  return ctx.dispatcher.ChangeRole(ctx.client, [&] { return ctx.server.ReplicaOf(host, port); });
+  return ctx.dispatcher.ChangeRole(ctx.client,
+                                   [&] { return ctx.server.replication.ReplicaOf(host, port); });
 }
 
 /// REPLICAOF host port | NO ONE -> OK
 Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
-  const ReplicationStatus before = ctx.server.replication_status();
+  const ReplicationStatus before = ctx.server.replication.status();
   // If a failover has left it unclear which node is the primary, REPLICAOF decides it. This node is
   // a replica then.
   const bool fails_over = before.failover != FailoverState::kNone;
@@ -85,18 +87,19 @@ std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRe
 
 /// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, at once
 Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
-  if (ctx.server.cluster() != nullptr)
+  if (ctx.server.cluster != nullptr)
     return Fail(
         Code::kUnavailable,
         "FAILOVER is not possible in a cluster: CLUSTER FAILOVER makes a replica the primary");
   if (args.size() == 2 && args.Is(1, "ABORT")) {
-    if (ctx.server.replication_status().failover == FailoverState::kNone)
+    if (ctx.server.replication.status().failover == FailoverState::kNone)
       return Fail(Code::kInvalid, "No failover in progress.");
-    TRY_VOID(ctx.dispatcher.ChangeRole(ctx.client, [&ctx] { return ctx.server.AbortFailover(); }));
+    TRY_VOID(ctx.dispatcher.ChangeRole(ctx.client,
+                                       [&ctx] { return ctx.server.replication.AbortFailover(); }));
     return reply.Ok();
   }
   TRY(const FailoverRequest request, ParseFailover(args));
-  const ReplicationStatus status = ctx.server.replication_status();
+  const ReplicationStatus status = ctx.server.replication.status();
   if (status.failover != FailoverState::kNone)
     return Fail(Code::kInvalid, "FAILOVER already in progress.");
   if (status.is_replica)
@@ -107,7 +110,7 @@ Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
                 "FAILOVER with force option requires both a timeout and target HOST and IP.");
   if (const std::string reason = WhyNobodyTakesOver(status, request); !reason.empty())
     return Fail(Code::kInvalid, "{}", reason);
-  ctx.server.BeginFailover(request);
+  ctx.server.replication.BeginFailover(request);
   return reply.Ok();
 }
 
@@ -129,7 +132,7 @@ std::string_view LinkWord(Link link) {
 
 /// ROLE -> master, offset, its replicas; or slave, host, port, state, offset
 Result<void> Role(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const ReplicationStatus status = ctx.server.replication_status();
+  const ReplicationStatus status = ctx.server.replication.status();
   if (status.is_replica) {
     reply.Array(5);
     reply.Bulk("slave");
@@ -169,8 +172,7 @@ bool WaitsOn(CommandContext& ctx, bool enough, int64_t timeout_ms) {
     until.reset();
     return false;
   }
-  ctx.waits = true;
-  ctx.server.ResumeWaitingAt(*until);
+  AwaitTime(ctx, *until);
   return true;
 }
 
@@ -181,7 +183,7 @@ Result<int64_t> Timeout(Args args, size_t at) {
 }
 
 Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
-  if (!ctx.server.replication_status().is_replica) return {};
+  if (!ctx.server.replication.status().is_replica) return {};
   return Fail(Code::kInvalid,
               "{} cannot be used with replica instances. Please also note that since Redis 4.0 if "
               "a replica is configured to be writable (which is not the default) writes to "
@@ -208,7 +210,8 @@ Result<void> Wait(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t wanted, args.Integer(1));
   TRY(const int64_t timeout_ms, Timeout(args, 2));
   if (!HasWrites(ctx)) return reply.Integer(0);
-  const auto count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, false));
+  const auto count =
+      static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, false));
   if (WaitsOn(ctx, count >= wanted, timeout_ms)) return {};
   return reply.Integer(count);
 }
@@ -231,7 +234,7 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   if (HasWrites(ctx)) {
     shard.NeedDisk(ctx.client.written);
     local = shard.has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written ? 1 : 0;
-    count = static_cast<int64_t>(ctx.server.ReplicasAt(ctx.client.written, true));
+    count = static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, true));
     if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
   }
   reply.Array(2);

@@ -27,27 +27,27 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
   if (ctx.client.in_exec)
     return Fail(Code::kInvalid, "MONITOR isn't allowed for DENY BLOCKING client");
   if (ctx.client.monitor) return {};  // one OK is enough
-  ctx.server.StartMonitor(ctx.client);
+  ctx.server.clients.StartMonitor(ctx.client);
   return reply.Ok();
 }
 
 /// Saves an image before SHUTDOWN if there is a log. The log must be on disk before the image, so
 /// clients are served until the image is safe. Returns whether the server may stop.
 Result<bool> SaveBehindLog(CommandContext& ctx, bool force) {
-  const PersistenceStatus status = ctx.server.persistence_status();
-  if (ctx.client.awaited_job == 0 && (status.saving || status.saving_backup)) {
-    ctx.waits = true;  // that image lacks the newest changes
+  const PersistenceStatus status = ctx.server.persistence.status();
+  if (ctx.client.awaited_job == kNoJob && (status.saving || status.saving_backup)) {
+    AwaitEvent(ctx, AwaitedEvent::kSaveEnded);  // that image lacks the newest changes
     return false;
   }
-  Result<bool> saved = AwaitJob(ctx, [&ctx] { return ctx.server.BeginSave(SaveOf::kImage); });
-  if (saved) return saved;
+  const auto saved =
+      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImage); });
+  if (saved) return saved->has_value();
   if (force) return true;
   return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
 }
 
-/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT] -> no reply, as the connection ends; OK for
-/// ABORT.
-Result<void> Shutdown(CommandContext& ctx, Args args, Reply& reply) {
+/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT] -> no reply, as the connection ends.
+Result<void> Shutdown(CommandContext& ctx, Args args, Reply& /*reply*/) {
   bool save = false;
   bool no_save = false;
   bool now = false;
@@ -69,20 +69,18 @@ Result<void> Shutdown(CommandContext& ctx, Args args, Reply& reply) {
   }
   if ((abort && (save || no_save || now || force)) || (save && no_save))
     return Fail(Code::kInvalid, "syntax error");
-  if (abort) {
-    TRY_VOID(ctx.server.AbortShutdown());
-    return reply.Ok();
-  }
+  // A server that is stopping executes no commands, so there never is a shutdown to abort.
+  if (abort) return Fail(Code::kUnavailable, "No shutdown in progress.");
   if (ctx.dispatcher.busy() && !no_save) return Fail(Code::kBusy, "");
-  if (save && ctx.server.persistence_status().log) {
+  if (save && ctx.server.persistence.status().log) {
     TRY(const bool stops, SaveBehindLog(ctx, force));
     if (!stops) return {};
-    return ctx.server.Shutdown(ShutdownSave::kNo, force);
+    return ctx.server.process.Shutdown(ShutdownSave::kNo, force);
   }
-  return ctx.server.Shutdown(save      ? ShutdownSave::kYes
-                             : no_save ? ShutdownSave::kNo
-                                       : ShutdownSave::kAsConfigured,
-                             force);
+  return ctx.server.process.Shutdown(save      ? ShutdownSave::kYes
+                                     : no_save ? ShutdownSave::kNo
+                                               : ShutdownSave::kAsConfigured,
+                                     force);
 }
 
 }  // namespace

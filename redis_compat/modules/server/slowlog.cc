@@ -23,11 +23,11 @@ Result<void> SlowLogGet(CommandContext& ctx, Args args, Reply& reply) {
     if (count < -1) return Fail(Code::kInvalid, kMessage);
     if (count == -1) count = std::numeric_limits<int64_t>::max();
   }
-  const auto size = static_cast<int64_t>(ctx.server.SlowLogSize());
+  const auto size = static_cast<int64_t>(ctx.server.slow_log.entries().size());
   int64_t left = std::min(count, size);
   static_cast<void>(reply.Array(static_cast<size_t>(left)));
-  if (left == 0) return {};
-  ctx.server.SlowLogForEach([&](const SlowLogEntry& entry) {
+  for (const SlowLogEntry& entry : ctx.server.slow_log.entries()) {
+    if (left-- == 0) break;
     static_cast<void>(reply.Array(6));
     static_cast<void>(reply.Integer(entry.id));
     static_cast<void>(reply.Integer(entry.unix_seconds));
@@ -36,19 +36,18 @@ Result<void> SlowLogGet(CommandContext& ctx, Args args, Reply& reply) {
     for (const std::string& word : entry.words) static_cast<void>(reply.Bulk(word));
     static_cast<void>(reply.Bulk(entry.client_address));
     static_cast<void>(reply.Bulk(entry.client_name));
-    return --left > 0;
-  });
+  }
   return {};
 }
 
 /// SLOWLOG LEN -> the number of entries.
 Result<void> SlowLogLen(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Integer(static_cast<int64_t>(ctx.server.SlowLogSize()));
+  return reply.Integer(static_cast<int64_t>(ctx.server.slow_log.entries().size()));
 }
 
 /// SLOWLOG RESET -> OK.
 Result<void> SlowLogReset(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.server.SlowLogReset();
+  ctx.server.slow_log.Clear();
   return reply.Ok();
 }
 

@@ -50,7 +50,7 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
                 "The size of a dump file is not known before its end, so SYNC needs REPLCONF capa "
                 "eof. Use redis-cli 6 or later, or copy the file that BGSAVE writes");
   client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
-  if (!client.takes_dump) ctx.server.SendDump(client);
+  if (!client.takes_dump) ctx.server.persistence.SendDump(client);
   return {};
 }
 

@@ -27,7 +27,7 @@ bool MemoryIsFull(const CommandContext& ctx) {
 /// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
 Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
   constexpr uint32_t kFirstBuild = 3;  // see kNodeBuild
-  const ClusterControl* const cluster = ctx.server.cluster();
+  const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return {};
   for (const TopologyNode& node : cluster->topology()->nodes)
     if (node.build < kFirstBuild)

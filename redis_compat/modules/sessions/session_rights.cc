@@ -11,8 +11,8 @@ namespace cloakroom {
 bool CheckMayUse(const CommandContext& ctx, std::string_view ns) {
   const ClientState& client = ctx.client;
   if (client.rights == nullptr || MayUseNamespace(*client.rights, ctx.command, ns)) return true;
-  ctx.server.accounts().LogDenial(client, DenialReason::kNamespace, ns, client.user,
-                                  client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  ctx.server.users.accounts().LogDenial(client, DenialReason::kNamespace, ns, client.user,
+                                        client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return false;
 }
 
@@ -36,7 +36,7 @@ Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
   constexpr std::string_view kWords[] = {"config", "set", "maxmemory", "0"};
   const Args args(kWords);
   const Command* const command = ctx.dispatcher.registry().ResolveOriginal(args);
-  Accounts& accounts = ctx.server.accounts();
+  Accounts& accounts = ctx.server.users.accounts();
   if (command != nullptr && !accounts.Check(*ctx.client.rights, *command, args)) return {};
   accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.user,
                      ctx.client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);

@@ -26,7 +26,7 @@ bool IsLive(const SessionSpace::Found& found) {
 OtherShards::OtherShards(CommandContext& ctx, const SessionOptions& options)
     : ctx_(ctx),
       options_(options),
-      cluster_(ctx.server.cluster()),
+      cluster_(ctx.server.cluster),
       checks_(cluster_ == nullptr ? nullptr : cluster_->user_checks()) {}
 
 /// Whether PUT has made sessions of the namespace in other shards than those of their users.
@@ -88,10 +88,9 @@ Result<bool> OtherShards::AnnounceScattered(std::string_view ns) {
     TRY_VOID(begin());
     return true;
   }
-  TRY(const bool done,
-      AwaitJob(ctx_, begin, [this](uint64_t job) { return cluster_->OutcomeOf(job); }));
-  if (!done) ctx_.server.ResumeWaitingAt(ctx_.dispatcher.shard().steady() + 1);
-  return done;
+  TRY(const auto done, AwaitJob(ctx_, begin));
+  if (!done) AwaitTime(ctx_, ctx_.dispatcher.shard().steady() + 1);
+  return done.has_value();
 }
 
 Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {

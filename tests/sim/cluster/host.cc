@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -35,7 +37,7 @@ Result<void> Host::Start(const std::vector<Words>& options) {
   TRY(assembly_, Assembly::Make({machine.clock, random_, machine, machine, process_, &disk},
                                 {std::move(config), "", "/bin/server", "/"}, AllCommands(),
                                 {.stamp = directory_stamp_}));
-  id = server().cluster()->self();
+  id = server().control().cluster->self();
   server().OnFailed([this](const Error& error) { failure = error.message; });
   server().OnStopped([this] { has_stopped_ = true; });
   return server().Start();

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/server/assembly.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/seeded_random.h"
@@ -42,7 +44,7 @@ class Host {
   [[nodiscard]] Server& server() { return assembly_->server(); }
   /// nullptr: no server runs, or it knows none.
   [[nodiscard]] const Topology* topology() {
-    return runs() ? server().cluster()->topology() : nullptr;
+    return runs() ? server().control().cluster->topology() : nullptr;
   }
 
   const size_t number;

@@ -160,7 +160,8 @@ class Nemesis {
     world_.Await(2000, [this, &host, id = shard->id] {
       const TopologyShard* const now = world_.topology().FindShard(id);
       Host* const next = now == nullptr ? nullptr : world_.HostOf(now->primary);
-      return next != nullptr && next != &host && next->runs() && next->server().cluster()->serves();
+      return next != nullptr && next != &host && next->runs() &&
+             next->server().control().cluster->serves();
     });
     for (const Host* const other : others) world_.EndCut(host, *other);
   }

@@ -53,7 +53,8 @@ void AwaitWhole(World& world) {
     return client.Ask({"CLUSTER", "STATUS"}).text.find("through") == std::string::npos;
   };
   const auto is_level = [&world] {
-    return world.IsWhole() && world.Members().front()->server().cluster()->moves().slots == 0 &&
+    return world.IsWhole() &&
+           world.Members().front()->server().control().cluster->moves().slots == 0 &&
            std::ranges::none_of(world.topology().nodes, &TopologyNode::leaves) &&
            std::ranges::none_of(world.topology().shards, &TopologyShard::leaves);
   };
@@ -62,7 +63,8 @@ void AwaitWhole(World& world) {
     world.Problem("{} stays on a detour", client.node());
   std::string why;
   const auto is_ready = [&why](Host* host) {
-    why = host->runs() ? host->server().cluster()->Health().why_not_ready : "it does not run";
+    why =
+        host->runs() ? host->server().control().cluster->Health().why_not_ready : "it does not run";
     return why.empty();
   };
   if (!world.Await(5000, [&] { return std::ranges::all_of(world.Members(), is_ready); }))

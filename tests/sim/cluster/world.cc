@@ -238,7 +238,7 @@ bool World::IsWhole() {
   };
   const auto is_safe = [this](const TopologyShard& shard) {
     Host* const primary = HostOf(shard.primary);
-    return primary != nullptr && primary->server().cluster()->serves() &&
+    return primary != nullptr && primary->server().control().cluster->serves() &&
            std::ranges::all_of(shard.replicas, &ShardReplica::in_step);
   };
   return cuts_ == 0 && members.size() == topology_.nodes.size() && topology_.IsSettled() &&

@@ -3,7 +3,9 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/clients/server_env.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/server/server_setup.h"
 #include "store/base/check.h"
 #include "store/keyspace/idle_compressor.h"
 #include "tests/sim/eager_compression.h"
@@ -86,10 +88,9 @@ ClusterProcess::~ClusterProcess() { machine_.clock.Tick(0); }
 
 Result<void> ClusterProcess::Begin(const std::optional<PeerAddress>& primary) {
   Config config = ConfigFor(SimCluster::AddressOf(options_.node), primary);
-  server_ = std::make_unique<Server>(
-      ServerEnv{machine_.clock, random_, *loop_, machine_, process_, &disk_},
-      Server::Options{std::move(config), "", "/bin/server", "/"}, Registered(), shard, &persistence,
-      &replication);
+  server_ = Server::Make(ServerEnv{machine_.clock, random_, *loop_, machine_, process_, &disk_},
+                         ServerSetup{std::move(config), "", "/bin/server", "/"}, Registered(),
+                         shard, &persistence, &replication);
   server_->OnFailed([this](const Error& error) { failure = error.message; });
   // The configuration lacks some of these options, and refuses values as small as these.
   persistence.SetOptions(options_.persistence);

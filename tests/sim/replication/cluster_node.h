@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/server/server.h"
 #include "store/persistence/persistence.h"
 #include "store/replication/replication.h"
@@ -48,9 +49,9 @@ class ClusterProcess {
 
   // What a client can do with REPLICAOF and PROMOTE.
   /// Makes this node a primary. Returns false if it applies held back records first.
-  [[nodiscard]] Result<bool> Promote() { return server_->Promote({}); }
+  [[nodiscard]] Result<bool> Promote() { return server_->control().replication.Promote({}); }
   void Follow(const PeerAddress& primary) {
-    static_cast<void>(server_->ReplicaOf(primary.host, primary.port));
+    static_cast<void>(server_->control().replication.ReplicaOf(primary.host, primary.port));
   }
 
   [[nodiscard]] bool is_primary() const { return !replication.is_replica(); }

@@ -46,7 +46,7 @@ class AdminPagesTest : public testing::Test {
   }
 
   Harness h{RegisterSession, RegisterStrings, RegisterKeys};
-  AdminPages pages{h.clock, h.server, h.dispatcher};
+  AdminPages pages{h.clock, h.server.control, h.dispatcher};
 };
 
 TEST_F(AdminPagesTest, HasThreePagesToRead) {
@@ -94,7 +94,7 @@ TEST_F(AdminPagesTest, AReplicaIsReadyAsLongAsItMayBeReadFrom) {
 // A spare follows nobody, so alerts must not take it for a replica that has lost its primary.
 TEST_F(AdminPagesTest, InAClusterItTellsWhatTheNodeKnows) {
   FakeClusterControl cluster;
-  h.server.in_cluster = &cluster;
+  h.server.control.cluster = &cluster;
   h.server.replicated.is_replica = true;
   h.shard.set_following(true);
   cluster.known.emplace();

@@ -53,7 +53,7 @@ TEST_F(ServerPubSubTest, TheHardLimitEndsASubscriberWhoDoesNotRead) {
   Ask(publisher, Times(20, publish));
   EXPECT_TRUE(lazy->closed);
   EXPECT_EQ(Ask(publisher, publish), ":0\r\n");
-  EXPECT_EQ(server->metrics().output_buffer_limit_disconnections, 1U);
+  EXPECT_EQ(server->control().process.metrics().output_buffer_limit_disconnections, 1U);
 }
 
 TEST_F(ServerPubSubTest, TheSoftLimitEndsASubscriberAfterItsTime) {

@@ -80,7 +80,7 @@ TEST_F(TurnTest, RequestsBeforeTheEndAreServed) {
   network.Settle();
   EXPECT_EQ(peer->Take(), Times(3000, "+PONG\r\n"));
   EXPECT_TRUE(peer->closed);
-  EXPECT_EQ(server->connected(), 0U);
+  EXPECT_EQ(server->clients().size(), 0U);
 }
 
 // A new request waits for one turn, not for a whole pipeline of another client.
@@ -164,7 +164,7 @@ TEST_F(TurnTest, RepliesLeaveBeforeWhatIsLeftOver) {
 
 // AUTH in a pipeline lifts the limits for what follows it, so nothing is parsed ahead of it.
 TEST_F(TurnTest, LimitsBeforeAuthDoNotReachBehindIt) {
-  ASSERT_TRUE(server->ConfigSet({{"requirepass", "secret"}}).has_value());
+  ASSERT_TRUE(server->control().options.Set({{"requirepass", "secret"}}).has_value());
   const std::string large = "*12\r\n$4\r\nMSET\r\n" + Times(11, "$1\r\na\r\n");
   EXPECT_EQ(Ask(Connect(), large), "-ERR Protocol error: unauthenticated multibulk length\r\n");
   EXPECT_EQ(Ask(Connect(), "AUTH secret\r\n" + large).substr(0, 9), "+OK\r\n-ERR");
@@ -254,7 +254,7 @@ TEST_F(TurnTest, MonitorsSeeWhatOthersDo) {
   monitor->Break();
   network.Settle();
   EXPECT_EQ(Ask(other, "GET k\r\n"), "$1\r\nv\r\n");
-  EXPECT_FALSE(server->HasMonitors());
+  EXPECT_FALSE(server->control().clients.HasMonitors());
 }
 
 // A client that does not read its replies is paused, and other clients are served.
@@ -265,7 +265,8 @@ TEST_F(TurnTest, AReaderThatNeverReadsIsHeldUp) {
   mean->Send(Times(5000, "GET k\r\n"));  // 300 MB of replies
   network.Settle();
   size_t pending = 0;
-  server->ForEachClient([&](ClientState& client) { pending = client.output_buffer_bytes; });
+  server->control().clients.ForEach(
+      [&](ClientState& client) { pending = client.output_buffer_bytes; });
   EXPECT_GE(pending, ReplyWriter::kOutputMax - 2 * ReplyWriter::kOutputEnough);
   EXPECT_LE(pending, ReplyWriter::kOutputMax + 2 * ReplyWriter::kOutputEnough);
   EXPECT_EQ(Ask(Connect(), "PING\r\n"), "+PONG\r\n");
@@ -281,12 +282,12 @@ TEST_F(TurnTest, AReaderThatNeverReadsIsHeldUp) {
 }
 
 TEST_F(TurnTest, TheQueryBufferLimitEndsAClient) {
-  ASSERT_TRUE(server->ConfigSet({{"client-query-buffer-limit", "1mb"}}).has_value());
+  ASSERT_TRUE(server->control().options.Set({{"client-query-buffer-limit", "1mb"}}).has_value());
   const SimPeerPtr peer = Connect();
   peer->Send("*2\r\n$3\r\nGET\r\n$5000000\r\n" + std::string(2'000'000, 'x'));
   network.Settle();
   EXPECT_TRUE(peer->closed);
-  EXPECT_EQ(server->metrics().query_buffer_limit_disconnections, 1U);
+  EXPECT_EQ(server->control().process.metrics().query_buffer_limit_disconnections, 1U);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "tests/support/manual_clock.h"
 
@@ -14,8 +15,16 @@ namespace {
 /// A job that always wants a change, and never ends by itself.
 class ClusterJobsTest : public testing::Test {
  protected:
+  /// Returns whether a job has ended.
+  bool Step() {
+    jobs.Step(&topology);
+    return std::exchange(ended, false);
+  }
+
   ManualClock clock;
-  ClusterJobs jobs{clock};
+  bool ended = false;
+  JobTable table{[this](FunctionRef<bool(const ClientState&)> /*is_due*/) { ended = true; }};
+  ClusterJobs jobs{clock, table};
   Topology topology;
   ClusterJobs::Job job{.change = [](Topology& /*next*/) { return true; },
                        .outcome = [](const Topology* /*newest*/) { return std::nullopt; },
@@ -25,17 +34,17 @@ class ClusterJobsTest : public testing::Test {
 TEST_F(ClusterJobsTest, NothingChangesBeforeTheCheckHasSucceeded) {
   std::optional<Result<void>> checked;
   job.check = [&checked] { return checked; };
-  const uint64_t refused = jobs.Begin(job);
-  EXPECT_FALSE(jobs.Step(&topology));
+  const JobId refused = jobs.Begin(job);
+  EXPECT_FALSE(Step());
   EXPECT_FALSE(jobs.Change(topology));
   checked = Fail(Code::kUnavailable, "no room");
-  ASSERT_TRUE(jobs.Step(&topology));
+  ASSERT_TRUE(Step());
   EXPECT_FALSE(jobs.Change(topology));
-  EXPECT_EQ(jobs.OutcomeOf(refused).value_or(Result<void>()).error().message, "no room");
+  EXPECT_EQ(table.OutcomeOf(refused).value_or(JobOutcome()).error().message, "no room");
 
   static_cast<void>(jobs.Begin(job));
   checked = Result<void>();
-  EXPECT_FALSE(jobs.Step(&topology));
+  EXPECT_FALSE(Step());
   EXPECT_TRUE(jobs.Change(topology));
 }
 
@@ -43,15 +52,15 @@ TEST_F(ClusterJobsTest, TroubleEndsAJobOnlyIfItLasts) {
   std::string trouble;
   job.trouble = [&trouble] { return trouble; };
   job.trouble_ms = 1000;
-  const uint64_t number = jobs.Begin(job);
+  const JobId number = jobs.Begin(job);
   for (const char* const each : {"full", "", "full"}) {
     trouble = each;
     clock.Advance(900);
-    EXPECT_FALSE(jobs.Step(&topology));
+    EXPECT_FALSE(Step());
   }
   clock.Advance(100);
-  ASSERT_TRUE(jobs.Step(&topology));
-  EXPECT_THAT(jobs.OutcomeOf(number).value_or(Result<void>()).error().message,
+  ASSERT_TRUE(Step());
+  EXPECT_THAT(table.OutcomeOf(number).value_or(JobOutcome()).error().message,
               testing::HasSubstr("within 2800 ms: full"));
 }
 

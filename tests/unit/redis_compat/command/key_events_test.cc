@@ -60,7 +60,7 @@ class KeyEventsTest : public ::testing::Test {
   SeededRandom random{1};
   Shard shard{clock, random, {}};
   FakeServerControl server;
-  PubSub pubsub{server, shard.keys()};
+  PubSub pubsub{server.control, shard.keys()};
   KeyEvents events{pubsub, shard};
   std::string out;
   Reply reply{out, 2};

@@ -41,7 +41,7 @@ class PubSubTest : public ::testing::Test {
 
   FakeServerControl server;
   Keyspace keys{16, 7};
-  PubSub pubsub{server, keys};
+  PubSub pubsub{server.control, keys};
   std::deque<ClientState> clients;
 };
 

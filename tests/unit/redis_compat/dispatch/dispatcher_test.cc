@@ -141,14 +141,15 @@ TEST_F(DispatcherTest, PauseDelaysCommands) {
 
 TEST_F(DispatcherTest, SlowCommandsAreLogged) {
   EXPECT_EQ(h.Run("put", "k", "v"), "+OK\r\n");
-  EXPECT_TRUE(h.server.slow_log.empty()) << "the threshold is -1: off";
-  h.server.slow_log_threshold_us = 0;
+  EXPECT_TRUE(h.server.slow_log.entries().empty()) << "the threshold is -1: off";
+  h.server.slow_log.SetOptions({.threshold_us = 0});
   EXPECT_EQ(h.Run("put", "k", "v"), "+OK\r\n");
   EXPECT_EQ(h.Run("hidden", "k", "v"), "+OK\r\n");
   EXPECT_EQ(h.Run("secret", "token", "v"), "+OK\r\n");
-  ASSERT_EQ(h.server.slow_log.size(), 2U);
-  EXPECT_EQ(h.server.slow_log[0].words, (std::vector<std::string>{"secret", "(redacted)", "v"}));
-  EXPECT_EQ(h.server.slow_log[1].words, (std::vector<std::string>{"put", "k", "v"}));
+  ASSERT_EQ(h.server.slow_log.entries().size(), 2U);
+  EXPECT_EQ(h.server.slow_log.entries()[0].words,
+            (std::vector<std::string>{"secret", "(redacted)", "v"}));
+  EXPECT_EQ(h.server.slow_log.entries()[1].words, (std::vector<std::string>{"put", "k", "v"}));
 }
 
 TEST_F(DispatcherTest, MonitorsSeeAllButAdminsAndSecrets) {

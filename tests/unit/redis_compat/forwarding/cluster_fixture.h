@@ -8,8 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/clients/clients.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/forwarding/forwarding.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server.h"
+#include "redis_compat/server/server_setup.h"
 #include "tests/support/fake_cluster_control.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/manual_clock.h"
@@ -27,9 +32,8 @@ class ClusterTest : public testing::Test {
     Node(ManualClock& clock, uint64_t seed)
         : random(seed), network(clock), shard(clock, random, {}) {
       RegisterAllModules(registry);
-      server = std::make_unique<Server>(ServerEnv{clock, random, network, network, process},
-                                        Server::Options{Config(), "", "/bin/server", "/srv"},
-                                        registry, shard);
+      server = Server::Make(ServerEnv{clock, random, network, network, process},
+                            ServerSetup{Config(), "", "/bin/server", "/srv"}, registry, shard);
     }
     SeededRandom random;
     SimNetwork network;
@@ -51,9 +55,9 @@ class ClusterTest : public testing::Test {
     for (uint64_t i = 0; i < 3; ++i) {
       nodes.push_back(std::make_unique<Node>(clock, i + 1));
       Node& node = *nodes.back();
-      node.server->JoinCluster(
-          [this, &node](ShardId, std::string_view greeting) { return Open(node, greeting); },
-          control);
+      node.server->JoinCluster(control, [this, &node](ShardId, std::string_view greeting) {
+        return Open(node, greeting);
+      });
       EXPECT_TRUE(node.server->Start().has_value());
     }
     SetPrimary(0);

@@ -175,7 +175,7 @@ TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsUpItsChannel) {
   mean->Send(requests);  // 60 MB of replies
   Settle();
   size_t pending = 0;
-  nodes[1]->server->ForEachClient(
+  nodes[1]->server->control().clients.ForEach(
       [&](ClientState& client) { pending = client.output_buffer_bytes; });
   EXPECT_GE(pending, ReplyWriter::kOutputEnough / 2);
   EXPECT_LE(pending, 4 * ReplyWriter::kOutputEnough);
@@ -251,7 +251,7 @@ TEST_F(ForwardingTest, ForwardedClientsDoNotCountForTheLimit) {
 }
 
 TEST_F(ForwardingTest, AuthenticationIsThatOfTheNode) {
-  ASSERT_TRUE(nodes[1]->server->ConfigSet({{"requirepass", "secret"}}).has_value());
+  ASSERT_TRUE(nodes[1]->server->control().options.Set({{"requirepass", "secret"}}).has_value());
   const SimPeerPtr peer = Connect(1);
   EXPECT_EQ(Ask(peer, "GET k\r\n").substr(0, 7), "-NOAUTH");
   EXPECT_EQ(Ask(peer, "AUTH secret\r\nGET k\r\n"), "+OK\r\n$-1\r\n");
@@ -262,10 +262,10 @@ TEST_F(ForwardingTest, ClientsAndChannelsEndTogether) {
   const SimPeerPtr second = Connect(1);
   Ask(first, "GET k\r\n");
   Ask(second, "CLIENT SETNAME second\r\nGET k\r\n");
-  EXPECT_EQ(nodes[0]->server->connected(), 2U);
+  EXPECT_EQ(nodes[0]->server->clients().size(), 2U);
   first->End();
   Settle();
-  EXPECT_EQ(nodes[0]->server->connected(), 1U);
+  EXPECT_EQ(nodes[0]->server->clients().size(), 1U);
   Ask(Connect(0), "CLIENT KILL TYPE normal\r\n");
   EXPECT_TRUE(second->closed);
 }

@@ -22,16 +22,19 @@ class BackupRotationTest : public testing::Test {
   }
   std::vector<std::string> Files() { return *machine.disk.ListNow("/backups"); }
   /// Ends the backup `newest`, and rotates the others so that `keep` are left.
-  Result<void> Rotate(const std::string& newest, uint32_t keep, bool safe = true) {
+  Result<void> Rotate(const std::string& newest, uint32_t keep, const Result<void>& saved = {}) {
+    std::optional<Result<void>> result;
     BackupRotation rotation(machine.disk,
-                            {.job = 1,
-                             .path = "/backups/" + newest,
+                            {.path = "/backups/" + newest,
                              .pattern = DatedName::Parse("n-%Y%m%d").value(),
                              .keep = keep},
-                            [this] { ++done; });
-    rotation.JobEnded(safe);
+                            [&](const Result<void>& ended) {
+                              ++done;
+                              result = ended;
+                            });
+    rotation.OnBackupEnded(saved);
     machine.Settle();
-    return rotation.result().value();
+    return result.value();
   }
 
   SimMachine machine{1};
@@ -62,7 +65,7 @@ TEST_F(BackupRotationTest, TheNewBackupStays) {
 }
 
 TEST_F(BackupRotationTest, AFailedBackupRemovesNoOther) {
-  EXPECT_TRUE(Rotate("n-20260105", 1, false));
+  EXPECT_EQ(Rotate("n-20260105", 1, Fail(Code::kNoSpace, "full")).error().message, "full");
   EXPECT_EQ(Files().size(), 4U);
 }
 

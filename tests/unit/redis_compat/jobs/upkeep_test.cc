@@ -47,17 +47,17 @@ TEST_F(UpkeepTest, ASliceEndsByTheClock) {
     EXPECT_LE(slice, 16 * static_cast<uint64_t>(slice_us / kStepUs + 1)) << "turn " << turns;
   }
   EXPECT_GT(turns, 50);
-  EXPECT_LE(server->metrics().loop.upkeep_max_us, UpkeepSlices::kMaxUs + kStepUs);
+  EXPECT_LE(server->control().process.metrics().loop.upkeep_max_us, UpkeepSlices::kMaxUs + kStepUs);
 }
 
 // INFO shows the time for expiry apart from other upkeep, and how often a slice was too short.
 TEST_F(UpkeepTest, SweepingIsTimed) {
   network.Pass(50);
-  EXPECT_EQ(server->metrics().loop.sweeps_cut, 0U);
+  EXPECT_EQ(server->control().process.metrics().loop.sweeps_cut, 0U);
   clock.Advance(200);
   clock.Tick(20);
   while (shard.keys().counters().expired_keys < kKeys) network.Poll();
-  const LoopMetrics& loop = server->metrics().loop;
+  const LoopMetrics& loop = server->control().process.metrics().loop;
   EXPECT_GT(loop.sweeps_cut, 50U);
   EXPECT_GT(loop.sweep_sum_us, 50 * 20);
   EXPECT_LE(loop.sweep_sum_us, loop.upkeep_sum_us);

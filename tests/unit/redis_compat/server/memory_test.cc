@@ -98,7 +98,7 @@ TEST_F(ServerMemoryTest, AWaitingClientMayLeave) {
   network.Poll();
   waiting->Break();
   network.Settle();
-  EXPECT_EQ(server->connected(), 1U);
+  EXPECT_EQ(server->clients().size(), 1U);
   network.Pass(300);
   EXPECT_EQ(Ask(peer, "SET small v\r\n"), "+OK\r\n");
   EXPECT_EQ(Ask(peer, "EXISTS large\r\n"), ":0\r\n");

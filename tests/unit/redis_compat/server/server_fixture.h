@@ -8,8 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/clients/clients.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server.h"
+#include "redis_compat/server/server_setup.h"
+#include "store/replication/replication.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
@@ -36,9 +41,9 @@ class ServerTest : public testing::Test {
       ASSERT_TRUE(done.has_value()) << name << ": " << done.error().message;
     }
     RegisterAllModules(registry);
-    server = std::make_unique<Server>(ServerEnv{clock, random, network, network, process},
-                                      Server::Options{std::move(config), "", "/bin/server", "/srv"},
-                                      registry, shard, nullptr, replication.get());
+    server = Server::Make(ServerEnv{clock, random, network, network, process},
+                          ServerSetup{std::move(config), "", "/bin/server", "/srv"}, registry,
+                          shard, nullptr, replication.get());
     started = server->Start();
   }
 

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 
+#include "redis_compat/clients/listeners.h"
 #include "store/base/log.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 
@@ -54,7 +55,7 @@ TEST_F(ServerTest, TooManyClientsAreTurnedAway) {
   const SimPeerPtr third = Connect();
   EXPECT_EQ(third->Take(), "-ERR max number of clients reached\r\n");
   EXPECT_TRUE(third->closed);
-  EXPECT_EQ(server->metrics().connections_rejected, 1U);
+  EXPECT_EQ(server->control().process.metrics().connections_rejected, 1U);
   first->End();
   network.Settle();
   EXPECT_EQ(Ask(Connect(), "PING\r\n"), "+PONG\r\n") << "a place became free";
@@ -169,7 +170,7 @@ TEST_F(ServerTest, TheHardOutputLimitEndsAClientWithoutAReply) {
   Ask(peer, "SET k " + std::string(60'000, 'v') + "\r\n");
   EXPECT_EQ(Ask(peer, "GET k\r\nGET k\r\n"), "");
   EXPECT_TRUE(peer->closed);
-  EXPECT_EQ(server->metrics().output_buffer_limit_disconnections, 1U);
+  EXPECT_EQ(server->control().process.metrics().output_buffer_limit_disconnections, 1U);
 }
 
 TEST_F(ServerTest, TheSoftOutputLimitEndsAClientAfterItsTime) {
@@ -263,9 +264,9 @@ TEST_F(ServerTest, RatesAreThoseOfTheLastMoments) {
     Ask(peer, Times(50, "PING\r\n"));
     network.Pass(100);
   }
-  EXPECT_NEAR(static_cast<double>(server->metrics().ops_per_sec), 500, 10);
+  EXPECT_NEAR(static_cast<double>(server->control().process.metrics().ops_per_sec), 500, 10);
   network.Pass(2000);
-  EXPECT_EQ(server->metrics().ops_per_sec, 0U);
+  EXPECT_EQ(server->control().process.metrics().ops_per_sec, 0U);
 }
 
 // A read or write is one of the connection, whatever the number of commands in it.
@@ -274,11 +275,11 @@ TEST_F(ServerTest, CountsReadsAndWrites) {
   const SimPeerPtr peer = Connect();
   Ask(peer, Times(50, "PING\r\n"));
   Ask(peer, "PING\r\n");
-  EXPECT_EQ(server->metrics().reads, 2U);
-  EXPECT_EQ(server->metrics().writes, 2U);
+  EXPECT_EQ(server->control().process.metrics().reads, 2U);
+  EXPECT_EQ(server->control().process.metrics().writes, 2U);
   Ask(peer, "CONFIG RESETSTAT\r\n");
-  EXPECT_EQ(server->metrics().reads, 0U);
-  EXPECT_EQ(server->metrics().writes, 1U) << "the answer";
+  EXPECT_EQ(server->control().process.metrics().reads, 0U);
+  EXPECT_EQ(server->control().process.metrics().writes, 1U) << "the answer";
 }
 
 // Rates start again with the counters. The peak of the memory is no counter, so it stays.
@@ -293,12 +294,12 @@ TEST_F(ServerTest, AResetForgetsRatesAndNotThePeak) {
   network.Pass(100);
   Ask(peer, "DEL a\r\n");
   network.Pass(100);
-  const uint64_t peak = server->Memory().peak;
+  const uint64_t peak = server->control().process.Memory().peak;
   EXPECT_GT(peak, 1'000'000U);
   Ask(peer, "CONFIG RESETSTAT\r\n");
-  EXPECT_EQ(server->metrics().ops_per_sec, 0U);
-  EXPECT_EQ(server->metrics().input_kbps, 0);
-  EXPECT_EQ(server->Memory().peak, peak);
+  EXPECT_EQ(server->control().process.metrics().ops_per_sec, 0U);
+  EXPECT_EQ(server->control().process.metrics().input_kbps, 0);
+  EXPECT_EQ(server->control().process.Memory().peak, peak);
 }
 
 TEST_F(ServerTest, ConfigGetDirSaysWhereTheServerWorks) {
@@ -341,7 +342,7 @@ TEST_F(ServerTest, IdleConnectionsHoldNoBuffers) {
   Start();
   const SimPeerPtr peer = Connect();
   EXPECT_EQ(Ask(peer, "PING\r\n"), "+PONG\r\n");
-  server->ForEachClient([](ClientState& client) {
+  server->control().clients.ForEach([](ClientState& client) {
     EXPECT_EQ(client.query_buffer_bytes + client.query_buffer_free_bytes, 0U);
     EXPECT_EQ(client.output_buffer_bytes, 0U);
   });

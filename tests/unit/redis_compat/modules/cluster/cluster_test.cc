@@ -26,7 +26,10 @@ constexpr NodeId kOne = 0xa1, kTwo = 0xa2, kThree = 0xa3;
 
 class ClusterFamilyTest : public testing::Test {
  protected:
-  ClusterFamilyTest() { h.server.in_cluster = &cluster; }
+  ClusterFamilyTest() {
+    h.server.control.cluster = &cluster;
+    cluster.begin_job = [this] { return h.server.BeginJob(); };
+  }
 
   /// Three voters with a copy each, of which the first is the primary. Node 2 has said something
   /// 10 ms ago, and node 3 20 ms ago.
@@ -89,7 +92,7 @@ class ClusterFamilyTest : public testing::Test {
 
 TEST_F(ClusterFamilyTest, WithoutAClusterEverySubcommandSaysSo) {
   ThreeNodes();
-  h.server.in_cluster = nullptr;
+  h.server.control.cluster = nullptr;
   const std::string disabled = "-ERR This instance has cluster support disabled\r\n";
   for (const char* name : {"SLOTS", "SHARDS", "NODES", "INFO", "MYID", "LINKS", "FAILOVER", "HELP",
                            "STATUS", "CREATE", "SAVECONFIG"})
@@ -232,10 +235,10 @@ TEST_F(ClusterFamilyTest, AChangeIsAnsweredWhenItIsDone) {
   topology.voters.pop_back();
   topology.nodes.pop_back();
   topology.shards[0].replicas.pop_back();
-  cluster.outcome = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", three), "+OK\r\n");
   EXPECT_THAT(cluster.requests, ElementsAre("remove " + std::to_string(kThree)));
-  cluster.outcome = Fail(Code::kUnavailable, "no majority");
+  h.server.EndJobs(Fail(Code::kUnavailable, "no majority"));
   EXPECT_EQ(h.Run("CLUSTER", "CREATE"), "-ERR no majority\r\n");
 }
 
@@ -253,7 +256,7 @@ TEST_F(ClusterFamilyTest, ATransactionBeginsAChangeOnly) {
 }
 
 TEST_F(ClusterFamilyTest, MeetNamesTheAddressForOtherNodes) {
-  cluster.outcome = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "10.0.0.1", "6379"), "+OK\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "db.example", "6379", "7000"), "+OK\r\n");
   EXPECT_THAT(cluster.requests, ElementsAre("join 10.0.0.1 16379", "join db.example 7000"));
@@ -277,7 +280,7 @@ TEST_F(ClusterFamilyTest, ForgetNeedsAnotherKnownNode) {
 
 TEST_F(ClusterFamilyTest, AReplicaTakesOver) {
   ThreeNodes();
-  cluster.outcome = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER"), "-ERR You should send CLUSTER FAILOVER to a replica\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER", "TO", one), "-ERR Node " + one + " is not a replica\r\n");
   EXPECT_THAT(cluster.requests, IsEmpty());

@@ -14,7 +14,7 @@ class DebugFamilyTest : public testing::Test {
 TEST_F(DebugFamilyTest, ADigestIsWaitedFor) {
   EXPECT_EQ(h.Run("DEBUG", "DIGEST"), "");
   EXPECT_TRUE(h.last_outcome.postponed);
-  h.server.digest = "0123";
+  h.server.EndJobs("0123");
   EXPECT_EQ(h.Run("DEBUG", "digest"), "+0123\r\n");
   EXPECT_EQ(h.server.jobs, 1U) << "one was asked for";
   h.Run("MULTI");

@@ -24,13 +24,13 @@ TEST_F(PersistenceFamilyTest, SaveWaitsForItsImage) {
   EXPECT_TRUE(h.last_outcome.postponed);
   EXPECT_EQ(h.Run("SAVE"), "");
   EXPECT_EQ(h.server.jobs, 1U) << "the same image is waited for";
-  h.server.job_result = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("SAVE"), "+OK\r\n");
   EXPECT_FALSE(h.last_outcome.postponed);
-  h.server.job_result.reset();
+  h.server.job_outcome.reset();
   EXPECT_EQ(h.Run("SAVE"), "");
   EXPECT_EQ(h.server.jobs, 2U);
-  h.server.job_result = Fail(Code::kNoSpace, "cannot write image.tmp: no space");
+  h.server.EndJobs(Fail(Code::kNoSpace, "cannot write image.tmp: no space"));
   EXPECT_EQ(h.Run("SAVE"), "-ERR cannot write image.tmp: no space\r\n");
 }
 
@@ -40,7 +40,7 @@ TEST_F(PersistenceFamilyTest, ARefusedSaveLeavesNoImageToTheNext) {
   h.shard.set_loading(true);
   EXPECT_EQ(h.Run("SAVE").substr(0, 8), "-LOADING");
   h.shard.set_loading(false);
-  h.server.job_result = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("SAVE"), "+OK\r\n");
   EXPECT_EQ(h.server.jobs, 2U);
 }
@@ -48,7 +48,7 @@ TEST_F(PersistenceFamilyTest, ARefusedSaveLeavesNoImageToTheNext) {
 TEST_F(PersistenceFamilyTest, BackupIsAnsweredWhenItIsSafe) {
   EXPECT_EQ(h.Run("BACKUP", "nightly"), "");
   EXPECT_THAT(h.server.backups, ElementsAre(Pair("nightly", 0)));
-  h.server.job_result = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("BACKUP", "nightly"), "+OK\r\n");
   EXPECT_EQ(h.Run("BACKUP")[0], '-');
 }
@@ -56,7 +56,7 @@ TEST_F(PersistenceFamilyTest, BackupIsAnsweredWhenItIsSafe) {
 TEST_F(PersistenceFamilyTest, BackupsMayReplaceTheOldest) {
   EXPECT_EQ(h.Run("BACKUP", "n-%F", "keep", "14"), "");
   EXPECT_THAT(h.server.backups, ElementsAre(Pair("n-%F", 14)));
-  h.server.job_result = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("BACKUP", "n-%F", "KEEP", "14"), "+OK\r\n");
   EXPECT_EQ(h.Run("BACKUP", "n", "KEEP", "0"), "-ERR KEEP 0, must be 1 to 1000000\r\n");
   EXPECT_EQ(h.Run("BACKUP", "n", "KEEP", "-1"), "-ERR KEEP -1, must be 1 to 1000000\r\n");

@@ -57,7 +57,7 @@ TEST_F(ServerFamilyTest, ShutdownSaveWaitsForAnImageBehindTheLog) {
   EXPECT_EQ(h.Run("SHUTDOWN", "SAVE"), "");
   EXPECT_EQ(h.server.jobs, 1U);
   EXPECT_FALSE(h.server.shutdown_asked);
-  h.server.job_result = Result<void>();
+  h.server.EndJobs();
   EXPECT_EQ(h.Run("SHUTDOWN", "SAVE"), "");
   EXPECT_TRUE(h.server.shutdown_asked);
   EXPECT_EQ(h.server.shutdown_save, ShutdownSave::kNo);
@@ -65,7 +65,7 @@ TEST_F(ServerFamilyTest, ShutdownSaveWaitsForAnImageBehindTheLog) {
 
 TEST_F(ServerFamilyTest, ShutdownSaveGoesOnWhenTheImageFailed) {
   h.server.persisted.log = true;
-  h.server.job_result = Fail(Code::kUnavailable, "no space");
+  h.server.EndJobs(Fail(Code::kUnavailable, "no space"));
   EXPECT_EQ(h.Run("SHUTDOWN", "SAVE"), "-ERR Errors trying to SHUTDOWN. Check logs.\r\n");
   EXPECT_FALSE(h.server.shutdown_asked);
   EXPECT_EQ(h.Run("SHUTDOWN", "SAVE", "FORCE"), "");
@@ -104,18 +104,18 @@ TEST_F(ServerFamilyTest, ConfigSetTakesPairs) {
 
 TEST_F(ServerFamilyTest, ConfigSetKeepsPasswordsOutOfTheSlowLog) {
   h.server.options = {{"requirepass", ""}, {"hz", "10"}};
-  h.server.slow_log_threshold_us = 0;
+  h.server.slow_log.SetOptions({.threshold_us = 0});
   static_cast<void>(h.Run("CONFIG", "SET", "hz", "20", "RequirePass", "hunter2"));
-  ASSERT_EQ(h.server.slow_log.size(), 1U);
-  EXPECT_EQ(h.server.slow_log[0].words.back(), "(redacted)");
-  EXPECT_EQ(h.server.slow_log[0].words[3], "20");
+  ASSERT_EQ(h.server.slow_log.entries().size(), 1U);
+  EXPECT_EQ(h.server.slow_log.entries()[0].words.back(), "(redacted)");
+  EXPECT_EQ(h.server.slow_log.entries()[0].words[3], "20");
 }
 
 TEST_F(ServerFamilyTest, SlowLogAnswersNewestFirst) {
-  h.server.slow_log_threshold_us = 0;
+  h.server.slow_log.SetOptions({.threshold_us = 0});
   static_cast<void>(h.Run("PING"));
   static_cast<void>(h.Run("ECHO", "x"));
-  h.server.slow_log_threshold_us = -1;
+  h.server.slow_log.SetOptions({.threshold_us = -1});
   EXPECT_EQ(h.Run("SLOWLOG", "LEN"), ":2\r\n");
   EXPECT_EQ(h.Run("SLOWLOG", "GET", "1"),
             "*1\r\n*6\r\n:1\r\n:1700000000\r\n:0\r\n*2\r\n$4\r\nECHO\r\n$1\r\nx\r\n"

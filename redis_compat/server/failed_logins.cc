@@ -1,4 +1,4 @@
-#include "redis_compat/clients/failed_logins.h"
+#include "redis_compat/server/failed_logins.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "redis_compat/server/slow_log.h"
+#include "redis_compat/command/slow_log.h"
 
 #include <gtest/gtest.h>
 
@@ -9,28 +9,28 @@ namespace {
 
 std::vector<int64_t> Ids(const SlowLog& log) {
   std::vector<int64_t> ids;
-  log.ForEach([&](const SlowLogEntry& entry) {
-    ids.push_back(entry.id);
-    return true;
-  });
+  for (const SlowLogEntry& entry : log.entries()) ids.push_back(entry.id);
   return ids;
 }
 
 TEST(SlowLogTest, TheNewestStayAndIdsGoOn) {
   SlowLog log;
-  for (int i = 0; i < 5; ++i) log.Add({}, 3);
+  log.SetOptions({.entries_max = 3});
+  for (int i = 0; i < 5; ++i) log.Add({});
   EXPECT_EQ(Ids(log), (std::vector<int64_t>{4, 3, 2}));
   log.Clear();
-  EXPECT_EQ(log.size(), 0U);
-  log.Add({}, 3);
+  EXPECT_EQ(log.entries().size(), 0U);
+  log.Add({});
   EXPECT_EQ(Ids(log), (std::vector<int64_t>{5})) << "a poller must see that entries were new";
 }
 
 TEST(SlowLogTest, ALimitOfZeroKeepsNothing) {
   SlowLog log;
-  log.Add({}, 3);
-  log.Add({}, 0);
-  EXPECT_EQ(log.size(), 0U);
+  log.SetOptions({.entries_max = 3});
+  log.Add({});
+  log.SetOptions({.entries_max = 0});
+  log.Add({});
+  EXPECT_EQ(log.entries().size(), 0U);
 }
 
 }  // namespace

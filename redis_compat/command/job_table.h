@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "redis_compat/command/client_state.h"
+#include "store/base/function_ref.h"
+#include "store/base/result.h"
+
+namespace cloakroom {
+
+/// The number of a job in the JobTable.
+using JobId = uint64_t;
+inline constexpr JobId kNoJob = 0;
+/// How a job has ended. Most jobs succeed with an empty text.
+using JobOutcome = Result<std::string>;
+
+/// The jobs of a server: work that a command begins and that takes many turns, such as a save or a
+/// change of the cluster. The part that does the work tells the table when a job ends. The table
+/// keeps the outcome, and resumes only the clients that wait for it.
+class JobTable {
+ public:
+  static constexpr size_t kOutcomesKept = 256;
+
+  /// Runs the commands of those postponed clients again for which `is_due` holds.
+  using Resume = std::function<void(FunctionRef<bool(const ClientState&)> is_due)>;
+  explicit JobTable(Resume resume) : resume_(std::move(resume)) {}
+
+  /// Adds a job that is under way. Returns its number, which is never kNoJob.
+  [[nodiscard]] JobId Begin();
+  /// Ends a job, and resumes the clients whose ClientState::awaited_job it is.
+  ///   precondition  the job is under way
+  void End(JobId job, JobOutcome outcome);
+  /// Ends a job that has no text.
+  void End(JobId job, const Result<void>& result);
+  /// Resumes the clients whose ClientState::awaited_event is `event`.
+  void Announce(AwaitedEvent event);
+
+  /// How a job has ended. No value: it is under way. A job with more than kOutcomesKept newer
+  /// outcomes counts as failed.
+  [[nodiscard]] std::optional<JobOutcome> OutcomeOf(JobId job) const;
+  /// The outcome of a job that is too old to be known.
+  [[nodiscard]] static JobOutcome Forgotten() {
+    return Fail(Code::kUnavailable, "This job was too long ago");
+  }
+
+ private:
+  const Resume resume_;
+  JobId last_ = kNoJob;
+  std::set<JobId> under_way_;
+  std::deque<std::pair<JobId, JobOutcome>> ended_;  // the newest is first
+};
+
+}  // namespace cloakroom

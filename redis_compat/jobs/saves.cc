@@ -1,0 +1,136 @@
+#include "redis_compat/jobs/saves.h"
+
+#include <utility>
+
+#include "redis_compat/jobs/backup_path.h"
+#include "store/base/check.h"
+#include "store/base/dated_name.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kDigestUnits = 32;  // between two readings of the clock
+
+}  // namespace
+
+Saves::Saves(const ServerEnv& env, const Settings& settings, std::string directory, Shard& shard,
+             Persistence* persistence, Turn& turn, JobTable& jobs)
+    : env_(env),
+      settings_(settings),
+      directory_(std::move(directory)),
+      shard_(shard),
+      persistence_(persistence),
+      jobs_(jobs),
+      started_ms_(shard.steady()),
+      digest_(shard, persistence, [this] { EndDigests(); }),
+      dump_saves_(env, settings, shard, persistence, jobs),
+      dump_transfers_(env, settings, shard, persistence, turn) {}
+
+bool Saves::Step(UpkeepSlices& slices, bool served) {
+  bool more = false;
+  if (!digest_.idle() && slices.Run(served, [this] { return digest_.Step(kDigestUnits); }))
+    more = true;
+  if (!dump_saves_.idle() && slices.Run(served, [this] { return dump_saves_.Step(); })) more = true;
+  if (!dump_transfers_.idle() && slices.Run(served, [this] { return dump_transfers_.Step(); }))
+    more = true;
+  return more;
+}
+
+PersistenceStatus Saves::status() const {
+  PersistenceStatus status;
+  if (persistence_ != nullptr) {
+    status = persistence_->status();
+    dump_saves_.Describe(status);
+  } else {
+    status.last_save_ms = started_ms_;
+    status.changes_since_save = shard_.changes();
+  }
+  return status;
+}
+
+bool Saves::IsSaving() const {
+  if (rotating_) return true;
+  const PersistenceStatus now = status();
+  return now.saving || now.saving_backup;
+}
+
+Result<JobId> Saves::BeginSave(SaveOf what) {
+  if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
+  if (what == SaveOf::kImageAndDump) return dump_saves_.Begin();
+  TRY(const uint64_t image, persistence_->BeginImage());
+  return BeginJobFor(image, /*rotates=*/false);
+}
+
+Result<bool> Saves::ScheduleSave(SaveOf what) {
+  if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
+  return what == SaveOf::kImage ? persistence_->ScheduleImage() : dump_saves_.Schedule();
+}
+
+void Saves::SendDump(ClientState& client) {
+  client.takes_dump = true;
+  dump_transfers_.Add(*client.connection);
+}
+
+Result<JobId> Saves::BeginBackup(std::string_view name, uint32_t keep) {
+  if (persistence_ == nullptr || env_.disk == nullptr)
+    return Fail(Code::kUnavailable, "there is no disk");
+  if (keep == 0) {
+    TRY(const std::string path, PrepareBackup(*env_.disk, settings_, directory_, name));
+    TRY(const uint64_t image, persistence_->BeginBackup(path));
+    return BeginJobFor(image, /*rotates=*/false);
+  }
+  if (rotating_) return Fail(Code::kSaving, "");
+  const size_t file = name.rfind('/') + 1;  // 0 if `name` has no slash
+  TRY(DatedName pattern, DatedName::Parse(name.substr(file)));
+  const std::string dated = std::string(name.substr(0, file)) + pattern.At(env_.clock.WallMs());
+  TRY(std::string path, PrepareBackup(*env_.disk, settings_, directory_, dated));
+  TRY(const uint64_t image, persistence_->BeginBackup(path));
+  const JobId job = BeginJobFor(image, /*rotates=*/true);
+  rotating_ = true;
+  rotation_ = std::make_unique<BackupRotation>(
+      *env_.disk, BackupRotation::Plan{std::move(path), std::move(pattern), keep},
+      [this, job](const Result<void>& result) {
+        rotating_ = false;
+        jobs_.End(job, result);
+        jobs_.Announce(AwaitedEvent::kSaveEnded);
+      });
+  return job;
+}
+
+JobId Saves::BeginJobFor(uint64_t image, bool rotates) {
+  CHECK(!image_);
+  image_ = Image{.number = image, .job = jobs_.Begin(), .rotates = rotates};
+  return image_->job;
+}
+
+void Saves::OnImageEnded() {
+  if (const auto result = image_ ? persistence_->JobResult(image_->number) : std::nullopt) {
+    const Image ended = *std::exchange(image_, std::nullopt);
+    if (ended.rotates)
+      rotation_->OnBackupEnded(*result);
+    else
+      jobs_.End(ended.job, *result);
+  }
+  dump_saves_.JobEnded();
+  jobs_.Announce(AwaitedEvent::kSaveEnded);
+  env_.scheduler.RequestTurn();  // a digest or a dump file may have waited for the image
+}
+
+// Clients that ask before a digest has begun share its job.
+JobId Saves::BeginDigest() {
+  JobId& job = digests_[digest_.Ask()];
+  if (job == kNoJob) job = jobs_.Begin();
+  return job;
+}
+
+void Saves::EndDigests() {
+  while (!digests_.empty()) {
+    const auto [number, job] = *digests_.begin();
+    const std::string* const text = digest_.Find(number);
+    if (text == nullptr) return;
+    digests_.erase(number);
+    jobs_.End(job, JobOutcome(*text));
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,85 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/command/job_table.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/config/settings.h"
+#include "redis_compat/jobs/backup_rotation.h"
+#include "redis_compat/jobs/dump_saves.h"
+#include "redis_compat/jobs/dump_transfers.h"
+#include "redis_compat/jobs/upkeep_slices.h"
+#include "store/base/result.h"
+#include "store/persistence/digest_job.h"
+#include "store/persistence/persistence.h"
+
+namespace cloakroom {
+
+/// What clients ask for that reads the whole state: images, backups, dump files and digests. Each
+/// is taken in slices between turns, and its outcome goes to the JobTable.
+class Saves final : public PersistenceControl {
+ public:
+  /// `directory` is absolute. Relative paths of `settings` begin there. `persistence` is nullptr if
+  /// the server has none.
+  Saves(const ServerEnv& env, const Settings& settings, std::string directory, Shard& shard,
+        Persistence* persistence, Turn& turn, JobTable& jobs);
+
+  /// Called when the state is loaded.
+  void OnLoaded() { dump_saves_.NoteImages(); }
+  /// Called when any image or backup of Persistence has ended.
+  void OnImageEnded();
+  /// Called before a connection is destroyed.
+  void Forget(const Connection& connection) { dump_transfers_.Remove(connection); }
+  /// Takes a slice of each digest and dump file that is under way.
+  ///   served   whether the turn has served requests
+  ///   returns  whether there is more to do at once
+  [[nodiscard]] bool Step(UpkeepSlices& slices, bool served);
+  /// The memory of the dump files that are being written.
+  [[nodiscard]] size_t BufferBytes() const {
+    return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes();
+  }
+
+  // PersistenceControl
+  [[nodiscard]] PersistenceStatus status() const override;
+  [[nodiscard]] bool IsSaving() const override;
+  [[nodiscard]] Result<JobId> BeginSave(SaveOf what) override;
+  [[nodiscard]] Result<bool> ScheduleSave(SaveOf what) override;
+  void SendDump(ClientState& client) override;
+  [[nodiscard]] Result<JobId> BeginBackup(std::string_view name, uint32_t keep) override;
+  [[nodiscard]] JobId BeginDigest() override;
+
+ private:
+  /// An image or a backup of Persistence that a client has asked for.
+  struct Image {
+    uint64_t number = 0;  // as Persistence counts
+    JobId job = kNoJob;
+    bool rotates = false;  // the job goes on with `rotation_`
+  };
+  JobId BeginJobFor(uint64_t image, bool rotates);
+  void EndDigests();
+
+  ServerEnv env_;
+  const Settings& settings_;
+  const std::string directory_;
+  Shard& shard_;
+  Persistence* const persistence_;
+  JobTable& jobs_;
+  const TimeMs started_ms_;
+
+  std::optional<Image> image_;                // Persistence takes one at a time
+  std::unique_ptr<BackupRotation> rotation_;  // of the newest backup with KEEP
+  bool rotating_ = false;                     // the job of that backup is under way
+  DigestJob digest_;
+  std::map<uint64_t, JobId> digests_;  // the jobs that wait for a digest, by its number
+  DumpSaves dump_saves_;
+  DumpTransfers dump_transfers_;
+};
+
+}  // namespace cloakroom

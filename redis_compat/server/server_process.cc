@@ -1,0 +1,148 @@
+#include "redis_compat/server/server_process.h"
+
+#include <fmt/format.h>
+#include <sys/utsname.h>
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/config/tls_settings.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+double KiloBytes(uint64_t bytes) { return static_cast<double>(bytes) / 1024; }
+
+/// About how much memory the tables can have: under maxmemory, or else on this machine.
+size_t TableBytesMax(const Settings& settings, const Process& process) {
+  constexpr size_t kOutsideBytes = 4 << 20;
+  size_t limit = settings.memory_bytes_max;
+  if (limit == 0) limit = process.CgroupMemoryBytes() / 4 * 3;
+  if (limit == 0) limit = process.SystemMemoryBytes() / 4 * 3;
+  return limit - std::min(limit / 2, kOutsideBytes);
+}
+
+}  // namespace
+
+ServerProcess::ServerProcess(const ServerEnv& env, const Parts& parts, Origin origin,
+                             std::function<void()> stop)
+    : env_(env),
+      parts_(parts),
+      shard_(parts.dispatcher.shard()),
+      origin_(std::move(origin)),
+      stop_(std::move(stop)),
+      memory_meter_(env.process, shard_, parts.turn, parts.persistence, parts.replication,
+                    [this] { return parts_.saves.BufferBytes(); }) {
+  metrics_.started_ms = shard_.steady();
+}
+
+void ServerProcess::ApplyMemoryOptions() {
+  const Settings& now = parts_.settings;
+  const bool changed =
+      now.memory_bytes_max != 0 && (now.memory_bytes_max != shard_.budget().limit());
+  const EvictionPolicy policy = now.eviction.policy;
+  Shard::MemoryOptions memory;
+  memory.limit_bytes = now.memory_bytes_max;
+  memory.eviction = now.eviction;
+  memory.access = {.counts_uses = policy == EvictionPolicy::kVolatileLfu ||
+                                  policy == EvictionPolicy::kAllKeysLfu,
+                   .log_factor = now.lfu_log_factor,
+                   .decay_minutes = now.lfu_decay_minutes};
+  if (now.pack_after_s != 0) memory.compress.idle_ms = TimeMs{now.pack_after_s} * 1000;
+  memory.compress.table_bytes_max = TableBytesMax(now, env_.process);
+  memory.compress.offload = [this](std::function<void()> work) {
+    env_.scheduler.Offload(std::move(work));
+  };
+  // The first job starts the threads. That takes the loop longer than a slice of packing may.
+  if (memory.compress.idle_ms) memory.compress.offload([] {});
+  shard_.SetMemoryOptions(memory);
+  memory_meter_.Measure();
+  if (changed && shard_.budget().IsOver())
+    Log(LogLevel::kWarning,
+        "maxmemory is {} bytes, and {} are in use already: as maxmemory-policy says, entries will "
+        "be evicted or writes refused.",
+        now.memory_bytes_max, shard_.budget().Counted());
+}
+
+void ServerProcess::Sample(int64_t now_us) {
+  rates_.requests.Sample(parts_.dispatcher.meter().counters().commands, now_us);
+  rates_.input.Sample(parts_.turn.counters().net_input_bytes, now_us);
+  rates_.output.Sample(parts_.turn.counters().net_output_bytes, now_us);
+  memory_meter_.Measure();
+}
+
+// With a log on disk no image is needed, because the stop writes the log to its end. A log that has
+// just begun is of no use without an image, so an image is saved in that case too.
+Result<void> ServerProcess::Shutdown(ShutdownSave save, bool force) {
+  Log(LogLevel::kWarning, "User requested shutdown...");
+  const Persistence::Options& options = parts_.settings.persistence;
+  const bool wanted =
+      save == ShutdownSave::kYes || (save == ShutdownSave::kAsConfigured && options.keeps());
+  if (wanted && parts_.persistence != nullptr && !parts_.persistence->log_counts() &&
+      !shard_.loading()) {
+    const Result<void> saved = parts_.persistence->SaveNow();
+    if (!saved && !force) return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
+  }
+  stop_();
+  return {};
+}
+
+const ServerMetrics& ServerProcess::metrics() const {
+  const ConnectionCounters& counted = parts_.turn.counters();
+  metrics_.commands_processed = parts_.dispatcher.meter().counters().commands;
+  metrics_.error_replies = parts_.dispatcher.meter().counters().error_replies;
+  metrics_.reads = counted.reads;
+  metrics_.writes = counted.writes;
+  metrics_.net_input_bytes = counted.net_input_bytes;
+  metrics_.net_output_bytes = counted.net_output_bytes;
+  metrics_.query_buffer_limit_disconnections = counted.query_buffer_limit_disconnections;
+  metrics_.output_buffer_limit_disconnections = counted.output_buffer_limit_disconnections;
+  metrics_.ops_per_sec = rates_.requests.PerSecond();
+  metrics_.input_kbps = KiloBytes(rates_.input.PerSecond());
+  metrics_.output_kbps = KiloBytes(rates_.output.PerSecond());
+  metrics_.connected_clients =
+      parts_.clients.size() - parts_.clients.over_limit() - parts_.clients.forwarded();
+  metrics_.blocked_clients = parts_.turn.PausedCount();
+  metrics_.stopping = parts_.shutdown.began();
+  metrics_.loop = parts_.meter.metrics();
+  metrics_.max_clients = parts_.settings.clients_max;
+  metrics_.evicted_clients = counted.evicted_clients;
+  metrics_.connections_received = counted.accepted_connections;
+  metrics_.connections_rejected = counted.refused_connections;
+  return metrics_;
+}
+
+void ServerProcess::ResetStats() {
+  parts_.turn.counters() = {};
+  parts_.meter.Reset();
+  rates_ = {};
+  parts_.denials.ResetCounts();
+  if (parts_.persistence != nullptr) parts_.persistence->ResetCounters();
+  if (parts_.replication != nullptr) parts_.replication->feeds().ResetCounters();
+}
+
+// What was set aside is freed before the purge, so that the purge can give back its pages.
+void ServerProcess::PurgeMemory() {
+  shard_.keys().SweepDetached();
+  env_.process.PurgeMemory();
+}
+
+void ServerProcess::ForEachFact(
+    FunctionRef<void(std::string_view name, std::string value)> visit) const {
+  utsname system{};
+  uname(&system);
+  visit("os", fmt::format("{} {} {}", system.sysname, system.release, system.machine));
+  visit("gcc_version", fmt::format("{}.{}.{}", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__));
+  visit("process_id", std::to_string(env_.process.id()));
+  visit("process_supervised", std::string(origin_.supervisor));
+  visit("run_id", origin_.run_id);
+  visit("tcp_port", std::to_string(MainPortOf(parts_.settings)));
+  visit("executable", origin_.executable);
+  visit("config_file", origin_.config_file);
+  visit("mem_allocator", env_.process.AllocatorName());
+  if (env_.tls != nullptr) env_.tls->ForEachFact(visit);
+  if (parts_.replication != nullptr)
+    visit("diverged_kept_in", parts_.replication->diverged().kept());
+}
+
+}  // namespace cloakroom

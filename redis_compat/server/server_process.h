@@ -1,0 +1,87 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/acl/denial_log.h"
+#include "redis_compat/clients/clients.h"
+#include "redis_compat/clients/loop_meter.h"
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/turn.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/config/settings.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/jobs/memory_meter.h"
+#include "redis_compat/jobs/saves.h"
+#include "redis_compat/server/graceful_shutdown.h"
+#include "redis_compat/server/metrics.h"
+#include "store/base/result.h"
+#include "store/persistence/persistence.h"
+#include "store/replication/replication.h"
+
+namespace cloakroom {
+
+/// The server as a process: what INFO tells of it, its memory, and SHUTDOWN.
+class ServerProcess final : public ProcessControl {
+ public:
+  /// The parts whose figures are reported.
+  struct Parts {
+    const Settings& settings;
+    Dispatcher& dispatcher;
+    Turn& turn;
+    LoopMeter& meter;
+    const Clients& clients;
+    DenialLog& denials;
+    const Saves& saves;
+    const GracefulShutdown& shutdown;
+    Persistence* persistence;  // nullptr: there is none
+    Replication* replication;  // nullptr: there is none
+  };
+  /// What INFO says of how the process was started.
+  struct Origin {
+    std::string run_id;
+    std::string executable;
+    std::string config_file;
+    std::string_view supervisor;
+  };
+  /// `stop` stops the server.
+  ServerProcess(const ServerEnv& env, const Parts& parts, Origin origin,
+                std::function<void()> stop);
+
+  /// Tells the shard its memory limit, and how it evicts and packs.
+  void ApplyMemoryOptions();
+  /// Samples the rates and the memory. Called ten times a second.
+  void Sample(int64_t now_us);
+
+  // ProcessControl
+  [[nodiscard]] Result<void> Shutdown(ShutdownSave save, bool force) override;
+  [[nodiscard]] const ServerMetrics& metrics() const override;
+  void ResetStats() override;
+  void ForEachFact(
+      FunctionRef<void(std::string_view name, std::string value)> visit) const override;
+  [[nodiscard]] MemoryMetrics Memory() override { return memory_meter_.Read(); }
+  void PurgeMemory() override;
+  [[nodiscard]] std::string AllocatorReport() const override {
+    return env_.process.AllocatorReport();
+  }
+
+ private:
+  struct Rates {
+    RateMeter requests;
+    RateMeter input;
+    RateMeter output;
+  };
+
+  ServerEnv env_;
+  const Parts parts_;
+  Shard& shard_;
+  const Origin origin_;
+  const std::function<void()> stop_;
+  MemoryMeter memory_meter_;
+  Rates rates_;
+  mutable ServerMetrics metrics_;  // metrics() fills it in
+};
+
+}  // namespace cloakroom
