@@ -139,7 +139,7 @@ LeftOutKeys::Verdict LeftOutKeys::Transfer(uint32_t db, Args args, std::string_v
 
 LeftOutKeys::Verdict LeftOutKeys::Restore(uint32_t db, Args args, TimeMs ahead_ms) {
   const RdbType* const type = FindDumpType(args[3]);
-  if (type == nullptr || type->kind != RdbKind::kOther) {
+  if (type == nullptr || type->value_type) {
     Remember(db, args[1], {});
     return {};
   }

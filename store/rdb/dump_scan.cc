@@ -8,7 +8,6 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/version.h"
-#include "store/collections/hash_value.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_encode.h"
 #include "store/rdb/rdb_format.h"
@@ -51,7 +50,7 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
     const bool for_valkey = options.dialect == RdbDialect::kValkey;
     const uint16_t version = RdbVersionForFieldDeadlines(options.dialect);
     head = for_valkey ? fmt::format("VALKEY{:03}", version) : fmt::format("REDIS{:04}", version);
-    hash_type_ = for_valkey ? kRdbValkeyTimedHash : kRdbRedisTimedHash;
+    timed_ = options.dialect;
   }
   AppendAux(head, "redis-ver", options.redis_version);
   AppendAux(head, "redis-bits", "64");
@@ -174,15 +173,11 @@ bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
 
 // Keys
 
-TimeMs DumpScan::Wall(TimeMs time) const {
-  return std::min(ToWall(time, options_.ahead_ms), kDeadlineMax);
-}
-
 void DumpScan::AppendHead(std::string& out, uint8_t type, std::string_view key,
                           TimeMs deadline) const {
   if (deadline != kNoDeadline) {
     AppendOpcode(out, RdbOpcode::kDeadlineMs);
-    AppendInt(out, Wall(deadline));
+    AppendInt(out, RdbDeadline(deadline, options_.ahead_ms));
   }
   out += static_cast<char>(type);
   AppendRdbString(out, key);
@@ -201,8 +196,8 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
   if (IsTaken(db, entry.key())) return;
   largest_ = std::max<size_t>(largest_, entry.value_size());
   const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
-  AppendRdbValue(BeginWhole(db, type, entry.key(), entry.deadline()), entry, type,
-                 {.now = time_, .ahead_ms = options_.ahead_ms}, [] {});
+  AppendRdbValue(BeginWhole(db, type, entry.key(), entry.deadline()), entry,
+                 {.now = time_, .ahead_ms = options_.ahead_ms}, options_.dialect);
 }
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
@@ -210,16 +205,18 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
   if (IsTaken(entry.db, entry.key)) return;
   Large& large = large_[entry.number];
   large.left = entry.size;
-  uint8_t type = entry.type == ValueType::kHash ? hash_type_ : kRdbSet;
-  if (entry.type == ValueType::kString) {
-    type = kRdbString;
-    largest_ = std::max<size_t>(largest_, entry.size);
-  }
   std::string& head = large.bytes.Tail();
   AppendSelect(head, entry.db);
-  AppendHead(head, type, entry.key, entry.deadline);
-  if (type == kRdbRedisTimedHash) AppendInt(head, Wall(time_));  // no deadline is earlier
-  AppendRdbLength(head, entry.size);
+  if (entry.type == ValueType::kString) {
+    largest_ = std::max<size_t>(largest_, entry.size);
+    AppendHead(head, kRdbString, entry.key, entry.deadline);
+    AppendRdbLength(head, entry.size);
+  } else {
+    const RdbElements& elements =
+        large.elements.emplace(entry.type, timed_, time_, options_.ahead_ms);
+    AppendHead(head, elements.type(), entry.key, entry.deadline);
+    elements.AppendCount(head, entry.size);
+  }
   large_bytes_ += large.bytes.size();
 }
 
@@ -230,18 +227,10 @@ void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
 
 void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
   if (image_ != nullptr) image_->OnElement(number, type, element);
-  const auto& [name, value, deadline] = element;
-  const bool timed = deadline != kNoDeadline;
+  const auto large = large_.find(number);
+  if (large == large_.end()) return;  // its name is taken
   part_.clear();
-  if (type == ValueType::kSet) {
-    AppendRdbString(part_, name);
-    return AddPart(number, 1, part_);
-  }
-  if (hash_type_ == kRdbRedisTimedHash)
-    AppendRdbLength(part_, timed ? static_cast<uint64_t>(Wall(deadline) - Wall(time_) + 1) : 0);
-  AppendRdbString(part_, name);
-  AppendRdbString(part_, value);
-  if (hash_type_ == kRdbValkeyTimedHash) AppendInt(part_, timed ? Wall(deadline) : TimeMs{-1});
+  large->second.elements->Append(part_, element);
   AddPart(number, 1, part_);
 }
 

@@ -16,6 +16,7 @@
 #include "store/keyspace/keyspace_capture.h"
 #include "store/rdb/byte_pieces.h"
 #include "store/rdb/rdb_format.h"
+#include "store/rdb/redis_form.h"
 #include "store/sessions/namespaces.h"
 #include "store/table/position_set.h"
 
@@ -71,6 +72,7 @@ class DumpScan final : private CaptureSink {
     BytePieces bytes;   // not in the output yet
     uint64_t left = 0;  // bytes of a string, elements of a collection
     size_t size_bytes = 0;
+    std::optional<RdbElements> elements;  // no value: it is a string
   };
 
   // CaptureSink
@@ -89,7 +91,6 @@ class DumpScan final : private CaptureSink {
   [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, std::string_view key,
                                         TimeMs deadline);
   void AppendHead(std::string& out, uint8_t type, std::string_view key, TimeMs deadline) const;
-  [[nodiscard]] TimeMs Wall(TimeMs time) const;
   void AddPart(uint64_t number, uint64_t units, std::string_view part);
   void AddImage();
   [[nodiscard]] bool IsTaken(uint32_t db, std::string_view key);
@@ -97,9 +98,9 @@ class DumpScan final : private CaptureSink {
   const Keyspace& keys_;
   const Options options_;
   const TimeMs time_;
-  /// The type of large hashes. Their fields come after their head, so if any field of the state has
-  /// a deadline, all have the type for that.
-  uint8_t hash_type_ = kRdbHash;
+  /// For whom large hashes have deadlines of fields. The fields come after the head of their hash,
+  /// so if any field of the state has a deadline, all large hashes have the type for that.
+  std::optional<RdbDialect> timed_;
   std::unique_ptr<ImageEncoder> image_;  // nullptr: the file needs no image
   bool has_sessions_ = false;
   std::unordered_map<uint32_t, const Namespace*> namespaces_;

@@ -39,9 +39,8 @@ tl::unexpected<Error> NoType(uint8_t number, uint16_t version) {
 
 void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect) {
   const size_t start = out.size();
-  const uint8_t type = RdbTypeOf(entry, times.now, dialect);
-  out.push_back(static_cast<char>(type));
-  AppendRdbValue(out, entry, type, times, [] {});
+  out.push_back(static_cast<char>(RdbTypeOf(entry, times.now, dialect)));
+  AppendRdbValue(out, entry, times, dialect);
   AppendInt(out, HasFieldDeadlines(entry, times.now) ? RdbVersionForFieldDeadlines(dialect)
                                                      : kRdbVersionWritten);
   AppendInt(out, Crc64(0, std::string_view(out).substr(start)));
@@ -72,8 +71,9 @@ Result<void> ReadDump(std::string_view payload, RdbSink& sink) {
   if (body.empty()) return Fail(Code::kInvalid, "offset 0: expected a type of values");
   const RdbType* const type = FindDumpType(payload);
   if (type == nullptr) return NoType(static_cast<uint8_t>(body[0]), VersionOf(payload));
-  const RdbKey key{.db = 0, .key = {}, .kind = type->kind};
-  if (type->kind == RdbKind::kOther) return sink.Other(key, type->name);
+  RdbKey key;
+  if (!type->value_type) return sink.Other(key, type->name);
+  key.type = *type->value_type;
 
   RdbValueReader value(sink);
   value.Start(*type, key);

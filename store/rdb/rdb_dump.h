@@ -4,16 +4,16 @@
 #include <string_view>
 
 #include "store/base/result.h"
-#include "store/rdb/rdb_encode.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/rdb_sink.h"
+#include "store/rdb/redis_form.h"
 #include "store/table/entry.h"
 
 namespace cloakroom {
 
 /// Appends the dump payload of the value in `entry`. DUMP answers with it, and Redis 7.0 and later
 /// restore it. It has neither key nor deadline. A hash whose fields have deadlines needs Redis 7.4
-/// or Valkey 9, as `dialect` says. Precondition: a string, hash or set that lives. O(size).
+/// or Valkey 9, as `dialect` says. Precondition: a key that lives. O(size).
 void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect);
 
 /// Whether `payload` has a version that we read, and a right checksum or none.

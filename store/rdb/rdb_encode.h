@@ -1,12 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "store/base/function_ref.h"
+#include "store/base/time.h"
 #include "store/rdb/rdb_format.h"
-#include "store/table/entry.h"
 
 namespace cloakroom {
 
@@ -18,26 +18,14 @@ void AppendRdbLength(std::string& out, uint64_t length);
 /// not clear its hash table. That table takes 256 KiB of the stack.
 void AppendRdbString(std::string& out, std::string_view text);
 
-/// When values are written. Hash fields that are dead by then are left out.
-struct RdbTimes {
-  TimeMs now = 0;
-  TimeMs ahead_ms = 0;  // the wall clock less store time
-};
-
-/// The type number with which AppendRdbValue writes the value of `entry`. Small hashes are
-/// listpacks, sets of integers are intsets. Redis 7.0 knows all types but those of hashes whose
-/// fields have deadlines. Only for these does `dialect` matter.
-///   precondition  a string, hash or set that lives at `now`
-[[nodiscard]] uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect);
+/// A deadline as a dump has it: by the wall clock, which is `ahead_ms` ahead of store time.
+[[nodiscard]] inline TimeMs RdbDeadline(TimeMs deadline, TimeMs ahead_ms) {
+  return std::min(ToWall(deadline, ahead_ms), kDeadlineMax);
+}
 
 /// The oldest version of the format that has deadlines of hash fields.
 [[nodiscard]] constexpr uint16_t RdbVersionForFieldDeadlines(RdbDialect dialect) {
   return dialect == RdbDialect::kValkey ? kValkeyRdbVersionMin : kRdbVersionWithFieldDeadlines;
 }
-
-/// Appends the value as `type`, which RdbTypeOf has returned. Calls `spill` after each element of a
-/// large collection. That may remove what is in `out`. O(size).
-void AppendRdbValue(std::string& out, const Entry& entry, uint8_t type, const RdbTimes& times,
-                    FunctionRef<void()> spill);
 
 }  // namespace cloakroom

@@ -2,7 +2,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
+
+#include "store/table/entry.h"
 
 namespace cloakroom {
 
@@ -71,9 +74,6 @@ inline constexpr uint8_t kRdbLzf = 3;
 /// What an LZF stream unpacks to is at most so many times as long: 3 bytes can copy 264.
 inline constexpr size_t kLzfGrowthMax = 264 / 3;
 
-/// The type that clients see.
-enum class RdbKind : uint8_t { kString, kHash, kSet, kOther };
-
 /// How the bytes of a value are laid out. "n" is a length, and the part in (..) comes n times.
 enum class RdbLayout : uint8_t {
   kString,            // string
@@ -107,8 +107,8 @@ enum class RdbLayout : uint8_t {
 
 struct RdbType {
   uint8_t number;
-  std::string_view name;  // "list"
-  RdbKind kind;
+  std::string_view name;                // "list"
+  std::optional<ValueType> value_type;  // no value: we have no such type
   RdbLayout layout;
 };
 

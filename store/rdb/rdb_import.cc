@@ -57,25 +57,19 @@ Result<void> RdbImport::Begin(const RdbKey& key) {
   ref_ = keys_.Ref(key.key);
   keys_.PrefetchBucket(key.db, ref_.position);  // the batch will need it
   // Deletes an old key of any type, because the parts of a collection only add to it.
-  if (key.kind != RdbKind::kString) batch_.Delete(key.db, ref_);
+  if (key.type != ValueType::kString) batch_.Delete(key.db, ref_);
   return {};
 }
 
 Result<void> RdbImport::Part(std::span<const std::string_view> words) {
   if (expired_) return {};
   made_ = true;
-  switch (key_.kind) {
-    case RdbKind::kString:
-      batch_.PutString(key_.db, ref_, words[0], key_.deadline);
-      break;
-    case RdbKind::kHash:
-      batch_.HashSet(key_.db, ref_, words);
-      break;
-    case RdbKind::kSet:
-      batch_.SetAdd(key_.db, ref_, words);
-      break;
-    case RdbKind::kOther:
-      break;
+  if (key_.type == ValueType::kString) {
+    batch_.PutString(key_.db, ref_, words[0], key_.deadline);
+  } else {
+    part_.clear();
+    ForEachElementIn(key_.type, words, [this](const Element& each) { part_.push_back(each); });
+    TypeOf(key_.type).Put(key_.db, ref_, part_, kNoDeadline, batch_);
   }
   return CommitIfLarge();
 }
@@ -88,31 +82,19 @@ Result<void> RdbImport::FieldWithDeadline(std::string_view field, std::string_vi
     ++report_.expired_fields;
     return {};
   }
-  if (timed_bytes_ >= kTimedBytesMax) {
+  if (timed_.size_bytes() + timed_.size() * sizeof(TimeMs) >= kTimedBytesMax) {
     AddTimedFields(kNoDeadline);
     TRY_VOID(CommitIfLarge());
   }
-  timed_words_.emplace_back(field);
-  timed_words_.emplace_back(value);
-  timed_deadlines_.push_back(deadline);
-  timed_bytes_ += field.size() + value.size() + sizeof(TimeMs);
+  timed_.Add({field, value, deadline});
   return {};
 }
 
 // Fields may have expired by the time of their record, and the hash with them. So the key gets its
 // deadline while it is sure to exist: after the last fields are set, and before they get theirs.
 void RdbImport::AddTimedFields(TimeMs key_deadline) {
-  const std::vector<std::string_view> words(timed_words_.begin(), timed_words_.end());
-  std::vector<FieldDeadline> deadlines;
-  deadlines.reserve(timed_deadlines_.size());
-  for (size_t i = 0; i < timed_deadlines_.size(); ++i)
-    deadlines.push_back({words[2 * i], timed_deadlines_[i]});
-  batch_.HashSet(key_.db, ref_, words);
-  if (key_deadline != kNoDeadline) batch_.SetDeadline(key_.db, ref_, key_deadline);
-  batch_.HashSetDeadlines(key_.db, ref_, deadlines);
-  timed_words_.clear();
-  timed_deadlines_.clear();
-  timed_bytes_ = 0;
+  TypeOf(key_.type).Put(key_.db, ref_, timed_.View(), key_deadline, batch_);
+  timed_.Clear();
 }
 
 Result<void> RdbImport::End() {
@@ -120,11 +102,11 @@ Result<void> RdbImport::End() {
     ++report_.expired_keys;
     return {};
   }
-  if (!made_ && timed_words_.empty()) return {};  // all its fields have ended
+  if (!made_ && timed_.size() == 0) return {};  // all its fields have ended
   ++report_.keys;
-  if (!timed_words_.empty())
+  if (timed_.size() > 0)
     AddTimedFields(key_.deadline);
-  else if (key_.kind != RdbKind::kString && key_.deadline != kNoDeadline)
+  else if (key_.type != ValueType::kString && key_.deadline != kNoDeadline)
     batch_.SetDeadline(key_.db, ref_, key_.deadline);
   return CommitIfLarge();
 }
@@ -134,8 +116,7 @@ Result<void> RdbImport::Other(const RdbKey& key, std::string_view type) {
     return Fail(Code::kUnavailable, "key {} of database {} is a {}, a type that is not supported",
                 ShownKey(key.key), key.db, type);
   if (options_.left_out)
-    options_.left_out(
-        {.db = key.db, .key = key.key, .kind = key.kind, .deadline = OwnDeadline(key.deadline)});
+    options_.left_out({.db = key.db, .key = key.key, .deadline = OwnDeadline(key.deadline)});
   ++report_.other_keys;
   ++report_.other_types[type];
   if (report_.others.size() < kListedMax)

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "store/base/result.h"
+#include "store/collections/element_buffer.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/write_batch.h"
 #include "store/rdb/rdb_sink.h"
@@ -76,10 +77,8 @@ class RdbImport final : public RdbSink {
   Report report_;
   RdbKey key_;
   KeyRef ref_;
-  // The fields of the key that have deadlines, until they are added to the batch.
-  std::vector<std::string> timed_words_;
-  std::vector<TimeMs> timed_deadlines_;
-  size_t timed_bytes_ = 0;
+  std::vector<Element> part_;  // a buffer, kept for its memory
+  ElementBuffer timed_;  // the fields of the key that have deadlines, until the batch gets them
   bool expired_ = false;
   bool made_ = false;  // a batch has something of the key
 };

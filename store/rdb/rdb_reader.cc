@@ -265,15 +265,15 @@ Result<void> RdbReader::Key(uint8_t number, RdbCursor& cursor) {
   if (!cursor.ok()) return {};
   key_bytes_.assign(key);
   key_.key = key_bytes_;
-  key_.kind = type->kind;
   if (type->layout == RdbLayout::kUnreadable)
     return Fail(Code::kUnavailable, "offset {}: a {} of a release candidate, which cannot be read",
                 offset_, type->name);
-  if (type->kind == RdbKind::kOther) {
+  if (!type->value_type) {
     TRY_VOID(sink_.Other(key_, type->name));
     skipper_.Start(type->layout);
     stage_ = Stage::kOther;
   } else {
+    key_.type = *type->value_type;
     value_.Start(*type, key_);
     stage_ = Stage::kValue;
   }

@@ -6,6 +6,7 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/collections/value_types.h"
 #include "store/rdb/rdb_format.h"
 
 namespace cloakroom {
@@ -15,10 +16,10 @@ namespace cloakroom {
 struct RdbKey {
   uint32_t db = 0;
   std::string_view key;
-  RdbKind kind = RdbKind::kString;
-  TimeMs deadline = kNoDeadline;  // 1 to kDeadlineMax, or kNoDeadline
-  int64_t idle_s = -1;            // seconds since its last use; -1: unknown
-  int32_t frequency = -1;         // how often it is used, 0 to 255; -1: unknown
+  ValueType type = ValueType::kString;  // without meaning in Other
+  TimeMs deadline = kNoDeadline;        // 1 to kDeadlineMax, or kNoDeadline
+  int64_t idle_s = -1;                  // seconds since its last use; -1: unknown
+  int32_t frequency = -1;               // how often it is used, 0 to 255; -1: unknown
 };
 
 /// Gets the contents of a dump in its order. If a function returns an error, the reader stops and
@@ -30,7 +31,7 @@ class RdbSink {
   /// A fact about the whole file: redis-ver, ctime, repl-id, ...
   virtual Result<void> Aux(std::string_view /*name*/, std::string_view /*value*/) { return {}; }
 
-  /// Begins a string, hash or set. Its parts follow, then End. An empty collection does not begin.
+  /// Begins a string or collection. Its parts follow, then End. An empty collection does not begin.
   virtual Result<void> Begin(const RdbKey& key) = 0;
   /// The whole of a string as one word; or the next fields and values (field, value, field, ...) or
   /// members. The words are valid during the call. If a field comes again, its last value counts.
@@ -44,5 +45,13 @@ class RdbSink {
   ///   type  "list", "zset", "stream", "module"
   virtual Result<void> Other(const RdbKey& key, std::string_view type) = 0;
 };
+
+/// Visits the elements in the `words` of an RdbSink::Part of a collection.
+inline void ForEachElementIn(ValueType type, std::span<const std::string_view> words,
+                             VisitElement visit) {
+  const bool has_values = TypeOf(type).has_values();
+  for (size_t i = 0; i < words.size(); i += has_values ? 2 : 1)
+    visit({words[i], has_values ? words[i + 1] : std::string_view()});
+}
 
 }  // namespace cloakroom

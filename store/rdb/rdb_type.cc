@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <iterator>
+#include <optional>
 
 #include "store/rdb/rdb_format.h"
 
@@ -9,39 +10,42 @@ namespace {
 using enum RdbLayout;
 
 constexpr RdbType kTypes[] = {
-    {kRdbString, "string", RdbKind::kString, kString},
-    {1, "list", RdbKind::kOther, kStrings},
-    {kRdbSet, "set", RdbKind::kSet, kMembers},
-    {3, "zset", RdbKind::kOther, kStringsText},
-    {kRdbHash, "hash", RdbKind::kHash, kPairs},
-    {5, "zset", RdbKind::kOther, kStringsDouble},
-    {6, "module", RdbKind::kOther, kUnreadable},
-    {7, "module", RdbKind::kOther, kModule},
-    {9, "hash", RdbKind::kHash, kZipmap},
-    {10, "list", RdbKind::kOther, kBlob},
-    {kRdbSetIntset, "set", RdbKind::kSet, kIntset},
-    {12, "zset", RdbKind::kOther, kBlob},
-    {13, "hash", RdbKind::kHash, kZiplistPairs},
-    {14, "list", RdbKind::kOther, kStrings},
-    {15, "stream", RdbKind::kOther, kStream1},
-    {kRdbHashListpack, "hash", RdbKind::kHash, kListpackPairs},
-    {17, "zset", RdbKind::kOther, kBlob},
-    {18, "list", RdbKind::kOther, kStringsTagged},
-    {19, "stream", RdbKind::kOther, kStream2},
-    {20, "set", RdbKind::kSet, kListpackMembers},
-    {21, "stream", RdbKind::kOther, kStream3},
+    {kRdbString, "string", ValueType::kString, kString},
+    {1, "list", std::nullopt, kStrings},
+    {kRdbSet, "set", ValueType::kSet, kMembers},
+    {3, "zset", std::nullopt, kStringsText},
+    {kRdbHash, "hash", ValueType::kHash, kPairs},
+    {5, "zset", std::nullopt, kStringsDouble},
+    {6, "module", std::nullopt, kUnreadable},
+    {7, "module", std::nullopt, kModule},
+    {9, "hash", ValueType::kHash, kZipmap},
+    {10, "list", std::nullopt, kBlob},
+    {kRdbSetIntset, "set", ValueType::kSet, kIntset},
+    {12, "zset", std::nullopt, kBlob},
+    {13, "hash", ValueType::kHash, kZiplistPairs},
+    {14, "list", std::nullopt, kStrings},
+    {15, "stream", std::nullopt, kStream1},
+    {kRdbHashListpack, "hash", ValueType::kHash, kListpackPairs},
+    {17, "zset", std::nullopt, kBlob},
+    {18, "list", std::nullopt, kStringsTagged},
+    {19, "stream", std::nullopt, kStream2},
+    {20, "set", ValueType::kSet, kListpackMembers},
+    {21, "stream", std::nullopt, kStream3},
 };
 constexpr uint8_t kDialectsPartAt = 22;
 
 constexpr RdbType kRedisTypes[] = {
-    {22, "hash", RdbKind::kHash, kPairsDeadlines}, {23, "hash", RdbKind::kHash, kListpackTriples},
-    {24, "hash", RdbKind::kHash, kPairsTimes},     {25, "hash", RdbKind::kHash, kListpackTriplesX},
-    {26, "stream", RdbKind::kOther, kStream4},     {27, "stream", RdbKind::kOther, kStream5},
-    {28, "array", RdbKind::kOther, kArray},
+    {22, "hash", ValueType::kHash, kPairsDeadlines},
+    {23, "hash", ValueType::kHash, kListpackTriples},
+    {24, "hash", ValueType::kHash, kPairsTimes},
+    {25, "hash", ValueType::kHash, kListpackTriplesX},
+    {26, "stream", std::nullopt, kStream4},
+    {27, "stream", std::nullopt, kStream5},
+    {28, "array", std::nullopt, kArray},
 };
 
 constexpr RdbType kValkeyTypes[] = {
-    {22, "hash", RdbKind::kHash, kPairsEndings},
+    {22, "hash", ValueType::kHash, kPairsEndings},
 };
 
 template <size_t kCount>

@@ -84,7 +84,7 @@ Result<void> RdbParts::Flush() {
 }
 
 void RdbValueReader::Start(const RdbType& type, const RdbKey& key) {
-  CHECK(type.kind != RdbKind::kOther);
+  CHECK(type.value_type == key.type);
   layout_ = type.layout;
   key_ = &key;
   begun_ = false;

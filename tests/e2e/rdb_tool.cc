@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "store/base/format.h"
+#include "store/collections/value_types.h"
 #include "store/rdb/rdb_import.h"
 #include "store/rdb/rdb_reader.h"
 #include "tests/support/keyspace_log.h"
@@ -28,9 +29,7 @@ std::string Hex(std::string_view bytes) { return "x" + HexText(bytes); }
 class Describer final : public RdbSink {
  public:
   Result<void> Begin(const RdbKey& key) override {
-    constexpr std::string_view kKinds[] = {"string", "hash", "set", "other"};
-    std::cout << key.db << ' ' << kKinds[static_cast<int>(key.kind)] << ' ' << key.deadline << ' '
-              << Hex(key.key);
+    std::cout << key.db << ' ' << TypeName(key.type) << ' ' << key.deadline << ' ' << Hex(key.key);
     return {};
   }
   Result<void> Part(std::span<const std::string_view> words) override {

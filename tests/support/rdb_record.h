@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "store/collections/value_types.h"
 #include "store/rdb/rdb_reader.h"
 
 namespace cloakroom {
@@ -20,8 +21,7 @@ class RdbRecord final : public RdbSink {
     return {};
   }
   Result<void> Begin(const RdbKey& key) override {
-    constexpr std::string_view kKinds[] = {"string", "hash", "set", "other"};
-    line_ = Head(key) + " " + std::string(kKinds[static_cast<int>(key.kind)]);
+    line_ = Head(key) + " " + std::string(TypeName(key.type));
     tail_.clear();
     if (key.deadline != kNoDeadline) tail_ += " @" + std::to_string(key.deadline);
     if (key.idle_s >= 0) tail_ += " idle=" + std::to_string(key.idle_s);

@@ -8,7 +8,9 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
+#include "store/collections/value_types.h"
 #include "store/rdb/rdb_dump.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"
@@ -62,18 +64,19 @@ Result<RestoreOptions> ParseRestoreOptions(Args args) {
 class RestoredValue final : public RdbSink {
  public:
   Result<void> Begin(const RdbKey& key) override {
-    kind_ = key.kind;
+    type_ = key.type;
     return {};
   }
   Result<void> Part(std::span<const std::string_view> words) override {
-    words_.insert(words_.end(), words.begin(), words.end());
+    if (type_ == ValueType::kString)
+      string_ = words[0];
+    else
+      ForEachElementIn(type_, words, [this](const Element& each) { elements_.Add(each); });
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                  TimeMs deadline) override {
-    deadlines_.emplace_back(words_.size(), deadline);
-    words_.emplace_back(field);
-    words_.emplace_back(value);
+    elements_.Add({field, value, deadline});
     return {};
   }
   Result<void> End() override { return {}; }
@@ -83,37 +86,29 @@ class RestoredValue final : public RdbSink {
 
   /// Whether a field or member occurs twice. No server writes such payloads.
   [[nodiscard]] bool HasRepeats(uint64_t seed) const {
-    if (kind_ == RdbKind::kString) return false;
-    const size_t stride = kind_ == RdbKind::kHash ? 2 : 1;
     Distinct seen(seed);
-    seen.Reserve(words_.size() / stride);
-    for (size_t i = 0; i < words_.size(); i += stride)
-      if (!seen.Insert(words_[i])) return true;
+    seen.Reserve(elements_.size());
+    for (const Element& each : elements_.View())
+      if (!seen.Insert(each.name)) return true;
     return false;
   }
 
   /// Replaces the entry at `found` by the value.
   void Store(const LocatedKey& found, TimeMs deadline, CommandContext& ctx) const {
     WriteBatch& batch = ctx.batch;
-    if (kind_ == RdbKind::kString) return batch.PutString(found.db, found.key, words_[0], deadline);
+    if (type_ == ValueType::kString) return batch.PutString(found.db, found.key, string_, deadline);
     if (found.entry != nullptr) batch.Delete(found.db, found.key);
-    const std::vector<std::string_view> views(words_.begin(), words_.end());
-    if (kind_ == RdbKind::kHash)
-      batch.HashSet(found.db, found.key, views);
-    else
-      batch.SetAdd(found.db, found.key, views);
-    if (deadline != kNoDeadline) batch.SetDeadline(found.db, found.key, deadline);
-    std::vector<FieldDeadline> fields;
-    fields.reserve(deadlines_.size());
-    for (const auto& [word, wall] : deadlines_)
-      fields.push_back({words_[word], StorableDeadline(ctx.FromWall(wall))});
-    batch.HashSetDeadlines(found.db, found.key, fields);
+    std::vector<Element> elements = elements_.View();
+    for (Element& each : elements)
+      if (each.deadline != kNoDeadline)
+        each.deadline = StorableDeadline(ctx.FromWall(each.deadline));
+    TypeOf(type_).Put(found.db, found.key, elements, deadline, batch);
   }
 
  private:
-  RdbKind kind_ = RdbKind::kString;
-  std::vector<std::string> words_;
-  std::vector<std::pair<size_t, TimeMs>> deadlines_;  // of fields, by their place in words_
+  ValueType type_ = ValueType::kString;
+  std::string string_;
+  ElementBuffer elements_;  // their deadlines are by the wall clock
 };
 
 /// Parses the payload, args[3]. Checks its checksum first, so that damage and a wrong format have

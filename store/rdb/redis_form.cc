@@ -1,0 +1,148 @@
+#include "store/rdb/redis_form.h"
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/set_value.h"
+#include "store/collections/value_types.h"
+#include "store/rdb/listpack_writer.h"
+#include "store/rdb/rdb_encode.h"
+
+namespace cloakroom {
+namespace {
+
+class RedisHash final : public RedisForm {
+ public:
+  [[nodiscard]] std::string_view put_command() const override { return "HSET"; }
+  void ForEachWord(const Element& field, FunctionRef<void(std::string_view)> visit) const override {
+    visit(field.name);
+    visit(field.value);
+  }
+  [[nodiscard]] std::string_view remove_command() const override { return "HDEL"; }
+
+  [[nodiscard]] uint8_t ElementsType(std::optional<RdbDialect> timed) const override {
+    if (!timed) return kRdbHash;
+    return *timed == RdbDialect::kValkey ? kRdbValkeyTimedHash : kRdbRedisTimedHash;
+  }
+  void AppendElement(std::string& out, const Element& field) const override {
+    AppendRdbString(out, field.name);
+    AppendRdbString(out, field.value);
+  }
+
+  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& hash) const override {
+    constexpr size_t kListpackBytesMax = 1 << 20;
+    if (!HashIsSmall(hash) || hash.value_size() > kListpackBytesMax) return std::nullopt;
+    return kRdbHashListpack;
+  }
+  [[nodiscard]] std::string Pack(const Entry& hash, TimeMs now) const override {
+    std::string packed;
+    ListpackWriter writer(packed);
+    HashForEach(hash, now, [&writer](const Element& field) {
+      writer.Add(field.name);
+      writer.Add(field.value);
+    });
+    writer.Finish();
+    return packed;
+  }
+};
+
+class RedisSet final : public RedisForm {
+ public:
+  [[nodiscard]] std::string_view put_command() const override { return "SADD"; }
+  void ForEachWord(const Element& member,
+                   FunctionRef<void(std::string_view)> visit) const override {
+    visit(member.name);
+  }
+  [[nodiscard]] std::string_view remove_command() const override { return "SREM"; }
+
+  [[nodiscard]] uint8_t ElementsType(std::optional<RdbDialect> /*timed*/) const override {
+    return kRdbSet;
+  }
+  void AppendElement(std::string& out, const Element& member) const override {
+    AppendRdbString(out, member.name);
+  }
+
+  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& set) const override {
+    return SetIsIntset(set) ? std::optional(kRdbSetIntset) : std::nullopt;
+  }
+  /// Redis's intset differs from ours only in its head.
+  [[nodiscard]] std::string Pack(const Entry& set, TimeMs /*now*/) const override {
+    const auto width = static_cast<uint32_t>(static_cast<uint8_t>(set.value()[0]));
+    const std::string_view integers = set.value().substr(1);
+    std::string packed;
+    AppendInt(packed, width);
+    AppendInt(packed, static_cast<uint32_t>(integers.size() / width));
+    return packed.append(integers);
+  }
+};
+
+const RedisForm* FindRedisForm(ValueType type) {
+  static constexpr RedisHash kHash;
+  static constexpr RedisSet kSet;
+  switch (type) {
+    case ValueType::kHash:
+      return &kHash;
+    case ValueType::kSet:
+      return &kSet;
+    case ValueType::kString:
+    case ValueType::kSession:
+    case ValueType::kTombstone:
+    case ValueType::kUserIndex:
+      break;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+const RedisForm& RedisFormOf(ValueType type) {
+  const RedisForm* const form = FindRedisForm(type);
+  CHECK(form != nullptr);
+  return *form;
+}
+
+RdbElements::RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs earliest,
+                         TimeMs ahead_ms)
+    : form_(RedisFormOf(type)),
+      type_(form_.ElementsType(timed)),
+      earliest_(RdbDeadline(earliest, ahead_ms)),
+      ahead_ms_(ahead_ms) {}
+
+void RdbElements::AppendCount(std::string& out, uint64_t count) const {
+  if (type_ == kRdbRedisTimedHash) AppendInt(out, earliest_);
+  AppendRdbLength(out, count);
+}
+
+// Before each field, Redis has the distance of its deadline from the earliest plus 1, or 0. Valkey
+// has the deadline, or -1, behind each value.
+void RdbElements::Append(std::string& out, const Element& element) const {
+  const bool timed = element.deadline != kNoDeadline;
+  const TimeMs deadline = timed ? RdbDeadline(element.deadline, ahead_ms_) : -1;
+  if (type_ == kRdbRedisTimedHash)
+    AppendRdbLength(out, timed ? static_cast<uint64_t>(deadline - earliest_ + 1) : 0);
+  form_.AppendElement(out, element);
+  if (type_ == kRdbValkeyTimedHash) AppendInt(out, deadline);
+}
+
+uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect) {
+  if (entry.type() == ValueType::kString) return kRdbString;
+  const RedisForm& form = RedisFormOf(entry.type());
+  if (HasFieldDeadlines(entry, now)) return form.ElementsType(dialect);
+  return form.PackedType(entry).value_or(form.ElementsType(std::nullopt));
+}
+
+void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
+                    RdbDialect dialect) {
+  if (entry.type() == ValueType::kString) return AppendRdbString(out, entry.value());
+  const RedisForm& form = RedisFormOf(entry.type());
+  const bool timed = HasFieldDeadlines(entry, times.now);
+  if (!timed && form.PackedType(entry)) return AppendRdbString(out, form.Pack(entry, times.now));
+  const RdbElements elements(entry.type(), timed ? std::optional(dialect) : std::nullopt,
+                             timed ? HashNextDeadline(entry, times.now) : times.now,
+                             times.ahead_ms);
+  const CollectionType& type = TypeOf(entry.type());
+  elements.AppendCount(out, type.Size(entry, times.now));
+  type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
+}
+
+}  // namespace cloakroom
