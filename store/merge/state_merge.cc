@@ -6,6 +6,7 @@
 
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/slots/slot_sender.h"
+#include "store/cluster/slots/take_state_op.h"
 #include "store/image/image_writer.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"

@@ -17,6 +17,22 @@
 namespace cloakroom {
 namespace {
 
+constexpr size_t kUnderWayMax = 8;  // transactions without a reply
+constexpr size_t kTextBytes = size_t{64} << 10;
+constexpr size_t kChangesMax = 1024;
+constexpr size_t kWalkedMax = 256;
+// While there are fewer changes, they are collected until the last transaction has arrived.
+constexpr size_t kFewChanges = 256;
+constexpr TimeMs kSilenceMs = 1000;
+
+/// The text of an error that the Redis has answered, for the status.
+std::string_view RefusalText(std::string_view error) {
+  if (error.starts_with("ERR unknown command") &&
+      error.find(kExpireFieldCommand) != std::string_view::npos)
+    return "it cannot keep the deadlines that hash fields have here; Redis 7.4 and Valkey 9 can";
+  return ShownAnswer(error);
+}
+
 /// Removes `prefix` and a number from the front of `text`. Returns the number, or nullopt.
 std::optional<uint64_t> TakeNumber(std::string_view& text, std::string_view prefix) {
   if (!text.starts_with(prefix)) return std::nullopt;
@@ -33,7 +49,8 @@ std::optional<uint64_t> TakeNumber(std::string_view& text, std::string_view pref
 RedisCopier::RedisCopier(Keyspace& keys, Options options)
     : keys_(keys),
       options_(std::move(options)),
-      changes_(keys, options_.hash_seed, options_.changes_bytes_max) {}
+      copier_(keys,
+              {.hash_seed = options_.hash_seed, .changes_bytes_max = options_.changes_bytes_max}) {}
 
 void RedisCopier::Connected(TimeMs now) {
   CHECK(state_ == State::kDown);
@@ -65,8 +82,7 @@ uint32_t RedisCopier::LastDb() const {
 void RedisCopier::Disconnected() {
   state_ = State::kDown;
   output_.clear();
-  for (const auto& [name, progress] : large_) changes_.Add(name);
-  large_.clear();
+  copier_.RestartPieces();
 }
 
 Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
@@ -163,7 +179,7 @@ Result<void> RedisCopier::Begin() {
   const std::optional<uint64_t> number =
       TakeNumber(marker, fmt::format("{} {} ", options_.owners.back(), options_.run));
   const bool knows = number && *number >= arrived_ && *number < next_number_;
-  if (begun() && knows && !needs_full_copy_ && !changes_.overrun()) {
+  if (begun() && knows && !needs_full_copy_ && !copier_.changes().overrun()) {
     Continue(*number);
   } else {
     const std::string_view owner = std::string_view(marker_).substr(0, marker_.find(' '));
@@ -189,7 +205,7 @@ Result<void> RedisCopier::Begin() {
 /// flushed again.
 void RedisCopier::Continue(uint64_t arrived) {
   for (Transaction& transaction : sent_) {
-    if (transaction.number > arrived) changes_.flushed.merge(transaction.flushed);
+    if (transaction.number > arrived) copier_.changes().flushed.merge(transaction.flushed);
     SendAgain(transaction);
   }
   sent_.clear();
@@ -198,31 +214,167 @@ void RedisCopier::Continue(uint64_t arrived) {
 }
 
 void RedisCopier::SendAgain(Transaction& transaction) {
-  for (std::string& name : transaction.names) changes_.Add(std::move(name));
-  for (StateCommands::Guard& guard : transaction.guards) changes_.Add(std::move(guard.name));
+  for (std::string& name : transaction.names) copier_.changes().Add(std::move(name));
+  for (CommandSink::Guard& guard : transaction.guards) copier_.changes().Add(std::move(guard.name));
 }
 
 void RedisCopier::StartFullCopy() {
-  changes_.Clear();
+  copier_.WalkAll();
   sent_.clear();
-  large_.clear();
-  walks_.clear();
   following_ = needs_full_copy_ = false;
   ++copies_;
   arrived_ = next_number_ - 1;
-  sent_entries_ = 0;
-  total_entries_ = keys_.sessions().CountsOf(nullptr, 0).live;
-  for (const auto& [db, count] : remote_keys_) changes_.flushed.insert(db);
-  keys_.ForEachDatabase([this](uint32_t db) {
-    walks_.push_back({.db = db});
-    total_entries_ += keys_.Size(db);
-  });
-  WalkAgain({.sessions = true});
-  Log(LogLevel::kNotice, "Copying out {} keys and sessions", total_entries_);
+  for (const auto& [db, count] : remote_keys_) copier_.changes().flushed.insert(db);
+  Log(LogLevel::kNotice, "Copying out {} keys and sessions", total());
 }
 
 TimeMs RedisCopier::LagMs(TimeMs now) const {
   return following_ ? std::max<TimeMs>(now - synced_ms_, 0) : 0;
+}
+
+// Sending
+
+bool RedisCopier::HasWork() const {
+  return copier_.changes().any() || copier_.has_pieces() || copier_.walking();
+}
+
+Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
+  if (state_ == State::kDown || done_) return false;
+  if (now - heard_ms_ > options_.timeout_ms)
+    return Fail(Code::kUnavailable, "it has said nothing for {} s", (now - heard_ms_) / 1000);
+  if (state_ != State::kCopying) return false;
+  if (copier_.changes().overrun())
+    return Fail(Code::kUnavailable, "more has changed than could be kept until it arrived");
+  // If a SELECT fails within a transaction, the next commands change the wrong database.
+  if (const uint32_t last = LastDb(); last > last_db_)
+    return Fail(Code::kUnavailable, "database {} is in use now: whether it has one is asked", last);
+  const bool work = HasWork();
+  if (!work && sent_.empty() && following_ && !keys_.sessions().IsFreeingRevoked())
+    synced_ms_ = now;
+  if (sent_.size() >= kUnderWayMax) return false;
+  const bool few =
+      !copier_.walking() && !copier_.has_pieces() && copier_.changes().size() < kFewChanges;
+  if (few && !sent_.empty()) return false;
+  // An empty transaction now and then shows that the Redis still accepts writes.
+  if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kSilenceMs) return false;
+
+  CommandSink commands(keys_, options_.first_db, time, ahead_ms, !epochs_.empty());
+  Transaction transaction;
+  transaction.executed = !epochs_.empty();
+  AddFlushes(commands, transaction);
+  AddChanges(commands, transaction, time);
+  // If the transaction is lost, the whole value is sent again.
+  if (copier_.has_pieces()) transaction.names.push_back(copier_.SendPiece(time, commands));
+  AddWalk(commands, transaction, time);
+  transaction.number = next_number_++;
+  transaction.guards = commands.TakeGuards();
+  // Sessions that a revocation has ended are reported later.
+  transaction.complete = !HasWork() && !keys_.sessions().IsFreeingRevoked();
+  transaction.last = finishing_ && transaction.complete && transaction.guards.empty();
+  transaction.made_ms = made_ms_ = now;
+  commands.Finish(transaction.last ? std::string()
+                                   : fmt::format("{} {} {}", options_.owners.back(), options_.run,
+                                                 transaction.number));
+  transaction.commands = commands.commands();
+  output_ += commands.TakeText();
+  if (sent_.empty()) heard_ms_ = now;  // the Redis had nothing to answer
+  sent_.push_back(std::move(transaction));
+  return !few && sent_.size() < kUnderWayMax;
+}
+
+void RedisCopier::AddFlushes(CommandSink& commands, Transaction& transaction) {
+  transaction.flushed = std::exchange(copier_.changes().flushed, {});
+  for (const uint32_t db : transaction.flushed) {
+    commands.FlushDb(db);
+    // Database 0 holds the copies of sessions.
+    if (db == 0) copier_.WalkAgain({.of = LiveCopier::Walk::Of::kSessions});
+  }
+  for (const uint32_t db : std::exchange(copier_.changes().replaced, {}))
+    copier_.WalkAgain({.db = db});
+}
+
+void RedisCopier::AddChanges(CommandSink& commands, Transaction& transaction, TimeMs time) {
+  for (size_t i = 0; i < kChangesMax && commands.size_bytes() < kTextBytes; ++i) {
+    std::string name;
+    if (!copier_.changes().Take(name)) return;
+    AddPart(std::move(name), commands, transaction, time);
+  }
+}
+
+void RedisCopier::AddWalk(CommandSink& commands, Transaction& transaction, TimeMs time) {
+  const size_t names_max = transaction.names.size() + kWalkedMax;
+  while (copier_.walking() && commands.size_bytes() < kTextBytes &&
+         transaction.names.size() < names_max) {
+    if (std::string name; copier_.TakeFound(name))
+      AddPart(std::move(name), commands, transaction, time);
+    else
+      copier_.Scan(time);
+  }
+}
+
+/// Sends a part, unless it would overwrite the marker.
+void RedisCopier::AddPart(std::string name, CommandSink& commands, Transaction& transaction,
+                          TimeMs time) {
+  const StatePart part = StatePart::Of(name);
+  if (part.kind != StatePart::Kind::kSession && part.db == 0 && part.key == kCopyMarker) return;
+  if (copier_.Send(name, time, commands)) transaction.names.push_back(std::move(name));
+}
+
+// Replies
+
+Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
+  if (sent_.empty()) return Fail(Code::kInvalid, "it says unasked: {}", token.text);
+  Transaction& transaction = sent_.front();
+  if (transaction.executed) {
+    if (token.kind == '*' && token.number == 1) return {};  // HPEXPIRE's array: its element follows
+    TakeResult(transaction, token);
+    if (++transaction.replies < transaction.commands) return {};
+    if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
+      transaction.error = "a shard has failed over and may have lost keys, so all is copied again";
+    return Arrived();
+  }
+  // The replies are that of MULTI, one for each queued command, and the array of EXEC.
+  if (transaction.replies <= transaction.commands) {
+    ++transaction.replies;
+    if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
+    return {};
+  }
+  if (token.kind != '*' || token.number != transaction.commands)
+    return Fail(Code::kUnavailable, "{}",
+                transaction.error.empty() ? ShownAnswer(token.text) : transaction.error);
+  transaction.executed = true;
+  transaction.replies = 0;
+  return {};
+}
+
+void RedisCopier::TakeResult(Transaction& transaction, const ReplyToken& token) {
+  const std::vector<CommandSink::Guard>& guards = transaction.guards;
+  if (token.error() && token.text.starts_with("WRONGTYPE") && !guards.empty()) {
+    // The key has another type there, so the whole value must be sent.
+    for (const CommandSink::Guard& guard : guards) copier_.changes().Add(guard.name);
+    return;
+  }
+  if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
+  if (token.kind != ':' || token.number != 0) return;
+  for (const CommandSink::Guard& guard : guards)
+    if (guard.reply == transaction.replies) copier_.changes().Add(guard.name);
+}
+
+Result<void> RedisCopier::Arrived() {
+  Transaction transaction = std::move(sent_.front());
+  sent_.pop_front();
+  arrived_ = transaction.number;
+  if (!transaction.error.empty()) {  // all other commands were executed
+    if (!transaction.flushed.empty()) needs_full_copy_ = true;
+    SendAgain(transaction);
+    return Fail(Code::kUnavailable, "{}", transaction.error);
+  }
+  if (transaction.complete) {
+    following_ = true;
+    synced_ms_ = transaction.made_ms;
+  }
+  done_ = transaction.last;
+  return {};
 }
 
 }  // namespace cloakroom

@@ -9,11 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/migrate/copy_out/command_sink.h"
 #include "redis_compat/migrate/copy_out/reply_token.h"
-#include "redis_compat/migrate/copy_out/state_commands.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
-#include "store/keyspace/changed_parts.h"
+#include "store/keyspace/live_copier.h"
 
 namespace cloakroom {
 
@@ -26,7 +26,7 @@ namespace cloakroom {
 /// Everything is sent in transactions. Each one also writes the marker, which names the copier and
 /// the transaction. So after a lost connection, the marker tells which transactions have arrived.
 ///
-/// A cluster of Cloakroom gets the commands of a transaction one by one: see COPYING_OUT.md.
+/// A cluster of Cloakroom gets the commands of a transaction one by one: see README.md.
 class RedisCopier {
  public:
   struct Options {
@@ -77,9 +77,9 @@ class RedisCopier {
   [[nodiscard]] bool following() const { return following_; }
   /// All changes older than this have arrived.
   [[nodiscard]] TimeMs LagMs(TimeMs now) const;
-  [[nodiscard]] uint64_t sent() const { return sent_entries_; }
-  [[nodiscard]] uint64_t total() const { return total_entries_; }
-  [[nodiscard]] uint64_t waiting() const { return changes_.size() + large_.size(); }
+  [[nodiscard]] uint64_t sent() const { return copier_.taken(); }
+  [[nodiscard]] uint64_t total() const { return copier_.total(); }
+  [[nodiscard]] uint64_t waiting() const { return copier_.waiting(); }
   [[nodiscard]] uint64_t copies() const { return copies_; }
 
  private:
@@ -109,13 +109,7 @@ class RedisCopier {
     // The contents of the transaction. They are sent again if it is lost.
     std::vector<std::string> names;
     std::set<uint32_t> flushed;
-    std::vector<StateCommands::Guard> guards;
-  };
-  /// A scan of a database, or of the sessions.
-  struct Walk {
-    bool sessions = false;
-    uint32_t db = 0;
-    uint64_t cursor = 0;
+    std::vector<CommandSink::Guard> guards;
   };
 
   [[nodiscard]] uint32_t LastDb() const;
@@ -133,11 +127,10 @@ class RedisCopier {
 
   // Sending.
   [[nodiscard]] bool HasWork() const;
-  void AddFlushes(StateCommands& commands, Transaction& transaction);
-  void AddChanges(StateCommands& commands, Transaction& transaction);
-  void AddPiece(StateCommands& commands, Transaction& transaction);
-  void AddWalk(StateCommands& commands, Transaction& transaction, TimeMs time);
-  void WalkAgain(const Walk& walk);
+  void AddFlushes(CommandSink& commands, Transaction& transaction);
+  void AddChanges(CommandSink& commands, Transaction& transaction, TimeMs time);
+  void AddWalk(CommandSink& commands, Transaction& transaction, TimeMs time);
+  void AddPart(std::string name, CommandSink& commands, Transaction& transaction, TimeMs time);
 
   // Replies.
   [[nodiscard]] Result<void> TakeReply(const ReplyToken& token);
@@ -146,7 +139,7 @@ class RedisCopier {
 
   Keyspace& keys_;
   Options options_;
-  ChangedParts changes_;
+  LiveCopier copier_;
   State state_ = State::kDown;
   std::string output_;
   TimeMs heard_ms_ = 0;
@@ -160,9 +153,6 @@ class RedisCopier {
   uint32_t counted_db_ = 0;  // the database of a cluster whose size comes next
   bool has_db_ = false;      // whether the cluster has that database
 
-  // Values that are being sent in parts, by name.
-  std::map<std::string, StateCommands::Progress> large_;
-  std::deque<Walk> walks_;
   std::deque<Transaction> sent_;
   uint64_t next_number_ = 1;
   uint64_t arrived_ = 0;
@@ -172,8 +162,6 @@ class RedisCopier {
   bool following_ = false;
   bool finishing_ = false;
   bool done_ = false;
-  uint64_t sent_entries_ = 0;
-  uint64_t total_entries_ = 0;
   uint64_t copies_ = 0;
 };
 

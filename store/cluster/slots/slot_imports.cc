@@ -6,7 +6,7 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/slots/slot_plan.h"
-#include "store/cluster/slots/state_ops.h"
+#include "store/cluster/slots/take_state_op.h"
 #include "store/keyspace/idle_compressor.h"
 
 namespace cloakroom {

@@ -284,7 +284,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
 SlotMoves::Progress SlotMoves::progress() const {
   if (!export_) return {};
   return {.to = to_,
-          .said = export_->sender().said(),
+          .said = export_->sender().sent(),
           .total = export_->sender().total(),
           .is_full = export_->is_full()};
 }

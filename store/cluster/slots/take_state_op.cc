@@ -1,43 +1,43 @@
+#include "store/cluster/slots/take_state_op.h"
+
 #include <optional>
 #include <string_view>
 #include <vector>
 
-#include "store/cluster/slots/state_ops.h"
+#include "store/collections/value_types.h"
 #include "store/op/session_place_op.h"
 
 namespace cloakroom {
 namespace {
 
-/// What a type of value an op needs, if the key exists.
-std::optional<ValueType> NeededType(OpKind kind) {
-  switch (kind) {
-    case OpKind::kWriteString:
-      return ValueType::kString;
-    case OpKind::kHashSet:
-    case OpKind::kHashDeadlines:
-    case OpKind::kHashDelete:
-      return ValueType::kHash;
-    case OpKind::kSetAdd:
-    case OpKind::kSetRemove:
-      return ValueType::kSet;
-    default:
-      return std::nullopt;
+/// Takes an op of a collection: see TakeStateOp.
+bool TakeCollectionOp(const CollectionOp& what, const Op& op, const KeyRef& key, TimeMs shift,
+                      WriteBatch& out) {
+  const CollectionType& type = TypeOf(what.type);
+  std::vector<Element> elements;
+  if (!type.ReadOp(op, [&elements](const Element& each) { elements.push_back(each); }))
+    return false;
+  switch (what.effect) {
+    case CollectionOp::Effect::kPut:
+      type.Put(op.db, key, elements, kNoDeadline, out);
+      break;
+    case CollectionOp::Effect::kRemove: {
+      std::vector<std::string_view> names;
+      names.reserve(elements.size());
+      for (const Element& each : elements) names.push_back(each.name);
+      type.Remove(op.db, key, names, out);
+      break;
+    }
+    case CollectionOp::Effect::kFieldDeadlines: {
+      std::vector<FieldDeadline> fields;
+      fields.reserve(elements.size());
+      for (const Element& each : elements)
+        fields.push_back({each.name, ShiftedTime(each.deadline, shift)});
+      out.HashSetDeadlines(op.db, key, fields);
+      break;
+    }
   }
-}
-
-std::vector<std::string_view> ElementsOf(const Op& op) {
-  std::vector<std::string_view> elements;
-  for (ElementReader reader(op.payload); reader.more();) elements.push_back(reader.Next());
-  return elements;
-}
-
-std::vector<FieldDeadline> ShiftedDeadlinesOf(const Op& op, TimeMs shift) {
-  std::vector<FieldDeadline> fields;
-  for (ElementReader reader(op.payload); reader.more();) {
-    const std::string_view field = reader.Next();
-    fields.push_back({field, ShiftedTime(reader.NextDeadline(), shift)});
-  }
-  return fields;
+  return true;
 }
 
 /// Takes an op of a session: see TakeStateOp.
@@ -71,8 +71,9 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
   const KeyRef key = keys.Ref(op.key);
   if (op.db >= keys.databases() || !slots[key.position.slot]) return false;
   const Entry* const entry = keys.Find(op.db, key, now);
-  const std::optional<ValueType> type = NeededType(op.kind);
-  if (type && entry != nullptr && entry->type() != *type) return false;
+  const auto fits = [entry](ValueType type) { return entry == nullptr || entry->type() == type; };
+  if (const std::optional<CollectionOp> what = CollectionOpOf(op.kind))
+    return fits(what->type) && TakeCollectionOp(*what, op, key, shift, out);
   const TimeMs deadline = ShiftedTime(op.deadline, shift);
   switch (op.kind) {
     case OpKind::kPutString:
@@ -82,6 +83,7 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
       out.PutText(op.db, key, op.payload, deadline);
       return true;
     case OpKind::kWriteString:
+      if (!fits(ValueType::kString)) return false;
       out.WriteString(op.db, key, op.offset, op.payload);
       return true;
     case OpKind::kSetDeadline:
@@ -90,21 +92,6 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
       return true;
     case OpKind::kDelete:
       out.Delete(op.db, key);
-      return true;
-    case OpKind::kHashSet:
-      out.HashSet(op.db, key, ElementsOf(op));
-      return true;
-    case OpKind::kHashDeadlines:
-      out.HashSetDeadlines(op.db, key, ShiftedDeadlinesOf(op, shift));
-      return true;
-    case OpKind::kHashDelete:
-      out.HashDelete(op.db, key, ElementsOf(op));
-      return true;
-    case OpKind::kSetAdd:
-      out.SetAdd(op.db, key, ElementsOf(op));
-      return true;
-    case OpKind::kSetRemove:
-      out.SetRemove(op.db, key, ElementsOf(op));
       return true;
     default:
       return false;

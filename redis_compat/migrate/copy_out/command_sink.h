@@ -2,15 +2,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "store/collections/hash_value.h"
-#include "store/keyspace/changed_parts.h"
+#include "store/collections/element_buffer.h"
 #include "store/keyspace/keyspace.h"
-#include "store/sessions/session_value.h"
+#include "store/keyspace/live_copier.h"
 
 namespace cloakroom {
 
@@ -20,38 +20,29 @@ inline constexpr std::string_view kCopyMarker = "cloakroom:copy-out";
 /// The command that sends the deadline of a hash field. It needs Redis 7.4 or Valkey 9.
 inline constexpr std::string_view kExpireFieldCommand = "HPEXPIRE";
 
-/// One transaction that sends parts of the state to a Redis. Its other commands are known to all
-/// versions since 4. Each of them sets a value instead of changing it, so it does no harm to send
-/// them again.
-class StateCommands {
+/// One transaction that sends parts of the state at `now` to a Redis. But for kExpireFieldCommand,
+/// its commands are known to all versions since 4.
+class CommandSink final : public CopySink {
  public:
-  /// Our database `db` is database `first_db + db` there. Entries that have expired by `now` are
-  /// not sent.
+  /// Our database `db` is database `first_db + db` there.
   ///   to_cluster  the commands go to a cluster, which takes no transaction over several slots.
-  ///   They
-  ///               are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
-  StateCommands(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms = 0,
-                bool to_cluster = false);
+  ///               They are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
+  CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
+              bool to_cluster);
+
+  void Delete(uint32_t db, std::string_view key) override;
+  void PutString(uint32_t db, const Entry& entry) override;
+  /// Sends a Guard, and the deadline of the key.
+  void WillAmend(uint32_t db, const Entry& entry) override;
+  void PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
+                TimeMs deadline) override;
+  void BeginElements(uint32_t db, const Entry& entry) override;
+  size_t AddElement(const Element& element) override;
+  void EndElements(TimeMs deadline) override;
+  void RemoveElement(uint32_t db, const Entry& entry, std::string_view name) override;
+  void PutSessionPart(const StatePart& part) override;
 
   void FlushDb(uint32_t db);
-  /// Sends a whole key. Precondition: it is not sent in parts.
-  void PutKey(uint32_t db, const Entry& stored);
-  void PutSession(const SessionView& session);
-
-  /// How much of a large value is sent.
-  struct Progress {
-    bool begun = false;
-    ValueType type{};
-    uint64_t at = 0;  // byte of a string, or cursor of a collection
-  };
-  /// Sends the current value of `part`. Returns false, and sends nothing, if it is a key that is
-  /// sent in parts.
-  [[nodiscard]] bool Put(const StatePart& part);
-  /// Sends the next kPieceBytes or so of the key that `part` names. Returns true if all is sent, or
-  /// if the value was replaced. In that case ChangedParts lists the key again.
-  [[nodiscard]] bool PutPiece(const StatePart& part, Progress& progress);
-  static constexpr size_t kPieceBytes = size_t{64} << 10;
-
   /// Ends the transaction. `marker` is the new value of kCopyMarker. If it is empty, the key is
   /// deleted, because the copying has ended.
   void Finish(std::string_view marker);
@@ -75,13 +66,8 @@ class StateCommands {
   void Select(uint32_t db);
   void BeginMany(std::string_view command, std::string_view key);
   void AddWord(std::string_view word);
-  void AddField(const Element& field);
   void EndMany();
-  void ExpireFields(std::string_view key);
   void Expire(std::string_view key, TimeMs deadline);
-  void GuardKey(const StatePart& part, const Entry& entry);
-  void PutChanged(const StatePart& part, const Entry& entry);
-  void PutElement(const StatePart& part, const Entry& entry);
 
   const Keyspace& keys_;
   const uint32_t first_db_;
@@ -94,7 +80,8 @@ class StateCommands {
   // A command with many words, until their number is known.
   std::string many_;
   size_t many_words_ = 0;
-  std::vector<Element> timed_;  // fields whose deadlines are not sent yet
+  const Entry* collection_ = nullptr;  // between BeginElements and EndElements
+  ElementBuffer timed_;                // its fields whose deadlines are not sent yet
   std::vector<Guard> guards_;
 };
 

@@ -1,0 +1,153 @@
+#include "redis_compat/migrate/copy_out/command_sink.h"
+
+#include <algorithm>
+
+#include "redis_compat/migrate/command_text.h"
+#include "store/base/check.h"
+#include "store/base/format.h"
+#include "store/rdb/rdb_format.h"
+#include "store/rdb/rdb_session.h"
+#include "store/rdb/redis_form.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+
+CommandSink::CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
+                         bool to_cluster)
+    : keys_(keys), first_db_(first_db), now_(now), ahead_ms_(ahead_ms), to_cluster_(to_cluster) {
+  if (!to_cluster_) AppendCommand(text_, {"MULTI"});
+}
+
+void CommandSink::Add(std::initializer_list<std::string_view> words) {
+  AppendCommand(text_, words);
+  ++commands_;
+}
+
+void CommandSink::Select(uint32_t db) {
+  if (db_ == db) return;
+  db_ = db;
+  Add({"SELECT", std::to_string(first_db_ + db)});
+}
+
+void CommandSink::BeginMany(std::string_view command, std::string_view key) {
+  many_.clear();
+  many_words_ = 0;
+  AddWord(command);
+  AddWord(key);
+}
+
+void CommandSink::AddWord(std::string_view word) {
+  AppendWord(many_, word);
+  ++many_words_;
+}
+
+/// Ends the command. Leaves it out if it has no words after the key.
+void CommandSink::EndMany() {
+  if (many_words_ <= 2) return;
+  AppendFormat(text_, "*{}\r\n", many_words_);
+  text_ += many_;
+  ++commands_;
+}
+
+/// Sends the remaining time, because the other wall clock may differ from ours.
+void CommandSink::Expire(std::string_view key, TimeMs deadline) {
+  if (deadline != kNoDeadline) Add({"PEXPIRE", key, std::to_string(deadline - now_)});
+}
+
+void CommandSink::FlushDb(uint32_t db) {
+  Select(db);
+  Add({"FLUSHDB", "ASYNC"});
+}
+
+void CommandSink::Delete(uint32_t db, std::string_view key) {
+  Select(db);
+  Add({"DEL", key});
+}
+
+void CommandSink::PutString(uint32_t db, const Entry& entry) {
+  Select(db);
+  Add({"SET", entry.key(), entry.value()});
+  Expire(entry.key(), entry.deadline());
+}
+
+void CommandSink::WillAmend(uint32_t db, const Entry& entry) {
+  Select(db);
+  std::string name = StatePart{.db = db, .key = entry.key()}.Name();
+  if (std::ranges::find(guards_, name, &Guard::name) != guards_.end()) return;
+  guards_.push_back({commands_, std::move(name)});
+  Add({"EXISTS", entry.key()});
+  if (entry.deadline() == kNoDeadline)
+    Add({"PERSIST", entry.key()});
+  else
+    Expire(entry.key(), entry.deadline());
+}
+
+void CommandSink::PutBytes(uint32_t db, std::string_view key, uint64_t offset,
+                           std::string_view bytes, TimeMs deadline) {
+  Select(db);
+  Add({"SETRANGE", key, std::to_string(offset), bytes});
+  Expire(key, deadline);
+}
+
+void CommandSink::BeginElements(uint32_t db, const Entry& entry) {
+  Select(db);
+  collection_ = &entry;
+  timed_.Clear();
+  BeginMany(RedisFormOf(entry.type()).put_command(), entry.key());
+}
+
+size_t CommandSink::AddElement(const Element& element) {
+  const RedisForm& form = RedisFormOf(collection_->type());
+  form.ForEachWord(element, [this](std::string_view word) { AddWord(word); });
+  if (element.deadline != kNoDeadline) timed_.Add({element.name, {}, element.deadline});
+  return many_.size();
+}
+
+void CommandSink::EndElements(TimeMs deadline) {
+  constexpr TimeMs kClockSlackMs = 86'400'000;
+  const std::string_view key = collection_->key();
+  EndMany();
+  Expire(key, deadline);
+  const TimeMs left_max = kRedisFieldDeadlineMax - ToWall(now_, ahead_ms_) - kClockSlackMs;
+  for (const Element& field : timed_.View())
+    Add({kExpireFieldCommand, key, std::to_string(std::min(field.deadline - now_, left_max)),
+         "FIELDS", "1", field.name});
+}
+
+void CommandSink::RemoveElement(uint32_t db, const Entry& entry, std::string_view name) {
+  Select(db);
+  Add({RedisFormOf(entry.type()).remove_command(), entry.key(), name});
+}
+
+// As in a dump file, a key of database 0 that has the session's name takes precedence.
+void CommandSink::PutSessionPart(const StatePart& part) {
+  CHECK(part.kind == StatePart::Kind::kSession);  // only a copy of slots gets the others
+  const SessionKey session = SessionKey::FromBytes(part.key);
+  const std::string key = RdbSessionKey(session);
+  if (keys_.Find(0, keys_.Ref(key), now_) != nullptr) return;
+  Delete(0, key);
+  const SessionSpace::Found found = keys_.sessions().Find(session, now_);
+  if (found.state != SessionSpace::TokenState::kLive || found.old_token) return;
+  BeginMany("HSET", key);
+  ForEachColumn(found.view, keys_.sessions().NamespaceOf(found.view), ahead_ms_,
+                [this](std::string_view name, std::string_view value) {
+                  AddWord(name);
+                  AddWord(value);
+                });
+  EndMany();
+  Expire(key, found.view.deadline());
+}
+
+void CommandSink::Finish(std::string_view marker) {
+  Select(0);
+  if (marker.empty())
+    Add({"DEL", kCopyMarker});
+  else
+    Add({"SET", kCopyMarker, marker});
+  if (to_cluster_)
+    Add({"CLUSTER", "EPOCHS"});
+  else
+    AppendCommand(text_, {"EXEC"});
+}
+
+}  // namespace cloakroom

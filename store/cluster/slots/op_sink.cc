@@ -1,0 +1,63 @@
+#include "store/cluster/slots/op_sink.h"
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/collections/value_types.h"
+
+namespace cloakroom {
+
+void OpSink::Delete(uint32_t db, std::string_view key) { out_.Delete(db, keys_.Ref(key)); }
+
+void OpSink::PutString(uint32_t db, const Entry& entry) {
+  const KeyRef key = keys_.Ref(entry.key());
+  if (entry.encoding() == Encoding::kPlain)
+    out_.PutString(db, key, entry.value(), entry.deadline());
+  else
+    out_.PutText(db, key, entry.value(), entry.deadline());
+}
+
+void OpSink::PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
+                      TimeMs deadline) {
+  CHECK(deadline == kNoDeadline);  // SlotSender holds it back
+  out_.WriteString(db, keys_.Ref(key), offset, bytes);
+}
+
+void OpSink::BeginElements(uint32_t db, const Entry& entry) {
+  db_ = db;
+  collection_ = &entry;
+  elements_.Clear();
+}
+
+size_t OpSink::AddElement(const Element& element) {
+  elements_.Add(element);
+  return elements_.size_bytes();
+}
+
+void OpSink::EndElements(TimeMs deadline) {
+  const KeyRef key = keys_.Ref(collection_->key());
+  TypeOf(collection_->type()).Put(db_, key, elements_.View(), deadline, out_);
+}
+
+void OpSink::RemoveElement(uint32_t db, const Entry& entry, std::string_view name) {
+  TypeOf(entry.type()).Remove(db, keys_.Ref(entry.key()), {&name, 1}, out_);
+}
+
+void OpSink::PutSessionPart(const StatePart& part) {
+  if (part.kind == StatePart::Kind::kSession) return PutSession(SessionKey::FromBytes(part.key));
+  const SessionSpace& sessions = keys_.sessions();
+  if (part.kind == StatePart::Kind::kPolicy) {
+    const Namespace* const ns = sessions.FindNamespace(part.key);
+    if (ns != nullptr && ns->policy) Add(out_, SessionPolicyOp{ns->name, *ns->policy});
+  } else if (const Namespace* const ns = sessions.FindNamespace(part.element); ns != nullptr) {
+    const UserRevokedOp revoked = sessions.users().RevocationOf(*ns, part.key, now_);
+    if (revoked.at != 0) Add(out_, revoked);
+  }
+}
+
+void OpSink::PutSession(const SessionKey& key) {
+  if (!keys_.sessions().PlaceOf(key, now_, slots_, placed_)) return;
+  if (placed_.op.form == SessionPlaceOp::Form::kEnded && InjectBug(Bug::kLeavesTombstones)) return;
+  Add(out_, placed_.op);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "store/base/slot_set.h"
+#include "store/base/time.h"
+#include "store/collections/element_buffer.h"
+#include "store/keyspace/keyspace.h"
+#include "store/keyspace/live_copier.h"
+#include "store/op/write_batch.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+
+/// Adds parts of the state at `now` to a batch, as ops for another shard that gets `slots`.
+/// TakeStateOp reads them.
+class OpSink final : public CopySink {
+ public:
+  OpSink(const Keyspace& keys, const SlotSet& slots, TimeMs now, WriteBatch& out)
+      : keys_(keys), slots_(slots), now_(now), out_(out) {}
+
+  void Delete(uint32_t db, std::string_view key) override;
+  void PutString(uint32_t db, const Entry& entry) override;
+  /// The other shard loses nothing, because a large value has no deadline there until the end.
+  void WillAmend(uint32_t /*db*/, const Entry& /*entry*/) override {}
+  void PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
+                TimeMs deadline) override;
+  void BeginElements(uint32_t db, const Entry& entry) override;
+  size_t AddElement(const Element& element) override;
+  void EndElements(TimeMs deadline) override;
+  void RemoveElement(uint32_t db, const Entry& entry, std::string_view name) override;
+  void PutSessionPart(const StatePart& part) override;
+
+ private:
+  void PutSession(const SessionKey& key);
+
+  const Keyspace& keys_;
+  const SlotSet& slots_;
+  const TimeMs now_;
+  WriteBatch& out_;
+  SessionSpace::Placed placed_;  // a buffer, kept for its memory
+  // The collection between BeginElements and EndElements.
+  uint32_t db_ = 0;
+  const Entry* collection_ = nullptr;
+  ElementBuffer elements_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,183 @@
+#include "store/keyspace/live_copier.h"
+
+#include <utility>
+
+#include "store/collections/value_types.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+using PartKind = StatePart::Kind;
+
+/// Sends a changed part of a large value. If the value has been replaced by one that has no such
+/// part, ChangedParts lists the whole key.
+void SendChanged(const StatePart& part, const Entry& entry, TimeMs now, CopySink& sink) {
+  sink.WillAmend(part.db, entry);
+  if (entry.type() == ValueType::kString) {
+    if (part.kind == PartKind::kBytes && part.offset < entry.value_size())
+      sink.PutBytes(part.db, part.key, part.offset,
+                    entry.value().substr(part.offset, part.size_bytes), kNoDeadline);
+    return;
+  }
+  if (part.kind != PartKind::kElement) return;
+  const bool found = TypeOf(entry.type()).Find(entry, part.element, now, [&](const Element& each) {
+    sink.BeginElements(part.db, entry);
+    sink.AddElement(each);
+    sink.EndElements(kNoDeadline);
+  });
+  if (!found) sink.RemoveElement(part.db, entry, part.element);
+}
+
+}  // namespace
+
+LiveCopier::LiveCopier(Keyspace& keys, const Options& options)
+    : keys_(keys),
+      options_(options),
+      changes_(keys, options.hash_seed, options.changes_bytes_max, options.slots) {}
+
+// The walk
+
+void LiveCopier::WalkAll() {
+  changes_.Clear();
+  walks_.clear();
+  found_.clear();
+  large_.clear();
+  taken_ = total_ = 0;
+  keys_.ForEachDatabase([this](uint32_t db) { walks_.push_back({.db = db}); });
+  walks_.push_back({.of = Walk::Of::kSessions});
+  if (options_.slots == nullptr) {
+    total_ = keys_.sessions().CountsOf(nullptr, 0).live;
+    keys_.ForEachDatabase([this](uint32_t db) { total_ += keys_.Size(db); });
+    return;
+  }
+  walks_.push_back({.of = Walk::Of::kRevocations});
+  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
+    if (!(*options_.slots)[slot]) continue;
+    total_ += keys_.sessions().SlotSize(slot);
+    keys_.ForEachDatabase([&](uint32_t db) { total_ += keys_.SlotSize(db, slot); });
+  }
+}
+
+void LiveCopier::WalkAgain(const Walk& walk) {
+  std::erase_if(walks_,
+                [&walk](const Walk& other) { return other.of == walk.of && other.db == walk.db; });
+  walks_.push_back(walk);
+}
+
+void LiveCopier::Scan(TimeMs now) {
+  Walk& walk = walks_.front();
+  const SlotSet* const slots = options_.slots;
+  const SessionSpace& sessions = keys_.sessions();
+  const auto note = [this](const StatePart& part) { found_.push_back(part.Name()); };
+  const auto note_key = [&](const Entry& entry) { note({.db = walk.db, .key = entry.key()}); };
+  if (walk.of == Walk::Of::kKeys) {
+    walk.cursor = slots == nullptr ? keys_.Scan(walk.db, walk.cursor, now, note_key)
+                                   : keys_.ScanSlots(walk.db, *slots, walk.cursor, now, note_key);
+  } else if (slots == nullptr) {
+    walk.cursor = sessions.Scan(walk.cursor, now, [&](const Entry&, const SessionView& session) {
+      note({.kind = PartKind::kSession, .key = session.key});
+    });
+  } else if (walk.of == Walk::Of::kSessions) {
+    walk.cursor = sessions.ScanSlots(*slots, walk.cursor, [&](const SessionKey& key) {
+      note({.kind = PartKind::kSession, .key = key.view()});
+    });
+  } else {
+    walk.cursor =
+        sessions.users().ScanRevoked(*slots, walk.cursor, now, [&](const UserRevokedOp& revoked) {
+          note({.kind = PartKind::kRevoked, .key = revoked.user, .element = revoked.ns});
+        });
+  }
+  if (walk.cursor == 0) walks_.pop_front();
+}
+
+bool LiveCopier::TakeFound(std::string& name) {
+  if (found_.empty()) return false;
+  name = std::move(found_.back());
+  found_.pop_back();
+  if (StatePart::Of(name).kind != PartKind::kRevoked) ++taken_;
+  return true;
+}
+
+// Sending
+
+bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
+  const StatePart part = StatePart::Of(name);
+  if (part.kind == PartKind::kSession || part.kind == PartKind::kRevoked ||
+      part.kind == PartKind::kPolicy) {
+    sink.PutSessionPart(part);
+    return true;
+  }
+  const Entry* const entry = keys_.Find(part.db, keys_.Ref(part.key), now);
+  if (entry == nullptr || !IsSentInParts(*entry)) {
+    SendWhole(part, entry, now, sink);
+  } else if (part.kind != PartKind::kKey) {
+    SendChanged(part, *entry, now, sink);
+  } else {
+    large_.insert_or_assign(name, Progress{});
+    return false;
+  }
+  return true;
+}
+
+/// Sends a key that is absent or small.
+void LiveCopier::SendWhole(const StatePart& part, const Entry* stored, TimeMs now,
+                           CopySink& sink) const {
+  if (stored == nullptr) return sink.Delete(part.db, part.key);
+  const Entry& entry = keys_.Plain(*stored);
+  if (entry.type() == ValueType::kString) return sink.PutString(part.db, entry);
+  sink.Delete(part.db, part.key);
+  sink.BeginElements(part.db, entry);
+  TypeOf(entry.type()).ForEach(entry, now, [&sink](const Element& each) { sink.AddElement(each); });
+  sink.EndElements(entry.deadline());
+}
+
+std::string LiveCopier::SendPiece(TimeMs now, CopySink& sink) {
+  const auto first = large_.begin();
+  std::string name = first->first;
+  if (SendPieceOf(StatePart::Of(name), first->second, now, sink)) large_.erase(first);
+  return name;
+}
+
+/// Returns true if all is sent, or if the value has been replaced. In that case ChangedParts lists
+/// the key again.
+bool LiveCopier::SendPieceOf(const StatePart& part, Progress& progress, TimeMs now,
+                             CopySink& sink) const {
+  const Entry* const entry = keys_.Find(part.db, keys_.Ref(part.key), now);
+  if (entry == nullptr || !IsSentInParts(*entry)) {
+    SendWhole(part, entry, now, sink);
+    return true;
+  }
+  TimeMs deadline = kNoDeadline;
+  if (!progress.begun) {
+    progress = {.begun = true, .type = entry->type()};
+    sink.Delete(part.db, part.key);
+    if (!options_.holds_back_deadlines) deadline = entry->deadline();
+  } else if (entry->type() == progress.type) {
+    sink.WillAmend(part.db, *entry);
+  } else {
+    return true;
+  }
+  if (entry->type() == ValueType::kString) {
+    const std::string_view value = entry->value();
+    if (progress.at >= value.size()) return true;
+    const std::string_view piece = value.substr(progress.at, kPieceBytes);
+    sink.PutBytes(part.db, part.key, progress.at, piece, deadline);
+    progress.at += piece.size();
+    return progress.at == value.size();
+  }
+  size_t bytes = 0;
+  const auto add = [&](const Element& each) { bytes = sink.AddElement(each); };
+  sink.BeginElements(part.db, *entry);
+  do progress.at = TypeOf(progress.type).Scan(*entry, now, progress.at, add);
+  while (progress.at != 0 && bytes < kPieceBytes);
+  sink.EndElements(deadline);
+  return progress.at == 0;
+}
+
+void LiveCopier::RestartPieces() {
+  for (const auto& [name, progress] : large_) changes_.Add(name);
+  large_.clear();
+}
+
+}  // namespace cloakroom

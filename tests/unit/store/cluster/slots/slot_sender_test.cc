@@ -1,0 +1,106 @@
+#include "store/cluster/slots/slot_sender.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "store/cluster/slots/take_state_op.h"
+#include "store/op/op_reader.h"
+#include "tests/support/keyspace_dump.h"
+#include "tests/support/keyspace_log.h"
+#include "tests/support/keyspace_player.h"
+#include "tests/support/seeds.h"
+
+namespace cloakroom {
+namespace {
+
+/// A copy of all slots of `from`.
+class CopyOfSlots {
+ public:
+  explicit CopyOfSlots(KeyspaceLog& from)
+      : from_(from), to_(from.keys.databases(), 2), sender_(from.keys, slots_, 3, true) {}
+
+  [[nodiscard]] SlotSender& sender() { return sender_; }
+  /// Moves one message of about `bytes`.
+  void Step(size_t bytes) {
+    WriteBatch ops;
+    sender_.Fill(from_.now, bytes, ops);
+    to_.now = from_.now;
+    OpReader reader(ops.bytes());
+    for (Op op; reader.Next(op);) {
+      ASSERT_TRUE(TakeStateOp(to_.keys, to_.now, slots_, op, 0, to_.batch));
+      to_.Apply();
+    }
+  }
+  /// Sends all that waits, and returns what the copy holds.
+  [[nodiscard]] KeyspaceDump Level() {
+    while (!sender_.IsLevel()) Step(1000);
+    return DumpKeyspace(to_.keys, from_.now);
+  }
+
+ private:
+  const SlotSet slots_ = ~SlotSet();
+  KeyspaceLog& from_;
+  KeyspaceLog to_;
+  SlotSender sender_;
+};
+
+// An intset spells each member out in a buffer, which the next member overwrites.
+TEST(SlotSenderTest, ASetOfIntegersArrivesWhole) {
+  KeyspaceLog log;
+  log.SetAdd("k", {"1", "22", "333"});
+  EXPECT_EQ(CopyOfSlots(log).Level()[0].at("k"), "set 1 22 333");
+}
+
+TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {
+  KeyspaceLog log;
+  const std::string filler(100, 'x');
+  for (int i = 0; i < 3000; ++i) {
+    log.HashSet("hash", {std::to_string(i), filler});
+    log.SetAdd("set", {filler + std::to_string(i)});
+  }
+  log.Put("string", std::string(300'000, 'y'));
+  const KeyspaceDump undated = DumpKeyspace(log.keys, log.now);
+  for (const char* key : {"hash", "set", "string"})
+    log.batch.SetDeadline(0, log.keys.Ref(key), log.now + 5000);
+  log.Apply();
+  CopyOfSlots copy(log);
+  EXPECT_TRUE(copy.Level() == undated);
+  copy.sender().Finish();
+  EXPECT_TRUE(copy.Level() == DumpKeyspace(log.keys, log.now));
+  copy.sender().Resume();
+  EXPECT_TRUE(copy.Level() == undated);
+
+  log.HashSet("hash", {"new", "value"});
+  log.HashDelete("hash", {"1"});
+  log.ExpireField("hash", "2", log.now + 100);
+  log.SetAdd("set", {"new"});
+  log.SetRemove("set", {filler + "1"});
+  log.batch.WriteString(0, log.keys.Ref("string"), 7, "new");
+  log.Apply();
+  copy.sender().Finish();
+  EXPECT_TRUE(copy.Level() == DumpKeyspace(log.keys, log.now));
+}
+
+TEST(SlotSenderTest, TheCopyEndsEqualWhateverChanges) {
+  uint64_t finished = 0;
+  for (uint64_t seed = 1; seed <= SeedCount(20); ++seed) {
+    KeyspacePlayer player(seed);
+    player.large_bytes = 200'000;
+    player.whole_every = 1000;
+    for (int i = 0; i < 300; ++i) player.Step();
+    CopyOfSlots copy(player.log);
+    for (int i = 0; i < 100 && !copy.sender().is_void(); ++i) {
+      copy.Step(100);
+      player.Step();
+    }
+    if (copy.sender().is_void()) continue;
+    copy.sender().Finish();
+    ASSERT_TRUE(copy.Level() == DumpKeyspace(player.log.keys, player.log.now)) << "seed " << seed;
+    ++finished;
+  }
+  EXPECT_GT(finished, SeedCount(20) / 2);
+}
+
+}  // namespace
+}  // namespace cloakroom
