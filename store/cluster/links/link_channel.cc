@@ -6,7 +6,6 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/cluster/links/stream_multiplexer.h"
 
 namespace cloakroom {
 
@@ -34,17 +33,31 @@ void LinkChannel::Step() {
   if (!waiting_.empty()) waiting_.erase(0, HandOut(waiting_));
   if (closed_) return;
   // There was no space for all. The next poll asks for it again.
-  if (reading_ && !waiting_.empty()) multiplexer_.Later(*this);
+  if (reading_ && !waiting_.empty()) Later();
   TellEnd();
   if (!closed_ && !broken_ && writing_) WriteOn();
+}
+
+void LinkChannel::Later() {
+  if (!std::exchange(resumes_, true)) carrier_.Later(number_);
+}
+
+void LinkChannel::Resume() {
+  resumes_ = false;
+  Step();
+}
+
+void LinkChannel::GotRoom() {
+  awaits_room_ = false;
+  Step();
 }
 
 // Reading.
 
 void LinkChannel::StartReading() {
   reading_ = true;
-  const bool has_news = !waiting_.empty() || peer_ != Peer::kOpen || multiplexer_.broken_;
-  if (has_news) multiplexer_.Later(*this);
+  const bool has_news = !waiting_.empty() || peer_ != Peer::kOpen || carrier_.broken();
+  if (has_news) Later();
 }
 
 bool LinkChannel::Expect(size_t size_bytes) {
@@ -58,7 +71,7 @@ void LinkChannel::Take(std::string_view bytes) {
   if (waiting_.empty()) bytes.remove_prefix(HandOut(bytes));
   if (closed_ || bytes.empty()) return;
   waiting_.append(bytes);
-  if (reading_) multiplexer_.Later(*this);
+  if (reading_) Later();
 }
 
 /// Gives the user as much of `bytes` as it wants. Returns how much that is.
@@ -81,7 +94,7 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
   if (unreturned_bytes_ < kWindowBytes / 2 || peer_ != Peer::kOpen) return;
   std::array<char, sizeof(uint32_t)> credit{};
   StoreInt(credit.data(), static_cast<uint32_t>(unreturned_bytes_));
-  multiplexer_.Put(ChannelFrameKind::kCredit, number_, {credit.data(), credit.size()});
+  carrier_.Put(ChannelFrameKind::kCredit, number_, {credit.data(), credit.size()});
   expected_bytes_ += std::exchange(unreturned_bytes_, 0);
 }
 
@@ -89,12 +102,12 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
 
 /// Hands the carrier as much of `bytes` as it and the peer have room for. Returns how much that is.
 size_t LinkChannel::Put(std::string_view bytes) {
-  if (peer_ != Peer::kOpen || multiplexer_.broken_) return 0;
+  if (peer_ != Peer::kOpen || carrier_.broken()) return 0;
   size_t taken = 0;
-  while (taken < bytes.size() && credit_bytes_ > 0 && multiplexer_.HasRoom()) {
+  while (taken < bytes.size() && credit_bytes_ > 0 && carrier_.HasRoom()) {
     const std::string_view part =
         bytes.substr(taken, std::min(credit_bytes_, kChannelDataBytesMax));
-    multiplexer_.Put(ChannelFrameKind::kData, number_, part);
+    carrier_.Put(ChannelFrameKind::kData, number_, part);
     credit_bytes_ -= part.size();
     taken += part.size();
   }
@@ -103,14 +116,14 @@ size_t LinkChannel::Put(std::string_view bytes) {
 
 size_t LinkChannel::TryWrite(std::string_view bytes) { return writing_ ? 0 : Put(bytes); }
 
-/// The multiplexer calls Step right after the present turn.
+/// The multiplexer calls Resume right after the present turn.
 void LinkChannel::Write(std::string bytes, size_t from) {
   CHECK(!writing_ && from < bytes.size());
   if (broken_) return;
   writing_ = true;
   write_ = std::move(bytes);
   written_bytes_ = from;
-  multiplexer_.Later(*this);
+  Later();
 }
 
 size_t LinkChannel::Unwritten() const { return writing_ ? write_.size() - written_bytes_ : 0; }
@@ -119,7 +132,8 @@ size_t LinkChannel::Unwritten() const { return writing_ ? write_.size() - writte
 void LinkChannel::WriteOn() {
   written_bytes_ += Put(std::string_view(write_).substr(written_bytes_));
   if (written_bytes_ < write_.size()) {
-    if (credit_bytes_ > 0) multiplexer_.AwaitRoom(*this);  // without credit it waits for the peer
+    // Without credit it waits for the peer.
+    if (credit_bytes_ > 0 && !std::exchange(awaits_room_, true)) carrier_.AwaitRoom(number_);
     return;
   }
   std::string().swap(write_);
@@ -148,7 +162,7 @@ void LinkChannel::TellEnd() {
   if (closed_) return;
   const bool cut = peer_ == Peer::kCut && all_read;
   const bool unheard = peer_ != Peer::kOpen && writing_;
-  if (!cut && !unheard && !multiplexer_.broken_) return;
+  if (!cut && !unheard && !carrier_.broken()) return;
   broken_ = true;
   events_->Broken();  // it asks Unwritten() what has not left
 }
@@ -156,7 +170,9 @@ void LinkChannel::TellEnd() {
 void LinkChannel::Close() {
   closed_ = true;
   const bool in_event = from_loop_;
-  multiplexer_.Forget(*this, !writing_);
+  const char cut_short = writing_ ? 1 : 0;
+  carrier_.Put(ChannelFrameKind::kClose, number_, {&cut_short, 1});
+  on_close_();
   if (!in_event) delete this;
 }
 

@@ -2,16 +2,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "store/cluster/links/channel_carrier.h"
 #include "store/env/network.h"
 
 namespace cloakroom {
-
-class StreamMultiplexer;
 
 /// One of the streams in a StreamMultiplexer. It keeps all promises of a Stream. In addition:
 ///
@@ -38,8 +38,7 @@ class LinkChannel final : public Stream {
   void SetKeepAlive(int /*seconds*/) override {}  // whoever has made the carrier looks after it
   void Close() override;
 
- private:
-  friend class StreamMultiplexer;
+  // For the multiplexer.
 
   /// What is known of the other side.
   enum class Peer : uint8_t {
@@ -47,11 +46,15 @@ class LinkChannel final : public Stream {
     kEnded,  // closed, and all that it has written has arrived
     kCut,    // closed, and something is missing
   };
-  class FromLoop;
 
-  LinkChannel(StreamMultiplexer& multiplexer, uint32_t number, Info info)
-      : multiplexer_(multiplexer), number_(number), info_(std::move(info)) {}
-  ~LinkChannel() = default;
+  /// `on_close` is called by Close. `carrier` must last until then.
+  LinkChannel(ChannelCarrier& carrier, uint32_t number, Info info, std::function<void()> on_close)
+      : carrier_(carrier),
+        number_(number),
+        info_(std::move(info)),
+        on_close_(std::move(on_close)) {}
+  /// Has Resume called from the loop, soon.
+  void Later();
 
   // For the multiplexer, from the loop.
 
@@ -62,6 +65,15 @@ class LinkChannel final : public Stream {
   void AddCredit(size_t size_bytes);
   /// Tells all that is due.
   void Step();
+  /// The Step that ChannelCarrier::Later has noted.
+  void Resume();
+  /// The Step that ChannelCarrier::AwaitRoom has noted.
+  void GotRoom();
+
+ private:
+  class FromLoop;
+
+  ~LinkChannel() = default;
 
   [[nodiscard]] size_t HandOut(std::string_view bytes);
   void ReturnCredit(size_t size_bytes);
@@ -69,9 +81,10 @@ class LinkChannel final : public Stream {
   void TellEnd();
   void WriteOn();
 
-  StreamMultiplexer& multiplexer_;
+  ChannelCarrier& carrier_;
   const uint32_t number_;
   Info info_;
+  const std::function<void()> on_close_;
   StreamEvents* events_ = nullptr;
 
   std::string waiting_;                   // received, but not read
@@ -86,8 +99,8 @@ class LinkChannel final : public Stream {
   bool writing_ = false;      // Written is yet to be told
   bool end_told_ = false;     // the event Ended
   bool broken_ = false;       // the event Broken was told
-  bool resumes_ = false;      // the multiplexer will call Step soon
-  bool awaits_room_ = false;  // the multiplexer will call Step when it has room
+  bool resumes_ = false;      // the multiplexer will call Resume soon
+  bool awaits_room_ = false;  // the multiplexer will call GotRoom
   bool from_loop_ = false;    // in a call of the multiplexer
   bool closed_ = false;
 };

@@ -10,13 +10,8 @@
 namespace cloakroom {
 namespace {
 
-// What the channels have written and the carrier has not taken. With more waiting, they wait.
-constexpr size_t kGatheredBytesMax = size_t{1} << 20;
-constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // memory kept for the next turns
 constexpr size_t kCreditBytesMax = size_t{1} << 30;
 constexpr uint32_t kNobody = kChannelsMax;  // no channel has this number
-constexpr std::string_view kWhole("\0", 1);
-constexpr std::string_view kCutShort("\1", 1);
 
 }  // namespace
 
@@ -40,10 +35,9 @@ class StreamMultiplexer::FromLoop {
 
 StreamMultiplexer::StreamMultiplexer(Scheduler& scheduler, StreamPtr carrier, Events events)
     : scheduler_(scheduler),
-      carrier_(std::move(carrier)),
-      info_(carrier_->info()),
+      carrier_(scheduler, std::move(carrier), [this] { Resume(); }),
+      info_(carrier_.stream().info()),
       events_(std::move(events)),
-      timer_(scheduler.MakeTimer([this] { Resume(); })),
       watch_(scheduler.MakeTimer([this] { Watch(); })) {
   info_.fd = -1;
   watch_->Start(kAskMs);
@@ -53,8 +47,8 @@ StreamMultiplexerPtr StreamMultiplexer::Over(Scheduler& scheduler, StreamPtr car
                                              Events events) {
   StreamMultiplexerPtr made(
       new StreamMultiplexer(scheduler, std::move(carrier), std::move(events)));
-  made->carrier_->SetEvents(made.get());
-  made->carrier_->StartReading();
+  made->carrier_.stream().SetEvents(made.get());
+  made->carrier_.stream().StartReading();
   return made;
 }
 
@@ -62,7 +56,7 @@ StreamMultiplexerPtr StreamMultiplexer::Over(Scheduler& scheduler, StreamPtr car
 
 LinkChannelPtr StreamMultiplexer::Open(std::string_view greeting) {
   CHECK(greeting.size() <= kGreetingBytesMax);
-  if (broken_) return nullptr;
+  if (carrier_.broken()) return nullptr;
   if (free_.empty()) {
     free_.push_back(static_cast<uint32_t>(places_[0].size() * 2));
     places_[0].emplace_back();
@@ -71,12 +65,13 @@ LinkChannelPtr StreamMultiplexer::Open(std::string_view greeting) {
   CHECK(number < kChannelsMax);
   free_.pop_back();
   LinkChannelPtr channel = Add(number);
-  Put(ChannelFrameKind::kOpen, number, greeting);
+  carrier_.Put(ChannelFrameKind::kOpen, number, greeting);
   return channel;
 }
 
 LinkChannelPtr StreamMultiplexer::Add(uint32_t number) {
-  auto* const channel = new LinkChannel(*this, number, info_);
+  auto* const channel =
+      new LinkChannel(carrier_, number, info_, [this, number] { Forget(number); });
   *Find(number) = {.channel = channel, .closed_there = false};
   ++channels_;
   return LinkChannelPtr(channel);
@@ -92,10 +87,9 @@ LinkChannel* StreamMultiplexer::FindChannel(uint32_t number) {
   return place == nullptr ? nullptr : place->channel;
 }
 
-void StreamMultiplexer::Forget(const LinkChannel& channel, bool is_whole) {
-  Put(ChannelFrameKind::kClose, channel.number_, is_whole ? kWhole : kCutShort);
-  Find(channel.number_)->channel = nullptr;
-  FreeIfUnused(channel.number_);
+void StreamMultiplexer::Forget(uint32_t number) {
+  Find(number)->channel = nullptr;
+  FreeIfUnused(number);
   --channels_;
   DeleteIfUnused();
 }
@@ -105,63 +99,28 @@ void StreamMultiplexer::FreeIfUnused(uint32_t number) {
   if (number % 2 == 0 && Find(number)->is_free()) free_.push_back(number);
 }
 
-// Writing.
-
-void StreamMultiplexer::Put(ChannelFrameKind kind, uint32_t number, std::string_view payload) {
-  if (broken_) return;
-  if (out_.empty()) timer_->Start(0);
-  AppendChannelFrame(out_, kind, number, payload);
-}
-
-void StreamMultiplexer::Flush() {
-  if (broken_ || out_.empty()) return;
-  const bool all = carrier_->Send(out_);  // if not, the event Written follows
-  if (all && out_.capacity() > kGatheredBytesKept) std::string().swap(out_);
-  if (later_.empty()) timer_->Stop();
-}
-
-bool StreamMultiplexer::HasRoom() {
-  if (out_.size() >= kGatheredBytesMax) Flush();
-  return out_.size() < kGatheredBytesMax;
-}
+// Calls from the loop.
 
 void StreamMultiplexer::Written() {
   const FromLoop from_loop(*this);
   Flush();
-  StepAll(blocked_, &LinkChannel::awaits_room_);
-}
-
-// Calls from the loop.
-
-void StreamMultiplexer::Later(LinkChannel& channel) {
-  if (std::exchange(channel.resumes_, true)) return;
-  if (later_.empty()) timer_->Start(0);
-  later_.push_back(channel.number_);
-}
-
-void StreamMultiplexer::AwaitRoom(LinkChannel& channel) {
-  if (!std::exchange(channel.awaits_room_, true)) blocked_.push_back(channel.number_);
+  carrier_.TakeBlocked(resuming_);
+  StepAll(&LinkChannel::GotRoom);
 }
 
 void StreamMultiplexer::Resume() {
   const FromLoop from_loop(*this);
-  if (!later_.empty()) {
-    scheduler_.RequestTurn();  // it processes what the channels hand out
-    StepAll(later_, &LinkChannel::resumes_);
-  }
+  carrier_.TakeLater(resuming_);
+  if (!resuming_.empty()) scheduler_.RequestTurn();  // it processes what the channels hand out
+  StepAll(&LinkChannel::Resume);
   Flush();
 }
 
-/// Calls Step of the channels with these numbers. `flag` says that a channel is one of them. A
-/// number may have got another channel meanwhile, which a call too many does not disturb.
-void StreamMultiplexer::StepAll(std::vector<uint32_t>& numbers, bool LinkChannel::*flag) {
-  resuming_.swap(numbers);
-  for (const uint32_t number : resuming_) {
-    LinkChannel* const channel = FindChannel(number);
-    if (channel == nullptr) continue;
-    channel->*flag = false;
-    channel->Step();
-  }
+/// Calls `step` of the channels in resuming_. A number may have got another channel meanwhile,
+/// which a call too many does not disturb.
+void StreamMultiplexer::StepAll(void (LinkChannel::*step)()) {
+  for (const uint32_t number : resuming_)
+    if (LinkChannel* const channel = FindChannel(number)) (channel->*step)();
   resuming_.clear();
 }
 
@@ -172,17 +131,17 @@ std::span<char> StreamMultiplexer::ReadSpace() { return std::span(space_).subspa
 /// Asks a silent peer for a sign of life, and gives it up if there is none.
 void StreamMultiplexer::Watch() {
   const FromLoop from_loop(*this);
-  if (broken_) return;
+  if (carrier_.broken()) return;
   watch_->Start(kAskMs);
   if (silent_asks_ * kAskMs >= kGoneMs) return Break("the peer does not answer");
-  if (++silent_asks_ > 1) Put(ChannelFrameKind::kPing, 0, {});
+  if (++silent_asks_ > 1) carrier_.Put(ChannelFrameKind::kPing, 0, {});
 }
 
 void StreamMultiplexer::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
   silent_asks_ = 0;
   std::string_view bytes(space_.data(), kept_bytes_ + size_bytes);
-  while (!broken_ && TakeFrame(bytes)) {
+  while (!carrier_.broken() && TakeFrame(bytes)) {
   }
   kept_bytes_ = bytes.size();
   std::memmove(space_.data(), bytes.data(), bytes.size());
@@ -234,7 +193,7 @@ void StreamMultiplexer::BeginData(const ChannelFrame& frame) {
 }
 
 void StreamMultiplexer::Take(const ChannelFrame& frame, std::string_view payload) {
-  if (frame.kind == ChannelFrameKind::kPing) return Put(ChannelFrameKind::kPong, 0, {});
+  if (frame.kind == ChannelFrameKind::kPing) return carrier_.Put(ChannelFrameKind::kPong, 0, {});
   if (frame.kind == ChannelFrameKind::kPong) return;
   if (frame.kind == ChannelFrameKind::kOpen) return Accept(frame.number, payload);
   Place* const place = Find(frame.number);
@@ -277,9 +236,8 @@ void StreamMultiplexer::Broken() {
 }
 
 void StreamMultiplexer::Break(const std::string& reason) {
-  if (std::exchange(broken_, true)) return;
-  carrier_.reset();
-  std::string().swap(out_);
+  if (carrier_.broken()) return;
+  carrier_.Break();
   for (const std::vector<Place>& places : places_)
     for (size_t i = 0; i < places.size(); ++i)  // none is added any more
       if (places[i].channel != nullptr) places[i].channel->Step();
@@ -288,13 +246,12 @@ void StreamMultiplexer::Break(const std::string& reason) {
 
 void StreamMultiplexer::Close() {
   closed_ = true;
-  if (!broken_) {
+  if (!carrier_.broken()) {
     Flush();
-    broken_ = true;
-    carrier_.reset();
+    carrier_.Break();
     for (const std::vector<Place>& places : places_)
       for (const Place& place : places)
-        if (place.channel != nullptr) Later(*place.channel);
+        if (place.channel != nullptr) place.channel->Later();
   }
   DeleteIfUnused();
 }

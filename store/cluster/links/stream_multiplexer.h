@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "store/base/time.h"
+#include "store/cluster/links/channel_carrier.h"
 #include "store/cluster/links/channel_frame.h"
 #include "store/cluster/links/link_channel.h"
 #include "store/env/network.h"
@@ -50,7 +51,7 @@ class StreamMultiplexer final : private StreamEvents {
 
   /// Writes at once what the channels have written. Without this call it leaves right after the
   /// present turn.
-  void Flush();
+  void Flush() { carrier_.Flush(); }
 
   /// How many channels are open here.
   [[nodiscard]] size_t channels() const { return channels_; }
@@ -60,8 +61,6 @@ class StreamMultiplexer final : private StreamEvents {
   void Close();
 
  private:
-  friend class LinkChannel;
-
   /// The place of a channel in the list of those that one side has opened. It is free when both
   /// sides have closed the channel.
   struct Place {
@@ -81,17 +80,6 @@ class StreamMultiplexer final : private StreamEvents {
   void Broken() override;
   void Written() override;
 
-  // For channels
-  void Put(ChannelFrameKind kind, uint32_t number, std::string_view payload);
-  /// Whether data may be put.
-  [[nodiscard]] bool HasRoom();
-  /// Calls Step of `channel` from the loop, soon.
-  void Later(LinkChannel& channel);
-  /// Calls Step of `channel` when HasRoom may have become true.
-  void AwaitRoom(LinkChannel& channel);
-  /// `channel` was closed. `is_whole`: all that it has written was put. May delete this object.
-  void Forget(const LinkChannel& channel, bool is_whole);
-
   // Received frames
   [[nodiscard]] bool TakeFrame(std::string_view& bytes);
   void BeginData(const ChannelFrame& frame);
@@ -102,35 +90,32 @@ class StreamMultiplexer final : private StreamEvents {
   [[nodiscard]] LinkChannelPtr Add(uint32_t number);
   [[nodiscard]] Place* Find(uint32_t number);
   [[nodiscard]] LinkChannel* FindChannel(uint32_t number);
+  /// The channel was closed here. May delete this object.
+  void Forget(uint32_t number);
   void FreeIfUnused(uint32_t number);
   void Resume();
-  void StepAll(std::vector<uint32_t>& numbers, bool LinkChannel::*flag);
+  void StepAll(void (LinkChannel::*step)());
   void Break(const std::string& reason);
   void DeleteIfUnused();
 
   Scheduler& scheduler_;
-  StreamPtr carrier_;
+  ChannelCarrier carrier_;
   Stream::Info info_;  // of the carrier, for its channels
   Events events_;
-  std::unique_ptr<Timer> timer_;  // fires right after the turn in which it is started
   std::unique_ptr<Timer> watch_;  // fires every kAskMs
   int silent_asks_ = 0;           // how often it has fired since the peer was heard
-  std::string out_;               // frames that are yet to be written
 
   // Channels by their numbers: those that were opened here, and those of the other side.
   std::array<std::vector<Place>, 2> places_;
   std::vector<uint32_t> free_;  // numbers of places that can be used again here
   size_t channels_ = 0;
-  std::vector<uint32_t> later_;     // channels to resume from the loop
-  std::vector<uint32_t> blocked_;   // channels to resume when there is room
-  std::vector<uint32_t> resuming_;  // those of the present StepAll
+  std::vector<uint32_t> resuming_;  // the channels of the present StepAll
 
   uint32_t data_number_ = 0;  // the channel of the data that is arriving
   size_t data_left_ = 0;      // how much of it is missing
   size_t kept_bytes_ = 0;     // the beginning of an unfinished frame, in space_
   std::array<char, size_t{64} << 10> space_;
 
-  bool broken_ = false;     // there is no carrier any more
   bool from_loop_ = false;  // in an event of the carrier or the timer
   bool closed_ = false;
 };
