@@ -3,14 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/locale/utf.hpp>
 
 #include "store/base/format.h"
+#include "store/base/utf8.h"
 
 namespace cloakroom {
 namespace {
-
-using Utf8 = boost::locale::utf::utf_traits<char>;
 
 std::string_view NameOf(MetricsText::Type type) {
   switch (type) {
@@ -27,14 +25,6 @@ std::string_view NameOf(MetricsText::Type type) {
 /// Whether the byte stands for itself in the value of a label.
 bool IsPlain(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '%'; }
 
-/// The length of the character at `at`. 0: it is no UTF-8.
-size_t CharacterBytes(const char* at, const char* end) {
-  const char* next = at;
-  const boost::locale::utf::code_point code = Utf8::decode(next, end);
-  const bool valid = code != boost::locale::utf::illegal && code != boost::locale::utf::incomplete;
-  return valid ? static_cast<size_t>(next - at) : 0;
-}
-
 }  // namespace
 
 void AppendLabelValue(std::string& out, std::string_view value) {
@@ -44,7 +34,7 @@ void AppendLabelValue(std::string& out, std::string_view value) {
   }
   const char* const end = value.data() + value.size();
   for (const char* at = value.data(); at != end;) {
-    const size_t bytes = CharacterBytes(at, end);
+    const size_t bytes = CharacterBytes({at, end});
     if (bytes == 0 || *at == '%') {
       AppendFormat(out, "%{:02X}", static_cast<unsigned char>(*at++));
       continue;

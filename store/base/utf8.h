@@ -1,9 +1,13 @@
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
 namespace cloakroom {
+
+/// The length of the UTF-8 character with which `text` begins. 0: it is missing or malformed.
+[[nodiscard]] size_t CharacterBytes(std::string_view text);
 
 /// Whether `text` is well-formed UTF-8.
 [[nodiscard]] bool IsUtf8(std::string_view text);

@@ -111,7 +111,7 @@ LIBRARY_HOME = {
     r"hiredis/.*": ["client", "client/cli"],
     r"boost/(?:asio|beast)/.*": ["redis_compat/admin"],
     r"CLI/.*": ["client/cli"],
-    r"nlohmann/.*": ["client/cli"],
+    r"nlohmann/.*": ["client/cli", "redis_compat/modules/cluster"],
     r"spdlog/.*": ["redis_compat"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],

@@ -1,6 +1,12 @@
 // CLUSTER STATUS: the cluster as a JSON text, with warnings for people.
 
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <boost/locale/utf.hpp>
+#include <iterator>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,39 +24,38 @@ namespace {
 constexpr size_t kFailoverVotersMin = 3;
 constexpr size_t kNamedUsersMax = 50;
 
-std::string JsonText(std::string_view text) {
-  std::string json = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') json += '\\';
-    if (static_cast<unsigned char>(c) < ' ')
-      AppendFormat(json, "\\u{:04x}", static_cast<int>(c));
-    else
-      json += c;
-  }
-  return json += '"';
+using Json = nlohmann::ordered_json;
+using Utf8 = boost::locale::utf::utf_traits<char>;
+
+/// A string of any bytes. The library aborts on text that is no UTF-8, so it gets each byte as the
+/// character with that number. JsonBytes undoes that.
+Json JsonText(std::string_view text) {
+  std::string characters;
+  for (const unsigned char byte : text) Utf8::encode(byte, std::back_inserter(characters));
+  return characters;
 }
 
-std::string JsonId(NodeId id) { return id == kNoNode ? "null" : JsonText(NodeIdText(id)); }
-
-/// Builds a JSON array from `elements`, which are JSON.
-std::string JsonArray(const std::vector<std::string>& elements) {
-  std::string json = "[";
-  for (const std::string& element : elements) {
-    if (json.size() > 1) json += ',';
-    json += element;
-  }
-  return json += ']';
+/// The text of `json`, whose strings are ASCII or come from JsonText. All control characters are
+/// escaped by their number.
+std::string JsonBytes(const Json& json) {
+  const std::string characters = absl::StrReplaceAll(json.dump(), {{R"(\\)", R"(\\)"},
+                                                                   {R"(\b)", R"(\u0008)"},
+                                                                   {R"(\t)", R"(\u0009)"},
+                                                                   {R"(\n)", R"(\u000a)"},
+                                                                   {R"(\f)", R"(\u000c)"},
+                                                                   {R"(\r)", R"(\u000d)"}});
+  std::string bytes;
+  for (auto next = characters.begin(); next != characters.end();)
+    bytes += static_cast<char>(Utf8::decode_valid(next));
+  return bytes;
 }
+
+Json JsonId(NodeId id) { return id == kNoNode ? Json() : Json(NodeIdText(id)); }
 
 std::string_view RoleOf(const ClusterView& view, const TopologyNode& node) {
   const TopologyShard* const shard = view.ShardOf(node.id);
   if (shard != nullptr) return shard->primary == node.id ? "primary" : "replica";
   return HasNode(view.topology().voters, node.id) ? "witness" : "spare";
-}
-
-std::string ShardText(const ClusterView& view, const TopologyNode& node) {
-  const TopologyShard* const shard = view.ShardOf(node.id);
-  return shard == nullptr ? "null" : std::to_string(shard->id);
 }
 
 /// Whether all copies of the node are in step, and there is one.
@@ -66,21 +71,39 @@ bool IsInStep(const Topology& topology, NodeId node) {
   return has_replica;
 }
 
-std::string NodeJson(const ClusterView& view, const TopologyNode& node) {
+Json NodeJson(const ClusterView& view, const TopologyNode& node) {
+  const TopologyShard* const shard = view.ShardOf(node.id);
   const TimeMs silent_ms = view.SilentMs(node.id);
   const uint64_t newest = view.NewestOf(node.id);
-  std::string json;
-  AppendFormat(json,
-               R"({{"id":{},"host":{},"port":{},"cluster_client_port":{},"cluster_port":{},)"
-               R"("role":"{}","shard":{},"voter":{},"in_step":{},"silent_ms":{},"newest":{},)"
-               R"("newest_epoch":{},"zone":{},"no_failover":{}}})",
-               JsonId(node.id), JsonText(node.host), node.port, node.cluster_client_port,
-               node.link_port, RoleOf(view, node), ShardText(view, node),
-               HasNode(view.topology().voters, node.id), IsInStep(view.topology(), node.id),
-               silent_ms < 0 ? "null" : std::to_string(silent_ms),
-               newest == 0 && node.id != view.control().self() ? "null" : std::to_string(newest),
-               view.control().HeardOf(node.id).epoch, JsonText(node.zone), node.no_failover);
-  return json;
+  return {{"id", JsonId(node.id)},
+          {"host", JsonText(node.host)},
+          {"port", node.port},
+          {"cluster_client_port", node.cluster_client_port},
+          {"cluster_port", node.link_port},
+          {"role", RoleOf(view, node)},
+          {"shard", shard == nullptr ? Json() : Json(shard->id)},
+          {"voter", HasNode(view.topology().voters, node.id)},
+          {"in_step", IsInStep(view.topology(), node.id)},
+          {"silent_ms", silent_ms < 0 ? Json() : Json(silent_ms)},
+          {"newest", newest == 0 && node.id != view.control().self() ? Json() : Json(newest)},
+          {"newest_epoch", view.control().HeardOf(node.id).epoch},
+          {"zone", JsonText(node.zone)},
+          {"no_failover", node.no_failover}};
+}
+
+Json ShardJson(const Topology& topology, const TopologyShard& shard) {
+  uint32_t slots = 0;
+  for (const SlotRange& range : topology.slots)
+    if (range.shard == shard.id) slots += range.last - range.first + 1U;
+  const bool is_whole = shard.weight % kWeightOne == 0;  // it is shown as 1, not as 1.0
+  return {{"id", shard.id},
+          {"epoch", EpochNumber(shard.epoch)},
+          {"primary", JsonId(shard.primary)},
+          {"slots", slots},
+          {"weight", is_whole ? Json(shard.weight / kWeightOne)
+                              : Json(static_cast<double>(shard.weight) / kWeightOne)},
+          {"leaves", shard.leaves},
+          {"moves", shard.transfer.to != kNoShard}};
 }
 
 /// A node in a text for people.
@@ -203,41 +226,28 @@ std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server
 Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ClusterView view(ctx);
   const Topology& topology = view.topology();
-  std::vector<std::string> voters;
-  for (const NodeId id : topology.voters) voters.push_back(JsonId(id));
-  std::vector<std::string> nodes;
-  for (const TopologyNode& node : topology.nodes) nodes.push_back(NodeJson(view, node));
-  std::vector<std::string> shards;
-  for (const TopologyShard& shard : topology.shards) {
-    std::string& json = shards.emplace_back();
-    uint32_t slots = 0;
-    for (const SlotRange& range : topology.slots)
-      if (range.shard == shard.id) slots += range.last - range.first + 1U;
-    AppendFormat(
-        json,
-        R"({{"id":{},"epoch":{},"primary":{},"slots":{},"weight":{},"leaves":{},"moves":{}}})",
-        shard.id, EpochNumber(shard.epoch), JsonId(shard.primary), slots,
-        static_cast<double>(shard.weight) / kWeightOne, shard.leaves,
-        shard.transfer.to != kNoShard);
-  }
-  std::vector<std::string> warnings;
-  for (const std::string& warning : Warnings(view, ctx.server))
-    warnings.push_back(JsonText(warning));
-  std::string cluster = "null";
-  if (topology.cluster != kNoCluster) {
-    cluster.clear();
-    AppendFormat(cluster, R"("{:016x}")", topology.cluster);
-  }
   const ClusterControl::Moves moves = view.control().moves();
-  std::string json;
-  AppendFormat(json,
-               R"({{"cluster":{},"version":{},"self":{},"voters":{},"nodes":{},"shards":{},)"
-               R"("slots_to_move":{},"moves_stopped":{},"move_bytes_left":{},)"
-               R"("move_bytes_per_second":{},"move_seconds_left":{},"warnings":{}}})",
-               cluster, topology.version, JsonId(view.control().self()), JsonArray(voters),
-               JsonArray(nodes), JsonArray(shards), moves.slots, !MayMoveSlots(topology),
-               moves.bytes, moves.bytes_per_second, moves.seconds, JsonArray(warnings));
-  return reply.Bulk(json);
+  Json status = {
+      {"cluster",
+       topology.cluster == kNoCluster ? Json() : Json(fmt::format("{:016x}", topology.cluster))},
+      {"version", topology.version},
+      {"self", JsonId(view.control().self())},
+      {"voters", Json::array()},
+      {"nodes", Json::array()},
+      {"shards", Json::array()},
+      {"slots_to_move", moves.slots},
+      {"moves_stopped", !MayMoveSlots(topology)},
+      {"move_bytes_left", moves.bytes},
+      {"move_bytes_per_second", moves.bytes_per_second},
+      {"move_seconds_left", moves.seconds},
+      {"warnings", Json::array()}};
+  for (const NodeId id : topology.voters) status["voters"].push_back(JsonId(id));
+  for (const TopologyNode& node : topology.nodes) status["nodes"].push_back(NodeJson(view, node));
+  for (const TopologyShard& shard : topology.shards)
+    status["shards"].push_back(ShardJson(topology, shard));
+  for (const std::string& warning : Warnings(view, ctx.server))
+    status["warnings"].push_back(JsonText(warning));
+  return reply.Bulk(JsonBytes(status));
 }
 
 }  // namespace cloakroom

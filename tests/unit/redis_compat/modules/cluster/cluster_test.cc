@@ -363,6 +363,21 @@ TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
   EXPECT_EQ(status["shards"], nlohmann::json::array({shard}));
 }
 
+// A zone may have any bytes, and the library for JSON aborts on those that are no UTF-8.
+TEST_F(ClusterFamilyTest, StatusKeepsTheBytesOfAnyText) {
+  ThreeNodes().nodes[0].zone = "\xC3\xA9 \xFF\x7F \b\t\n\f\r\x01 \\n\"";
+  EXPECT_THAT(h.Run("CLUSTER", "STATUS"),
+              HasSubstr("\"zone\":\"\xC3\xA9 \xFF\x7F "
+                        R"(\u0008\u0009\u000a\u000c\u000d\u0001 \\n\"",)"));
+}
+
+TEST_F(ClusterFamilyTest, StatusShowsAWeightWithTheFewestDigits) {
+  TopologyShard& shard = ThreeNodes().shards[0];
+  EXPECT_THAT(h.Run("CLUSTER", "STATUS"), HasSubstr(R"("weight":1,)"));
+  shard.weight = 2100;
+  EXPECT_THAT(h.Run("CLUSTER", "STATUS"), HasSubstr(R"("weight":2.1,)"));
+}
+
 TEST_F(ClusterFamilyTest, StatusWarnsOfWhatAPersonShouldDo) {
   Topology& topology = ThreeNodes();
   EXPECT_THAT(Warnings(), IsEmpty());
