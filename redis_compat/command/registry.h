@@ -102,7 +102,7 @@ struct KeyRange {
   int count_word = 0;
   int counted_step = 1;
 
-  /// The same positions with another use.
+  /// A range with these positions and another use.
   [[nodiscard]] constexpr KeyRange As(std::string_view its_use,
                                       std::string_view of_rest = {}) const {
     return {first, last, step, its_use, of_rest};

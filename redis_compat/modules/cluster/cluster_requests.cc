@@ -1,5 +1,4 @@
-// CLUSTER CREATE, RECOVER, MEET, FORGET and FAILOVER, what Redis has besides, READONLY and
-// READWRITE.
+// CLUSTER CREATE, RECOVER, MEET, FORGET and FAILOVER, and READONLY and READWRITE.
 
 #include <string_view>
 
