@@ -34,7 +34,7 @@ void ClusterMember::Tick() {
   const int64_t now_us = env_.clock.BootUs();
   const bool was_held_up = now_us - std::exchange(ticked_us_, now_us) > kHeldUpMs * 1000;
   if (was_held_up && !std::exchange(tick_waits_, true)) {
-    if (replicas_) replicas_->ExcuseNew();
+    if (replicas_) replicas_->ResetLagTimerOfNew();
     return tick_->Start(1);
   }
   tick_waits_ = false;
@@ -95,7 +95,7 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   const uint64_t newest = host_->newest().sequence;
   replicas_->Wrote(newest);
   if (host_->IsBusy()) {  // nothing is sent to the replicas until the command has ended
-    replicas_->Excuse();
+    replicas_->ResetLagTimer();
     return false;
   }
   if (leaving_ == Leaving::kProposed) return false;

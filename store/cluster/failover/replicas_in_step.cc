@@ -68,11 +68,11 @@ std::vector<NodeId> ReplicasInStep::Awaited() const {
   return nodes;
 }
 
-void ReplicasInStep::ExcuseNew() {
+void ReplicasInStep::ResetLagTimerOfNew() {
   const int64_t now_us = clock_.BootUs();
   for (Sample& sample : samples_)
-    if (sample.at_us > excused_new_us_) sample.at_us = now_us;
-  excused_new_us_ = now_us;
+    if (sample.at_us > lag_reset_of_new_us_) sample.at_us = now_us;
+  lag_reset_of_new_us_ = now_us;
 }
 
 std::optional<uint64_t> ReplicasInStep::Promised() {
@@ -113,7 +113,7 @@ bool ReplicasInStep::IsLate(const Replica& replica, bool is_last) const {
   // Without the last replica besides the primary, one death would stop the shard.
   const bool hurries = awaited_ > replica.confirmed && !is_last;
   const TimeMs patience_ms = hurries ? kLateWhileAwaitedMs : kLateMs;
-  return clock_.BootUs() - std::max(lacking->at_us, excused_us_) > patience_ms * 1000;
+  return clock_.BootUs() - std::max(lacking->at_us, lag_reset_us_) > patience_ms * 1000;
 }
 
 bool ReplicasInStep::HasCaughtUp(const Replica& replica) const {

@@ -30,9 +30,9 @@ class ReplicasInStep {
   /// Notes the newest record. Called at least every 50 ms.
   void Wrote(uint64_t newest);
   /// The primary could not send records until now, so no replica is late because of them.
-  void Excuse() { excused_us_ = clock_.BootUs(); }
-  /// Excuses the replicas for the records alone that were made since the last call.
-  void ExcuseNew();
+  void ResetLagTimer() { lag_reset_us_ = clock_.BootUs(); }
+  /// Resets the lag only of the records that were made since the last call.
+  void ResetLagTimerOfNew();
   /// A replica has confirmed all records up to `sequence`, in its present `incarnation`. `sequence`
   /// is of this epoch's history.
   void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
@@ -79,8 +79,8 @@ class ReplicasInStep {
   uint64_t newest_;
   uint64_t promised_;  // the newest record that an answer may have promised
   uint64_t awaited_ = 0;
-  int64_t excused_us_ = 0;      // when Excuse was called last
-  int64_t excused_new_us_ = 0;  // when ExcuseNew was called last
+  int64_t lag_reset_us_ = 0;         // when ResetLagTimer was called last
+  int64_t lag_reset_of_new_us_ = 0;  // when ResetLagTimerOfNew was called last
   std::map<NodeId, Replica> replicas_;
   std::deque<Sample> samples_;   // when records were made; the oldest ones that matter first
   std::vector<NodeId> in_step_;  // of the newest topology, with the primary

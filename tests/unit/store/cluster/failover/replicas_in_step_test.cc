@@ -96,7 +96,7 @@ TEST_F(ReplicasInStepTest, OfTwoLateReplicasOneGetsTheFullTime) {
 // During a long command the primary sends nothing.
 TEST_F(ReplicasInStepTest, AReplicaIsNotLateBecauseOfThePrimary) {
   Pass(3000, {});
-  replicas->Excuse();
+  replicas->ResetLagTimer();
   EXPECT_FALSE(Change());
   Pass(900, {});
   EXPECT_FALSE(Change());
@@ -169,10 +169,10 @@ TEST_F(ReplicasInStepTest, ADelayedReplicaIsNeverInStep) {
   EXPECT_FALSE(replicas->Change(++version, shard, {}, {3}));
 }
 
-TEST_F(ReplicasInStepTest, AnExcuseHoldsForNewRecordsAlone) {
+TEST_F(ReplicasInStepTest, TheLagTimerCanBeResetForNewRecordsAlone) {
   for (int command = 0; command < 5; ++command) {
     Pass(300, {});
-    replicas->ExcuseNew();
+    replicas->ResetLagTimerOfNew();
   }
   EXPECT_TRUE(Change()) << "the first records are old by now";
 }
