@@ -102,13 +102,19 @@ function(cloakroom_precompiled name)
     <absl/container/btree_map.h> <absl/container/btree_set.h> <fmt/format.h> <tl/expected.hpp>
     ${ARGN})
 endfunction()
-set(server_headers redis_compat/command/context.h redis_compat/command/server_control.h
-    redis_compat/dispatch/dispatcher.h)
-list(TRANSFORM server_headers PREPEND ${PROJECT_SOURCE_DIR}/)
-cloakroom_precompiled(cloakroom_std_headers)
+set(store_headers store/base/log.h store/cluster/topology/topology.h store/env/disk.h
+    store/env/network.h store/env/random.h store/env/scheduler.h store/image/image_encoder.h
+    store/keyspace/keyspace_load.h store/shard/shard.h store/wal/wal_recovery.h)
+set(server_headers redis_compat/acl/accounts.h redis_compat/clients/server_env.h
+    redis_compat/command/cluster_control.h redis_compat/command/server_control.h
+    redis_compat/config/settings.h redis_compat/dispatch/dispatcher.h)
+foreach(list store_headers server_headers)
+  list(TRANSFORM ${list} PREPEND ${PROJECT_SOURCE_DIR}/)
+endforeach()
+cloakroom_precompiled(cloakroom_store_headers ${store_headers})
 cloakroom_precompiled(cloakroom_server_headers ${server_headers})
 
-# cloakroom_library(NAME std|server FILE...) makes a static library, with those precompiled headers.
+# cloakroom_library(NAME store|server FILE...) makes a static library, with those precompiled headers.
 # The files of each folder are one unit.
 function(cloakroom_library name headers)
   add_library(${name} STATIC ${ARGN})
@@ -125,7 +131,7 @@ endfunction()
 
 # tests/tidy/rules.py says which folder may use which.
 file(GLOB_RECURSE store CONFIGURE_DEPENDS store/*.cc)
-cloakroom_library(cloakroom_store std ${store})
+cloakroom_library(cloakroom_store store ${store})
 file(GLOB_RECURSE server CONFIGURE_DEPENDS redis_compat/*.cc)
 file(GLOB process CONFIGURE_DEPENDS redis_compat/*.cc)
 list(REMOVE_ITEM server ${process})

@@ -1,7 +1,7 @@
 # cloakroom-bench: load on a whole server, over sockets.
 file(GLOB load CONFIGURE_DEPENDS load/*.cc)
 list(FILTER load EXCLUDE REGEX "/(main|options).cc$")
-cloakroom_library(cloakroom_load std ${load})
+cloakroom_library(cloakroom_load store ${load})
 target_link_libraries(cloakroom_load PUBLIC cloakroom_server)
 
 # CLI11 throws, so the reading of options alone is built with exceptions.
@@ -10,7 +10,7 @@ target_compile_options(cloakroom_load_options PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom_load_options PUBLIC cloakroom_load CLI11::CLI11)
 
 add_executable(cloakroom-bench load/main.cc)
-target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_std_headers)
+target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_store_headers)
 target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_options)
 
 # cloakroom_bench(NAME TINY) builds micro/NAME.cc. The expression TINY picks the benchmarks that
@@ -18,7 +18,7 @@ target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_opti
 find_package(benchmark REQUIRED)
 function(cloakroom_bench name tiny)
   add_executable(${name} micro/${name}.cc)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_std_headers)
+  target_precompile_headers(${name} REUSE_FROM cloakroom_store_headers)
   target_link_libraries(${name} PRIVATE cloakroom_server benchmark::benchmark_main ${ARGN})
   if(CLOAKROOM_TESTS)
     add_test(NAME ${name} COMMAND ${name} --benchmark_min_time=0.001 --benchmark_filter=${tiny})

@@ -6,7 +6,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
 endif()
 
 file(GLOB support CONFIGURE_DEPENDS support/*.cc)
-cloakroom_library(cloakroom_support std ${support})
+cloakroom_library(cloakroom_support store ${support})
 target_link_libraries(cloakroom_support PUBLIC cloakroom_store)
 
 file(GLOB_RECURSE simulations CONFIGURE_DEPENDS sim/*.cc)
@@ -15,12 +15,11 @@ cloakroom_library(cloakroom_simulations server ${simulations})
 target_link_libraries(cloakroom_simulations PUBLIC cloakroom_support cloakroom_server)
 
 # The code of tests is not optimized, because they take far longer to compile than to run.
+list(APPEND store_headers ${CMAKE_CURRENT_SOURCE_DIR}/support/sim_disk.h)
+list(APPEND server_headers ${CMAKE_CURRENT_SOURCE_DIR}/support/harness.h)
 foreach(part store server)
-  set(headers ${PROJECT_SOURCE_DIR}/store/shard/shard.h)
-  if(part STREQUAL server)
-    set(headers ${server_headers} ${PROJECT_SOURCE_DIR}/tests/support/harness.h)
-  endif()
-  cloakroom_precompiled(${part}_test_headers <random> <gmock/gmock.h> <gtest/gtest.h> ${headers})
+  cloakroom_precompiled(${part}_test_headers <random> <gmock/gmock.h> <gtest/gtest.h>
+                        ${${part}_headers})
   target_compile_options(${part}_test_headers PRIVATE -O0 -g0)
   target_link_libraries(${part}_test_headers PRIVATE GTest::gmock)
 endforeach()
@@ -59,19 +58,20 @@ function(cloakroom_test name part labels)
   endif()
 endfunction()
 
-foreach(folder base cluster persistence op shard tls types uv wal)
-  cloakroom_test(${folder}_test store unit unit/store/${folder}/*.cc)
+# One program for each folder of store and of redis_compat.
+file(GLOB folders CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}
+     unit/store/* unit/redis_compat/*)
+foreach(folder ${folders})
+  string(REPLACE redis_compat/cluster redis_compat/cluster_node name ${folder})
+  get_filename_component(name ${name} NAME)
+  if(folder MATCHES ^unit/store)
+    cloakroom_test(${name}_test store unit ${folder}/*.cc)
+  else()
+    cloakroom_test(${name}_test server unit ${folder}/*.cc)
+  endif()
 endforeach()
-foreach(folder image keyspace rdb replication sessions table)
-  cloakroom_test(${folder}_test store "unit;seeded" unit/store/${folder}/*.cc)
-endforeach()
-cloakroom_test(merge_test store unit unit/store/merge/*.cc)
-foreach(folder admin clients command config dispatch forwarding jobs migrate modules script server)
-  cloakroom_test(${folder}_test server unit unit/redis_compat/${folder}/*.cc)
-endforeach()
-set_property(TEST cluster_test tls_test APPEND PROPERTY LABELS seeded)
-cloakroom_test(resp_test server "unit;seeded" unit/redis_compat/resp/*.cc)
-cloakroom_test(cluster_node_test server unit unit/redis_compat/cluster/*.cc)
+set_property(TEST cluster_test image_test keyspace_test migrate_test rdb_test replication_test
+             resp_test sessions_test table_test tls_test types_test APPEND PROPERTY LABELS seeded)
 cloakroom_test(contract_test store unit contract/*.cc)
 cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_report.cc
                ../client/cli/reply_text.cc ../client/cli/ring_draw.cc
