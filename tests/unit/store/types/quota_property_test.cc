@@ -157,7 +157,11 @@ class QuotaMachine {
     SessionShard trial;
     uint64_t old_bytes = 0;
     SessionSpace::Placed placed;
-    ASSERT_TRUE(free_.space.PlaceOf(key, shard_.now, ~SlotSet(), placed));
+    if (!free_.space.PlaceOf(key, shard_.now, ~SlotSet(), placed)) {
+      // The key is a spent token. A new session may have it only if its own session has ended.
+      ASSERT_TRUE(free_.space.PlaceOf(key, shard_.now, SlotSet(), placed));
+      ASSERT_NE(placed.op.form, SessionPlaceOp::Form::kSpent);
+    }
     const bool is_new = placed.op.form != SessionPlaceOp::Form::kSession;
     trial.now = shard_.now;
     if (!is_new) Add(trial.batch, placed.op);
