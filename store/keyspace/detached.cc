@@ -14,7 +14,7 @@ constexpr size_t kFreeAtOnce = 64;  // a collection of so few entries is freed a
 void DetachedTables::Add(std::unique_ptr<Table> table, const Table::Memory& inside) {
   if (table == nullptr) return;
   inside_ += inside;
-  Database database{std::move(table), inside.Total() > 0};
+  Flushed database{std::move(table), inside.Total() > 0};
   if (database.table->captured())
     held_databases_.push_back(std::move(database));
   else
@@ -46,7 +46,7 @@ size_t DetachedTables::Drain(size_t budget) {
 // Otherwise the table goes to the end of the line.
 void DetachedTables::TakeUpHeld() {
   if (!held_databases_.empty()) {
-    Database database = std::move(held_databases_.front());
+    Flushed database = std::move(held_databases_.front());
     held_databases_.pop_front();
     if (database.table->captured())
       held_databases_.push_back(std::move(database));
@@ -65,7 +65,7 @@ void DetachedTables::TakeUpHeld() {
 
 void DetachedTables::FreeAll() {
   for (size_t i = held_databases_.size() + held_collections_.size(); i > 0; --i) TakeUpHeld();
-  std::erase_if(databases_, [this](const Database& database) {
+  std::erase_if(databases_, [this](const Flushed& database) {
     if (database.has_collections || database.table->HasCompressed()) return false;
     freed_ += database.table->size();
     return true;
@@ -104,17 +104,17 @@ size_t DetachedTables::DrainTable(size_t budget) {
 
 size_t DetachedTables::size() const {
   size_t sum = 0;
-  for (const Database& database : databases_) sum += database.table->size();
+  for (const Flushed& database : databases_) sum += database.table->size();
   for (const auto& collection : collections_) sum += collection->size();
-  for (const Database& database : held_databases_) sum += database.table->size();
+  for (const Flushed& database : held_databases_) sum += database.table->size();
   for (const auto& collection : held_collections_) sum += collection->size();
   return sum;
 }
 
 Table::Memory DetachedTables::memory() const {
   Table::Memory sum = inside_;
-  for (const Database& database : databases_) sum += database.table->memory();
-  for (const Database& database : held_databases_) sum += database.table->memory();
+  for (const Flushed& database : databases_) sum += database.table->memory();
+  for (const Flushed& database : held_databases_) sum += database.table->memory();
   return sum;
 }
 

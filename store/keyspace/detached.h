@@ -39,7 +39,7 @@ class DetachedTables {
   [[nodiscard]] uint64_t freed() const { return freed_; }
 
  private:
-  struct Database {
+  struct Flushed {
     std::unique_ptr<Table> table;
     bool has_collections;
   };
@@ -48,10 +48,10 @@ class DetachedTables {
   size_t DrainTable(size_t budget);
   void TakeUpHeld();
 
-  std::vector<Database> databases_;
+  std::vector<Flushed> databases_;
   std::vector<std::unique_ptr<Collection>> collections_;
   // Tables that were being captured when they were last checked.
-  std::deque<Database> held_databases_;
+  std::deque<Flushed> held_databases_;
   std::deque<std::unique_ptr<Collection>> held_collections_;
   Table::Memory inside_;  // of collections: those here, and those that databases_ point to
   uint64_t freed_ = 0;

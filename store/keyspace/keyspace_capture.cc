@@ -24,8 +24,8 @@ constexpr size_t kElementsAtOnce = 64;   // a collection with no more elements i
 
 struct KeyspaceCapture::Impl {
   /// One database, under the number that it had when the capture began.
-  struct Database final : TableCapture::Sink {
-    Database(Impl& capture, uint32_t number, Table& of)
+  struct DatabaseWalk final : TableCapture::Sink {
+    DatabaseWalk(Impl& capture, uint32_t number, Table& of)
         : owner(capture), db(number), table(of), walk(of, *this) {}
     void Take(const Entry& entry) override { owner.TakeEntry(*this, entry); }
     void BeforeChange(const Position& position) override { owner.CopyRest(*this, position); }
@@ -39,7 +39,7 @@ struct KeyspaceCapture::Impl {
   /// A large string, of which `done` bytes are handed out. It is read where it is stored until it
   /// changes.
   struct LongString {
-    Database* database;
+    DatabaseWalk* database;
     std::string key;
     Position position;
     uint64_t number;
@@ -63,11 +63,11 @@ struct KeyspaceCapture::Impl {
     for (const uint32_t db : keys.stored().used()) {
       Table& table = *keys.stored()[db].table();
       expected += table.size();
-      databases.push_back(std::make_unique<Database>(*this, db, table));
+      databases.push_back(std::make_unique<DatabaseWalk>(*this, db, table));
     }
   }
 
-  void TakeEntry(Database& database, const Entry& entry) {
+  void TakeEntry(DatabaseWalk& database, const Entry& entry) {
     if (!KeyLives(entry, time)) return;
     if (entry.encoding() == Encoding::kTable || IsTimedHash(entry.type(), entry.encoding()))
       return TakeElements(database.db, entry);
@@ -109,7 +109,7 @@ struct KeyspaceCapture::Impl {
   }
 
   /// Copies the rest of the strings at `position`, because they are about to change.
-  void CopyRest(Database& database, const Position& position) {
+  void CopyRest(DatabaseWalk& database, const Position& position) {
     for (LongString& string : strings) {
       if (string.copied || string.database != &database || string.position != position) continue;
       string.rest = database.table.Find(string.ref())->value().substr(string.done);
@@ -135,8 +135,8 @@ struct KeyspaceCapture::Impl {
   CaptureSink& sink;
   SessionCapture sessions;
   size_t expected = 0;
-  uint64_t begun = 0;                                // how many large entries have begun
-  std::vector<std::unique_ptr<Database>> databases;  // those that are not done
+  uint64_t begun = 0;                                    // how many large entries have begun
+  std::vector<std::unique_ptr<DatabaseWalk>> databases;  // those that are not done
   std::deque<std::unique_ptr<Collection::Capture>> insides;
   std::deque<LongString> strings;
 };
