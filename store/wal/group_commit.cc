@@ -12,7 +12,7 @@ namespace {
 
 constexpr int64_t kSecondUs = 1'000'000;
 constexpr TimeMs kRetryMs = 1000;
-// A record needs more than its ops: its own frame, and that of a mark which may come before it.
+// A record needs more than its ops: its own frame, and that of a marker which may come before it.
 constexpr uint64_t kFramesBytes = 2 * kWalFrameBytes;
 // A huge batch's memory is freed at once. That of a busy time is freed soon after it.
 constexpr size_t kKeepBytesMax = size_t{4} << 20;
@@ -113,7 +113,7 @@ void GroupCommit::WriteIfPossible() {
 
 void GroupCommit::WritePending(bool and_sync) {
   if (synced_ > marked_) {
-    AppendWalMark(pending_, salt_, synced_);
+    AppendWalMarker(pending_, salt_, synced_);
     marked_ = synced_;
   }
   batch_bytes_ = pending_.size();
@@ -307,7 +307,7 @@ void GroupCommit::StopIfDone() {
   }
   if (!pending_.empty() || written_ != synced_) return;
   if (marked_ < synced_ && writer_.RoomBytes() >= kWalFrameBytes) {
-    // Writes a last mark, so that damage to the last records is recognised.
+    // Writes a last marker, so that damage to the last records is recognised.
     WritePending(true);
     return;
   }

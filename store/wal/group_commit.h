@@ -147,7 +147,7 @@ class GroupCommit {
   uint64_t appended_epoch_ = 0;
   uint64_t written_ = 0;
   uint64_t synced_ = 0;
-  uint64_t marked_ = 0;       // up to which record a mark in the log says that it is durable
+  uint64_t marked_ = 0;       // up to which record a marker in the log says that it is durable
   uint64_t disk_wanted_ = 0;  // up to which record replies wait for a sync
 
   bool syncing_ = false;

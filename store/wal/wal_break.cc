@@ -15,10 +15,10 @@ constexpr uint64_t kSumsMin = uint64_t{1} << 20;
 
 /// What a search through a segment has found.
 struct FoundFrames {
-  uint64_t synced = 0;  // the highest record that a mark says was durable
+  uint64_t synced = 0;  // the highest record that a marker says was durable
   uint64_t record = 0;  // the first whole record from the missing one on; 0: none
   uint64_t record_at = 0;
-  std::optional<uint64_t> frame_at;  // the first whole frame, a record or a mark
+  std::optional<uint64_t> frame_at;  // the first whole frame, a record or a marker
   bool gave_up = false;
 };
 
@@ -32,9 +32,9 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
   while (offset + kWalFrameBytes <= reader.size_bytes()) {
     TRY(const std::string_view head, reader.Bytes(offset, kWalFrameBytes));
     const WalFrame frame = DecodeWalFrame(head);
-    const uint64_t claims = frame.mark ? frame.synced : frame.header.sequence;
+    const uint64_t claims = frame.marker ? frame.synced : frame.header.sequence;
     const uint64_t room = reader.size_bytes() - offset - kWalFrameBytes;
-    const bool likely = frame.mark ? claims > 0 && frame.size_bytes == 0 : claims >= sequence;
+    const bool likely = frame.marker ? claims > 0 && frame.size_bytes == 0 : claims >= sequence;
     if (!likely || claims > sequence_max || frame.size_bytes > room) {
       ++offset;
       continue;
@@ -51,8 +51,8 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
       continue;
     }
     if (!frames.frame_at) frames.frame_at = offset;
-    if (frame.mark) frames.synced = std::max(frames.synced, frame.synced);
-    if (!frame.mark && frames.record == 0) {
+    if (frame.marker) frames.synced = std::max(frames.synced, frame.synced);
+    if (!frame.marker && frames.record == 0) {
       frames.record = claims;
       frames.record_at = offset;
     }

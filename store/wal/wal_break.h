@@ -29,7 +29,7 @@ struct WalBreak {
 /// A power cut may lose any sector that was written and not synced. A later record may survive an
 /// earlier one. So a valid record after the break alone does not prove damage. The log is damaged
 /// if
-///   - a mark, a header or a segment says that the missing record was durable once; or
+///   - a marker, a header or a segment says that the missing record was durable once; or
 ///   - whole records follow, and the missing one is not a lost sector. A sector that never reached
 ///     the disk reads as zeros from the end of the record before.
 /// `synced` is the highest record that a header says was durable. Reads the rest of the segment and

@@ -90,7 +90,7 @@ void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header
   out.append(ops);
 }
 
-void AppendWalMark(std::string& out, uint32_t salt, uint64_t synced) {
+void AppendWalMarker(std::string& out, uint32_t salt, uint64_t synced) {
   AppendWalRecord(out, salt, {.sequence = 0, .epoch = synced, .time_ms = 0}, {});
 }
 
@@ -100,8 +100,8 @@ WalFrame DecodeWalFrame(std::string_view bytes) {
   frame.header.sequence = LoadInt<uint64_t>(bytes.data() + kSequenceAt);
   frame.header.epoch = LoadInt<uint64_t>(bytes.data() + kEpochAt);
   frame.header.time_ms = LoadInt<TimeMs>(bytes.data() + kRecordTimeAt);
-  frame.mark = frame.header.sequence == 0;
-  if (frame.mark) frame.synced = frame.header.epoch;
+  frame.marker = frame.header.sequence == 0;
+  if (frame.marker) frame.synced = frame.header.epoch;
   return frame;
 }
 

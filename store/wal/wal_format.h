@@ -37,12 +37,13 @@ inline constexpr size_t kWalHeaderBytes = 64;
 ///           kDamaged      `bytes` are no header, or cut off, or changed
 [[nodiscard]] Result<WalHeader> DecodeWalHeader(std::string_view bytes);
 
-/// A frame is a record or a mark. Frames follow the header. A mark says up to which record the log
-/// was durable when the mark was written. So it proves that a missing record before it existed.
+/// A frame is a record or a marker. Frames follow the header. A marker says up to which record the
+/// log was durable when the marker was written. So it proves that a missing record before it
+/// existed.
 struct WalFrame {
-  bool mark = false;
+  bool marker = false;
   RecordHeader header;      // if a record
-  uint64_t synced = 0;      // if a mark
+  uint64_t synced = 0;      // if a marker
   uint64_t size_bytes = 0;  // of the record's ops
 };
 
@@ -55,8 +56,8 @@ inline constexpr size_t kWalFrameBytes = 36;  // the size of a frame without its
 /// Appends the frame of a record. O(size of the ops), about one and a half copies.
 void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header,
                      std::string_view ops);
-/// Appends a mark. Precondition: synced > 0.
-void AppendWalMark(std::string& out, uint32_t salt, uint64_t synced);
+/// Appends a marker. Precondition: synced > 0.
+void AppendWalMarker(std::string& out, uint32_t salt, uint64_t synced);
 
 /// Reads the head of a frame, which must be there, without checking it.
 [[nodiscard]] WalFrame DecodeWalFrame(std::string_view bytes);

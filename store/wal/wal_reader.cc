@@ -91,11 +91,11 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
     reason = fmt::format("there is no record {}", expected_);
   else if (found == WalSegmentReader::Found::kBadSum)
     reason = fmt::format("record {} does not match its checksum", expected_);
-  else if (frame.mark && frame.synced >= expected_)
+  else if (frame.marker && frame.synced >= expected_)
     reason = fmt::format("a mark speaks of record {} before {}", frame.synced, expected_);
-  else if (!frame.mark && frame.header.sequence != expected_)
+  else if (!frame.marker && frame.header.sequence != expected_)
     reason = fmt::format("record {} stands where {} should", frame.header.sequence, expected_);
-  else if (!frame.mark &&
+  else if (!frame.marker &&
            (frame.header.time_ms < newest_.time_ms || frame.header.epoch < newest_.epoch))
     reason = fmt::format("record {} is older than the one before", expected_);
   if (!reason.empty()) {
@@ -103,7 +103,7 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
     return false;
   }
   const uint64_t begins = std::exchange(offset_, offset_ + kWalFrameBytes + frame.size_bytes);
-  if (frame.mark) {
+  if (frame.marker) {
     known_durable_ = std::max(known_durable_, frame.synced);
     return false;
   }

@@ -44,7 +44,7 @@ class WalReader {
   [[nodiscard]] const RecordHeader& before() const { return before_; }
   /// The newest record that was read, even if it comes before `from`.
   [[nodiscard]] const RecordHeader& newest() const { return newest_; }
-  /// The highest record of which a mark or a header says that it was durable.
+  /// The highest record of which a marker or a header says that it was durable.
   [[nodiscard]] uint64_t known_durable() const { return known_durable_; }
   /// Where the tail is torn, if it is. Valid once Next has returned false.
   [[nodiscard]] const std::optional<WalBreak>& torn() const { return torn_; }

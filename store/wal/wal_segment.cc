@@ -93,7 +93,7 @@ Result<WalSegmentReader::Found> WalSegmentReader::Read(uint64_t offset, uint32_t
   }
   if (head.size() < kWalFrameBytes) return Found::kCutOff;
   frame = DecodeWalFrame(head);
-  if (frame.mark && (frame.size_bytes != 0 || frame.synced == 0)) return Found::kNoRecord;
+  if (frame.marker && (frame.size_bytes != 0 || frame.synced == 0)) return Found::kNoRecord;
   if (frame.size_bytes > size_bytes_ - offset - kWalFrameBytes) return Found::kCutOff;
   TRY(const std::string_view whole, Bytes(offset, kWalFrameBytes + frame.size_bytes));
   if (!WalChecksumMatches(whole, salt) && !InjectBug(Bug::kAcceptsTornRecord))

@@ -94,11 +94,11 @@ Result<bool> WalTail::Parse() {
       break;
     }
     const std::string_view whole = left.substr(0, size);
-    if (!WalChecksumMatches(whole, salt_) || (!frame.mark && frame.header.sequence > next_))
+    if (!WalChecksumMatches(whole, salt_) || (!frame.marker && frame.header.sequence > next_))
       return Fail(Code::kDamaged, "{} at offset {}: this is not record {}", place_.path,
                   offset_ + at, next_);
     at += size;
-    if (frame.mark || frame.header.sequence < next_) continue;
+    if (frame.marker || frame.header.sequence < next_) continue;
     ++next_;
     some = true;
     visit_(frame.header, whole.substr(kWalFrameBytes));

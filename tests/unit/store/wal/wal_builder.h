@@ -42,8 +42,8 @@ class SegmentBuilder {
     AppendWalRecord(bytes_, WalSalt(kTestHistory), header, ops);
     return *this;
   }
-  SegmentBuilder& Mark(uint64_t synced) {
-    AppendWalMark(bytes_, WalSalt(kTestHistory), synced);
+  SegmentBuilder& Marker(uint64_t synced) {
+    AppendWalMarker(bytes_, WalSalt(kTestHistory), synced);
     return *this;
   }
   SegmentBuilder& Raw(std::string_view bytes) {

@@ -25,7 +25,7 @@ TEST(WalFormatTest, WritesTheDocumentedExample) {
                   std::string("\x01\x00\x06user:1\xe4\xd0\x95\xff\xbc\x31\x03"
                               "ana",
                               19));
-  AppendWalMark(bytes, WalSalt(history), 7);
+  AppendWalMarker(bytes, WalSalt(history), 7);
   std::string dump;
   for (size_t i = 0; i < bytes.size(); ++i)
     dump += fmt::format("{}{:02x} ", i % 16 == 0 ? fmt::format("\n{:04x}  ", i) : "",
@@ -78,7 +78,7 @@ TEST(WalFormatTest, FramesAreReadBack) {
   std::string bytes;
   AppendWalRecord(bytes, 5, {.sequence = 9, .epoch = 3, .time_ms = 77}, "some ops");
   const WalFrame record = DecodeWalFrame(bytes);
-  EXPECT_FALSE(record.mark);
+  EXPECT_FALSE(record.marker);
   EXPECT_EQ(record.header.sequence, 9U);
   EXPECT_EQ(record.header.epoch, 3U);
   EXPECT_EQ(record.header.time_ms, 77);
@@ -92,10 +92,10 @@ TEST(WalFormatTest, FramesAreReadBack) {
     EXPECT_FALSE(WalChecksumMatches(bad, 5)) << bit;
   }
   bytes.clear();
-  AppendWalMark(bytes, 5, 8);
-  const WalFrame mark = DecodeWalFrame(bytes);
-  EXPECT_TRUE(mark.mark);
-  EXPECT_EQ(mark.synced, 8U);
+  AppendWalMarker(bytes, 5, 8);
+  const WalFrame marker = DecodeWalFrame(bytes);
+  EXPECT_TRUE(marker.marker);
+  EXPECT_EQ(marker.synced, 8U);
   EXPECT_EQ(bytes.size(), kWalFrameBytes);
 }
 

@@ -65,9 +65,9 @@ TEST_F(WalReaderTest, NoLogIsAnEmptyOne) {
 }
 
 TEST_F(WalReaderTest, ReadsOverSegmentsFromAnyRecordOn) {
-  SegmentBuilder(1).Records(1, 10).Mark(10).PutOn(disk);
+  SegmentBuilder(1).Records(1, 10).Marker(10).PutOn(disk);
   SegmentBuilder(11, 10).Records(11, 20).Zeros(5000).PutOn(disk);
-  SegmentBuilder(21, 20).Records(21, 30).Mark(30).Zeros(3).PutOn(disk);
+  SegmentBuilder(21, 20).Records(21, 30).Marker(30).Zeros(3).PutOn(disk);
   for (uint64_t from = 1; from <= 31; ++from) {
     const Result<WalEnd> end = Recover(from);
     ASSERT_TRUE(end.has_value()) << end.error().message;
@@ -162,12 +162,12 @@ TEST_F(WalReaderTest, TimeAndEpochNeverGoBack) {
   }
 }
 
-// Found by fuzzing. A mark about later records would turn every torn tail into damage.
+// Found by fuzzing. A marker about later records would turn every torn tail into damage.
 TEST_F(WalReaderTest, AMarkAboutLaterRecordsIsRefused) {
   SegmentBuilder(5, 5).Records(5, 6).PutOn(disk);
   EXPECT_THAT(DamageAt(5), HasSubstr("its header is no header"));
   ASSERT_TRUE(disk.RemoveNow("/log/" + WalSegmentName(5)));
-  SegmentBuilder(1).Records(1, 3).Mark(4).Records(4, 5).PutOn(disk);
+  SegmentBuilder(1).Records(1, 3).Marker(4).Records(4, 5).PutOn(disk);
   EXPECT_THAT(DamageAt(), HasSubstr("a mark speaks of record 4 before 4"));
 }
 
@@ -197,12 +197,12 @@ TEST_F(WalReaderTest, AFrameMayBeginInALostSector) {
   EXPECT_TRUE(read.empty());
 }
 
-// A lost sector before a surviving one is damage if a later mark says that it had been durable.
+// A lost sector before a surviving one is damage if a later marker says that it had been durable.
 TEST_F(WalReaderTest, ALostSectorThatWasSyncedIsDamage) {
   SegmentBuilder log(1);
   log.Records(1, 100, 64);
   std::fill_n(log.bytes().begin() + 1024, 512, '\0');
-  log.Mark(50).Zeros(100'000).PutOn(disk);
+  log.Marker(50).Zeros(100'000).PutOn(disk);
   EXPECT_THAT(DamageAt(), HasSubstr("at offset 964"));
 }
 
@@ -219,7 +219,7 @@ TEST_F(WalReaderTest, AHeaderIsProofAsAMarkIs) {
 // At a change of segments both may have unsynced bytes, and the older ones may be lost.
 TEST_F(WalReaderTest, ANewSegmentMaySurviveTheEndOfTheOneBefore) {
   SegmentBuilder log(1);
-  log.Records(1, 10).Mark(5);
+  log.Records(1, 10).Marker(5);
   log.bytes().resize(log.OffsetOf(8));
   log.Zeros(1000).PutOn(disk);
   const std::string second = SegmentBuilder(11, 5).Records(11, 20).PutOn(disk);
@@ -298,7 +298,7 @@ TEST_F(WalReaderTest, HugeSizesAreNotBelieved) {
 TEST_F(WalReaderTest, ALogWithinAValueIsNotRead) {
   std::string stored;
   for (uint64_t i = 5; i < 9; ++i) AppendWalRecord(stored, WalSalt({}), HeaderOf(i), OpsOf(i));
-  AppendWalMark(stored, WalSalt({}), 100);
+  AppendWalMarker(stored, WalSalt({}), 100);
   SegmentBuilder log(1);
   log.Records(1, 3).Record(HeaderOf(4), "record 4 " + stored + std::string(100, 'x'));
   log.bytes().resize(log.bytes().size() - 50);
