@@ -81,7 +81,7 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   DumpScan scan(shard.keys(), {.time_ms = shard.now()},
                 {.redis_version = kRedisVersion,
                  .wall_ms = shard.wall(),
-                 .ahead_ms = shard.ahead(),
+                 .ahead_ms = shard.wall_offset_ms(),
                  .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,
                  .is_export = true});
   TRY_VOID(scan.WriteAll([&file](std::string_view piece) { return file.Write(piece); }));

@@ -9,10 +9,11 @@ namespace cloakroom {
 namespace {
 
 /// Why a replica would not be read from.
-std::string WhyReplicaNotReady(const ReplicationStatus& status, const Shard& shard) {
+std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& dispatcher) {
   const bool linked = status.link == ReplicationStatus::Link::kConnected;
-  if (!linked && shard.blank()) return "this replica has no data yet: it waits for its primary";
-  const Shard::Lag& lag = shard.lag();
+  if (!linked && dispatcher.shard().blank())
+    return "this replica has no data yet: it waits for its primary";
+  const RoleLimits::Lag& lag = dispatcher.role_limits().lag;
   if (lag.cut_off)
     return "this replica has no link to its primary, and replica-serve-stale-data is no";
   if (lag.max_ms > 0 && lag.behind_ms > lag.max_ms)
@@ -33,7 +34,8 @@ std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
   }
   if (dispatcher.busy()) return "a slow script is running, and other clients get BUSY";
   if (ClusterControl* const cluster = server.cluster) return cluster->Health().why_not_ready;
-  return shard.following() ? WhyReplicaNotReady(server.replication.status(), shard) : std::string();
+  return shard.following() ? WhyReplicaNotReady(server.replication.status(), dispatcher)
+                           : std::string();
 }
 
 }  // namespace cloakroom

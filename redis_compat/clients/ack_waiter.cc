@@ -70,7 +70,7 @@ void AckWaiter::CheckAcks() {
 std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
   Shard& shard = dispatcher_.shard();
   if (hold.error.empty()) {
-    const bool is_unsafe = shard.copies().Await(hold.sequence);
+    const bool is_unsafe = shard.replica_acks().AwaitCommit(hold.sequence);
     const size_t count = is_unsafe ? 0 : shard.replica_acks().CountAt(hold.epoch, hold.sequence);
     if (count >= hold.replicas) return "";
     // The primary of a cluster that hands over answers until its copies have everything.
@@ -107,7 +107,7 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
                                         outcome, had, hold.timeout_ms)});
   }
   // The error tells what was done about the token, so it must be as durable as any reply.
-  if (!shard.HasReached(shard.promised(), hold.undo_record)) return std::nullopt;
+  if (!shard.HasReached(shard.durability().promised(), hold.undo_record)) return std::nullopt;
   return std::move(hold.error);
 }
 
@@ -117,7 +117,7 @@ bool AckWaiter::CanUndo() const {
   const Shard& shard = dispatcher_.shard();
   const bool paused =
       control_.clients.paused() != PauseMode::kOff && failover_until_us_ == INT64_MAX;
-  return !stopped_ && !shard.loading() && !paused && shard.CanAccept(kRecordBytes);
+  return !stopped_ && !shard.loading() && !paused && shard.durability().CanAccept(kRecordBytes);
 }
 
 /// On a replica the logins are only forgotten: the primary undoes them.

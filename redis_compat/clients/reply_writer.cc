@@ -23,7 +23,7 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   std::string& out = connection.output.Writer(pool_);
-  const AckLevel level = shard_.promised();
+  const AckLevel level = shard_.durability().promised();
   if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
     connection.output.HoldFrom(out.size(), level, shard_.last_change());
   out.append(message);

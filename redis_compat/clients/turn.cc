@@ -54,7 +54,7 @@ bool Turn::Run() {
   acks_.BeginTurn();
   ResumeWaiting();
   bool flushed = false;
-  while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().Congested()) {
+  while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().durability().Congested()) {
     if (!flushed && executed_ > 0 && queues_.Empty(Queue::kFresh) &&
         !queues_.Empty(Queue::kBacklog)) {
       replies_.FlushIdle();
@@ -83,7 +83,7 @@ bool Turn::Run() {
   ReportMemory();
   arena_.Reset();
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
-  return !stopped_ && !dispatcher_.shard().Congested() &&
+  return !stopped_ && !dispatcher_.shard().durability().Congested() &&
          !(queues_.Empty(Queue::kFresh) && queues_.Empty(Queue::kBacklog) && !AnyWaitsForMemory());
 }
 

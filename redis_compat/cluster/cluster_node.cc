@@ -177,10 +177,10 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
     return Fail(Code::kUnavailable,
                 "a witness keeps no data, and this node has some. Start it without "
                 "cluster-witness, or with an empty directory");
-  copy_ = std::make_unique<ClusterCopy>(
+  copy_ = std::make_unique<ClusterReplica>(
       shard, replication,
-      ClusterCopy::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
-                          .is_busy = [this] { return events_.is_busy(); }});
+      ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
+                             .is_busy = [this] { return events_.is_busy(); }});
   TRY_VOID(copy_->Begin(*member_));
   moves_ = std::make_unique<SlotMoves>(env_.clock, shard, *member_, move_options_, [this] {
     slots_are_free_ = true;
@@ -284,7 +284,7 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
 }
 
 bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
-  const bool has_others = shard_ != nullptr && shard_->copies().promised.has_value();
+  const bool has_others = shard_ != nullptr && shard_->replica_acks().commit_index().has_value();
   if (leaving_ != nullptr || !member_->leads() || !has_others) return false;
   member_->HandOver();
   leaves_until_us_ = env_.clock.MonotonicUs() + kLeaveMaxUs;
@@ -322,7 +322,8 @@ bool ClusterNode::BeginTurn() {
 bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   // If the disk takes no more, another node may have space. If none has, the role must not wander.
   const int64_t now_us = env_.clock.MonotonicUs();
-  if (member_->leads() && shard_ != nullptr && shard_->Refuses() && now_us >= gives_up_from_us_) {
+  if (member_->leads() && shard_ != nullptr && shard_->durability().Refuses() &&
+      now_us >= gives_up_from_us_) {
     gives_up_from_us_ = now_us + kGiveUpAgainUs;
     member_->HandOver();
   }
@@ -414,7 +415,7 @@ std::vector<std::string> ClusterNode::Warnings() const {
         "A second process with the id of node {:016x} is kept out: it is at {}:{}, and runs with a "
         "copy of that node's directory. Stop it",
         node, at.host, at.port));
-  if (shard_ != nullptr && shard_->Refuses())
+  if (shard_ != nullptr && shard_->durability().Refuses())
     warnings.emplace_back(
         "This node cannot write to its disk, so its copy takes no writes. Its log tells why");
   if (member_->topology() == nullptr) return warnings;

@@ -31,7 +31,7 @@
 #include "store/env/process.h"
 #include "store/env/random.h"
 #include "store/env/scheduler.h"
-#include "store/replication/cluster_copy.h"
+#include "store/replication/cluster_replica.h"
 #include "store/replication/replication.h"
 #include "store/shard/shard.h"
 #include "store/tls/tls_layer.h"
@@ -110,7 +110,7 @@ class ClusterNode final : public ClusterControl {
   ///   errors           those of the disk
   [[nodiscard]] Result<void> Begin(Shard& shard, Replication& replication, bool state_is_whole);
 
-  /// The shard has loaded its state again: see Replication::EndRewind.
+  /// The shard has loaded its state again: see ClusterReplica::Reloaded.
   ///   errors  those of the disk
   [[nodiscard]] Result<void> Reloaded() { return copy_->Reloaded(); }
 
@@ -213,7 +213,7 @@ class ClusterNode final : public ClusterControl {
   int64_t health_due_us_ = 0;  // when it is to look next
 
   Shard* shard_ = nullptr;  // nullptr: it is loading
-  std::unique_ptr<ClusterCopy> copy_;
+  std::unique_ptr<ClusterReplica> copy_;
   SlotMoves::Options move_options_;
   std::unique_ptr<SlotMoves> moves_;                     // nullptr: the shard is loading
   std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading

@@ -29,9 +29,9 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
   if (client.rights != nullptr && !client.in_exec) [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
-  if (shard_.Refuses() && !client.queues_for_primary && !TakesWrite(client, args, *command))
-      [[unlikely]]
-    return shard_.refusal();
+  if (shard_.durability().Refuses() && !client.queues_for_primary &&
+      !TakesWrite(client, args, *command)) [[unlikely]]
+    return shard_.durability().refusal();
   if (client.subscribed() && client.protocol == 2 && (flags & kForSubscribers) == 0) [[unlikely]]
     return Error{Code::kInvalid,
                  fmt::format("Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
@@ -39,7 +39,7 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
                              command->full_name)};
   if (shard_.loading() && (flags & kLoading) == 0 && !client.queues_for_primary) [[unlikely]]
     return Error{Code::kLoading, ""};
-  if (shard_.guarded() && !client.queues_for_primary) [[unlikely]]
+  if (guarded() && !client.queues_for_primary) [[unlikely]]
     return RoleRefusal(client, args, *command);
   return std::nullopt;
 }
@@ -52,11 +52,11 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   if (AnyOf(client, args, command, Writes)) {
     if (shard_.following())
       return Error{Code::kVerbatim, "READONLY You can't write against a read only replica."};
-    if (shard_.lacks_replicas())
+    if (role_limits_.lacks_replicas)
       return Error{Code::kVerbatim, "NOREPLICAS Not enough good replicas to write."};
   }
   if (!shard_.following()) return std::nullopt;
-  const Shard::Lag& lag = shard_.lag();
+  const RoleLimits::Lag& lag = role_limits_.lag;
   if (lag.cut_off && (command.spec->flags & kStale) == 0) return Error{Code::kPrimaryLost, ""};
   const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
   if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
@@ -71,7 +71,7 @@ bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command
   if (!AnyOf(client, args, command, Writes)) return true;
   uint64_t bytes = client.queued_log_bytes;
   for (const std::string_view word : args.words()) bytes += word.size() + kLoggedBesidesWord;
-  return shard_.CanAccept(bytes);
+  return shard_.durability().CanAccept(bytes);
 }
 
 bool CommandGate::AnyQueued(const ClientState& client, IsSo is) const {

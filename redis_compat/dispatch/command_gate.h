@@ -10,6 +10,7 @@
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/role_limits.h"
 #include "store/base/result.h"
 #include "store/shard/shard.h"
 
@@ -35,10 +36,14 @@ class CommandGate {
   /// Has the next commands answer `error`, because they do not belong to this node, or to any one
   /// shard. Empty: they are executed.
   void SetMisroute(std::string error) { misroute_ = std::move(error); }
+  [[nodiscard]] RoleLimits& role_limits() { return role_limits_; }
+  [[nodiscard]] const RoleLimits& role_limits() const { return role_limits_; }
 
   /// Why `command` is refused, if it is. nullptr: there is no such command.
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, Args args,
                                              const Command* command) const;
+  /// Whether RoleRefusal may refuse any command.
+  [[nodiscard]] bool guarded() const { return shard_.following() || role_limits_.lacks_replicas; }
   /// The errors of a replica, and of a primary without enough replicas.
   [[nodiscard]] std::optional<Error> RoleRefusal(const ClientState& client, Args args,
                                                  const Command& command) const;
@@ -59,6 +64,7 @@ class CommandGate {
   const Registry& registry_;
   const Shard& shard_;
   ServerControl& server_;
+  RoleLimits role_limits_;
   std::string misroute_;  // see SetMisroute
 };
 

@@ -206,8 +206,8 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   const uint32_t db = client.db;  // MONITOR shows SELECT in the old database
 
   Reply reply(out, client.protocol, client.output_bytes_max);
-  CommandContext ctx(shard.keys(), batch, shard.now(), shard.ahead(), client, random, server, self,
-                     command, lookups, prepared.first_key);
+  CommandContext ctx(shard.keys(), batch, shard.now(), shard.wall_offset_ms(), client, random,
+                     server, self, command, lookups, prepared.first_key);
   if (prepared.has_token) ctx.first_token = &prepared.first_token;
   ctx.events = key_events.ListFor(reply);
   acks.ForgetToken();
@@ -254,14 +254,14 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     if (ctx.restored_clock) [[unlikely]]
       SetClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
   }
-  if ((command.spec->flags & kEndsSessions) != 0 && done && !ctx.ack && shard.copies().promised)
-      [[unlikely]] {
+  if ((command.spec->flags & kEndsSessions) != 0 && done && !ctx.ack &&
+      shard.replica_acks().commit_index()) [[unlikely]] {
     // No failover may bring an ended session back.
     acks.AskForReplicas();
-    shard.copies().awaited = shard.last_change();
+    shard.replica_acks().set_awaited(shard.last_change());
   }
   if (ctx.awaited != nullptr && done) [[unlikely]]
-    acks.Await(*ctx.awaited, shard.promised(), start, out.size());
+    acks.Await(*ctx.awaited, shard.durability().promised(), start, out.size());
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;
@@ -407,12 +407,12 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   }
   // The reply to a read does not depend on what the read records, such as a session's new deadline.
   const bool reads = command != nullptr && (command->spec->flags & kReadonly) != 0;
-  AckLevel level = shard.promised();
+  AckLevel level = shard.durability().promised();
   bool awaits = false;
   if (acks.asks()) [[unlikely]] {
     awaits = !acks.awaited().empty();
     level = acks.Level(level);
-    if (level == AckLevel::kDisk) shard.NeedDisk(shard.last_change());
+    if (level == AckLevel::kDisk) shard.durability().NeedDisk(shard.last_change());
   }
   return {.depends_on = reads ? newest : shard.last_change(),
           .level = level,
@@ -429,6 +429,7 @@ void Dispatcher::Leave(ClientState& client) {
 }
 
 CommandGate& Dispatcher::gate() { return impl_->gate; }
+RoleLimits& Dispatcher::role_limits() { return impl_->gate.role_limits(); }
 AckDemand& Dispatcher::acks() { return impl_->acks; }
 CommandMeter& Dispatcher::meter() { return impl_->meter; }
 const CommandMeter& Dispatcher::meter() const { return impl_->meter; }
@@ -584,17 +585,18 @@ Result<void> Dispatcher::Impl::FitLog(const CommandContext& ctx) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
   const uint64_t bytes = batch.bytes().size();
   const bool by_script = scripts != nullptr && scripts->Is(ctx.client);
-  const LogRoom room = ctx.client.in_exec && !by_script ? LogRoom::kNo : shard.MakeLogRoom(bytes);
+  const LogRoom room =
+      ctx.client.in_exec && !by_script ? LogRoom::kNo : shard.durability().MakeLogRoom(bytes);
   if (room == LogRoom::kYes || (room == LogRoom::kLater && by_script)) return {};
   if (room == LogRoom::kLater) ctx.client.awaited_log_bytes = bytes;
-  return Fail(Code::kRefused, "{}", shard.log_denial());
+  return Fail(Code::kRefused, "{}", shard.durability().log_denial());
 }
 
 /// Whether a command that has waited for space in the log must wait longer.
 bool Dispatcher::Impl::MustWaitLongerForLog(ClientState& client) {
   const uint64_t bytes = std::exchange(client.awaited_log_bytes, 0);
   if (server.clients.paused() != PauseMode::kOff) return false;
-  if (shard.MakeLogRoom(bytes) != LogRoom::kLater) return false;
+  if (shard.durability().MakeLogRoom(bytes) != LogRoom::kLater) return false;
   client.awaited_log_bytes = bytes;
   return true;
 }
@@ -606,7 +608,7 @@ Result<void> Dispatcher::MakeRoomForQueue(ClientState& client) {
 }
 
 Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
-  if (!shard.has_journal()) return {};
+  if (!shard.durability().has_journal()) return {};
   uint64_t bytes = client.queued_log_bytes;
   if (client.queue_copies) {
     RoomPlan plan(shard.keys());
@@ -614,7 +616,7 @@ Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
         std::max(bytes, ProbeQueue(self, registry, shard, server, random, client, &plan).log_bytes);
   }
   if (shard.HasLogRoom(bytes) || !gate.AnyQueued(client, Writes)) return {};
-  switch (shard.MakeLogRoom(bytes)) {
+  switch (shard.durability().MakeLogRoom(bytes)) {
     case LogRoom::kYes:
       return {};
     case LogRoom::kLater:
@@ -625,7 +627,7 @@ Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
   }
   self.Forget(client);
   return Fail(Code::kExecAbort, "Transaction discarded because of: {}",
-              ErrorLine(Error{Code::kRefused, shard.log_denial()}));
+              ErrorLine(Error{Code::kRefused, shard.durability().log_denial()}));
 }
 
 Result<void> Dispatcher::Impl::FitQueueInMemory(ClientState& client) {

@@ -14,6 +14,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/dispatch/ack_demand.h"
 #include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/role_limits.h"
 #include "redis_compat/dispatch/undelivered_token.h"
 #include "store/base/function_ref.h"
 #include "store/shard/shard.h"
@@ -88,6 +89,7 @@ class Dispatcher {
 
   /// Decides which commands are refused.
   [[nodiscard]] CommandGate& gate();
+  [[nodiscard]] RoleLimits& role_limits();
 
   // A slow script runs in slices. Between them other clients are served by ExecuteWhileBusy. Until
   // the script has ended, its client must exist and nobody else may use the shard.

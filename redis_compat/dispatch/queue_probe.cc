@@ -56,8 +56,8 @@ QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry, const Sh
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol);
-    CommandContext ctx(shard.keys(), batch, shard.now(), shard.ahead(), client, random, server,
-                       dispatcher, *command, lookups, KeyRef{});
+    CommandContext ctx(shard.keys(), batch, shard.now(), shard.wall_offset_ms(), client, random,
+                       server, dispatcher, *command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;

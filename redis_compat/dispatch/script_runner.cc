@@ -122,7 +122,7 @@ Result<void> ScriptRunner::Kill() {
 
 std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const ScriptCall& call) {
   const Shebang& says = call.script.shebang;
-  const Shard::Lag& lag = parts_.shard.lag();
+  const RoleLimits::Lag& lag = parts_.gate.role_limits().lag;
   if (parts_.shard.following() && lag.cut_off && !says.Has(Shebang::kAllowStale))
     return Error{Code::kPrimaryLost, ""};
   if (!says.given || says.Has(Shebang::kNoWrites)) return std::nullopt;
@@ -130,9 +130,9 @@ std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const Scri
   any.spec = &kAnyWrite;
   any.full_name = "eval";
   constexpr std::string_view kWords[] = {"eval"};
-  if (parts_.shard.Refuses() && !parts_.gate.TakesWrite(client, Args(kWords), any))
-    return parts_.shard.refusal();
-  if (parts_.shard.guarded())
+  if (parts_.shard.durability().Refuses() && !parts_.gate.TakesWrite(client, Args(kWords), any))
+    return parts_.shard.durability().refusal();
+  if (parts_.gate.guarded())
     if (std::optional<Error> refusal = parts_.gate.RoleRefusal(client, Args(kWords), any))
       return refusal;
   if (lacks_memory_ && !says.Has(Shebang::kAllowOom)) return Error{Code::kNoMemory, ""};
@@ -190,7 +190,8 @@ Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& c
   uint64_t bytes = kLoggedBesidesCommand;
   for (const std::string_view word : call.keys) bytes += word.size() + kLoggedBesidesWord;
   for (const std::string_view word : call.arguments) bytes += word.size() + kLoggedBesidesWord;
-  if (parts_.shard.HasLogRoom(bytes) || parts_.shard.MakeLogRoom(bytes) != LogRoom::kLater)
+  if (parts_.shard.HasLogRoom(bytes) ||
+      parts_.shard.durability().MakeLogRoom(bytes) != LogRoom::kLater)
     return {};
   client.awaited_log_bytes = bytes;
   return Fail(Code::kRefused, "");

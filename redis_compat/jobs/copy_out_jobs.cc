@@ -102,7 +102,7 @@ bool CopyOutJobs::Step() {
   if (has_all_ && source_() == Source::kOneShard)
     copier_->Abort("the cluster has got a second shard, so this node will not have all data");
   if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
-  return copier_->Turn(shard_.now(), shard_.ahead());
+  return copier_->Turn(shard_.now(), shard_.wall_offset_ms());
 }
 
 CopyStatus CopyOutJobs::status() const {

@@ -47,7 +47,7 @@ ShardTarget::ShardTarget(Shard& shard, Dispatcher& dispatcher, const Options& op
     : shard_(shard),
       dispatcher_(dispatcher),
       options_(options),
-      ahead_ms_(shard.ahead()),
+      ahead_ms_(shard.wall_offset_ms()),
       flush_all_(dispatcher.registry().FindOriginal("flushall")),
       left_out_(shard) {
   client_.authenticated = true;
@@ -63,12 +63,14 @@ ShardTarget::~ShardTarget() {
 
 void ShardTarget::SetPrimaryTime(TimeMs wall) {
   const TimeMs heard = wall - shard_.now();
-  ahead_ms_ = std::abs(heard - shard_.ahead()) <= kSameClockMs ? shard_.ahead() : heard;
+  ahead_ms_ =
+      std::abs(heard - shard_.wall_offset_ms()) <= kSameClockMs ? shard_.wall_offset_ms() : heard;
 }
 
 // While the disk accepts no data, input waits in the kernel and not in our memory.
 bool ShardTarget::Ready() const {
-  return !shard_.Congested() && !shard_.Refuses() && !(options_.is_saving && options_.is_saving());
+  return !shard_.durability().Congested() && !shard_.durability().Refuses() &&
+         !(options_.is_saving && options_.is_saving());
 }
 
 Result<bool> ShardTarget::Release() {

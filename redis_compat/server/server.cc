@@ -72,6 +72,7 @@ class ServerImpl final : public Server {
   [[nodiscard]] const Clients& clients() const override { return clients_; }
   [[nodiscard]] const Listeners& listeners() const override { return listeners_; }
   [[nodiscard]] Forwarding* forwarding() override { return forwarding_.get(); }
+  [[nodiscard]] StandaloneRole* standalone() override { return role_.standalone(); }
 
  private:
   void WirePersistence();
@@ -137,7 +138,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       cluster_(cluster),
       jobs_([this](FunctionRef<bool(const ClientState&)> is_due) { turn_.ResumeIf(is_due); }),
       options_(env, std::move(setup.config), std::move(setup.config_file),
-               {users_, listeners_, replication, cluster},
+               {users_, listeners_, role_, cluster},
                [this] {
                  ApplyOptions();
                  login_key_.EnsureKey();
@@ -295,8 +296,8 @@ Result<void> ServerImpl::BeginServing() {
   if (cluster_ != nullptr)
     TRY_VOID(cluster_->Begin(shard_, *replication_,
                              persistence_->log_counts() && !persistence_->state_given()));
-  else if (replication_ != nullptr)
-    TRY_VOID(replication_->Start(settings().replica_of));
+  else if (role_.standalone() != nullptr)
+    TRY_VOID(role_.standalone()->Start(settings().replica_of));
   else
     shard_.clock().Lead();
   shard_.EndTurn();  // the log reserves space for what is to come

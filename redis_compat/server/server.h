@@ -20,6 +20,7 @@ class Persistence;
 class Registry;
 class Replication;
 class Shard;
+class StandaloneRole;
 class Turn;
 struct ServerControl;
 struct ServerEnv;
@@ -86,6 +87,8 @@ class Server {
   [[nodiscard]] virtual const Listeners& listeners() const = 0;
   /// nullptr: this server is in no cluster.
   [[nodiscard]] virtual Forwarding* forwarding() = 0;
+  /// nullptr: a cluster gives this server its role, or it has no replication.
+  [[nodiscard]] virtual StandaloneRole* standalone() = 0;
 };
 
 }  // namespace cloakroom

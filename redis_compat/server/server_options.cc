@@ -11,8 +11,8 @@
 #include "redis_compat/config/config_rewrite.h"
 #include "redis_compat/config/tls_settings.h"
 #include "redis_compat/server/account_keeper.h"
+#include "redis_compat/server/server_replication.h"
 #include "store/base/log.h"
-#include "store/replication/replication.h"
 
 namespace cloakroom {
 namespace {
@@ -124,8 +124,8 @@ Result<void> ServerOptions::Rewrite() {
   TRY(const std::string text,
       RewriteConfigText(old_text, config_, parts_.users.accounts().users()));
   TRY_VOID(ReplaceFile(file_, text));
-  return parts_.replication == nullptr ? Result<void>()
-                                       : parts_.replication->NoteConfigured(settings().replica_of);
+  StandaloneRole* const role = parts_.replication.standalone();
+  return role == nullptr ? Result<void>() : role->NoteConfigured(settings().replica_of);
 }
 
 Result<void> ServerOptions::LowerClientsMax() {

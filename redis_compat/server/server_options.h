@@ -18,7 +18,7 @@ namespace cloakroom {
 
 class AccountKeeper;
 class ClusterNode;
-class Replication;
+class ServerReplication;
 
 /// The options of a running server. CONFIG SET first does all that can fail, so that a refused
 /// change leaves no trace.
@@ -28,8 +28,8 @@ class ServerOptions final : public OptionControl {
   struct Parts {
     AccountKeeper& users;
     Listeners& listeners;
-    Replication* replication;  // nullptr: there is none
-    ClusterNode* cluster;      // nullptr: the server stands alone
+    ServerReplication& replication;
+    ClusterNode* cluster;  // nullptr: the server stands alone
   };
   /// `file` is where CONFIG REWRITE writes; empty: nowhere. `changed` is called after CONFIG SET.
   ServerOptions(const ServerEnv& env, Config config, std::string file, const Parts& parts,

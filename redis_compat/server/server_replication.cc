@@ -40,38 +40,45 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
 }
 
 void ServerReplication::Wire(const Parts& parts) {
-  Turn& turn = parts.turn;
   Clients& clients = parts.clients;
-  JobTable& jobs = parts.jobs;
   replication_->SetEvents({.wake = [this] { env_.scheduler.RequestTurn(); },
                            .acknowledged = [&clients] { clients.OnAcknowledged(); },
                            .published =
                                [this](const Publish& publish) {
                                  dispatcher_.pubsub().Deliver(publish.channel, publish.message,
                                                               publish.sharded);
-                               },
-                           .promoted =
-                               [this, &jobs] {
-                                 if (!replication_->is_replica()) config_.NoteReplicaOf("", 0);
-                                 jobs.Announce(AwaitedEvent::kPromotionEnded);
-                               },
-                           .hold_writes =
-                               [&turn, &clients](bool held) {
-                                 clients.HoldWrites(held);
-                                 if (held) return;
-                                 turn.acks().EndFailoverLimit();
-                                 turn.ResumePaused();
-                               },
-                           .settled = [&turn] { return turn.acks().SettleForFailover(); },
-                           .role_changed =
-                               [this](const PeerAddress* primary) {
-                                 if (primary == nullptr) return config_.NoteReplicaOf("", 0);
-                                 config_.NoteReplicaOf(primary->host, primary->port);
                                }});
-  turn.OnReplica([this](StreamPtr stream, std::string_view received, uint64_t client_id) {
+  if (cluster_ == nullptr)
+    standalone_ =
+        std::make_unique<StandaloneRole>(env_.clock, shard_, *replication_, RoleEvents(parts));
+  parts.turn.OnReplica([this](StreamPtr stream, std::string_view received, uint64_t client_id) {
     replication_->Adopt(std::move(stream), received, client_id);
   });
   dispatcher_.pubsub().set_observer(this);
+}
+
+StandaloneRole::Events ServerReplication::RoleEvents(const Parts& parts) {
+  Turn& turn = parts.turn;
+  Clients& clients = parts.clients;
+  JobTable& jobs = parts.jobs;
+  return {.promoted =
+              [this, &jobs] {
+                if (!replication_->is_replica()) config_.NoteReplicaOf("", 0);
+                jobs.Announce(AwaitedEvent::kPromotionEnded);
+              },
+          .hold_writes =
+              [&turn, &clients](bool held) {
+                clients.HoldWrites(held);
+                if (held) return;
+                turn.acks().EndFailoverLimit();
+                turn.ResumePaused();
+              },
+          .settled = [&turn] { return turn.acks().SettleForFailover(); },
+          .role_changed =
+              [this](const PeerAddress* primary) {
+                if (primary == nullptr) return config_.NoteReplicaOf("", 0);
+                config_.NoteReplicaOf(primary->host, primary->port);
+              }};
 }
 
 void ServerReplication::ApplyOptions() {
@@ -85,9 +92,10 @@ Replication::Options ServerReplication::ReplicationOptions() const {
   // The link between two nodes of a cluster has proven who they are.
   if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
   if (!options.auth.password.empty())
-    options.auth_mark = PasswordMark(std::vector{PasswordHash(options.auth.password)});
-  options.password_mark = PasswordMark(accounts_.default_user().passwords.hashes);
-  if (!accounts_.default_user().is_on) options.password_mark = kSeveralPasswords;
+    options.auth_fingerprint =
+        PasswordFingerprint(std::vector{PasswordHash(options.auth.password)});
+  options.password_fingerprint = PasswordFingerprint(accounts_.default_user().passwords.hashes);
+  if (!accounts_.default_user().is_on) options.password_fingerprint = kSeveralPasswords;
   options.host = now.announce_host;
   const uint16_t own_port = cluster_ == nullptr ? ReplicationPortOf(now) : MainPortOf(now);
   options.port = now.announce_port != 0 ? now.announce_port : own_port;
@@ -131,22 +139,24 @@ bool ServerReplication::StepReplication() {
   return more;
 }
 
-/// Has the shard refuse writes while fewer replicas follow than min-replicas-to-write asks for.
+/// Has writes refused while fewer replicas follow than min-replicas-to-write asks for.
 void ServerReplication::CountReplicas() {
   const Settings& now = settings();
   const bool counts =
       now.replicas_min > 0 && now.replicas_lag_max_s > 0 && !replication_->is_replica();
   const size_t good =
       counts ? replication_->feeds().CountWithin(TimeMs{now.replicas_lag_max_s} * 1000) : 0;
-  shard_.set_lacks_replicas(counts && good < static_cast<size_t>(now.replicas_min));
+  dispatcher_.role_limits().lacks_replicas = counts && good < static_cast<size_t>(now.replicas_min);
 }
 
 void ServerReplication::NoteLag() {
   if (replication_ == nullptr || replication_->link() == nullptr) return;  // none, or it stops
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
-  shard_.set_lag({.behind_ms = LagMs(),
-                  .max_ms = settings().replica_lag_max_ms,
-                  .cut_off = !up && !settings().serves_stale});
+  const TimeMs behind_ms = LagMs();
+  replication_->feeds().set_behind_ms(behind_ms);
+  dispatcher_.role_limits().lag = {.behind_ms = behind_ms,
+                                   .max_ms = settings().replica_lag_max_ms,
+                                   .cut_off = !up && !settings().serves_stale};
 }
 
 TimeMs ServerReplication::LagMs() const {
@@ -199,7 +209,7 @@ ReplicationStatus ServerReplication::status() const {
   if (settings().replicas_min > 0 && settings().replicas_lag_max_s > 0)
     status.good_replicas =
         static_cast<int64_t>(feeds.CountWithin(TimeMs{settings().replicas_lag_max_s} * 1000));
-  status.failover = replication_->failover();
+  if (standalone_ != nullptr) status.failover = standalone_->failover();
   status.full_syncs = feeds.counters().full;
   status.partial_syncs = feeds.counters().partial;
   status.partial_refused = feeds.counters().partial_refused;
@@ -246,41 +256,41 @@ Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const
 
 Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
-  if (replication_ == nullptr)
+  if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "this server has no network for that");
   // A promotion begins a history, which must follow the whole state.
   if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
   redis_.reset();
   if (host.empty())
-    TRY_VOID(replication_->Promote());
+    TRY_VOID(standalone_->Promote());
   else
-    replication_->Follow({std::string(host), port});
+    standalone_->Follow({std::string(host), port});
   config_.NoteReplicaOf(host, port);
   return {};
 }
 
 Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
-  if (replication_ == nullptr)
+  if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "this server has no network for that");
   // What a Redis sends is never held back. So the promotion is refused, and the link must stay.
   if (!point.before_flush) redis_.reset();
-  TRY(const bool done, replication_->PromoteAt(point));
+  TRY(const bool done, standalone_->PromoteAt(point));
   if (done) config_.NoteReplicaOf("", 0);
   return done;
 }
 
 void ServerReplication::BeginFailover(const FailoverRequest& request) {
-  replication_->BeginFailover(request);
+  standalone_->BeginFailover(request);
 }
 
 Result<void> ServerReplication::AbortFailover() {
-  if (replication_ == nullptr) return Fail(Code::kInvalid, "No failover in progress.");
-  return replication_->AbortFailover();
+  if (standalone_ == nullptr) return Fail(Code::kInvalid, "No failover in progress.");
+  return standalone_->AbortFailover();
 }
 
 size_t ServerReplication::ReplicasAt(uint64_t sequence, bool on_disk) const {
-  if (replication_ == nullptr || shard_.copies().Await(sequence)) return 0;
+  if (replication_ == nullptr || shard_.replica_acks().AwaitCommit(sequence)) return 0;
   return replication_->feeds().CountAt(sequence, on_disk);
 }
 

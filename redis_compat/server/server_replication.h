@@ -21,6 +21,7 @@
 #include "redis_compat/jobs/redis_primary.h"
 #include "store/base/result.h"
 #include "store/replication/replication.h"
+#include "store/replication/standalone_role.h"
 
 namespace cloakroom {
 
@@ -46,8 +47,9 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void ApplyOptions();
   /// Called when the state is loaded. Until then the server cannot be promoted.
   void OnLoaded() { is_loaded_ = true; }
-  /// Tells the shard of a replica how old its state may be. It refuses reads as replica-max-lag and
-  /// replica-serve-stale-data say. Called before each turn.
+  /// Tells the dispatcher and the own replicas of a replica how old its state may be. The
+  /// dispatcher refuses reads as replica-max-lag and replica-serve-stale-data say. Called before
+  /// each turn.
   void NoteLag();
   /// Receives from the primary, and sends to the replicas and the copy. Called after each turn.
   ///   returns  whether there is more to do at once
@@ -58,6 +60,8 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void Stop();
 
   [[nodiscard]] CopyOutJobs& copy_out() { return copy_out_; }
+  /// nullptr: a cluster gives the server its role, or it has no network for that.
+  [[nodiscard]] StandaloneRole* standalone() { return standalone_.get(); }
 
   // ReplicationControl
   [[nodiscard]] ReplicationStatus status() const override;
@@ -70,6 +74,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
  private:
   [[nodiscard]] const Settings& settings() const { return config_.settings(); }
   void Wire(const Parts& parts);
+  [[nodiscard]] StandaloneRole::Events RoleEvents(const Parts& parts);
   [[nodiscard]] Replication::Options ReplicationOptions() const;
   [[nodiscard]] Result<void> CheckStandsAlone(std::string_view command) const;
   [[nodiscard]] bool StepReplication();
@@ -88,6 +93,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   const ClusterControl* const cluster_;
   const std::function<void(const Error& error)> failed_;
   bool is_loaded_ = false;
+  std::unique_ptr<StandaloneRole> standalone_;
   std::unique_ptr<RedisPrimary> redis_;  // nullptr: the primary, if there is one, is no Redis
   CopyOutJobs copy_out_;
 };

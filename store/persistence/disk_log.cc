@@ -46,7 +46,7 @@ Result<void> DiskLog::SettleLooseLogs() {
     const bool joined = imaged >= *first;
     TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
                     : directory_.RemoveSegments(*first, UINT64_MAX));
-    TRY_VOID(directory_.RemoveMark(name));
+    TRY_VOID(directory_.RemoveMarker(name));
   }
   return {};
 }
@@ -95,7 +95,7 @@ Result<void> DiskLog::Begin() {
   TRY_VOID(directory_.BeginKeeping());
   TRY_VOID(SettleLooseLogs());
   const RecordHeader newest = shard_.newest();
-  TRY_VOID(directory_.CreateMark(LooseLogMark(newest.sequence + 1)));
+  TRY_VOID(directory_.CreateMarker(LooseLogMark(newest.sequence + 1)));
   WalEnd end;
   end.newest = newest;
   loose_from_ = newest.sequence + 1;
@@ -103,7 +103,7 @@ Result<void> DiskLog::Begin() {
     loose_from_ = 0;
     return started;
   }
-  shard_.set_disk_incomplete(true);
+  shard_.durability().set_disk_incomplete(true);
   Log(LogLevel::kNotice, "The log begins with record {}, and counts once an image leads up to it",
       loose_from_);
   return {};
@@ -112,7 +112,7 @@ Result<void> DiskLog::Begin() {
 /// Ends the log. Its records are still written and synced, because replies may wait for them.
 void DiskLog::End() {
   shard_.SetJournal(nullptr, AckLevel::kMemory);
-  shard_.set_disk_incomplete(false);
+  shard_.durability().set_disk_incomplete(false);
   loose_from_ = 0;
   ending_log_ = std::move(log_);
   ending_log_->Stop([this](const Result<void>& result) {
@@ -152,7 +152,7 @@ void DiskLog::ApplyOptions() {
   if (!log_) return;
   log_->set_policy(options_.sync);
   log_->writer().set_keep(options_.log_keep_bytes, options_.log_keep_ms);
-  shard_.set_promised(Promised());
+  shard_.durability().set_promised(Promised());
 }
 
 bool DiskLog::Has(uint64_t sequence) const {
@@ -175,8 +175,8 @@ bool DiskLog::IsLong(uint64_t image_bytes) const {
          grown >= image_bytes / 100 * options_.log_growth_percent;
 }
 
-/// Removes the files of the older log one at a time, and the mark last. The log counts once the
-/// removal of the mark is durable.
+/// Removes the files of the older log one at a time, and the marker last. The log counts once the
+/// removal of the marker is durable.
 void DiskLog::Join(const std::function<void()>& done) {
   const auto then = [this, first = loose_from_, done](std::function<void()> next) -> Disk::Done {
     return [this, first, done, next = std::move(next)](const Result<void>& result) {
@@ -194,15 +194,15 @@ void DiskLog::Join(const std::function<void()>& done) {
     return disk_.Remove(log_path + "/" + *old, then([this, done] { Join(done); }));
   const Disk::Done counts = then([this, done] {
     loose_from_ = 0;
-    shard_.set_disk_incomplete(directory_.replacing());
-    shard_.set_promised(Promised());
+    shard_.durability().set_disk_incomplete(directory_.replacing());
+    shard_.durability().set_promised(Promised());
     Log(LogLevel::kNotice, "The log counts from now on");
     events_.changed();
     done();
   });
-  const std::string mark = directory_.path() + "/" + LooseLogMark(loose_from_);
-  disk_.SyncDirectory(log_path, then([this, mark, then, counts] {
-                        disk_.Remove(mark, then([this, counts] {
+  const std::string marker = directory_.path() + "/" + LooseLogMark(loose_from_);
+  disk_.SyncDirectory(log_path, then([this, marker, then, counts] {
+                        disk_.Remove(marker, then([this, counts] {
                                        disk_.SyncDirectory(directory_.path(), counts);
                                      }));
                       }));

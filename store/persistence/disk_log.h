@@ -24,8 +24,8 @@ namespace cloakroom {
 ///
 /// A log that begins while the shard serves is loose at first: no image has the state before its
 /// first record, so a start could not use it. Records in a loose log do not count as durable. A
-/// mark in the directory, named after the first record, makes the next start ignore the log and
-/// load the older files. Once an image reaches the log, the mark is removed and the log counts.
+/// marker in the directory, named after the first record, makes the next start ignore the log and
+/// load the older files. Once an image reaches the log, the marker is removed and the log counts.
 class DiskLog {
  public:
   struct Events {
@@ -49,7 +49,7 @@ class DiskLog {
   // Beginning and ending.
 
   /// Decides which of the logs on disk count. If an image reaches a loose log, the older log is
-  /// removed, otherwise the loose one. Removes the marks. Called at a start, and when no log is
+  /// removed, otherwise the loose one. Removes the markers. Called at a start, and when no log is
   /// written. Blocks.
   [[nodiscard]] Result<void> SettleLooseLogs();
   /// Continues the log after `end`, and makes it the shard's journal. Blocks.
@@ -83,7 +83,7 @@ class DiskLog {
   [[nodiscard]] bool CanJoin(uint64_t sequence) const {
     return is_loose() && sequence + 1 >= loose_from_;
   }
-  /// Makes a loose log count: removes the older log, and then the mark. Calls `done` at the end,
+  /// Makes a loose log count: removes the older log, and then the marker. Calls `done` at the end,
   /// even if the disk has failed and the log is still loose.
   void Join(const std::function<void()>& done);
   /// Drops the records before `sequence`, except for those that the options keep.

@@ -47,7 +47,7 @@ bool ImageRules::RefusesWrites() const {
          !options_.save_rules.empty();
 }
 
-void ImageRules::ApplyToWrites() { shard_.set_images_fail(RefusesWrites()); }
+void ImageRules::ApplyToWrites() { shard_.durability().set_images_fail(RefusesWrites()); }
 
 bool ImageRules::IsDue(bool is_needed) const {
   if (clock_.MonotonicUs() < not_before_us_) return false;

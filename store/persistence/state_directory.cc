@@ -11,12 +11,12 @@ namespace cloakroom {
 namespace {
 
 /// Says that the directory holds no whole state.
-constexpr const char* kReplacedMark = "replaced";
+constexpr const char* kReplacedMarker = "replaced";
 /// Says that a full sync has replaced the state here, and nothing of the new one was kept.
-constexpr const char* kSyncedMark = "synced";
+constexpr const char* kSyncedMarker = "synced";
 
-Result<bool> HasMarkFile(Disk& disk, const std::string& directory, const char* mark) {
-  const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + mark, Disk::Mode::kRead);
+Result<bool> HasMarker(Disk& disk, const std::string& directory, const char* marker) {
+  const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + marker, Disk::Mode::kRead);
   if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
   return file.has_value();
 }
@@ -51,24 +51,24 @@ Result<void> StateDirectory::FinishReplacing() {
   Log(LogLevel::kWarning,
       "A full sync did not come to its end: what is left of the states before and after it goes");
   if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
-  TRY_VOID(CreateMark(kSyncedMark));
-  return RemoveMark(kReplacedMark);
+  TRY_VOID(CreateMarker(kSyncedMarker));
+  return RemoveMarker(kReplacedMarker);
 }
 
-/// Removes a mark that could not be set. Returns whether there is certainly none.
-bool StateDirectory::DropMark() {
-  const Result<void> removed = disk_.RemoveNow(path() + "/" + kReplacedMark);
+/// Removes a marker that could not be set. Returns whether there is certainly none.
+bool StateDirectory::DropMarker() {
+  const Result<void> removed = disk_.RemoveNow(path() + "/" + kReplacedMarker);
   return (removed || removed.error().code == Code::kNotFound) && disk_.SyncDirectoryNow(path());
 }
 
 Result<void> StateDirectory::BeginReplacing() {
-  if (Result<void> marked = CreateMark(kReplacedMark); !marked) {
-    // The old state stays in use. But if the mark may still be on disk, a start would ignore that
+  if (Result<void> marked = CreateMarker(kReplacedMarker); !marked) {
+    // The old state stays in use. But if the marker may still be on disk, a start would ignore that
     // state.
-    if (!replacing_ && !DropMark()) shard_.set_disk_incomplete(true);
+    if (!replacing_ && !DropMarker()) shard_.durability().set_disk_incomplete(true);
     return marked;
   }
-  shard_.set_disk_incomplete(true);
+  shard_.durability().set_disk_incomplete(true);
   replacing_ = true;
   return {};
 }
@@ -77,19 +77,19 @@ Result<void> StateDirectory::Replace() {
   random_.Fill(history_.data(), history_.size());
   if (!replacing_) {
     foreign_ = true;
-    shard_.set_disk_incomplete(false);
+    shard_.durability().set_disk_incomplete(false);
     return {};
   }
   TRY_VOID(RemoveAll());
   if (options_.keeps()) return {};
   replacing_ = false;  // nothing is kept any more
-  shard_.set_disk_incomplete(false);
-  return disk_.RemoveNow(path() + "/" + kReplacedMark);
+  shard_.durability().set_disk_incomplete(false);
+  return disk_.RemoveNow(path() + "/" + kReplacedMarker);
 }
 
-/// Blocks, because a removal in the background could hit the mark of the next full sync.
+/// Blocks, because a removal in the background could hit the marker of the next full sync.
 bool StateDirectory::EndReplacing() {
-  if (const Result<void> removed = RemoveMark(kReplacedMark); !removed) {
+  if (const Result<void> removed = RemoveMarker(kReplacedMarker); !removed) {
     Log(LogLevel::kWarning, "{}", removed.error().message);
     return false;
   }
@@ -122,13 +122,13 @@ void StateDirectory::SaveClockIfChanged() {
   if (keeps_clock_) clock_file_.SaveIfChanged(shard_.clock());
 }
 
-Result<void> StateDirectory::CreateMark(const std::string& name) {
+Result<void> StateDirectory::CreateMarker(const std::string& name) {
   TRY(const DiskFilePtr file, disk_.OpenNow(path() + "/" + name, Disk::Mode::kCreate));
   TRY_VOID(file->SyncNow());
   return disk_.SyncDirectoryNow(path());
 }
 
-Result<void> StateDirectory::RemoveMark(const std::string& name) {
+Result<void> StateDirectory::RemoveMarker(const std::string& name) {
   TRY_VOID(disk_.RemoveNow(path() + "/" + name));
   return disk_.SyncDirectoryNow(path());
 }
@@ -146,11 +146,11 @@ Result<void> StateDirectory::RemoveSegments(uint64_t from, uint64_t before) {
 
 Result<bool> WasReplaced(Disk& disk, const std::string& directory) {
   TRY(const bool is_half, IsHalfReplaced(disk, directory));
-  return is_half ? true : HasMarkFile(disk, directory, kSyncedMark);
+  return is_half ? true : HasMarker(disk, directory, kSyncedMarker);
 }
 
 Result<bool> IsHalfReplaced(Disk& disk, const std::string& directory) {
-  return HasMarkFile(disk, directory, kReplacedMark);
+  return HasMarker(disk, directory, kReplacedMarker);
 }
 
 }  // namespace cloakroom

@@ -19,9 +19,9 @@ namespace cloakroom {
 /// whose state the files in it are.
 ///
 /// A full sync gives the shard another state. Then the old files must go, and no start may load
-/// them: their numbers may be higher than the new ones. So a mark in the directory says that it
-/// holds no whole state. The mark stands from before the first old file is removed until the first
-/// image of the new state is safe. Meanwhile no record counts as durable: see
+/// them: their numbers may be higher than the new ones. So a marker in the directory says that it
+/// holds no whole state. The marker stands from before the first old file is removed until the
+/// first image of the new state is safe. Meanwhile no record counts as durable: see
 /// Shard::set_disk_incomplete.
 class StateDirectory {
  public:
@@ -46,15 +46,16 @@ class StateDirectory {
   /// Called at a start. If a full sync did not come to its end, removes what is left of the states
   /// before and after it.
   [[nodiscard]] Result<void> FinishReplacing();
-  /// Sets the mark. After an error the old state stays in use.
+  /// Sets the marker. After an error the old state stays in use.
   [[nodiscard]] Result<void> BeginReplacing();
   /// Called when the shard has its new state, which begins a new history. Removes the old files if
-  /// the mark is set. Otherwise they stay until BeginKeeping, because other processes may use them.
+  /// the marker is set. Otherwise they stay until BeginKeeping, because other processes may use
+  /// them.
   [[nodiscard]] Result<void> Replace();
-  /// Removes the mark, because an image of the new state is durable. False: the disk has failed.
+  /// Removes the marker, because an image of the new state is durable. False: the disk has failed.
   /// Call this again after the next image.
   [[nodiscard]] bool EndReplacing();
-  /// Whether the mark is set.
+  /// Whether the marker is set.
   [[nodiscard]] bool replacing() const { return replacing_; }
 
   // Files.
@@ -65,15 +66,15 @@ class StateDirectory {
   /// turn.
   void SaveClockIfChanged();
   /// Creates the empty file `name`, durably. Blocks.
-  [[nodiscard]] Result<void> CreateMark(const std::string& name);
+  [[nodiscard]] Result<void> CreateMarker(const std::string& name);
   /// Removes the file `name`, durably. Blocks.
-  [[nodiscard]] Result<void> RemoveMark(const std::string& name);
+  [[nodiscard]] Result<void> RemoveMarker(const std::string& name);
   /// Removes the segments of the log whose first record is at least `from` and less than `before`.
   /// Blocks.
   [[nodiscard]] Result<void> RemoveSegments(uint64_t from, uint64_t before);
 
  private:
-  [[nodiscard]] bool DropMark();
+  [[nodiscard]] bool DropMarker();
   [[nodiscard]] Result<void> RemoveAll();
 
   Disk& disk_;

@@ -69,7 +69,7 @@ std::unique_ptr<StateImport> StateLoading::MakeImport() {
   if (first.dump.empty()) return nullptr;
   const DumpLoader::Options options{.path = first.dump,
                                     .now = shard_.now(),
-                                    .ahead_ms = shard_.ahead(),
+                                    .ahead_ms = shard_.wall_offset_ms(),
                                     .skip_other_types = first.skip_other_types};
   return std::make_unique<DumpLoader>(disk_, shard_.keys(), options,
                                       [this](WriteBatch& batch) -> Result<void> {

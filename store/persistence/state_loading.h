@@ -45,7 +45,7 @@ class StateLoading {
 
   struct Loaded {
     Recovered recovered;       // without a value in `history` for an imported state
-    bool new_history = false;  // the mark of MarkNewHistory is set
+    bool new_history = false;  // the marker of MarkNewHistory is set
     bool needs_image = false;  // an image must be durable before the log continues
     bool is_given = false;     // a person chose this state, and not the newest one that was kept
   };

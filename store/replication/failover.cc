@@ -69,10 +69,6 @@ bool Failover::Step() {
   return false;
 }
 
-void Failover::Housekeep() {
-  if (state() == FailoverState::kInProgress) link_->Housekeep();
-}
-
 /// Asks the first replica that has every record. If clients were promised that records are on disk,
 /// a replica with a log must have them on disk, too.
 void Failover::AwaitSync() {
@@ -85,7 +81,7 @@ void Failover::AwaitSync() {
     return;
   }
   const uint64_t newest = shard_.newest().sequence;
-  const bool disk_counts = shard_.promised() == AckLevel::kDisk;
+  const bool disk_counts = shard_.durability().promised() == AckLevel::kDisk;
   bool anybody = false;
   std::optional<PeerAddress> successor;
   feeds_.ForEach([&](const ReplicationFeeds::Replica& replica) {

@@ -12,19 +12,12 @@
 #include "store/replication/replica_link.h"
 #include "store/replication/replication_feeds.h"
 #include "store/replication/replication_status.h"
+#include "store/replication/role_director.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
 
-/// The role of a node in its shard.
-enum class Role : uint8_t {
-  kPrimary,      // takes writes
-  kHandingOver,  // is the primary, and holds writes back until a replica takes over
-  kInDoubt,      // has asked a replica to take over and has no answer: refuses writes
-  kReplica,      // follows a primary
-};
-
-/// Knows the node's role, and hands the role of the primary over to a replica as planned.
+/// Knows the role of a lone server, and hands the role of the primary over to a replica as planned.
 ///
 ///   from          to            when
 ///   kPrimary      kHandingOver  Begin
@@ -104,8 +97,6 @@ class Failover {
 
   /// Called in each turn. Returns whether there is more to do at once.
   bool Step();
-  /// Called some ten times a second.
-  void Housekeep();
 
  private:
   /// A failover under way.

@@ -149,10 +149,10 @@ void ReplicaLink::Send() {
 /// because an image may take longer than the primary tolerates silence.
 void ReplicaLink::Acknowledge(const Ack& newest) {
   if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
-  const Ack ack = online() ? newest : Ack{.password_mark = newest.password_mark};
+  const Ack ack = online() ? newest : Ack{.password_fingerprint = newest.password_fingerprint};
   const int64_t now_us = env_.clock.MonotonicUs();
   const bool news = ack.applied != last_ack_.applied || ack.disk != last_ack_.disk ||
-                    ack.password_mark != last_ack_.password_mark;
+                    ack.password_fingerprint != last_ack_.password_fingerprint;
   if (!news && now_us - last_ack_us_ < kAckEachUs) return;
   last_ack_ = ack;
   last_ack_us_ = now_us;

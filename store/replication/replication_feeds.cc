@@ -325,7 +325,7 @@ void ReplicationFeeds::Housekeep() {
 /// While this node is a replica itself, acknowledgements of its own replicas do not count for what
 /// it promised as a primary. In a cluster only a primary has replicas, also while it hands over.
 void ReplicationFeeds::NoteAcks() {
-  if (shard_.following() && !shard_.copies().promised) return;
+  if (shard_.following() && !shard_.replica_acks().commit_index()) return;
   applied_.clear();
   for (const auto& feed : feeds_)
     if (feed->Present()) applied_.push_back(feed->feed.ack().applied);
@@ -349,11 +349,22 @@ void ReplicationFeeds::DropGreeted(std::string_view reason) {
   NoteCapture();
 }
 
+/// Notes a request to take over. One that a later request has overtaken gets no answer.
+Result<void> ReplicationFeeds::NoteRequest(const Hello& asker) {
+  const int64_t asked_us = asker.take_over.value_or(TakeOver{}).asked_us;
+  if (asker.node == asker_ && asked_us < asked_us_)
+    return Fail(Code::kLoading, "it has asked again since");
+  asker_ = asker.node;
+  asked_us_ = asked_us;
+  return {};
+}
+
 void ReplicationFeeds::AnswerTakeOverRequests(
     FunctionRef<Result<void>(const Hello& asker)> answer) {
   for (const auto& feed : feeds_) {
     if (!feed->feed.asks_to_take_over() || !feed->lost.empty()) continue;
-    Result<void> answered = answer(feed->feed.hello());
+    Result<void> answered = NoteRequest(feed->feed.hello());
+    if (answered) answered = answer(feed->feed.hello());
     if (answered) answered = feed->feed.TakeOver();
     if (answered) continue;
     const Error& error = answered.error();
@@ -376,7 +387,7 @@ void ReplicationFeeds::ForEach(FunctionRef<void(const Replica& replica)> visit) 
     const Hello& hello = feed->feed.hello();
     visit({feed->address, HostAt(*feed), hello.port, feed->feed.state(), feed->feed.ack(),
            (now_us - feed->heard_us) / 1000, (now_us - feed->began_us) / 1000, feed->client_id,
-           hello.version, feed->Present(), hello.member, hello.life});
+           hello.version, feed->Present(), hello.member, hello.incarnation});
   }
 }
 

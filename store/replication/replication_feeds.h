@@ -54,7 +54,7 @@ class ReplicationFeeds final : public FeedSource {
     uint32_t version = 0;  // of the protocol
     bool present = false;  // whether CountAt counts it
     uint64_t member = 0;   // see Hello
-    uint64_t life = 0;
+    uint64_t incarnation = 0;
   };
 
   ReplicationFeeds(Clock& clock, Disk* disk, Shard& shard, Persistence* persistence,
@@ -64,6 +64,8 @@ class ReplicationFeeds final : public FeedSource {
   ReplicationFeeds& operator=(const ReplicationFeeds&) = delete;
 
   void set_options(const Options& options) { options_ = options; }
+  /// Sets how old the state may be while this node follows another one. Heartbeats tell it.
+  void set_behind_ms(TimeMs behind_ms) { behind_ms_ = behind_ms; }
   /// Takes over the connection of a replica. `received` was already read from it. `client_id` names
   /// the connection in Replica and Drop.
   void Adopt(StreamPtr stream, std::string_view received, uint64_t client_id = 0);
@@ -104,9 +106,7 @@ class ReplicationFeeds final : public FeedSource {
   [[nodiscard]] const Lineage& lineage() const override { return lineage_; }
   [[nodiscard]] const OpLog& log() const override { return shard_.log(); }
   [[nodiscard]] TimeMs now() const override { return shard_.now(); }
-  [[nodiscard]] TimeMs behind_ms() const override {
-    return shard_.following() ? shard_.lag().behind_ms : 0;
-  }
+  [[nodiscard]] TimeMs behind_ms() const override { return shard_.following() ? behind_ms_ : 0; }
   [[nodiscard]] const WallOffsets& offsets() const override { return shard_.clock().offsets(); }
   [[nodiscard]] std::unique_ptr<ImageScan> BeginImage() override;
   [[nodiscard]] bool IsOnDisk();
@@ -125,6 +125,7 @@ class ReplicationFeeds final : public FeedSource {
   void HoldRecords();
   void GiveUpImages();
   void NoteAcks();
+  [[nodiscard]] Result<void> NoteRequest(const Hello& asker);
 
   Clock& clock_;
   Disk* disk_;
@@ -134,12 +135,15 @@ class ReplicationFeeds final : public FeedSource {
   const std::string& node_;
   Events events_;
   Options options_;
+  TimeMs behind_ms_ = 0;
   std::list<std::unique_ptr<Feed>> feeds_;
   std::vector<uint64_t> applied_;  // a buffer of NoteAcks
   Counters counters_;
   bool captures_ = false;                    // an image for a replica is being taken
   bool awaits_disk_ = false;                 // see AwaitDiskForImages
   std::optional<uint64_t> awaited_on_disk_;  // the record for which an image waits
+  std::string asker_;                        // the node that has last asked this one to take over
+  int64_t asked_us_ = 0;                     // the time of its newest request: TakeOver::asked_us
 };
 
 }  // namespace cloakroom

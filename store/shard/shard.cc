@@ -7,10 +7,10 @@
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/inject_bug.h"
+#include "store/keyspace/idle_compressor.h"
+#include "store/keyspace/room_plan.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
-#include "store/shard/shard_impl.h"
-#include "store/shard/store_clock.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {
@@ -23,283 +23,316 @@ constexpr TimeMs kIdleTimeMs = 1000;
 constexpr TimeMs kSetBackMs = 60'000;
 // A larger buffer was made by one huge EXEC, and is freed.
 constexpr size_t kKeepBytesMax = 1 << 20;
+// For how long memory is kept for a command that waits for it but does not return.
+constexpr TimeMs kPromiseMs = 100;
+// The size of the ops that one eviction logs, unless its key is large.
+constexpr size_t kEndBytes = 256;
+// Values are expanded for good only while this part of the limit stays free for writes.
+constexpr uint64_t kLimitsAReserve = 32;
+
+uint64_t DrawSecret(Random& random) {
+  uint64_t secret = 0;
+  random.Fill(&secret, sizeof secret);
+  return secret;
+}
+
+/// For Bug::kKeepsMarkOutOfLog only.
+bool LosesRevocation(std::string_view ops) {
+  if (!InjectBug(Bug::kKeepsMarkOutOfLog) || ops.empty()) return false;
+  const auto kind = static_cast<OpKind>(ops.front());
+  return kind == kOpSessionMarkUser || kind == kOpSessionMarkNamespace;
+}
 
 }  // namespace
 
 Shard::Shard(Clock& clock, Random& random, const Options& options)
-    : impl_(std::make_unique<Impl>(clock, random, options)) {
+    : machine_clock_(clock),
+      clock_(clock),
+      log_(options.backlog_bytes_max),
+      keys_(options.databases, DrawSecret(random)),
+      evictor_(keys_, budget_, clock, random.Draw()) {
   BeginTurn();
 }
 Shard::~Shard() = default;
 
 void Shard::BeginTurn() {
-  Impl& impl = *impl_;
-  CHECK(!impl.open);
-  impl.evictor.BeginTurn();
-  if (impl.budget.limited()) impl.Measure();
-  impl.clock.Read(impl.log.last_time());
+  CHECK(!open_);
+  evictor_.BeginTurn();
+  if (budget_.limited()) Measure();
+  clock_.Read(log_.last_time());
 }
 
-TimeMs Shard::now() const { return impl_->clock.now(); }
-TimeMs Shard::ahead() const { return impl_->clock.offsets().newest(); }
-TimeMs Shard::largest_ahead() const {
-  return impl_->clock.offsets().LargestFrom(now() - kSetBackMs);
+TimeMs Shard::largest_wall_offset_ms() const {
+  return clock_.offsets().LargestFrom(now() - kSetBackMs);
 }
-TimeMs Shard::wall() const { return impl_->clock.wall(); }
-TimeMs Shard::steady() const { return impl_->clock.steady(); }
-StoreClock& Shard::clock() { return impl_->clock; }
-const StoreClock& Shard::clock() const { return impl_->clock; }
+
+// Changes
+
+RecordHeader Shard::NextHeader() const {
+  return {.sequence = log_.last() + 1,
+          .epoch = epoch_,
+          .time_ms = time_held_ ? log_.last_time() : clock_.now()};
+}
+
+inline void Shard::Write(const RecordHeader& header, std::string_view ops) {
+  log_.Append(header, ops);
+  if (GroupCommit* const journal = durability_.journal())
+    journal->Append(header, LosesRevocation(ops) ? std::string_view() : ops);
+  if (!ops.empty()) last_change_ = header.sequence;
+}
+
+/// The only place where a primary makes records.
+inline void Shard::Append(const RecordHeader& header, std::string_view ops) {
+  if (header.sequence == 1) [[unlikely]]
+    return Write(header, Beginning().append(ops));
+  Write(header, ops);
+}
+
+/// The ops that precede those of the first record. With them, a reader of the whole log begins with
+/// the same policy as this node.
+std::string Shard::Beginning() const {
+  const SessionPolicy& policy = keys_.sessions().PolicyOf(nullptr);
+  WriteBatch batch;
+  if (policy != SessionPolicy()) Add(batch, SessionPolicyOp{kDefaultNamespace, policy});
+  return std::string(batch.bytes());
+}
 
 uint64_t Shard::Commit(WriteBatch& batch) {
-  Impl& impl = *impl_;
-  if (batch.empty()) return impl.log.last() + (impl.open_ops.empty() ? 0 : 1);
-  if (!impl.keeps_origin && !impl.loading && !impl.keys.origin().empty()) [[unlikely]]
+  if (batch.empty()) return log_.last() + (open_ops_.empty() ? 0 : 1);
+  if (!keeps_origin_ && !loading_ && !keys_.origin().empty()) [[unlikely]]
     batch.SetOrigin({});
-  const RecordHeader header = impl.NextHeader();
-  impl.changes += std::max<size_t>(batch.positions().size(), 1);
-  if (impl.open)
-    impl.open_ops.append(batch.bytes());
+  const RecordHeader header = NextHeader();
+  changes_ += std::max<size_t>(batch.positions().size(), 1);
+  if (open_)
+    open_ops_.append(batch.bytes());
   else
-    impl.Append(header, batch.bytes());
-  impl.keys.Apply(header, batch.bytes(), batch.positions());
+    Append(header, batch.bytes());
+  keys_.Apply(header, batch.bytes(), batch.positions());
   batch.Clear();
   return header.sequence;
 }
 
 void Shard::OpenRecord() {
-  CHECK(!impl_->open);
-  impl_->open = true;
+  CHECK(!open_);
+  open_ = true;
 }
 
 void Shard::CloseRecord() {
-  Impl& impl = *impl_;
-  CHECK(impl.open);
-  impl.open = false;
-  if (impl.open_ops.empty()) return;
-  impl.Append(impl.NextHeader(), impl.open_ops);
-  ClearBuffer(impl.open_ops, kKeepBytesMax);
+  CHECK(open_);
+  open_ = false;
+  if (open_ops_.empty()) return;
+  Append(NextHeader(), open_ops_);
+  ClearBuffer(open_ops_, kKeepBytesMax);
 }
 
 void Shard::AbandonRecord() {
-  impl_->open = false;
-  impl_->open_ops.clear();
+  open_ = false;
+  open_ops_.clear();
 }
 
+// Expiry
+
 bool Shard::Sweep(size_t budget) {
-  Impl& impl = *impl_;
   const bool freed = SweepDead(budget);
   const bool swept = CompressIdle(budget) && freed;
-  if (impl.following || impl.time_held) return swept;
-  if (!impl.budget.limited() || !impl.budget.IsOver() || impl.evictor.IsStuck()) return swept;
+  if (following_ || time_held_) return swept;
+  if (!budget_.limited() || !budget_.IsOver() || evictor_.IsStuck()) return swept;
   // If the log cannot take the evictions, all later replies would wait for them.
-  if (Refuses()) return swept;
-  impl.evictor.ProtectNone();
-  return !MakeRoom() || (swept && !impl.budget.IsOver());
+  if (durability_.Refuses()) return swept;
+  evictor_.ProtectNone();
+  return !MakeRoom() || (swept && !budget_.IsOver());
 }
 
 bool Shard::SweepDead(size_t budget) {
-  Impl& impl = *impl_;
-  CHECK(!impl.open);
+  CHECK(!open_);
   // A dead entry is freed only when it is dead by the log's time, as on a replica.
-  const bool by_own = InjectBug(Bug::kExpiresByOwnClock) && impl.following;
-  if (!impl.keys.Sweep(by_own ? now() : impl.log.last_time(), budget)) return false;
-  if (impl.following || impl.time_held) return true;
-  const TimeMs logged = impl.log.last_time();
-  const TimeMs due = impl.keys.NextDue();
+  const bool by_own = InjectBug(Bug::kExpiresByOwnClock) && following_;
+  if (!keys_.Sweep(by_own ? now() : log_.last_time(), budget)) return false;
+  if (following_ || time_held_) return true;
+  const TimeMs logged = log_.last_time();
+  const TimeMs due = keys_.NextDue();
   const bool passed = due != kNoDeadline && due <= now() && logged < now();
-  const bool idle = impl.log.last() > 0 && now() - logged >= kIdleTimeMs;
+  const bool idle = log_.last() > 0 && now() - logged >= kIdleTimeMs;
   if (!passed && !idle) return true;
-  impl.Append(impl.NextHeader(), {});
-  return impl.keys.Sweep(now(), budget);
+  Append(NextHeader(), {});
+  return keys_.Sweep(now(), budget);
 }
 
 void Shard::EndDue(size_t budget) {
-  Impl& impl = *impl_;
-  CHECK(!impl.open);
-  const TimeMs due = impl.keys.NextDue();
-  if (impl.following || impl.time_held || due == kNoDeadline || due > now()) return;
-  if (impl.log.last_time() < now()) impl.Append(impl.NextHeader(), {});
-  (void)impl.keys.Sweep(now(), budget);
+  CHECK(!open_);
+  const TimeMs due = keys_.NextDue();
+  if (following_ || time_held_ || due == kNoDeadline || due > now()) return;
+  if (log_.last_time() < now()) Append(NextHeader(), {});
+  (void)keys_.Sweep(now(), budget);
 }
 
-Keyspace& Shard::keys() { return impl_->keys; }
-const Keyspace& Shard::keys() const { return impl_->keys; }
-OpLog& Shard::log() { return impl_->log; }
-
-// The log on disk
+// The state as a whole
 
 void Shard::Replay(const RecordHeader& header, std::string_view ops) {
-  Impl& impl = *impl_;
-  CHECK(!impl.open && header.epoch >= impl.epoch);
-  impl.epoch = header.epoch;
-  impl.log.Append(header, ops);
-  if (!ops.empty()) impl.last_change = header.sequence;
-  impl.keys.Apply(header, ops);
+  CHECK(!open_ && header.epoch >= epoch_);
+  epoch_ = header.epoch;
+  log_.Append(header, ops);
+  if (!ops.empty()) last_change_ = header.sequence;
+  keys_.Apply(header, ops);
 }
 
 void Shard::Continue(const RecordHeader& newest) {
-  Impl& impl = *impl_;
-  CHECK(!impl.open && newest.epoch >= impl.epoch);
-  impl.epoch = newest.epoch;
-  impl.has_image = true;
-  impl.log.Continue(newest);
-  impl.last_change = newest.sequence;
+  CHECK(!open_ && newest.epoch >= epoch_);
+  epoch_ = newest.epoch;
+  has_image_ = true;
+  log_.Continue(newest);
+  last_change_ = newest.sequence;
 }
 
 void Shard::Follow(const RecordHeader& header, std::string_view ops) {
-  Impl& impl = *impl_;
-  CHECK(impl.following && !impl.open && header.epoch >= impl.epoch);
-  impl.epoch = header.epoch;
-  impl.changes += ops.empty() ? 0 : 1;
-  impl.Write(header, ops);
-  impl.keys.Apply(header, ops);
+  CHECK(following_ && !open_ && header.epoch >= epoch_);
+  epoch_ = header.epoch;
+  changes_ += ops.empty() ? 0 : 1;
+  Write(header, ops);
+  keys_.Apply(header, ops);
 }
 
-void Shard::set_following(bool following) {
+void Shard::EndFollowing() {
+  if (!std::exchange(following_, false)) return;
   // A replica may take over a state of an earlier epoch, and then be promoted into an epoch that it
   // had before.
-  if (impl_->following && !following) {
-    impl_->replica_acks = {};
-    impl_->clock.Lead();
-  }
-  impl_->following = following;
+  replica_acks_.ForgetCounts();
+  clock_.Lead();
 }
-bool Shard::following() const { return impl_->following; }
-
-void Shard::KeepOrigin() { impl_->keeps_origin = true; }
-
-void Shard::set_lacks_replicas(bool lacks) { impl_->lacks_replicas = lacks; }
-bool Shard::lacks_replicas() const { return impl_->lacks_replicas; }
-void Shard::set_lag(const Lag& lag) { impl_->lag = lag; }
-const Shard::Lag& Shard::lag() const { return impl_->lag; }
-
-bool Shard::guarded() const { return impl_->following || impl_->lacks_replicas; }
 
 void Shard::BeginEpoch(uint64_t epoch) {
-  Impl& impl = *impl_;
-  CHECK(!impl.following && !impl.open && epoch > impl.epoch);
-  impl.epoch = epoch;
-  impl.Append(impl.NextHeader(), {});
+  CHECK(!following_ && !open_ && epoch > epoch_);
+  epoch_ = epoch;
+  Append(NextHeader(), {});
 }
 
-bool Shard::blank() const { return impl_->log.last() == 0 && !impl_->has_image; }
-
 void Shard::BeginState() {
-  Impl& impl = *impl_;
-  CHECK(!impl.open && impl.log.last() == 0);
+  CHECK(!open_ && log_.last() == 0);
   WriteBatch batch;
   Add(batch, SessionPolicyOp{kDefaultNamespace, NewDefaultPolicy()});
-  impl.keys.Apply({.sequence = 0, .epoch = impl.epoch, .time_ms = impl.log.last_time()},
-                  batch.bytes());
+  keys_.Apply({.sequence = 0, .epoch = epoch_, .time_ms = log_.last_time()}, batch.bytes());
 }
 
 void Shard::Restart(const RecordHeader& newest) {
-  Impl& impl = *impl_;
-  CHECK(!impl.open && impl.journal == nullptr);
-  impl.has_image = true;
-  impl.epoch = newest.epoch;
-  impl.log.Restart(newest);
-  impl.released = 0;
-  impl.last_change = newest.sequence;
+  CHECK(!open_ && !durability_.has_journal());
+  has_image_ = true;
+  epoch_ = newest.epoch;
+  log_.Restart(newest);
+  released_ = 0;
+  last_change_ = newest.sequence;
 }
 
 void Shard::SetInterruptibleCapture(std::function<void()> interrupt) {
-  impl_->interrupt_capture = std::move(interrupt);
+  interrupt_capture_ = std::move(interrupt);
 }
-bool Shard::has_interruptible_capture() const { return impl_->interrupt_capture != nullptr; }
 void Shard::InterruptCapture() {
-  if (impl_->interrupt_capture) std::exchange(impl_->interrupt_capture, nullptr)();
+  if (interrupt_capture_) std::exchange(interrupt_capture_, nullptr)();
 }
 
-RecordHeader Shard::newest() const {
-  return {impl_->log.last(), impl_->epoch, impl_->log.last_time()};
-}
+// The log on disk
 
 void Shard::SetJournal(GroupCommit* journal, AckLevel promised) {
-  CHECK(!impl_->open && (journal != nullptr || promised == AckLevel::kMemory));
-  impl_->journal = journal;
-  impl_->promised = promised;
+  CHECK(!open_);
+  durability_.SetJournal(journal, promised);
 }
-
-void Shard::set_promised(AckLevel promised) {
-  CHECK(impl_->journal != nullptr || promised == AckLevel::kMemory);
-  impl_->promised = promised;
-}
-
-AckLevel Shard::promised() const { return impl_->promised; }
-bool Shard::has_journal() const { return impl_->journal != nullptr; }
 
 void Shard::EndTurn() {
-  if (impl_->journal != nullptr) impl_->journal->EndTurn();
-}
-
-void Shard::NeedDisk(uint64_t sequence) {
-  if (impl_->journal != nullptr) impl_->journal->NeedDisk(sequence);
-}
-
-bool Shard::Refuses() const {
-  return impl_->images_fail || (impl_->journal != nullptr && !impl_->journal->refusal().empty());
-}
-
-bool Shard::CanAccept(uint64_t bytes) const {
-  return !impl_->images_fail && (impl_->journal == nullptr || impl_->journal->CanAccept(bytes));
+  if (GroupCommit* const journal = durability_.journal()) journal->EndTurn();
 }
 
 bool Shard::HasLogRoom(uint64_t bytes) const {
-  const Impl& impl = *impl_;
-  return impl.journal == nullptr ||
-         impl.journal->HasRoom(bytes + impl.open_ops.size(), /*kept=*/!impl.open);
+  const GroupCommit* const journal = durability_.journal();
+  return journal == nullptr || journal->HasRoom(bytes + open_ops_.size(), /*kept=*/!open_);
 }
-
-LogRoom Shard::MakeLogRoom(uint64_t bytes) {
-  return impl_->journal == nullptr ? LogRoom::kYes : impl_->journal->MakeRoom(bytes);
-}
-
-Error Shard::refusal() const {
-  if (impl_->images_fail || impl_->journal == nullptr) return {Code::kImagesFail, ""};
-  return {Code::kRefused, impl_->journal->refusal()};
-}
-
-std::string Shard::log_denial() const {
-  const std::string reason = impl_->journal == nullptr ? "" : impl_->journal->denied_reason();
-  return reason.empty() ? "it is short of space" : reason;
-}
-
-void Shard::set_images_fail(bool fail) { impl_->images_fail = fail; }
-void Shard::set_loading(bool loading) { impl_->loading = loading; }
-bool Shard::loading() const { return impl_->loading; }
-void Shard::set_disk_incomplete(bool incomplete) { impl_->disk_incomplete = incomplete; }
-void Shard::set_time_held(bool held) { impl_->time_held = held; }
-bool Shard::time_held() const { return impl_->time_held; }
-bool Shard::Congested() const { return impl_->journal != nullptr && impl_->journal->Congested(); }
-
-uint64_t Shard::last_change() const {
-  return impl_->open_ops.empty() ? impl_->last_change : impl_->log.last() + 1;
-}
-uint64_t Shard::changes() const { return impl_->changes; }
-
-ReplicaAcks& Shard::replica_acks() { return impl_->replica_acks; }
-const ReplicaAcks& Shard::replica_acks() const { return impl_->replica_acks; }
-
-AwaitedCopies& Shard::copies() { return impl_->copies; }
 
 uint64_t Shard::Reached(AckLevel level) const {
-  if (level == AckLevel::kMemory) return impl_->log.last();
-  if (level == AckLevel::kReplicas) {
-    // The reply keeps the server's own promise, too.
-    const uint64_t here =
-        impl_->promised == AckLevel::kReplicas ? impl_->log.last() : Reached(impl_->promised);
-    return std::min(here, impl_->copies.promised.value_or(here));
-  }
-  const bool none =
-      impl_->journal == nullptr || (impl_->disk_incomplete && !InjectBug(Bug::kCountsVoidDisk));
-  return none ? 0 : impl_->journal->Reached(level);
+  if (level == AckLevel::kMemory) return log_.last();
+  if (level != AckLevel::kReplicas) return durability_.Reached(level);
+  // The reply keeps the server's own promise, too.
+  const AckLevel promised = durability_.promised();
+  const uint64_t here = promised == AckLevel::kReplicas ? log_.last() : Reached(promised);
+  return std::min(here, replica_acks_.commit_index().value_or(here));
 }
 
 bool Shard::HasReached(AckLevel level, uint64_t sequence) const {
-  return Reached(level) >= sequence || sequence <= impl_->released;
+  return Reached(level) >= sequence || sequence <= released_;
 }
 
-void Shard::ReleaseReplies() { impl_->released = impl_->log.last(); }
+// Memory
+
+void Shard::SetMemoryOptions(const MemoryOptions& options) {
+  budget_.set_limit(options.limit_bytes);
+  evictor_.set_options(options.eviction);
+  keys_.access_clock().set_options(options.access);
+  keys_.compressor().set_options(options.compress);
+  Measure();
+}
+
+const MemoryBudget& Shard::Measure() {
+  if (clock_.steady() >= promised_until_) budget_.set_promised(0);
+  budget_.Measured(keys_.Use());
+  evictor_.NoteMeasured();
+  return budget_;
+}
+
+bool Shard::MakeRoom() { return RunEvictor(0) != Evictor::Outcome::kNothing; }
+
+Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
+  Measure();
+  if (budget_.Fits(batch.reach())) return Room::kYes;
+  return Reserve(RoomFor(keys_, batch), batch.positions(), credit, reserved);
+}
+
+Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
+                           size_t& reserved) {
+  Measure();
+  const size_t room = bytes - std::min(bytes, credit);
+  if (room == 0 || room <= reserved || budget_.HasRoomFor(room)) return Room::kYes;
+  // A command that would not even fit an empty shard is refused before it empties this one.
+  if (room + budget_.outside() > budget_.limit()) return Room::kNo;
+  const uint64_t before = log_.last() + open_ops_.size();
+  evictor_.Protect(positions);
+  const Evictor::Outcome outcome = EvictFor(room);
+  reserved = outcome == Evictor::Outcome::kNothing ? 0 : room;
+  if (outcome == Evictor::Outcome::kPart) return Room::kLater;
+  // This holds even if there was too little to evict. The command's own key may be evicted, and
+  // then it needs less memory.
+  if (log_.last() + open_ops_.size() != before) return Room::kAgain;
+  return outcome == Evictor::Outcome::kNothing ? Room::kNo : Room::kYes;
+}
+
+bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
+
+Evictor::Outcome Shard::EvictFor(size_t bytes) {
+  // Memory that is kept for a waiting command is meant for this one, or goes to this larger one.
+  if (bytes >= budget_.promised()) budget_.set_promised(0);
+  const Evictor::Outcome outcome = RunEvictor(bytes);
+  if (outcome == Evictor::Outcome::kPart) {
+    budget_.set_promised(bytes);
+    promised_until_ = clock_.steady() + kPromiseMs;
+  }
+  return outcome;
+}
+
+Evictor::Outcome Shard::RunEvictor(size_t bytes) {
+  return evictor_.MakeRoom(
+      bytes, now(), [this] { return durability_.CanAccept(kEndBytes); },
+      [this](WriteBatch& end) { Commit(end); });
+}
+
+bool Shard::CompressIdle(size_t budget) {
+  IdleCompressor& compressor = keys_.compressor();
+  if (loading_ || !compressor.IsDue(now())) return true;
+  size_t room = SIZE_MAX;
+  if (budget_.limited()) {
+    room = Measure().headroom();
+    room -= std::min<size_t>(room, budget_.limit() / kLimitsAReserve);
+  }
+  const int64_t began_us = machine_clock_.MonotonicUs();
+  const bool done = compressor.Step(now(), 2 * budget, room);
+  compressing_us_ += machine_clock_.MonotonicUs() - began_us;
+  if (budget_.limited()) Measure();
+  return done;
+}
 
 }  // namespace cloakroom

@@ -1,47 +1,27 @@
 #pragma once
 
-#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
-#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
-#include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/env/clock.h"
 #include "store/env/random.h"
 #include "store/keyspace/compress_options.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/ack_level.h"
-#include "store/op/log_room.h"
 #include "store/op/op_log.h"
 #include "store/op/write_batch.h"
+#include "store/shard/durability.h"
 #include "store/shard/evictor.h"
 #include "store/shard/replica_acks.h"
+#include "store/shard/store_clock.h"
 #include "store/table/memory_budget.h"
 
 namespace cloakroom {
-
-class GroupCommit;
-class StoreClock;
-
-/// The copies of the shard that are in step, as its replies see them: see store/cluster/failover.
-struct AwaitedCopies {
-  /// Up to which record all of them have everything. No value: there is none besides this node's,
-  /// and no reply waits for one.
-  std::optional<uint64_t> promised{};
-  uint64_t awaited = 0;  // the last record for which a reply waits
-
-  /// Whether a failover could lose record `sequence`, though a replica may have it. If so, a copy
-  /// that is late with it is struck out sooner.
-  [[nodiscard]] bool Await(uint64_t sequence) {
-    if (!promised || *promised >= sequence) return false;
-    awaited = std::max(awaited, sequence);
-    return true;
-  }
-};
 
 /// The state of one shard and the path on which it changes: store time, the log, the keyspace. One
 /// record holds the changes of one command, or of one EXEC.
@@ -53,28 +33,30 @@ class Shard {
   };
   Shard(Clock& clock, Random& random, const Options& options);
   ~Shard();
+  Shard(const Shard&) = delete;
+  Shard& operator=(const Shard&) = delete;
 
   // Time.
 
   /// Reads the machine's clocks. The functions below return that reading until the next call.
   void BeginTurn();
   /// Store time, the clock of records and deadlines. Never less than the newest record's time.
-  [[nodiscard]] TimeMs now() const;
+  [[nodiscard]] TimeMs now() const { return clock_.now(); }
   /// Wall clock less store time. Clients send and receive wall clock times.
-  [[nodiscard]] TimeMs ahead() const;
-  /// The largest value that ahead() has had within the last minute.
-  [[nodiscard]] TimeMs largest_ahead() const;
+  [[nodiscard]] TimeMs wall_offset_ms() const { return clock_.offsets().newest(); }
+  /// The largest value that wall_offset_ms() has had within the last minute.
+  [[nodiscard]] TimeMs largest_wall_offset_ms() const;
   /// The wall clock.
-  [[nodiscard]] TimeMs wall() const;
+  [[nodiscard]] TimeMs wall() const { return clock_.wall(); }
   /// A monotonic clock in milliseconds, for timeouts and ages.
-  [[nodiscard]] TimeMs steady() const;
-  [[nodiscard]] StoreClock& clock();
-  [[nodiscard]] const StoreClock& clock() const;
+  [[nodiscard]] TimeMs steady() const { return clock_.steady(); }
+  [[nodiscard]] StoreClock& clock() { return clock_; }
+  [[nodiscard]] const StoreClock& clock() const { return clock_; }
   /// While time is held, records get the time of the newest one. So no deadline passes in the log,
   /// and nothing is evicted. Reads still hide what is dead at now(). A shard that follows a Redis
   /// needs this, because a Redis sends a command for each key that expires.
-  void set_time_held(bool held);
-  [[nodiscard]] bool time_held() const;
+  void set_time_held(bool held) { time_held_ = held; }
+  [[nodiscard]] bool time_held() const { return time_held_; }
 
   // Changes.
 
@@ -91,18 +73,20 @@ class Shard {
   /// Drops the open record, because the process ends. The log never gets it.
   void AbandonRecord();
   /// The header of the newest record. Its sequence number is 0 if there is none.
-  [[nodiscard]] RecordHeader newest() const;
+  [[nodiscard]] RecordHeader newest() const { return {log_.last(), epoch_, log_.last_time()}; }
   /// The newest record that has ops, or the open one if it has any. A read depends on it.
-  [[nodiscard]] uint64_t last_change() const;
+  [[nodiscard]] uint64_t last_change() const {
+    return open_ops_.empty() ? last_change_ : log_.last() + 1;
+  }
   /// How many changes were made since the process started. A commit counts the keys that it writes,
   /// or one if it writes none. On a replica, each record with ops counts as one.
-  [[nodiscard]] uint64_t changes() const;
+  [[nodiscard]] uint64_t changes() const { return changes_; }
 
   // The state as a whole.
 
   /// Says that a cluster keeps Keyspace::origin true from now on. Otherwise the first change after
   /// loading removes it, because the state is then no longer that of the shard.
-  void KeepOrigin();
+  void KeepOrigin() { keeps_origin_ = true; }
   /// Applies a record from the log on disk. Recovery calls this for each record in order.
   ///   precondition  header.sequence follows the newest, no record is open
   void Replay(const RecordHeader& header, std::string_view ops);
@@ -118,37 +102,26 @@ class Shard {
   ///   precondition  there is no record
   void BeginState();
   /// Whether the shard has had neither a record nor an image.
-  [[nodiscard]] bool blank() const;
+  [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_image_; }
   /// Begins `epoch`, which is later than the newest record's, by a record without ops.
   void BeginEpoch(uint64_t epoch);
   /// While the state is loading it is incomplete, so no client may read or change it.
-  void set_loading(bool loading);
-  [[nodiscard]] bool loading() const;
+  void set_loading(bool loading) { loading_ = loading; }
+  [[nodiscard]] bool loading() const { return loading_; }
 
   // Replication.
 
   /// A shard that follows a primary makes no records of its own and evicts nothing.
-  void set_following(bool following);
-  [[nodiscard]] bool following() const;
-  /// Whether writes are refused because fewer replicas follow than min-replicas-to-write asks for.
-  void set_lacks_replicas(bool lacks);
-  [[nodiscard]] bool lacks_replicas() const;
-  struct Lag {
-    TimeMs behind_ms = 0;  // how far this replica is behind its primary
-    TimeMs max_ms = 0;     // replica-max-lag, beyond which reads are refused; 0: no limit
-    bool cut_off = false;  // reads are refused as long as the primary cannot be reached
-  };
-  void set_lag(const Lag& lag);
-  [[nodiscard]] const Lag& lag() const;
-  /// Whether a command needs a check against following(), lacks_replicas() or lag().
-  [[nodiscard]] bool guarded() const;
-  /// Which records each replica has acknowledged. ReplicationFeeds updates it.
-  [[nodiscard]] ReplicaAcks& replica_acks();
-  [[nodiscard]] const ReplicaAcks& replica_acks() const;
+  void BeginFollowing() { following_ = true; }
+  /// The shard's own clocks continue the time, and no replica counts as having any record yet.
+  void EndFollowing();
+  [[nodiscard]] bool following() const { return following_; }
+  [[nodiscard]] ReplicaAcks& replica_acks() { return replica_acks_; }
+  [[nodiscard]] const ReplicaAcks& replica_acks() const { return replica_acks_; }
   /// Notes that an image for a replica, or a digest, is being taken. The keyspace allows one
   /// capture at a time. `interrupt` ends this one at once. nullptr: it has ended.
   void SetInterruptibleCapture(std::function<void()> interrupt);
-  [[nodiscard]] bool has_interruptible_capture() const;
+  [[nodiscard]] bool has_interruptible_capture() const { return interrupt_capture_ != nullptr; }
   void InterruptCapture();
 
   // The log on disk.
@@ -157,46 +130,20 @@ class Shard {
   ///   journal       continues after the newest record, and outlives the shard or the next call
   ///   promised      the level that replies wait for, unless a policy says otherwise
   void SetJournal(GroupCommit* journal, AckLevel promised);
-  /// Changes the promised level. Unlike SetJournal it may be called while a record is open.
-  void set_promised(AckLevel promised);
-  [[nodiscard]] AckLevel promised() const;
-  [[nodiscard]] bool has_journal() const;
+  [[nodiscard]] Durability& durability() { return durability_; }
+  [[nodiscard]] const Durability& durability() const { return durability_; }
   /// Hands the turn's records to the disk. Costs a few microseconds if there are any.
   void EndTurn();
-  /// Asks for a sync up to record `sequence`, whatever appendfsync says, since a reply waits for
-  /// it.
-  void NeedDisk(uint64_t sequence);
   /// The newest record that has reached `level`. Without a journal, records reach kMemory only.
   [[nodiscard]] uint64_t Reached(AckLevel level) const;
-  /// What the copies in step have confirmed, in a cluster. AckLevel::kReplicas depends on it.
-  [[nodiscard]] AwaitedCopies& copies();
   /// Whether a reply that waits for record `sequence` to reach `level` may leave.
   [[nodiscard]] bool HasReached(AckLevel level, uint64_t sequence) const;
   /// Lets all replies leave that wait for the log on disk, because that log has ended for good.
-  void ReleaseReplies();
-  /// Says whether the directory has no complete state. Then the next start could not load the
-  /// newest records, so Reached counts none as durable.
-  void set_disk_incomplete(bool incomplete);
-
-  /// Whether a command that logs `bytes` may run. The answer is no while the disk takes no more
-  /// data, and while images fail.
-  [[nodiscard]] bool CanAccept(uint64_t bytes) const;
-  /// Whether CanAccept is false for some number of bytes.
-  [[nodiscard]] bool Refuses() const;
-  /// Why CanAccept is false: kImagesFail, or kRefused with what the log says.
-  [[nodiscard]] Error refusal() const;
-  /// Refuses all writes while images fail that somebody relies on.
-  void set_images_fail(bool fail);
+  void ReleaseReplies() { released_ = log_.last(); }
   /// Whether the log has space for `bytes` of ops beside those of the open record, so that they
   /// need not wait. An open record may use the reserve that is kept for ops that cannot be refused.
   /// O(1).
   [[nodiscard]] bool HasLogRoom(uint64_t bytes) const;
-  /// Asks for space for `bytes` of ops if there is too little. See GroupCommit::MakeRoom.
-  [[nodiscard]] LogRoom MakeLogRoom(uint64_t bytes);
-  /// Why MakeLogRoom has returned kNo.
-  [[nodiscard]] std::string log_denial() const;
-  /// Whether the disk is so far behind that commands should wait for it.
-  [[nodiscard]] bool Congested() const;
 
   // Memory.
 
@@ -208,11 +155,11 @@ class Shard {
   };
   void SetMemoryOptions(const MemoryOptions& options);
   /// Sets how much memory the process has allocated outside the tables.
-  void SetOutsideBytes(size_t bytes);
-  [[nodiscard]] MemoryBudget& budget();
-  [[nodiscard]] Evictor& evictor();
+  void SetOutsideBytes(size_t bytes) { budget_.set_outside(bytes); }
+  [[nodiscard]] MemoryBudget& budget() { return budget_; }
+  [[nodiscard]] Evictor& evictor() { return evictor_; }
   /// How long the sweep has worked at compressing and expanding values.
-  [[nodiscard]] int64_t compressing_us() const;
+  [[nodiscard]] int64_t compressing_us() const { return compressing_us_; }
   /// Reads how much memory the tables use, and returns the budget.
   const MemoryBudget& Measure();
 
@@ -249,18 +196,45 @@ class Shard {
   /// before commands read. Costs next to nothing if nothing is due.
   void EndDue(size_t budget);
 
-  [[nodiscard]] Keyspace& keys();
-  [[nodiscard]] const Keyspace& keys() const;
-  [[nodiscard]] OpLog& log();
+  [[nodiscard]] Keyspace& keys() { return keys_; }
+  [[nodiscard]] const Keyspace& keys() const { return keys_; }
+  [[nodiscard]] OpLog& log() { return log_; }
 
  private:
+  [[nodiscard]] RecordHeader NextHeader() const;
+  void Append(const RecordHeader& header, std::string_view ops);
+  [[nodiscard]] std::string Beginning() const;
+  void Write(const RecordHeader& header, std::string_view ops);
   [[nodiscard]] Evictor::Outcome EvictFor(size_t bytes);
   [[nodiscard]] Evictor::Outcome RunEvictor(size_t bytes);
   [[nodiscard]] bool SweepDead(size_t budget);
   [[nodiscard]] bool CompressIdle(size_t budget);
 
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
+  Clock& machine_clock_;
+  StoreClock clock_;
+  OpLog log_;
+  Keyspace keys_;
+  Durability durability_;
+  ReplicaAcks replica_acks_;
+
+  uint64_t epoch_ = 1;
+  uint64_t last_change_ = 0;
+  uint64_t changes_ = 0;
+  uint64_t released_ = 0;  // no reply waits for a record up to this one
+  bool open_ = false;
+  std::string open_ops_;  // ops of the open record, which are applied and not logged yet
+
+  bool has_image_ = false;  // the state was loaded from an image at some time
+  bool loading_ = false;
+  bool following_ = false;
+  bool time_held_ = false;
+  bool keeps_origin_ = false;
+  std::function<void()> interrupt_capture_;  // of an image or digest; empty: none is being taken
+
+  MemoryBudget budget_;
+  Evictor evictor_;
+  TimeMs promised_until_ = 0;  // when memory that is kept for a waiting command is given back
+  int64_t compressing_us_ = 0;
 };
 
 }  // namespace cloakroom

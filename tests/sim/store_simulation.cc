@@ -149,7 +149,7 @@ void StoreSimulator::SwitchLog() {
 
 void StoreSimulator::Execute() {
   for (uint64_t commands = 1 + random_.Below(5); commands > 0 && good(); --commands) {
-    if (process_->shard.Congested()) return;
+    if (process_->shard.durability().Congested()) return;
     const RandomCommands::Words words = commands_.Next();
     const uint64_t before = oracle_.last();
     const uint64_t evicted = process_->shard.evictor().counters().evicted_keys;
@@ -230,7 +230,9 @@ void StoreSimulator::ComeBack() {
     process_->shard.EndTurn();
   }
   if (!good() || !process_->failure.empty()) return;
-  if (!written) return Problem("writes do not come back: {}", ErrorLine(process_->shard.refusal()));
+  if (!written)
+    return Problem("writes do not come back: {}",
+                   ErrorLine(process_->shard.durability().refusal()));
   Problem("{} replies do not leave", process_->held());
 }
 

@@ -226,14 +226,16 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   if (local_wanted < 0 || local_wanted > 1)
     return Fail(Code::kInvalid, "value is out of range, must be between 0 and 1");
   Shard& shard = ctx.dispatcher.shard();
-  if (local_wanted > 0 && !shard.has_journal())
+  if (local_wanted > 0 && !shard.durability().has_journal())
     return Fail(Code::kInvalid,
                 "WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
   int64_t local = 0;
   int64_t count = 0;
   if (HasWrites(ctx)) {
-    shard.NeedDisk(ctx.client.written);
-    local = shard.has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written ? 1 : 0;
+    shard.durability().NeedDisk(ctx.client.written);
+    local = shard.durability().has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written
+                ? 1
+                : 0;
     count = static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, true));
     if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
   }

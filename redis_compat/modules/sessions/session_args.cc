@@ -334,8 +334,8 @@ Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply)
 
 bool MayWrite(const CommandContext& ctx) {
   const Shard& shard = ctx.dispatcher.shard();
-  return ctx.server.clients.paused() == PauseMode::kOff && shard.CanAccept(0) &&
-         !shard.following() && !shard.lacks_replicas();
+  return ctx.server.clients.paused() == PauseMode::kOff && shard.durability().CanAccept(0) &&
+         !shard.following() && !ctx.dispatcher.role_limits().lacks_replicas;
 }
 
 void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
@@ -347,7 +347,7 @@ void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
     return;
   }
   const Shard& shard = ctx.dispatcher.shard();
-  if (!shard.has_journal()) return;  // the server has warned about that at its start
+  if (!shard.durability().has_journal()) return;  // the server has warned about that at its start
   const auto level = static_cast<AckLevel>(static_cast<uint8_t>(policy.ack) - 1);
   ctx.ack = std::max(ctx.ack.value_or(level), level);
 }

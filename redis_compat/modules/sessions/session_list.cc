@@ -185,7 +185,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
-    if (of_log && !ctx.dispatcher.shard().has_journal())
+    if (of_log && !ctx.dispatcher.shard().durability().has_journal())
       return Fail(
           Code::kUnavailable,
           "ack can only be 'server' or 'replicas N' while appendonly is no: there is no log "

@@ -17,7 +17,8 @@ constexpr size_t kTokenBytesMax = 1024;
 /// The time that AUTHAT gives.
 std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (!options.has(kOptAuthAt)) return std::nullopt;
-  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.dispatcher.shard().largest_ahead());
+  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms,
+                          ctx.dispatcher.shard().largest_wall_offset_ms());
 }
 
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,

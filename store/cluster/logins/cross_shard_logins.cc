@@ -141,7 +141,7 @@ void CrossShardLogins::Settle(Job& job, Result<MintedSession> outcome) {
 
 uint64_t CrossShardLogins::Commit() {
   const uint64_t record = batch_.empty() ? shard_.newest().sequence : shard_.Commit(batch_);
-  shard_.copies().awaited = std::max(shard_.copies().awaited, record);
+  shard_.replica_acks().Await(record);
   return record;
 }
 
@@ -226,8 +226,8 @@ void CrossShardLogins::Park(Job& job) {
     return GoTo(job, Stage::kOver);
   }
   constexpr size_t kRecordBytes = 512;
-  if (!events_.serves(token.key.slot()) || !shard_.CanAccept(kRecordBytes) ||
-      shard_.MakeLogRoom(kRecordBytes) != LogRoom::kYes)
+  if (!events_.serves(token.key.slot()) || !shard_.durability().CanAccept(kRecordBytes) ||
+      shard_.durability().MakeLogRoom(kRecordBytes) != LogRoom::kYes)
     return;
   if (Result<void> fits = CheckSize(token.key); !fits) {
     Settle(job, tl::unexpected(std::move(fits).error()));

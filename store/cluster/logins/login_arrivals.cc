@@ -35,12 +35,14 @@ void LoginArrivals::Step(uint64_t safe) {
     }
     const size_t bytes = 2 * asked.payload.size();
     const bool is_full = shard_.budget().limited() && !shard_.MakeRoom();
-    if (!shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) break;
+    if (!shard_.durability().CanAccept(bytes) ||
+        shard_.durability().MakeLogRoom(bytes) != LogRoom::kYes)
+      break;
     batch_.Clear();
     const std::optional<LoginAnswer> answer = Do(*message, is_full);
     if (!answer) continue;
     const uint64_t record = batch_.empty() ? shard_.newest().sequence : shard_.Commit(batch_);
-    shard_.copies().awaited = std::max(shard_.copies().awaited, record);
+    shard_.replica_acks().Await(record);
     done_.push_back({asked.from, record, Encode(*answer)});
   }
   queue_.insert(queue_.end(), std::make_move_iterator(held.begin()),
@@ -97,7 +99,8 @@ Result<MintedSession> LoginArrivals::Arrive(const LoginMessage& message) {
   described.tokens = {};
   ArrivalRequest request{.user = message.user, .auth_at = std::nullopt, .cap = message.cap};
   if (message.auth_wall)
-    request.auth_at = AuthTime::OfWall(*message.auth_wall, shard_.ahead(), shard_.largest_ahead());
+    request.auth_at = AuthTime::OfWall(*message.auth_wall, shard_.wall_offset_ms(),
+                                       shard_.largest_wall_offset_ms());
   else if (message.auth)
     request.auth_at =
         AuthTime(ShiftedTime(message.auth->at, shift), ShiftedTime(message.auth->earliest, shift));

@@ -46,7 +46,7 @@ void UserAnswers::Take(const Asked& asked) {
     const std::optional<UserAnswer> answer = Evict(*message);
     if (!answer) return;
     const uint64_t record = shard_.Commit(batch_);
-    shard_.copies().awaited = std::max(shard_.copies().awaited, record);
+    shard_.replica_acks().Await(record);
     return done_.push_back({asked.from, record, Encode(*answer)});
   }
   // The sender will learn the next owner of the user's slot.
@@ -92,7 +92,7 @@ UserAnswer UserAnswers::AnswerTo(const UserMessage& message) const {
           .round = message.round,
           .from = self_,
           .owners = owners_,
-          .wall = ToWall(shard_.now(), shard_.ahead())};
+          .wall = ToWall(shard_.now(), shard_.wall_offset_ms())};
 }
 
 UserAnswer UserAnswers::Check(const UserMessage& message) const {
@@ -101,8 +101,9 @@ UserAnswer UserAnswers::Check(const UserMessage& message) const {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   const Result<TimeMs> checked =
       CheckAuthAt(sessions, sessions.FindNamespace(message.ns), message.user,
-                  AuthTime::OfWall(*message.auth_wall, shard_.ahead(), shard_.largest_ahead()), 0,
-                  shard_.now());
+                  AuthTime::OfWall(*message.auth_wall, shard_.wall_offset_ms(),
+                                   shard_.largest_wall_offset_ms()),
+                  0, shard_.now());
   if (!checked) answer.revoked = checked.error().message;
   return answer;
 }
@@ -129,7 +130,9 @@ UserAnswer UserAnswers::Count(const UserMessage& message) const {
 std::optional<UserAnswer> UserAnswers::Evict(const UserMessage& message) {
   batch_.Clear();
   const size_t bytes = kEndBytes * message.handles.size();
-  if (!shard_.CanAccept(bytes) || shard_.MakeLogRoom(bytes) != LogRoom::kYes) return std::nullopt;
+  if (!shard_.durability().CanAccept(bytes) ||
+      shard_.durability().MakeLogRoom(bytes) != LogRoom::kYes)
+    return std::nullopt;
   UserAnswer answer = AnswerTo(message);
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   const Namespace* const ns = sessions.FindNamespace(message.ns);

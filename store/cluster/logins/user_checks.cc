@@ -117,7 +117,7 @@ void UserChecks::BeginRound(Job& job, Stage stage) {
     for (const Counted& each : job.counted) job.waiting.insert(each.shard);
     return;
   }
-  job.asked_wall = ToWall(shard_.now(), shard_.ahead());
+  job.asked_wall = ToWall(shard_.now(), shard_.wall_offset_ms());
   job.owners = owners_;
   job.count = 0;
   job.counted.clear();
@@ -182,7 +182,7 @@ void UserChecks::TakeCount(Job& job, const UserAnswer& answer) {
   job.waiting.erase(answer.from);
   job.count += answer.count;
   // The other wall clock is believed as far as the times of question and answer allow.
-  const TimeMs now_wall = std::max(ToWall(shard_.now(), shard_.ahead()), job.asked_wall);
+  const TimeMs now_wall = std::max(ToWall(shard_.now(), shard_.wall_offset_ms()), job.asked_wall);
   const TimeMs answered = std::clamp(answer.wall, job.asked_wall, now_wall);
   for (const UserAnswer::Session& each : answer.sessions)
     if (each.handle != job.request.self)

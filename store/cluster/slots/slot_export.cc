@@ -105,7 +105,7 @@ void SlotExport::SendPiece() {
                                               .sequence = last_,
                                               .now = filled_,
                                               .ops = piece,
-                                              .wall = ToWall(filled_, shard_.ahead()),
+                                              .wall = ToWall(filled_, shard_.wall_offset_ms()),
                                               .goes_on = !unsent_.empty(),
                                               .hurries = holds_ || haste_ > 0,
                                               .holds = holds_})});

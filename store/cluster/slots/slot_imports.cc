@@ -165,8 +165,8 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
     return true;
   }
   const size_t bytes = import.begun.size() + message.ops.size();
-  if (!HasMemoryFor(bytes) || !shard_.CanAccept(bytes) ||
-      shard_.MakeLogRoom(bytes) != LogRoom::kYes) {
+  if (!HasMemoryFor(bytes) || !shard_.durability().CanAccept(bytes) ||
+      shard_.durability().MakeLogRoom(bytes) != LogRoom::kYes) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
     import.queue.resize(1);  // the others take memory, too, and will be sent again
@@ -186,7 +186,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   if (!applied) import.state = SlotsAnswer::State::kAnew;
   const uint64_t record = shard_.newest().sequence;
   import.records.emplace_back(import.taken + 1, record);
-  shard_.copies().awaited = std::max(shard_.copies().awaited, record);
+  shard_.replica_acks().Await(record);
   return true;
 }
 
@@ -194,7 +194,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
 /// clocks agree, they tell it without that, and clients see the same times as before.
 TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
   if (InjectBug(Bug::kSendsAbsoluteTimes)) return 0;
-  const TimeMs by_wall = FromWall(message.wall, shard_.ahead()) - message.now;
+  const TimeMs by_wall = FromWall(message.wall, shard_.wall_offset_ms()) - message.now;
   const TimeMs way = import.behind - by_wall;
   return way >= -1 && way <= kSameClockMs ? by_wall : import.behind;
 }

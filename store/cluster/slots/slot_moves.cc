@@ -178,12 +178,13 @@ void SlotMoves::Heard(const NodeMessage& message) {
 
 uint64_t SlotMoves::Safe() const {
   // Without another copy in step, no other node can take over.
-  return shard_.copies().promised ? shard_.Reached(AckLevel::kReplicas) : OwnRecord();
+  return shard_.replica_acks().commit_index() ? shard_.Reached(AckLevel::kReplicas) : OwnRecord();
 }
 
 /// Up to which record this node has everything on its own.
 uint64_t SlotMoves::OwnRecord() const {
-  return shard_.has_journal() ? shard_.Reached(AckLevel::kOs) : shard_.newest().sequence;
+  return shard_.durability().has_journal() ? shard_.Reached(AckLevel::kOs)
+                                           : shard_.newest().sequence;
 }
 
 bool SlotMoves::Step(int64_t slice_us) {
@@ -209,7 +210,7 @@ bool SlotMoves::Step(int64_t slice_us) {
 /// Returns whether there is more to sweep.
 bool SlotMoves::Sweep(int64_t until_us) {
   for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {
-    if (!shard_.CanAccept(0) || !sweeper_.Step()) return false;
+    if (!shard_.durability().CanAccept(0) || !sweeper_.Step()) return false;
     if (clock_.MonotonicUs() >= until_us) break;
   }
   return true;

@@ -78,7 +78,9 @@ class SlotMoves {
 
  private:
   /// Whether the shard has the replicas that it should have. It takes no slots without them.
-  [[nodiscard]] bool HasReplicas() const { return shard_.copies().promised || !needs_replicas_; }
+  [[nodiscard]] bool HasReplicas() const {
+    return shard_.replica_acks().commit_index() || !needs_replicas_;
+  }
   [[nodiscard]] uint64_t OwnRecord() const;
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;

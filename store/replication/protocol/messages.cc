@@ -61,7 +61,7 @@ void AppendHello(std::string& out, const Hello& hello) {
     AppendVarint(out, hello.held_back);
     if (hello.member != 0) {
       AppendInt(out, hello.member);
-      AppendInt(out, hello.life);
+      AppendInt(out, hello.incarnation);
     }
   }
   CloseMessage(out, start);
@@ -87,7 +87,7 @@ Result<Hello> DecodeHello(std::string_view payload) {
   hello.held_back = more.Varint();
   if (more.left() > 0) {  // only members of a cluster say more
     hello.member = more.Int<uint64_t>();
-    hello.life = more.Int<uint64_t>();
+    hello.incarnation = more.Int<uint64_t>();
   }
   if (!more.ok() || hello.held_back > hello.last) return Malformed("greeting");
   return hello;
@@ -108,7 +108,7 @@ void AppendAck(std::string& out, const Ack& ack) {
   const size_t start = OpenMessage(out, MessageKind::kAck);
   AppendVarint(out, ack.applied);
   AppendVarint(out, ack.disk);
-  if (ack.password_mark != 0) AppendVarint(out, ack.password_mark);
+  if (ack.password_fingerprint != 0) AppendVarint(out, ack.password_fingerprint);
   CloseMessage(out, start);
 }
 
@@ -117,7 +117,7 @@ Result<Ack> DecodeAck(std::string_view payload) {
   Ack ack;
   ack.applied = in.Varint();
   ack.disk = in.Varint();
-  if (in.left() > 0) ack.password_mark = in.Varint();
+  if (in.left() > 0) ack.password_fingerprint = in.Varint();
   if (!in.ok()) return Malformed("acknowledgement");
   return ack;
 }

@@ -49,20 +49,20 @@ struct Hello {
   std::string node;   // 40 hex digits, made at the start of the process
   uint16_t port = 0;  // the port on which it serves clients
   Lineage lineage;
-  uint64_t last = 0;       // its newest record; 0: it has none
-  bool empty = false;      // it has no state, and needs a full sync
-  std::string host{};      // the address for others, if not that of the connection
-  uint64_t held_back = 0;  // how many of its records it has not applied yet
-  uint64_t member = 0;     // its node id in a cluster; 0: it belongs to none
-  uint64_t life = 0;       // the life of its copy, if it belongs to a cluster: see ShardReplica
+  uint64_t last = 0;         // its newest record; 0: it has none
+  bool empty = false;        // it has no state, and needs a full sync
+  std::string host{};        // the address for others, if not that of the connection
+  uint64_t held_back = 0;    // how many of its records it has not applied yet
+  uint64_t member = 0;       // its node id in a cluster; 0: it belongs to none
+  uint64_t incarnation = 0;  // of its replica, in a cluster: see ShardReplica
   std::optional<TakeOver> take_over = std::nullopt;
 };
 
 /// How far a replica has come.
 struct Ack {
   uint64_t applied = 0;
-  uint64_t disk = 0;           // the newest synced record; 0: it has no log on disk
-  uint64_t password_mark = 0;  // see password_mark.h
+  uint64_t disk = 0;                  // the newest synced record; 0: it has no log on disk
+  uint64_t password_fingerprint = 0;  // see password_fingerprint.h
 };
 
 /// The primary's answer to Hello: what follows, and the lineage of its records.

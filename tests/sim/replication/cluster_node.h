@@ -11,6 +11,7 @@
 #include "redis_compat/server/server.h"
 #include "store/persistence/persistence.h"
 #include "store/replication/replication.h"
+#include "store/replication/standalone_role.h"
 #include "store/shard/shard.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/seeded_random.h"
@@ -55,6 +56,11 @@ class ClusterProcess {
   }
 
   [[nodiscard]] bool is_primary() const { return !replication.is_replica(); }
+  /// Precondition: Begin was called.
+  [[nodiscard]] StandaloneRole& role() const { return *server_->standalone(); }
+  [[nodiscard]] FailoverState failover() const {
+    return server_ == nullptr ? FailoverState::kNone : role().failover();
+  }
 
   Shard shard;
   Persistence persistence;

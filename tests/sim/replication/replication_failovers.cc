@@ -15,7 +15,7 @@ constexpr TimeMs kUnderWayMs = 300;  // longer than every delay of the network
 /// Requests a failover. Returns false if the node refuses it.
 bool ReplicationSimulator::FailOver(Node& node, const FailoverRequest& request) {
   Replication& replication = node.process->replication;
-  if (replication.is_replica() || replication.failover() != FailoverState::kNone ||
+  if (replication.is_replica() || node.process->failover() != FailoverState::kNone ||
       replication.feeds().size() == 0)
     return false;
   Trace("node {} is to hand over to {}{}{}", node.index,
@@ -24,7 +24,7 @@ bool ReplicationSimulator::FailOver(Node& node, const FailoverRequest& request) 
         request.forced ? ", or by force" : "");
   node.forces = request.forced;
   ++result_.counts.failovers;
-  replication.BeginFailover(request);
+  node.process->role().BeginFailover(request);
   return true;
 }
 
@@ -47,13 +47,12 @@ void ReplicationSimulator::FailOverSomehow(Node& node) {
 }
 
 void ReplicationSimulator::AbortFailover(Node& node) {
-  Replication& replication = node.process->replication;
-  if (replication.failover() == FailoverState::kNone) return;
+  if (node.process->failover() == FailoverState::kNone) return;
   Trace("node {} is to hand over no more", node.index);
   // The replica may still take over. Operators who abort a failover take that risk.
   if (node.hand_over) node.hand_over->aborted = true;
   IsPrimaryAgain(node);
-  const Result<void> aborted = replication.AbortFailover();
+  const Result<void> aborted = node.process->role().AbortFailover();
   if (!aborted) return Trace("that fails: {}", aborted.error().message);
   ++result_.counts.aborted;
   Observe(node);
@@ -102,8 +101,7 @@ bool ReplicationSimulator::AsksWhoSyncs(const Node& node) const {
 void ReplicationSimulator::EndFailovers() {
   const auto under_way = [this] {
     return std::any_of(nodes_.begin(), nodes_.end(), [](const auto& node) {
-      return node->process != nullptr &&
-             node->process->replication.failover() != FailoverState::kNone;
+      return node->process != nullptr && node->process->failover() != FailoverState::kNone;
     });
   };
   // A node that has received a request to take over answers now, even if the node that has sent it
@@ -165,7 +163,7 @@ void ReplicationSimulator::LookAtStart(Node& node) {
 /// configuration.
 void ReplicationSimulator::LookAtRole(Node& node) {
   const Replication& replication = node.process->replication;
-  const FailoverState before = std::exchange(node.failover, replication.failover());
+  const FailoverState before = std::exchange(node.failover, node.process->failover());
   if (node.failover == FailoverState::kInProgress && before != FailoverState::kInProgress)
     node.hand_over = {.at = node.at,
                       .history = replication.lineage().newest().history,

@@ -190,7 +190,7 @@ void ReplicationSimulator::TakeImage(Node& node) {
 void ReplicationSimulator::Promote(Node& node) {
   if (node.process == nullptr || node.machine.stopped || node.process->is_primary()) return;
   if (node.process->replication.promoting()) return;
-  if (node.process->replication.failover() != FailoverState::kNone) return;  // refused
+  if (node.process->failover() != FailoverState::kNone) return;  // refused
   IsPrimaryAgain(node);
   const bool second = AnyUp(true) != nullptr;
   const bool syncing = node.process->replication.syncing();
@@ -214,7 +214,8 @@ void ReplicationSimulator::Follow(Node& node, const Node& target) {
   if (&node == &target || node.process == nullptr || node.machine.stopped) return;
   if (node.follows == target.index) return;
   const Replication& replication = node.process->replication;
-  if (replication.failover() != FailoverState::kNone && !replication.in_doubt()) return;  // refused
+  if (node.process->failover() != FailoverState::kNone && !replication.in_doubt())
+    return;  // refused
   Trace("node {} is to follow {}", node.index, target.index);
   ++(node.process->is_primary() ? result_.counts.demotions : result_.counts.followings);
   if (target.process != nullptr && !target.process->is_primary()) ++result_.counts.chains;
@@ -229,7 +230,7 @@ void ReplicationSimulator::Configure(Node& node) {
   node.configured = node.follows;
   std::optional<PeerAddress> primary;
   if (node.configured) primary = SimCluster::AddressOf(*node.configured);
-  const Result<void> noted = node.process->replication.NoteConfigured(primary);
+  const Result<void> noted = node.process->role().NoteConfigured(primary);
   node.unnoted = !noted;
 }
 

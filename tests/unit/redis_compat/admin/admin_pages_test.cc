@@ -76,18 +76,18 @@ TEST_F(AdminPagesTest, IsNotReadyWhileItLoadsOrStops) {
 
 TEST_F(AdminPagesTest, AReplicaIsReadyAsLongAsItMayBeReadFrom) {
   h.server.replicated.is_replica = true;
-  h.shard.set_following(true);
+  h.shard.BeginFollowing();
   ExpectNotReady("no data yet");
   h.server.replicated.link = ReplicationStatus::Link::kConnected;
   EXPECT_EQ(Get("/readyz").status, 200) << "the primary may have no data either";
-  h.shard.set_lag({.behind_ms = 900, .max_ms = 800, .cut_off = false});
+  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
   ExpectNotReady("900 ms behind its primary, and replica-max-lag is 800");
-  h.shard.set_lag({.behind_ms = 900, .max_ms = 0, .cut_off = true});
+  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = true};
   ExpectNotReady("replica-serve-stale-data is no");
-  h.shard.set_lag({.behind_ms = 900, .max_ms = 0, .cut_off = false});
+  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = false};
   EXPECT_EQ(Get("/readyz").status, 200);
-  h.shard.set_lag({.behind_ms = 900, .max_ms = 800, .cut_off = false});
-  h.shard.set_following(false);  // promoted
+  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
+  h.shard.EndFollowing();  // promoted
   EXPECT_EQ(Get("/readyz").status, 200);
 }
 
@@ -96,7 +96,7 @@ TEST_F(AdminPagesTest, InAClusterItTellsWhatTheNodeKnows) {
   FakeClusterControl cluster;
   h.server.control.cluster = &cluster;
   h.server.replicated.is_replica = true;
-  h.shard.set_following(true);
+  h.shard.BeginFollowing();
   cluster.known.emplace();
   cluster.health.shards = {{.id = 0, .is_served = true, .copies_in_step = 2}, {.id = 3}};
   EXPECT_EQ(Get("/readyz").status, 200);

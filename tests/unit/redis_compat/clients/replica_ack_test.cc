@@ -230,7 +230,7 @@ TEST_F(ReplicaAckTest, AFormerPrimaryEndsNoSession) {
   gone->Break();
   network.Settle();
   const uint64_t records = shard.newest().sequence;
-  shard.set_following(true);
+  shard.BeginFollowing();
   network.Pass(1010);
   EXPECT_EQ(peer->Take(), kCeded);
   EXPECT_EQ(shard.newest().sequence, records);
@@ -298,10 +298,10 @@ TEST_F(ReplicaAckTest, ACommandWithoutAReplyDoesNotWait) {
 // A server that is no primary any more cannot know whether its changes survive.
 TEST_F(ReplicaAckTest, AFormerPrimaryGivesUpAtOnce) {
   EXPECT_EQ(Ask(peer, kRevoke), "");
-  shard.set_following(true);
+  shard.BeginFollowing();
   network.Settle();
   EXPECT_EQ(peer->Take(), kCeded);
-  shard.set_following(false);
+  shard.EndFollowing();
   EXPECT_EQ(Ask(peer, kRevoke), "");
   shard.BeginEpoch(shard.newest().epoch + 1);
   Acknowledge(1);
@@ -313,8 +313,8 @@ TEST_F(ReplicaAckTest, AFormerPrimaryGivesUpAtOnce) {
 TEST_F(ReplicaAckTest, AcknowledgementsOfAnEarlierRoleDoNotCount) {
   std::vector<uint64_t> applied = {1000};
   shard.replica_acks().Note(shard.newest().epoch, applied);
-  shard.set_following(true);
-  shard.set_following(false);
+  shard.BeginFollowing();
+  shard.EndFollowing();
   EXPECT_EQ(Ask(peer, kRevoke), "");
   Acknowledge(1);
   EXPECT_EQ(peer->Take(), ":0\r\n");
@@ -325,7 +325,7 @@ TEST_F(ReplicaAckTest, RecordsThatReplicasHadBeforeTheRoleChangedAreAnswered) {
   EXPECT_EQ(Ask(peer, kRevoke), "");
   std::vector<uint64_t> applied = {shard.newest().sequence};
   shard.replica_acks().Note(shard.newest().epoch, applied);
-  shard.set_following(true);
+  shard.BeginFollowing();
   network.Settle();
   EXPECT_EQ(peer->Take(), ":0\r\n");
 }

@@ -123,8 +123,9 @@ TEST_F(LogRoomTest, AStoredUnionIsMeasuredByItsRecord) {
 TEST_F(LogRoomTest, AStoredUnionIsRefusedOnceTheLogIsFull) {
   AddMembers("a", 300);
   FillDisk();
-  for (int i = 0; i < 200 && !h.shard.Refuses(); ++i) Run("SET", "k", std::string(500, 'x'));
-  ASSERT_TRUE(h.shard.Refuses());
+  for (int i = 0; i < 200 && !h.shard.durability().Refuses(); ++i)
+    Run("SET", "k", std::string(500, 'x'));
+  ASSERT_TRUE(h.shard.durability().Refuses());
   EXPECT_THAT(Run("SUNIONSTORE", "to", "a"), StartsWith("-MISCONF"));
   EXPECT_EQ(Run("EXISTS", "to"), ":0\r\n");
   ExpectAllWritten();

@@ -34,11 +34,11 @@ TEST_F(ClockFileTest, AStartGoesOnByWhatHasPassed) {
   node.Pass(100);
   node.Put("b");
   const TimeMs newest = Now();
-  EXPECT_EQ(node.shard->ahead(), 2 * kHourLong);
+  EXPECT_EQ(node.shard->wall_offset_ms(), 2 * kHourLong);
   node.machine.clock.JumpWall(-2 * kHourLong);
   Restart(5000);
   EXPECT_EQ(Now(), newest + 5000);
-  EXPECT_EQ(node.shard->ahead(), 0);
+  EXPECT_EQ(node.shard->wall_offset_ms(), 0);
   node.machine.clock.JumpWall(-30 * kHourLong);
   node.Pass(100);
   node.Put("c");

@@ -51,22 +51,22 @@ TEST_F(ImageRulesTest, CountsFromWhereTheLastImageBegan) {
 TEST_F(ImageRulesTest, AfterAFailureAnImageIsDueSoonButNotAtOnce) {
   rules.NoteEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
   EXPECT_FALSE(rules.IsDue(true));
-  EXPECT_TRUE(shard.Refuses());
+  EXPECT_TRUE(shard.durability().Refuses());
   clock.Advance(5000);
   EXPECT_TRUE(rules.IsDue(false));
   rules.NoteEnd(Attempt(), ImageInfo{});
-  EXPECT_FALSE(shard.Refuses());
+  EXPECT_FALSE(shard.durability().Refuses());
 }
 
 // An image that was given up to save memory says nothing about the disk. So the result of the image
 // before still counts.
 TEST_F(ImageRulesTest, AnImageThatWasGivenUpChangesNothingForWrites) {
   rules.NoteEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
-  EXPECT_FALSE(shard.Refuses());
+  EXPECT_FALSE(shard.durability().Refuses());
   rules.NoteEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
-  EXPECT_TRUE(shard.Refuses());
+  EXPECT_TRUE(shard.durability().Refuses());
   rules.NoteEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
-  EXPECT_TRUE(shard.Refuses());
+  EXPECT_TRUE(shard.durability().Refuses());
 }
 
 }  // namespace

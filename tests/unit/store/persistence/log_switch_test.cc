@@ -38,15 +38,15 @@ TEST_F(LogSwitchTest, ANewLogCountsOnceThereIsAnImageBeforeIt) {
   node.Put("before");
   Switch(true);
   node.persistence->Step();
-  EXPECT_TRUE(node.shard->has_journal());
+  EXPECT_TRUE(node.shard->durability().has_journal());
   EXPECT_FALSE(node.persistence->log_counts());
-  EXPECT_EQ(node.shard->promised(), AckLevel::kMemory);
+  EXPECT_EQ(node.shard->durability().promised(), AckLevel::kMemory);
   EXPECT_EQ(node.shard->Reached(AckLevel::kDisk), 0U);
   EXPECT_THAT(node.Files(), Contains(StartsWith("loose-")));
 
   node.Pass(200);
   EXPECT_TRUE(node.persistence->log_counts());
-  EXPECT_EQ(node.shard->promised(), AckLevel::kDisk);
+  EXPECT_EQ(node.shard->durability().promised(), AckLevel::kDisk);
   EXPECT_THAT(node.Files(), Not(Contains(StartsWith("loose-"))));
   const uint64_t last = node.Put("after");
   EXPECT_EQ(node.shard->Reached(AckLevel::kDisk), last);
@@ -63,11 +63,11 @@ TEST_F(LogSwitchTest, ALogThatEndsWritesItsLastRecords) {
   batch.PutString(0, node.shard->keys().Ref("kept"), "value", kNoDeadline);
   const uint64_t kept = node.shard->Commit(batch);
   Switch(false);
-  EXPECT_EQ(node.shard->promised(), AckLevel::kMemory);
+  EXPECT_EQ(node.shard->durability().promised(), AckLevel::kMemory);
   EXPECT_FALSE(node.shard->HasReached(AckLevel::kDisk, kept));
   node.Pass(100);
   EXPECT_TRUE(node.shard->HasReached(AckLevel::kDisk, kept));
-  EXPECT_FALSE(node.shard->has_journal());
+  EXPECT_FALSE(node.shard->durability().has_journal());
   EXPECT_FALSE(node.shard->HasReached(AckLevel::kDisk, node.Put("lost")));
   Restart();
   EXPECT_TRUE(node.Has("kept"));
@@ -78,12 +78,13 @@ TEST_F(LogSwitchTest, ALogThatEndsWritesItsLastRecords) {
 TEST_F(LogSwitchTest, WritesAreAcceptedOnceTheLogHasEnded) {
   ASSERT_TRUE(node.Start());
   node.machine.disk.capacity_bytes = node.machine.disk.UsedBytes();
-  for (int i = 0; i < 100 && !node.shard->Refuses(); ++i) node.Put("key", std::string(500, 'x'));
-  ASSERT_TRUE(node.shard->Refuses());
+  for (int i = 0; i < 100 && !node.shard->durability().Refuses(); ++i)
+    node.Put("key", std::string(500, 'x'));
+  ASSERT_TRUE(node.shard->durability().Refuses());
   Switch(false);
   node.Pass(100);
-  EXPECT_FALSE(node.shard->Refuses());
-  EXPECT_TRUE(node.shard->CanAccept(1000));
+  EXPECT_FALSE(node.shard->durability().Refuses());
+  EXPECT_TRUE(node.shard->durability().CanAccept(1000));
 }
 
 // After a power cut at any moment, at least the records of the earlier log survive.

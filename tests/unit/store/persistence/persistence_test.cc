@@ -205,7 +205,7 @@ TEST_F(PersistenceTest, AnImageThatTheDiskLeavesBehindIsGivenUp) {
   ASSERT_TRUE(node.persistence->JobResult(*job).has_value());
   EXPECT_THAT(node.persistence->JobResult(*job)->error().message, HasSubstr("wait in memory"));
   EXPECT_EQ(node.persistence->BufferBytes(), counted);
-  EXPECT_TRUE(node.shard->CanAccept(1));
+  EXPECT_TRUE(node.shard->durability().CanAccept(1));
   EXPECT_FALSE(node.persistence->status().last_save_good);
   node.machine.disk.faults = {};
   node.Pass(1'200'000);
@@ -315,12 +315,12 @@ TEST_F(PersistenceTest, AFailedImageStopsWritesUntilAGoodOne) {
   node.machine.disk.capacity_bytes = 0;
   node.Pass(500);
   EXPECT_FALSE(node.persistence->status().last_save_good);
-  EXPECT_FALSE(node.shard->CanAccept(1));
-  EXPECT_EQ(node.shard->refusal().code, Code::kImagesFail);
+  EXPECT_FALSE(node.shard->durability().CanAccept(1));
+  EXPECT_EQ(node.shard->durability().refusal().code, Code::kImagesFail);
   node.machine.disk.capacity_bytes = UINT64_MAX;
   node.Pass(6000);
   EXPECT_TRUE(node.persistence->status().last_save_good);
-  EXPECT_TRUE(node.shard->CanAccept(1));
+  EXPECT_TRUE(node.shard->durability().CanAccept(1));
 }
 
 // On a full disk nothing is evicted, because evictions could not be logged and replies would wait
@@ -330,8 +330,8 @@ TEST_F(PersistenceTest, AFullDiskHoldsUpEvictionAndNoReplies) {
   PutMany(500);
   node.machine.disk.capacity_bytes = 0;
   const std::string large(1 << 16, 'v');
-  for (int i = 0; i < 500 && node.shard->CanAccept(256); ++i) node.Put("large", large);
-  ASSERT_TRUE(node.shard->Refuses());
+  for (int i = 0; i < 500 && node.shard->durability().CanAccept(256); ++i) node.Put("large", large);
+  ASSERT_TRUE(node.shard->durability().Refuses());
   Shard::MemoryOptions memory;
   memory.limit_bytes = node.shard->Measure().Counted() / 2;
   memory.eviction = {.policy = EvictionPolicy::kAllKeysLru, .samples = 5, .tenacity = 100};
@@ -345,7 +345,7 @@ TEST_F(PersistenceTest, AFullDiskHoldsUpEvictionAndNoReplies) {
   EXPECT_FALSE(node.shard->evictor().IsStuck());
   node.machine.disk.capacity_bytes = UINT64_MAX;
   node.Pass(6000);
-  ASSERT_FALSE(node.shard->Refuses());
+  ASSERT_FALSE(node.shard->durability().Refuses());
   EXPECT_TRUE(node.shard->Sweep(1000));
   EXPECT_LT(node.shard->keys().Size(0), keys);
   EXPECT_FALSE(node.shard->Measure().IsOver());
@@ -358,13 +358,13 @@ TEST_F(PersistenceTest, AFailedImageStopsNoWritesWithoutSaveRules) {
   node.machine.disk.capacity_bytes = 0;
   node.Put("a");
   EXPECT_FALSE(node.Save().value());
-  EXPECT_TRUE(node.shard->CanAccept(1)) << "there are no rules";
+  EXPECT_TRUE(node.shard->durability().CanAccept(1)) << "there are no rules";
   node.options.save_rules = {{100, 1}};
   node.persistence->SetOptions(node.options);
-  EXPECT_FALSE(node.shard->CanAccept(1));
+  EXPECT_FALSE(node.shard->durability().CanAccept(1));
   node.options.stop_writes_on_failure = false;
   node.persistence->SetOptions(node.options);
-  EXPECT_TRUE(node.shard->CanAccept(1));
+  EXPECT_TRUE(node.shard->durability().CanAccept(1));
 }
 
 // After a failed sync, no waiting reply is ever released.
@@ -387,7 +387,7 @@ TEST_F(PersistenceTest, OptionsMayChangeWhileARecordIsOpen) {
   options.sync = SyncPolicy::kAlways;
   node.persistence->SetOptions(options);
   node.shard->CloseRecord();
-  EXPECT_EQ(node.shard->promised(), AckLevel::kDisk);
+  EXPECT_EQ(node.shard->durability().promised(), AckLevel::kDisk);
 }
 
 // The job that is given up removes its file only later, when the other is there.

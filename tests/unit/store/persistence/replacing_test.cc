@@ -48,8 +48,8 @@ TEST_F(ReplacingTest, NoImageIsTakenDuringAFullSync) {
   EXPECT_THAT(node.Files(), Contains(EndsWith(".img")));
 }
 
-// A start that finds the mark begins with an empty state. So the log counts only once the mark is
-// removed.
+// A start that finds the marker begins with an empty state. So the log counts only once the marker
+// is removed.
 TEST_F(ReplacingTest, NothingCountsAsOnDiskBeforeTheFirstImageIsSafe) {
   node.Put("a");
   EXPECT_EQ(node.shard->Reached(AckLevel::kDisk), 1U);

@@ -19,11 +19,7 @@ class ReplicaLinkTest : public testing::Test {
  protected:
   void SetUp() override {
     network.SetTurn([this] { return works && replication.Step(); });
-    replication.SetEvents({.wake = [] {},
-                           .acknowledged = [] {},
-                           .published = {},
-                           .hold_writes = {},
-                           .role_changed = {}});
+    replication.SetEvents({.wake = [] {}, .acknowledged = [] {}, .published = {}});
     replication.Follow({"127.0.0.1", 7001});
   }
 

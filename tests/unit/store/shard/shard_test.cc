@@ -151,11 +151,11 @@ TEST_F(ShardTest, ForAMinuteItKnowsThatTheClockWasSetBack) {
   clock.JumpWall(-3'600'000);
   clock.Advance(1);
   shard.BeginTurn();
-  EXPECT_EQ(shard.ahead(), 0);
-  EXPECT_EQ(shard.largest_ahead(), 3'600'000);
+  EXPECT_EQ(shard.wall_offset_ms(), 0);
+  EXPECT_EQ(shard.largest_wall_offset_ms(), 3'600'000);
   clock.Advance(60'001);
   shard.BeginTurn();
-  EXPECT_EQ(shard.largest_ahead(), 0);
+  EXPECT_EQ(shard.largest_wall_offset_ms(), 0);
 }
 
 /// A clock whose monotonic part moves by less than a millisecond.

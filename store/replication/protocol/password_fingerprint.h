@@ -8,32 +8,32 @@
 
 namespace cloakroom {
 
-/// A replica tells its primary a mark of the password that it asks of clients. So the primary knows
-/// before a failover whether it could log in there. The mark of a single password is
-/// kFirstPasswordMark plus the first 12 bits of its SHA-256: enough to notice a wrong password, and
-/// too few to find the right one. The numbers are part of the protocol.
+/// A replica tells its primary a fingerprint of the password that it asks of clients. So the
+/// primary knows before a failover whether it could log in there. The fingerprint of a single
+/// password is kFirstPasswordFingerprint plus the first 12 bits of its SHA-256: enough to notice a
+/// wrong password, and too few to find the right one. The numbers are part of the protocol.
 inline constexpr uint64_t kPasswordUnknown = 0;  // the replica's build tells none
 inline constexpr uint64_t kNoPassword = 1;
 inline constexpr uint64_t kSeveralPasswords = 2;
-inline constexpr uint64_t kFirstPasswordMark = 3;
+inline constexpr uint64_t kFirstPasswordFingerprint = 3;
 
 /// `hashes` has the SHA-256 of each password, in hex.
-[[nodiscard]] inline uint64_t PasswordMark(std::span<const std::string> hashes) {
+[[nodiscard]] inline uint64_t PasswordFingerprint(std::span<const std::string> hashes) {
   if (hashes.size() != 1) return hashes.empty() ? kNoPassword : kSeveralPasswords;
   uint64_t bits = 0;
   std::from_chars(hashes[0].data(), hashes[0].data() + 3, bits, 16);
-  return kFirstPasswordMark + bits;
+  return kFirstPasswordFingerprint + bits;
 }
 
-/// Why a node is turned away by the replica whose mark is `asked`. Empty: as far as the mark tells,
-/// it is let in.
-///   user, given  the node's masteruser, and the mark of its masterauth
+/// Why a node is turned away by the replica whose fingerprint is `asked`. Empty: as far as the
+/// fingerprint tells, it is let in.
+///   user, given  the node's masteruser, and the fingerprint of its masterauth
 [[nodiscard]] inline std::string_view WhyTurnedAway(std::string_view user, uint64_t given,
                                                     uint64_t asked) {
   if (asked == kPasswordUnknown) return {};
   if (given == kNoPassword)
     return asked == kNoPassword ? "" : "the replica asks for a password, and masterauth is not set";
-  if (!user.empty() && user != "default") return {};  // the mark is that of the default user
+  if (!user.empty() && user != "default") return {};  // the fingerprint is that of the default user
   if (asked == kNoPassword)
     return user.empty() ? "masterauth is set, and the replica has no password" : "";
   if (asked == kSeveralPasswords || asked == given) return {};

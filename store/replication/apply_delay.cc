@@ -1,0 +1,242 @@
+#include "store/replication/apply_delay.h"
+
+#include <utility>
+#include <vector>
+
+#include "store/base/log.h"
+#include "store/op/op_reader.h"
+#include "store/op/session_op.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kOpenRetryUs = 1'000'000;  // after the disk has refused
+constexpr TimeMs kDueMs = 100;               // wait until due records are applied
+
+/// Whether an op empties a database or a namespace.
+bool IsFlush(OpKind kind) {
+  return kind == OpKind::kFlushDb || kind == OpKind::kFlushAll || kind == kOpSessionMarkNamespace;
+}
+
+bool HasFlush(std::string_view ops) {
+  OpReader reader(ops);
+  for (Op op; reader.Next(op);)
+    if (IsFlush(op.kind)) return true;
+  return false;
+}
+
+}  // namespace
+
+ApplyDelay::ApplyDelay(const Env& env, Shard& shard, Persistence* persistence,
+                       DivergedStates& diverged, std::function<void()> wake)
+    : env_(env),
+      shard_(shard),
+      persistence_(persistence),
+      diverged_(diverged),
+      wake_(std::move(wake)) {}
+
+bool ApplyDelay::SetDelay(TimeMs delay_ms) {
+  const bool is_shorter = delay_ms < delay_ms_;
+  delay_ms_ = delay_ms;
+  return is_shorter && sync_wanted_us_ != 0;
+}
+
+bool ApplyDelay::DelaysRecords() const {
+  return delay_ms_ > 0 && env_.disk != nullptr && persistence_ != nullptr;
+}
+
+std::string ApplyDelay::Directory() const { return persistence_->options().directory + "/delayed"; }
+
+Result<void> ApplyDelay::Resume(bool known, bool follows) {
+  if (env_.disk == nullptr || persistence_ == nullptr) return {};
+  if (!persistence_->options().keeps()) return {};  // the directory may belong to other processes
+  const Result<std::vector<std::string>> files = env_.disk->ListNow(Directory());
+  if (!files || files->empty()) return {};
+  TRY_VOID(Open(known));
+  return follows ? Result<void>() : SetAside();
+}
+
+Result<void> ApplyDelay::Open(bool resume) {
+  TRY_VOID(persistence_->Claim());
+  TRY(records_, DelayedRecords::Open({env_.clock, env_.random, env_.scheduler, *env_.disk},
+                                     Directory(), shard_.newest(), resume, wake_));
+  return {};
+}
+
+TimeMs ApplyDelay::AgeMs() const {
+  const RecordHeader applied = shard_.newest();
+  return applied.sequence == 0 ? delay_ms_ : shard_.now() - applied.time_ms;
+}
+
+// Records
+
+bool ApplyDelay::ShardHasRoom() const {
+  return shard_.HasLogRoom(0) && !shard_.durability().Congested();
+}
+
+bool ApplyDelay::CanTake() {
+  if (records_ != nullptr) return records_->CanTake();
+  if (!ShardHasRoom()) return false;
+  if (!DelaysRecords()) return true;
+  const int64_t now_us = env_.clock.MonotonicUs();
+  if (now_us < open_retry_us_) return false;
+  const Result<void> opened = Open(false);
+  if (opened) return true;
+  Log(LogLevel::kWarning, "Records cannot be held back, and are not taken: {}",
+      opened.error().message);
+  open_retry_us_ = now_us + kOpenRetryUs;
+  return false;
+}
+
+void ApplyDelay::Take(const RecordHeader& header, std::string_view ops) {
+  if (records_ == nullptr) return shard_.Follow(header, ops);
+  records_->Append(header, ops);
+  if (ops.empty() || !IsFlush(static_cast<OpKind>(ops.front()))) return;
+  Log(LogLevel::kWarning,
+      "Record {} empties a database or an application; it is applied here in {} s. PROMOTE UNTIL "
+      "FLUSH makes this a primary without it",
+      header.sequence, delay_ms_ / 1000);
+}
+
+bool ApplyDelay::IsDue(const DelayedRecords::Record& record) const {
+  // Without a delay, it must not matter that clocks differ.
+  if (!promotion_) return delay_ms_ == 0 || record.header.time_ms + delay_ms_ <= shard_.now();
+  const PromotionPoint& point = promotion_->point;
+  if (point.sequence && record.header.sequence > *point.sequence) return false;
+  if (point.time_ms && record.header.time_ms > *point.time_ms) return false;
+  return !point.before_flush || !HasFlush(record.ops);
+}
+
+bool ApplyDelay::Step(ReplicaLink& link, int64_t slice_us) {
+  if (records_ == nullptr) return false;
+  records_->EndTurn();
+  if (const std::optional<Error>& failure = records_->failure()) {
+    Log(LogLevel::kWarning, "Records that were held back are lost here, the primary has them: {}",
+        failure->message);
+    StopPromoting();
+    Drop("they cannot be read");
+    link.Disconnect("it is asked again for what was held back");
+    return false;
+  }
+  const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
+  const DelayedRecords::Record* record = records_->Next();
+  while (record != nullptr && IsDue(*record)) {
+    if (!ShardHasRoom()) return false;
+    shard_.Follow(record->header, record->ops);
+    records_->Pop();
+    if (env_.clock.MonotonicUs() >= until_us) return true;
+    record = records_->Next();
+  }
+  const bool stands = record != nullptr || records_->empty();
+  if (promotion_) {
+    if (stands && records_->Sync()) EndPromotion(*promotion_);
+    return false;
+  }
+  if (records_->empty() && delay_ms_ == 0) {
+    Drop("");
+    return false;
+  }
+  records_->Forget(shard_.durability().has_journal() ? shard_.Reached(AckLevel::kDisk)
+                                                     : shard_.newest().sequence);
+  return false;
+}
+
+Result<void> ApplyDelay::SetAside() {
+  if (records_ == nullptr) return {};
+  const uint64_t first = shard_.newest().sequence + 1;
+  const uint64_t last = records_->newest().sequence;
+  if (first > last) {
+    Drop("");
+    return {};
+  }
+  const std::string to = diverged_.FreeDirectory(first, last);
+  records_.reset();
+  if (Result<void> moved = DelayedRecords::Move(*env_.disk, Directory(), to); !moved) {
+    static_cast<void>(Open(true));  // they stay delayed
+    return moved;
+  }
+  diverged_.set_kept(to);
+  Log(LogLevel::kWarning,
+      "Records {} to {} were held back and are not applied: they are kept in {}", first, last, to);
+  return {};
+}
+
+void ApplyDelay::Drop(std::string_view reason) {
+  if (records_ == nullptr) return;
+  const uint64_t first = shard_.newest().sequence + 1;
+  const uint64_t last = records_->newest().sequence;
+  records_.reset();
+  if (first <= last)
+    Log(LogLevel::kWarning, "Records {} to {}, held back until now, are given up: {}", first, last,
+        reason);
+  if (const auto removed = DelayedRecords::Remove(*env_.disk, Directory()); !removed)
+    Log(LogLevel::kWarning, "{}", removed.error().message);
+}
+
+// A full sync
+
+/// How much longer a full sync must wait. The image may contain the very mistake that the delay
+/// protects from. An empty node has nothing to protect, and need not wait.
+TimeMs ApplyDelay::SyncWaitMs() {
+  if (delay_ms_ == 0) return 0;
+  if (newest().sequence == shard_.newest().sequence && !IsWorthKeeping(shard_.keys(), shard_.now()))
+    return 0;
+  const int64_t now_us = env_.clock.MonotonicUs();
+  if (sync_wanted_us_ == 0) sync_wanted_us_ = now_us;
+  return delay_ms_ - (now_us - sync_wanted_us_) / 1000;
+}
+
+Result<void> ApplyDelay::DelayFullSync(ReplicaLink& link) {
+  if (const TimeMs left_ms = SyncWaitMs(); left_ms > 0) {
+    link.Defer(left_ms);
+    return Fail(Code::kUnavailable,
+                "the primary can only send an image, which is taken in {} s: replica-apply-delay",
+                (left_ms + 999) / 1000);
+  }
+  // Once due records are applied, they are part of the old state, of which a copy is kept.
+  if (!holds_records()) return {};
+  const DelayedRecords::Record* const next = records_->Next();
+  if (next != nullptr && !IsDue(*next)) return {};
+  link.Defer(kDueMs);
+  return Fail(Code::kUnavailable,
+              "the primary can only send an image: what is held back and due is applied first");
+}
+
+Result<void> ApplyDelay::EndFullSync() {
+  ResetSyncTimer();
+  return DelaysRecords() ? Open(false) : Result<void>();
+}
+
+// A promotion
+
+Result<void> ApplyDelay::BeginPromotion(Promotion promotion) {
+  const WallOffsets& offsets = shard_.clock().offsets();
+  PromotionPoint& point = promotion.point;
+  if (point.time_ms) point.time_ms = offsets.LastAt(*point.time_ms);
+  const RecordHeader applied = shard_.newest();
+  if (point.sequence && (*point.sequence < applied.sequence || *point.sequence > newest().sequence))
+    return Fail(Code::kOutOfRange,
+                "record {} cannot be the last: {} is applied, {} the newest here", *point.sequence,
+                applied.sequence, newest().sequence);
+  if (point.time_ms && *point.time_ms < applied.time_ms)
+    return Fail(Code::kOutOfRange, "what is applied is of {} unix ms already",
+                applied.time_ms + offsets.At(applied.time_ms));
+  promotion_ = std::move(promotion);
+  wake_();
+  return {};
+}
+
+/// Called when all records up to the point are applied.
+void ApplyDelay::EndPromotion(const Promotion& promotion) {
+  const auto promote = promotion.promote;  // a copy, because the call ends the promotion
+  Result<void> done = SetAside();
+  if (done) done = promote();
+  if (!done) Log(LogLevel::kWarning, "This node was not promoted: {}", done.error().message);
+  StopPromoting();
+}
+
+void ApplyDelay::StopPromoting() {
+  if (const auto promotion = std::exchange(promotion_, std::nullopt)) promotion->ended();
+}
+
+}  // namespace cloakroom

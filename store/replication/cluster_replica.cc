@@ -1,0 +1,235 @@
+#include "store/replication/cluster_replica.h"
+
+#include <algorithm>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+Result<void> ClusterReplica::Begin(ClusterMember& member) {
+  member_ = &member;
+  replication_.SetDirector(this);
+  KeptLineage& lineage = replication_.kept_lineage();
+  TRY(std::optional<ReplicationState> stored, lineage.Read());
+  if (stored) stored->role.reset();  // only the topology gives a role
+  lineage.Resume(stored, /*whatever_files=*/false);
+  replication_.KeepBacklog();
+  replication_.feeds().AwaitDiskForImages();
+  LeaveRole();
+  return {};
+}
+
+ShardHost::Position ClusterReplica::newest() const {
+  const RecordHeader newest = shard_.newest();
+  // An empty replica may remember the epoch of a state that it has given up.
+  if (newest.sequence == 0 || replication_.syncing()) return {};
+  return {.epoch = newest.epoch, .sequence = newest.sequence};
+}
+
+/// Whether the state belongs to another shard than `epoch`. This node had a replica of that one
+/// before, and other nodes have its data.
+bool ClusterReplica::IsOfAnotherShard(uint64_t epoch) const {
+  const RecordHeader newest = shard_.newest();
+  return newest.sequence > 0 && ShardOfEpoch(newest.epoch) != ShardOfEpoch(epoch);
+}
+
+void ClusterReplica::Rest() {
+  // What waits for other replicas must not be answered here.
+  shard_.replica_acks().set_commit_index(0);
+  LeaveRole();
+}
+
+/// Neither leads nor follows. The state stays as it is.
+void ClusterReplica::LeaveRole() {
+  if (!rewinds_) rewind_to_.reset();
+  replication_.feeds().DropAll("this node does not lead the shard now");
+  replication_.Unfollow();
+  // A part of an image is not a state that could be asked for.
+  if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
+    Log(LogLevel::kWarning, "An unfinished full sync cannot be removed: {}",
+        given_up.error().message);
+  shard_.BeginFollowing();
+  role_ = Role::kReplica;
+}
+
+// As the primary
+
+bool ClusterReplica::Lead(uint64_t epoch) {
+  if (const Result<void> begun = BeginHistory(epoch); !begun) {
+    Log(LogLevel::kWarning, "This node cannot lead the shard: {}", begun.error().message);
+    return false;
+  }
+  LeaveRole();  // it makes no record before SetServing
+  role_ = Role::kPrimary;
+  return true;
+}
+
+Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
+  TRY_VOID(replication_.GiveUpSync());
+  if (IsOfAnotherShard(epoch)) {
+    Log(LogLevel::kNotice, "The data of shard {} is given up: this node leads shard {}",
+        ShardOfEpoch(shard_.newest().epoch), ShardOfEpoch(epoch));
+    TRY_VOID(replication_.GiveUpState(FirstEpochOf(ShardOfEpoch(epoch)) - 1));
+  }
+  KeptLineage& lineage = replication_.kept_lineage();
+  return lineage.Set(lineage.Branch(epoch));
+}
+
+void ClusterReplica::SetServing(bool serves) {
+  if (!serves) return shard_.BeginFollowing();
+  shard_.EndFollowing();
+  shard_.BeginTurn();
+  const uint64_t epoch = replication_.lineage().newest().epoch;
+  if (!shard_.blank() && shard_.newest().epoch >= epoch) return;  // it has only paused
+  if (shard_.blank()) shard_.BeginState();
+  shard_.BeginEpoch(epoch);
+  Log(LogLevel::kNotice, "Serving in epoch {} from record {} on", EpochNumber(epoch),
+      shard_.newest().sequence);
+}
+
+/// Only the process that was appointed is sure to have all that the shard has committed.
+bool ClusterReplica::FeedsReplicas() const {
+  return role_ == Role::kPrimary || InjectBug(Bug::kFeedsUnappointed);
+}
+
+void ClusterReplica::HandOnConfirmations() {
+  if (!member_->leads()) return;
+  replication_.feeds().ForEach([this](const ReplicationFeeds::Replica& replica) {
+    if (replica.member != 0 && replica.present)
+      member_->Confirmed(replica.member, replica.incarnation, replica.ack.applied);
+  });
+  member_->Await(shard_.replica_acks().awaited());
+  // The primary's own replica is one of those in step, too.
+  std::optional<uint64_t> committed = member_->CommitIndex();
+  if (committed && shard_.durability().has_journal())
+    committed = std::min(*committed, shard_.Reached(AckLevel::kOs));
+  shard_.replica_acks().set_commit_index(committed);
+}
+
+uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
+  uint64_t confirmed = 0;
+  replication_.feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
+    if (replica.member == node) confirmed = std::max(confirmed, replica.ack.applied);
+  });
+  return confirmed;
+}
+
+bool ClusterReplica::HasAnswered() const {
+  const Durability& durability = shard_.durability();
+  if (durability.Refuses()) return true;  // what the disk has not taken by now may never be there
+  const ReplicaAcks& acks = shard_.replica_acks();
+  return acks.IsCommitted(acks.awaited()) &&
+         shard_.HasReached(durability.promised(), shard_.newest().sequence);
+}
+
+// While it follows
+
+void ClusterReplica::Follow(NodeId /*primary*/, const PeerAddress& address, uint64_t epoch) {
+  followed_epoch_ = epoch;
+  rewind_to_.reset();  // another primary may continue where the last one did not
+  role_ = Role::kReplica;
+  replication_.Follow(address);
+}
+
+void ClusterReplica::AdjustLink(ReplicaLink::Options& options) const {
+  constexpr TimeMs kRetryMs = 50;  // clients wait for the replicas to follow the next primary
+  options.retry_ms = kRetryMs;
+}
+
+void ClusterReplica::CompleteGreeting(Hello& hello) const {
+  hello.member = member_->node();
+  hello.incarnation = member_->incarnation();
+}
+
+bool ClusterReplica::IsFresh(int64_t now_us) {
+  constexpr int64_t kFreshUs = 3'000'000;  // longer than a failover takes
+  if (replication_.syncing()) return false;
+  const ReplicaLink* const link = replication_.primary_link();
+  if (member_->leads())
+    level_us_ = now_us;
+  else if (link != nullptr && link->online())
+    level_us_ = link->caught_up_us();
+  const bool is_fresh = level_us_ && now_us - *level_us_ < kFreshUs;
+  was_fresh_ = was_fresh_ || is_fresh;
+  return is_fresh;
+}
+
+/// Refuses a peer that is not the primary of the epoch in which it is to be followed. Its records
+/// may be those of a former primary.
+Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
+  const uint64_t epoch = welcome.lineage.newest().epoch;
+  if (epoch < followed_epoch_)
+    return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun", epoch,
+                followed_epoch_);
+  // Nodes of build 3 feed replicas without being appointed.
+  const RecordHeader own = replication_.newest();
+  if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
+      !InjectBug(Bug::kFeedsUnappointed))
+    return Fail(Code::kUnavailable,
+                "it lacks record {} of its own epoch, so it has restarted since it was appointed",
+                own.sequence);
+  return {};
+}
+
+Result<bool> ClusterReplica::PrepareFullSync(const Welcome& welcome) {
+  TRY_VOID(RewindInstead(welcome));
+  if (!MayGiveUpRecords())
+    return Fail(Code::kUnavailable, "it sends an image: this copy first notes that it begins anew");
+  return !IsOfAnotherShard(welcome.lineage.newest().epoch);
+}
+
+/// Whether a full sync may replace the records. What this replica has confirmed in its incarnation
+/// is counted on. So it begins a new incarnation, and connects again to say so.
+bool ClusterReplica::MayGiveUpRecords() {
+  if (newest().sequence == 0 || given_up_incarnation_ == member_->incarnation()) return true;
+  if (member_->BeginNewIncarnation()) given_up_incarnation_ = member_->incarnation();
+  return false;
+}
+
+// The return to an earlier record
+
+/// Has this replica return to the last record that it has in common with the primary, if its own
+/// files lead there. Then it continues from there, and needs no image.
+///   errors  kUnavailable  it does: the connection must be made again
+Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
+  const uint64_t last = shard_.newest().sequence;
+  const std::optional<uint64_t> common =
+      welcome.lineage.CommonWith(replication_.lineage(), welcome.newest, last);
+  if (!common || *common == 0 || *common == last) return {};
+  if (replication_.syncing() || replication_.delay().is_open()) return {};
+  Persistence* const persistence = replication_.persistence();
+  if (persistence == nullptr || !persistence->CanRewind(*common)) return {};
+  TRY_VOID(replication_.KeepDiverged(welcome));
+  rewind_to_ = common;
+  return Fail(Code::kUnavailable, "the records after {} are given up first", *common);
+}
+
+/// Continues the return that RewindInstead has asked for.
+void ClusterReplica::BeforeReceiving() {
+  if (!rewind_to_) return;
+  const uint64_t last = *rewind_to_;
+  if (!std::exchange(rewinds_, true)) {
+    member_->Suspend();  // until Reloaded, this replica has no role
+    LeaveRole();
+  }
+  const Result<bool> begun = replication_.persistence()->Rewind(last);
+  if (begun) return;  // it is loading, or is about to
+  Log(LogLevel::kWarning, "This copy cannot return to record {}: {}", last, begun.error().message);
+  rewind_to_.reset();
+  rewinds_ = false;
+  events_.failed(begun.error());
+}
+
+Result<void> ClusterReplica::Reloaded() {
+  rewind_to_.reset();
+  rewinds_ = false;
+  shard_.BeginFollowing();
+  KeptLineage& lineage = replication_.kept_lineage();
+  TRY_VOID(lineage.Set(lineage.Cut()));
+  member_->Begin(*this, true);
+  return {};
+}
+
+}  // namespace cloakroom

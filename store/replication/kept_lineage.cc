@@ -1,0 +1,79 @@
+#include "store/replication/kept_lineage.h"
+
+#include <algorithm>
+
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+
+KeptLineage::KeptLineage(Random& random, Disk* disk, const Shard& shard, Persistence* persistence)
+    : random_(random),
+      disk_(disk),
+      shard_(shard),
+      persistence_(persistence),
+      lineage_(Lineage::Of(DrawHistory(), 1)) {}
+
+HistoryId KeptLineage::DrawHistory() {
+  HistoryId history{};
+  random_.Fill(history.data(), history.size());
+  return history;
+}
+
+Result<std::optional<ReplicationState>> KeptLineage::Read() const {
+  if (!has_disk()) return std::optional<ReplicationState>();
+  return LoadReplicationState(*disk_, persistence_->options().directory);
+}
+
+bool KeptLineage::Resume(const std::optional<ReplicationState>& stored, bool whatever_files) {
+  if (!has_disk()) return false;
+  if (stored) role_ = stored->role;
+  if (stored && (whatever_files || stored->log == persistence_->history())) {
+    lineage_ = stored->lineage;
+    return true;
+  }
+  lineage_ = Lineage::Of(persistence_->history(), std::max<uint64_t>(shard_.newest().epoch, 1));
+  return false;
+}
+
+Result<void> KeptLineage::Set(Lineage lineage, std::optional<FailoverRole> role) {
+  const bool keeps = has_disk() && persistence_->options().keeps();
+  const bool has_role = has_disk() && (role || role_);
+  if (has_role) TRY_VOID(persistence_->Claim());  // other processes would take the role for theirs
+  if ((keeps || has_role) && !InjectBug(Bug::kForgetsLineage))
+    TRY_VOID(SaveReplicationState(*disk_, persistence_->options().directory,
+                                  {persistence_->history(), lineage, role}));
+  lineage_ = std::move(lineage);
+  role_ = std::move(role);
+  is_loose_ = has_disk() && !keeps;
+  return {};
+}
+
+void KeptLineage::SaveIfLogBegan() {
+  if (!is_loose_ || persistence_->log() == nullptr) return;
+  is_loose_ = false;
+  if (const Result<void> kept = Set(lineage_); !kept)
+    Log(LogLevel::kWarning, "After a start replicas will need an image: {}", kept.error().message);
+}
+
+Lineage KeptLineage::Cut() const {
+  Lineage lineage = lineage_;
+  lineage.CutAfter(shard_.newest().sequence);
+  return lineage;
+}
+
+uint64_t KeptLineage::NewestEpoch() const {
+  return std::max(shard_.newest().epoch, Cut().newest().epoch);
+}
+
+Lineage KeptLineage::Branch(uint64_t epoch) {
+  const uint64_t last = shard_.newest().sequence;
+  Lineage lineage = Cut();
+  if (!InjectBug(Bug::kKeepsHistoryAtPromotion) || epoch == NewestEpoch())
+    lineage.Add({DrawHistory(), epoch, last + 1});
+  // No other node has the policy with which an empty state begins.
+  if (last == 0) lineage = Lineage::Of(DrawHistory(), epoch);
+  return lineage;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,255 @@
+#include "store/replication/standalone_role.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+// Longer than a machine is up. So no process can ask with a later time than the next one.
+constexpr int64_t kUptimeMaxUs = int64_t{1} << 48;
+constexpr int64_t kAskedFromMaxUs = int64_t{1} << 62;
+
+}  // namespace
+
+StandaloneRole::StandaloneRole(Clock& clock, Shard& shard, Replication& replication, Events events)
+    : shard_(shard),
+      replication_(replication),
+      lineage_(replication.kept_lineage()),
+      events_(std::move(events)),
+      failover_(clock, shard, replication.feeds(), *this) {
+  replication_.SetDirector(this);
+}
+
+StandaloneRole::~StandaloneRole() { replication_.SetDirector(nullptr); }
+
+// The start
+
+Result<void> StandaloneRole::Start(const std::optional<PeerAddress>& primary) {
+  configured_ = primary;
+  TRY_VOID(Load());
+  if (const std::optional<FailoverRole>& kept = lineage_.role())
+    TRY_VOID(ResumeRole(*kept));
+  else if (primary)
+    Follow(*primary);
+  else
+    TRY_VOID(BeginAsPrimary());
+  if (!shard_.following()) shard_.clock().Lead();
+  return {};
+}
+
+/// Takes over what the last process has left on disk. The role that a failover gave it counts more
+/// than the configuration, unless that has changed since.
+Result<void> StandaloneRole::Load() {
+  TRY(std::optional<ReplicationState> stored, lineage_.Read());
+  if (stored && InjectBug(Bug::kForgetsHandOver)) stored->role.reset();
+  bool outdated = false;
+  bool asks = false;
+  if (stored && stored->role) {
+    const FailoverRole& kept = *stored->role;
+    const Persistence& persistence = *replication_.persistence();
+    // A person who gives the node another state wants the node to serve it.
+    outdated = persistence.state_given() || kept.configured != configured_;
+    // Without a log the files do not say whose state it is. But the replica that was asked to take
+    // over must recognise this node.
+    asks = !outdated && kept.successor && !kept.taken && !persistence.options().log;
+  }
+  const bool known = lineage_.Resume(stored, asks);
+  if (outdated) TRY_VOID(lineage_.SetRole(std::nullopt));
+  const std::optional<FailoverRole>& kept = lineage_.role();
+  return replication_.delay().Resume(known, (kept ? kept->successor : configured_).has_value());
+}
+
+/// Continues in the role that the process before had.
+Result<void> StandaloneRole::ResumeRole(FailoverRole kept) {
+  const std::optional<PeerAddress> successor = kept.successor;
+  if (successor && !kept.taken) return AskAgain(*successor, std::move(kept));
+  if (successor) {
+    Log(LogLevel::kWarning,
+        "A failover has made this node a replica of {}:{}, which counts more than what the "
+        "configuration said then. REPLICAOF changes it",
+        successor->host, successor->port);
+    BeginAsReplica(*successor);
+    events_.role_changed(&*successor);
+    return {};
+  }
+  Log(LogLevel::kWarning,
+      "A failover has made this node a primary, which counts more than what the configuration said "
+      "then. REPLICAOF changes it");
+  events_.role_changed(nullptr);
+  return BeginAsPrimary();
+}
+
+Result<void> StandaloneRole::AskAgain(const PeerAddress& successor, FailoverRole kept) {
+  kept.asked_from_us = std::min(kept.asked_from_us + kUptimeMaxUs, kAskedFromMaxUs);
+  TRY_VOID(lineage_.SetRole(kept));
+  replication_.set_node(kept.node);
+  Log(LogLevel::kWarning,
+      "Failover: before the start {}:{} was asked to take over. Writes are refused until it is "
+      "known who the primary is, or FAILOVER ABORT or REPLICAOF decides it",
+      successor.host, successor.port);
+  replication_.KeepBacklog();
+  shard_.BeginFollowing();
+  events_.role_changed(nullptr);
+  failover_.Resume(successor, kept.forced, kept.asked_from_us);
+  return {};
+}
+
+Result<void> StandaloneRole::BeginAsPrimary() {
+  if (!InjectBug(Bug::kKeepsHistoryAtStart)) TRY_VOID(replication_.BeginHistory());
+  const uint64_t epoch = lineage_.get().newest().epoch;
+  if (epoch > shard_.newest().epoch) shard_.BeginEpoch(epoch);
+  return {};
+}
+
+void StandaloneRole::BeginAsReplica(const PeerAddress& primary) {
+  failover_.SetRole(Role::kReplica);
+  replication_.Follow(primary);
+}
+
+// What a person decides
+
+Result<void> StandaloneRole::NoteConfigured(const std::optional<PeerAddress>& primary) {
+  configured_ = primary;
+  std::optional<FailoverRole> kept = lineage_.role();
+  if (!kept) return {};
+  kept->configured = primary;
+  return lineage_.SetRole(std::move(kept));
+}
+
+void StandaloneRole::Follow(const PeerAddress& primary) {
+  CHECK(role() != Role::kHandingOver);
+  const ReplicaLink* const link = replication_.primary_link();
+  if (link != nullptr && link->primary() == primary) return;
+  if (lineage_.role())
+    if (const Result<void> ended = lineage_.SetRole(std::nullopt); !ended)
+      Log(LogLevel::kWarning, "A start would take the role of before: {}", ended.error().message);
+  BeginAsReplica(primary);
+}
+
+/// Makes a replica the primary. The next start takes `role`.
+Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) {
+  if (!replication_.is_replica()) return {};
+  ApplyDelay& delay = replication_.delay();
+  if (delay.holds_records())
+    return Fail(
+        Code::kInvalid,
+        "Records {} to {} are held back here (replica-apply-delay): PROMOTE ALL applies them "
+        "first, PROMOTE NONE leaves them out, PROMOTE UNTIL does both",
+        shard_.newest().sequence + 1, delay.newest().sequence);
+  delay.Drop("this node was promoted");
+  TRY_VOID(replication_.GiveUpSync());
+  const uint64_t first = shard_.newest().sequence + 1;
+  const uint64_t epoch = lineage_.NewestEpoch() + 1;
+  TRY_VOID(lineage_.Set(lineage_.Branch(epoch), role));
+  replication_.Unfollow();
+  failover_.SetRole(Role::kPrimary);
+  shard_.EndFollowing();
+  if (shard_.blank()) shard_.BeginState();
+  shard_.BeginTurn();
+  shard_.BeginEpoch(epoch);
+  replication_.feeds().DropGreeted("this node was promoted");
+  delay.StopPromoting();
+  Log(LogLevel::kNotice, "Promoted: a primary in epoch {} from record {} on, history {}", epoch,
+      first, HistoryText(lineage_.get().newest().history));
+  return {};
+}
+
+Result<bool> StandaloneRole::PromoteAt(const PromotionPoint& point) {
+  ApplyDelay& delay = replication_.delay();
+  if (replication_.primary_link() != nullptr && !replication_.syncing() && delay.holds_records()) {
+    TRY_VOID(delay.BeginPromotion({point, [this] { return Promote(); }, events_.promoted}));
+    return false;
+  }
+  if (point.before_flush)
+    return Fail(Code::kUnavailable, "no flush is held back here, so none can be left out");
+  TRY_VOID(Promote());
+  return true;
+}
+
+// The primary that hands over
+
+void StandaloneRole::BeginFailover(const FailoverRequest& request) {
+  failover_.Begin(request);
+  replication_.Wake();
+}
+
+Result<void> StandaloneRole::AbortFailover() {
+  failover_.Abort();
+  return PromoteAs(PrimaryRole());
+}
+
+/// What a start must know if a failover has made this node the primary. The configuration alone
+/// says it where it names no primary.
+std::optional<FailoverRole> StandaloneRole::PrimaryRole() const {
+  if (!configured_) return std::nullopt;
+  FailoverRole role;
+  role.configured = configured_;
+  return role;
+}
+
+void StandaloneRole::AdjustLink(ReplicaLink::Options& options) const {
+  if (role() == Role::kHandingOver || role() == Role::kInDoubt)
+    options.timeout_ms = replication_.options().take_over_ms;
+}
+
+Result<void> StandaloneRole::NoteAsked(const PeerAddress& replica, bool forced) {
+  FailoverRole role{.configured = configured_, .successor = replica, .node = replication_.node()};
+  role.asked_from_us = failover_.asked_from_us();
+  role.forced = forced;
+  return lineage_.SetRole(std::move(role));
+}
+
+void StandaloneRole::NoteNotAsked() {
+  const std::optional<FailoverRole>& kept = lineage_.role();
+  if (!kept || !kept->successor) return;
+  if (const Result<void> ended = lineage_.SetRole(PrimaryRole()); !ended)
+    Log(LogLevel::kWarning, "A start would ask it again to take over: {}", ended.error().message);
+}
+
+void StandaloneRole::StopServing() {
+  shard_.BeginFollowing();
+  replication_.feeds().DropAll("nobody knows who the primary is");
+}
+
+/// The state may be that of a start, which has lost records that replicas have. So the node begins
+/// a history.
+Result<void> StandaloneRole::ServeAgain() {
+  shard_.EndFollowing();
+  Result<void> begun = BeginAsPrimary();
+  if (!begun) shard_.BeginFollowing();
+  return begun;
+}
+
+void StandaloneRole::TakenOver() {
+  replication_.FollowOver(failover_.TakenOver());
+  const PeerAddress& primary = replication_.primary_link()->primary();
+  std::optional<FailoverRole> kept = lineage_.role();
+  CHECK(kept.has_value());  // NoteAsked has set it
+  kept->taken = true;
+  if (const Result<void> noted = lineage_.SetRole(std::move(kept)); !noted)
+    Log(LogLevel::kWarning, "A start would ask it again to take over: {}", noted.error().message);
+  Log(LogLevel::kNotice, "Failover: {}:{} has taken over", primary.host, primary.port);
+  events_.role_changed(&primary);
+  events_.hold_writes(false);
+}
+
+// The replica that takes over
+
+Result<void> StandaloneRole::TakeOverFrom(const Hello& primary) {
+  const ReplicaLink* const link = replication_.primary_link();
+  if (link != nullptr && link->online() && link->session()->welcome().node != primary.node) {
+    // If this node has taken over before, it has handed the role on since.
+    if (lineage_.get().newest().epoch > primary.lineage.newest().epoch) return {};
+    return Fail(Code::kUnavailable, "the replica follows another primary");
+  }
+  TRY_VOID(PromoteAs(PrimaryRole()));
+  events_.role_changed(nullptr);
+  return {};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,52 @@
+#include "store/shard/durability.h"
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/wal/group_commit.h"
+
+namespace cloakroom {
+
+void Durability::SetJournal(GroupCommit* journal, AckLevel promised) {
+  journal_ = journal;
+  set_promised(promised);
+}
+
+void Durability::set_promised(AckLevel promised) {
+  CHECK(journal_ != nullptr || promised == AckLevel::kMemory);
+  promised_ = promised;
+}
+
+uint64_t Durability::Reached(AckLevel level) const {
+  const bool none = journal_ == nullptr || (disk_incomplete_ && !InjectBug(Bug::kCountsVoidDisk));
+  return none ? 0 : journal_->Reached(level);
+}
+
+void Durability::NeedDisk(uint64_t sequence) {
+  if (journal_ != nullptr) journal_->NeedDisk(sequence);
+}
+
+bool Durability::CanAccept(uint64_t bytes) const {
+  return !images_fail_ && (journal_ == nullptr || journal_->CanAccept(bytes));
+}
+
+bool Durability::Refuses() const {
+  return images_fail_ || (journal_ != nullptr && !journal_->refusal().empty());
+}
+
+Error Durability::refusal() const {
+  if (images_fail_ || journal_ == nullptr) return {Code::kImagesFail, ""};
+  return {Code::kRefused, journal_->refusal()};
+}
+
+LogRoom Durability::MakeLogRoom(uint64_t bytes) {
+  return journal_ == nullptr ? LogRoom::kYes : journal_->MakeRoom(bytes);
+}
+
+std::string Durability::log_denial() const {
+  const std::string reason = journal_ == nullptr ? "" : journal_->denied_reason();
+  return reason.empty() ? "it is short of space" : reason;
+}
+
+bool Durability::Congested() const { return journal_ != nullptr && journal_->Congested(); }
+
+}  // namespace cloakroom
