@@ -375,8 +375,8 @@ bool ClusterMember::MayServeFor(TimeMs busy_ms) {
   return false;
 }
 
-std::optional<uint64_t> ClusterMember::Promised() {
-  return replicas_ ? replicas_->Promised() : std::nullopt;
+std::optional<uint64_t> ClusterMember::CommitIndex() {
+  return replicas_ ? replicas_->CommitIndex() : std::nullopt;
 }
 
 void ClusterMember::Await(uint64_t sequence) {

@@ -151,7 +151,7 @@ class ClusterMember {
   [[nodiscard]] bool leads() const { return led_epoch_ != 0; }
   /// Up to which record all replicas in step have confirmed everything. An answer that promises a
   /// second replica waits for it. No value: there is no such replica besides the primary.
-  [[nodiscard]] std::optional<uint64_t> Promised();
+  [[nodiscard]] std::optional<uint64_t> CommitIndex();
   /// An answer waits until record `sequence` is promised.
   void Await(uint64_t sequence);
   /// A replica has confirmed all records up to `sequence`, in its present `incarnation`.

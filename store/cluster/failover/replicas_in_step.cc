@@ -75,7 +75,7 @@ void ReplicasInStep::ResetLagTimerOfNew() {
   lag_reset_of_new_us_ = now_us;
 }
 
-std::optional<uint64_t> ReplicasInStep::Promised() {
+std::optional<uint64_t> ReplicasInStep::CommitIndex() {
   std::vector<NodeId> awaited = Awaited();
   if (awaited.empty()) return joining_ ? std::optional(promised_) : std::nullopt;
   std::vector<NodeId> proposed = proposed_ ? InStepOf(proposed_->replicas) : in_step_;

@@ -39,7 +39,7 @@ class ReplicasInStep {
 
   /// Up to which record every replica in step has confirmed everything. No value: there is no
   /// replica in step besides the primary, so nothing can be promised.
-  [[nodiscard]] std::optional<uint64_t> Promised();
+  [[nodiscard]] std::optional<uint64_t> CommitIndex();
   /// Whether a replica in step besides the primary has confirmed record `sequence`. `wanted`: only
   /// this replica counts; kNoNode: any.
   [[nodiscard]] bool Has(NodeId wanted, uint64_t sequence) const;

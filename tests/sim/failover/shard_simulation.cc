@@ -287,7 +287,7 @@ class ShardSimulator : public SimRun {
                        node.epoch, records_.index(promised_), records_.epoch(promised_));
     }
     // Answers come first, because the process may have hung since the commands.
-    const std::optional<uint64_t> promised = node.member->Promised();
+    const std::optional<uint64_t> promised = node.member->CommitIndex();
     while (!node.asked.empty()) {
       const ShardNode::Asked asked = node.asked.front();
       if (asked.promises && (!promised || *promised < records_.index(asked.at))) break;

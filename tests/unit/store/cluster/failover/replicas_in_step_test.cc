@@ -35,11 +35,11 @@ class ReplicasInStepTest : public testing::Test {
 TEST_F(ReplicasInStepTest, EveryReplicaMustConfirm) {
   replicas->Wrote(110);
   replicas->Confirmed(2, 12, 110);
-  EXPECT_EQ(replicas->Promised(), 0U);
+  EXPECT_EQ(replicas->CommitIndex(), 0U);
   replicas->Confirmed(3, 13, 105);
-  EXPECT_EQ(replicas->Promised(), 105U);
+  EXPECT_EQ(replicas->CommitIndex(), 105U);
   replicas->Confirmed(3, 13, 103);  // a late message
-  EXPECT_EQ(replicas->Promised(), 105U);
+  EXPECT_EQ(replicas->CommitIndex(), 105U);
 }
 
 TEST_F(ReplicasInStepTest, ALateReplicaIsStruckOutAndStillAwaited) {
@@ -51,9 +51,9 @@ TEST_F(ReplicasInStepTest, ALateReplicaIsStruckOutAndStillAwaited) {
   EXPECT_FALSE(IsInStep(3));
   EXPECT_EQ(shard.replicas[2].out_sequence, newest);
   // Another primary could still be chosen by the old list.
-  EXPECT_EQ(replicas->Promised(), 0U);
+  EXPECT_EQ(replicas->CommitIndex(), 0U);
   replicas->OnTopologyChanged(version, shard);
-  EXPECT_EQ(replicas->Promised(), newest);
+  EXPECT_EQ(replicas->CommitIndex(), newest);
 }
 
 TEST_F(ReplicasInStepTest, AReplicaIsStruckOutSoonerWhileAnAnswerWaits) {
@@ -78,7 +78,7 @@ TEST_F(ReplicasInStepTest, TheLastReplicaGetsTheFullTime) {
   EXPECT_TRUE(Change());
   EXPECT_FALSE(IsInStep(2));
   replicas->OnTopologyChanged(version, shard);
-  EXPECT_EQ(replicas->Promised(), std::nullopt);
+  EXPECT_EQ(replicas->CommitIndex(), std::nullopt);
 }
 
 // Otherwise a short trouble of the network would leave the primary alone.
@@ -109,19 +109,19 @@ TEST_F(ReplicasInStepTest, NothingIsPromisedWhileNoReplicaStays) {
   shard.replicas[2].in_step = false;
   replicas.emplace(clock, shard, newest);
   replicas->Confirmed(2, 12, newest);
-  EXPECT_EQ(replicas->Promised(), newest);
+  EXPECT_EQ(replicas->CommitIndex(), newest);
   const uint64_t promised = newest;
   Pass(1100, {});
   ASSERT_TRUE(Change());
   replicas->Confirmed(2, 12, newest);
-  EXPECT_EQ(replicas->Promised(), promised);
+  EXPECT_EQ(replicas->CommitIndex(), promised);
 }
 
 TEST_F(ReplicasInStepTest, AReplicaIsTakenInWhenItHasEverything) {
   shard.replicas[2].in_step = false;
   replicas.emplace(clock, shard, newest);
   Pass(200, {2});
-  EXPECT_EQ(replicas->Promised(), newest);
+  EXPECT_EQ(replicas->CommitIndex(), newest);
   replicas->Confirmed(3, 77, newest - 15);
   EXPECT_FALSE(Change()) << "it lacks what was promised";
   replicas->Confirmed(3, 77, newest);
@@ -137,10 +137,10 @@ TEST_F(ReplicasInStepTest, TheFirstReplicaMustHaveWhatWasAnsweredAlone) {
   replicas.emplace(clock, shard, newest);
   Pass(50, {2});
   Pass(10, {});
-  EXPECT_EQ(replicas->Promised(), std::nullopt);
+  EXPECT_EQ(replicas->CommitIndex(), std::nullopt);
   EXPECT_FALSE(Change());
   const uint64_t answered = newest;
-  EXPECT_EQ(replicas->Promised(), 100U) << "further answers wait";
+  EXPECT_EQ(replicas->CommitIndex(), 100U) << "further answers wait";
   Pass(10, {});
   EXPECT_FALSE(replicas->IsJoinDue());
   replicas->Confirmed(2, 12, answered);
@@ -157,7 +157,7 @@ TEST_F(ReplicasInStepTest, AnswersDoNotWaitLongForAReplicaThatFailsToJoin) {
   EXPECT_FALSE(Change());
   Pass(210, {});
   EXPECT_FALSE(Change());
-  EXPECT_EQ(replicas->Promised(), std::nullopt);
+  EXPECT_EQ(replicas->CommitIndex(), std::nullopt);
 }
 
 TEST_F(ReplicasInStepTest, ADelayedReplicaIsNeverInStep) {
