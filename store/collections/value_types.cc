@@ -7,7 +7,7 @@
 namespace cloakroom {
 
 // The switches of this file have no default, so that a new type or op without a case does not
-// compile, whatever the build's warnings are.
+// compile, even without -Werror.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic error "-Wswitch"
 
