@@ -17,6 +17,10 @@ from collections.abc import Iterator
 import examples
 import servers
 
+sys.path.insert(0, str(servers.ROOT / "tests" / "tidy"))
+
+import rules  # noqa: E402
+
 DOCS = servers.ROOT / "docs"
 ARCHITECTURE = DOCS / "architecture.md"
 COMPATIBILITY = DOCS / "redis-compatibility.md"
@@ -177,6 +181,19 @@ def pages_of_the_code(pattern: str) -> list[pathlib.Path]:
             for page in sorted((servers.ROOT / folder).rglob(pattern))]
 
 
+def layers() -> dict[str, int]:
+    """The folders in the picture of the layers, each with the number of its line."""
+    picture = ARCHITECTURE.read_text("utf-8").split("## Layers")[1].split("```")[1]
+    found, top = {}, ""
+    for number, line in enumerate(picture.splitlines()[1:]):
+        for word in re.findall(r"[a-z_/]+", line):
+            if word.endswith("/"):
+                top = word
+            else:
+                found[top + word] = number
+    return found
+
+
 def plain(value: str) -> str:
     """A default as CONFIG GET has it: sizes in bytes, nothing for an empty one."""
     units = {"kb": 10, "mb": 20, "gb": 30}
@@ -196,6 +213,15 @@ class Docs(unittest.TestCase):
         text = ARCHITECTURE.read_text("utf-8")
         for page in (*pages_of_the_code("PROTOCOL.md"), *pages_of_the_code("FORMAT.md")):
             self.assertIn(f"(../{page.relative_to(servers.ROOT)})", text)
+
+    def test_the_picture_of_the_layers_obeys_the_rules(self) -> None:
+        lines = layers()
+        self.assertEqual(lines.keys(), {folder for folder in rules.MAY_INCLUDE
+                                        if folder.startswith(("store/", "redis_compat/"))})
+        for folder, line in lines.items():
+            for allowed in rules.MAY_INCLUDE[folder]:
+                included = re.sub(r"/\w+\.h$", "", allowed)
+                self.assertGreater(lines[included], line, f"{folder} may include {allowed}")
 
     def test_examples_do_what_the_pages_say(self) -> None:
         for page in self.pages:
