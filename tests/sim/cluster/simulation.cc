@@ -4,6 +4,7 @@
 #include <memory>
 #include <set>
 
+#include "redis_compat/command/cluster_health.h"
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/operator.h"
