@@ -103,8 +103,7 @@ class Persistence {
   /// Blocks.
   [[nodiscard]] Result<void> EndReplacing();
 
-  // Going back, because the newest records are not those of the new primary. In
-  // persistence_rewind.cc.
+  // Going back, because the newest records are not those of the new primary.
 
   /// Whether the files on disk lead up to record `sequence`.
   [[nodiscard]] bool CanRewind(uint64_t sequence) const;
