@@ -26,10 +26,10 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 option(CLOAKROOM_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CLOAKROOM_PLANTED "Build the server so that tests can plant bugs in it, and those tests" OFF)
-option(CLOAKROOM_UNITY "Compile the files of a folder as one: a whole build takes a quarter" ON)
+option(CLOAKROOM_UNITY "Compile many files as one: a whole build takes a fraction" ON)
 set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
 
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -fno-exceptions -fno-rtti
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror=switch -fno-exceptions -fno-rtti
                     -ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
 # A newer compiler may warn of more. That must not keep anybody from building.
 if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13))
@@ -115,28 +115,52 @@ cloakroom_precompiled(cloakroom_store_headers ${store_headers})
 cloakroom_precompiled(cloakroom_server_headers ${server_headers})
 
 # cloakroom_library(NAME store|server FILE...) makes a static library, with those precompiled headers.
-# The files of each folder are one unit.
 function(cloakroom_library name headers)
   add_library(${name} STATIC ${ARGN})
   target_link_libraries(${name} PUBLIC cloakroom_dependencies)
   target_precompile_headers(${name} REUSE_FROM cloakroom_${headers}_headers)
-  set_target_properties(${name} PROPERTIES UNITY_BUILD_MODE GROUP)
-  foreach(file ${ARGN})
-    get_filename_component(folder ${file} DIRECTORY)
-    file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
-    string(REPLACE / _ unit ${folder})
-    set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${unit})
-  endforeach()
 endfunction()
 
-# tests/tidy/rules.py says which folder may use which.
-file(GLOB_RECURSE store CONFIGURE_DEPENDS store/*.cc)
-cloakroom_library(cloakroom_store store ${store})
-file(GLOB_RECURSE server CONFIGURE_DEPENDS redis_compat/*.cc)
-file(GLOB process CONFIGURE_DEPENDS redis_compat/*.cc)
-list(REMOVE_ITEM server ${process})
-cloakroom_library(cloakroom_server server ${server})
+# cloakroom_unit(store|server FOLDERS [OPTION...]) compiles the folders that match as one unit, unless
+# an earlier unit has them. Each unit compiles the same templates again, so few large ones are
+# quicker. Within a unit, the names in anonymous namespaces must differ.
+function(cloakroom_unit part folders)
+  set(files ${${part}_files})
+  list(FILTER files INCLUDE REGEX "^[a-z_]+/(${folders})")
+  list(REMOVE_ITEM ${part}_files ${files})
+  set(${part}_files ${${part}_files} PARENT_SCOPE)
+  string(MAKE_C_IDENTIFIER "${part}_${folders}" name)
+  add_library(${name} OBJECT ${files})
+  target_link_libraries(${name} PRIVATE cloakroom_dependencies)
+  target_precompile_headers(${name} REUSE_FROM cloakroom_${part}_headers)
+  target_compile_options(${name} PRIVATE ${ARGN})
+  target_sources(cloakroom_${part} PRIVATE $<TARGET_OBJECTS:${name}>)
+endfunction()
+# Code that takes little of a server's time is optimized less, which halves its compilation.
+set(cold $<$<CONFIG:Release>:-O1>)
+
+add_library(cloakroom_store STATIC)
+target_link_libraries(cloakroom_store PUBLIC cloakroom_dependencies)
+file(GLOB_RECURSE store_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} store/*.cc)
+cloakroom_unit(store "base|tls|uv|cluster/ring")  # cloakroom-cli links no other
+cloakroom_unit(store "op|table|wal")
+cloakroom_unit(store "collections|keyspace|sessions")
+cloakroom_unit(store "image|rdb")
+cloakroom_unit(store "persistence|replication|cluster/links")
+cloakroom_unit(store "cluster|merge" ${cold})
+cloakroom_unit(store ".")
+
+add_library(cloakroom_server STATIC)
 target_link_libraries(cloakroom_server PUBLIC cloakroom_store)
+file(GLOB_RECURSE server_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
+file(GLOB process CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
+list(REMOVE_ITEM server_files ${process})
+cloakroom_unit(server "resp")  # cloakroom-cli links no other
+cloakroom_unit(server "admin|config|modules/cluster|modules/server" ${cold})
+cloakroom_unit(server "cluster|jobs|migrate|server" ${cold})
+cloakroom_unit(server "acl|command|dispatch|script")
+cloakroom_unit(server "modules")
+cloakroom_unit(server ".")
 
 # The commit that `--version` names. Without git, the environment may say which it is.
 function(cloakroom_git result)
@@ -160,6 +184,7 @@ target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 
 add_executable(cloakroom-server ${process})
 target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
+target_compile_options(cloakroom-server PRIVATE ${cold})
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit
                                                spdlog::spdlog)

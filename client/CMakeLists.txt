@@ -45,9 +45,9 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-# The tool waits for servers, mostly, so it is hardly optimized. CLI11 throws.
+# The tool waits for servers, mostly. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
-target_compile_options(cloakroom-cli PRIVATE -fexceptions -Og)
+target_compile_options(cloakroom-cli PRIVATE -fexceptions ${cold})
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
                                             CLI11::CLI11)

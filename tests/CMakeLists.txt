@@ -12,6 +12,11 @@ target_link_libraries(cloakroom_support PUBLIC cloakroom_store)
 file(GLOB_RECURSE simulations CONFIGURE_DEPENDS sim/*.cc)
 list(FILTER simulations EXCLUDE REGEX "(_test|/sim).cc$")
 cloakroom_library(cloakroom_simulations server ${simulations})
+set_target_properties(cloakroom_simulations PROPERTIES UNITY_BUILD_MODE GROUP)
+foreach(file ${simulations})  # a unit for each folder
+  string(REGEX REPLACE ".*/([^/]+)/[^/]+" "\\1" folder ${file})
+  set_source_files_properties(${file} PROPERTIES UNITY_GROUP ${folder})
+endforeach()
 target_link_libraries(cloakroom_simulations PUBLIC cloakroom_support cloakroom_server)
 
 # The code of tests is not optimized, because they take far longer to compile than to run.

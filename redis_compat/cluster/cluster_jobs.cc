@@ -7,13 +7,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kUnderWayMax = 64;
+constexpr size_t kJobsMax = 64;
 constexpr int64_t kLookAgainUs = 100'000;  // for trouble
 
 }  // namespace
 
 JobId ClusterJobs::Begin(Job job) {
-  if (jobs_.size() == kUnderWayMax) {
+  if (jobs_.size() == kJobsMax) {
     table_.End(jobs_.front().number, JobTable::Forgotten());
     jobs_.pop_front();
   }

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kRetryMs = 50;
+constexpr TimeMs kReconnectMs = 50;
 constexpr TimeMs kFarewellMs = 2000;
 
 }  // namespace
@@ -98,7 +98,7 @@ void PrimaryLink::Lost(const std::string& reason) {
   detour_.reset();
   returning_.reset();
   channels_.reset();
-  if (node_ != kNoNode) retry_->Start(kRetryMs);
+  if (node_ != kNoNode) retry_->Start(kReconnectMs);
 }
 
 StreamPtr PrimaryLink::Open(std::string_view greeting) {

@@ -8,11 +8,11 @@ foreach(program cloakroom-server cloakroom-cli)
   install(FILES ${manual} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT server)
 endforeach()
 # The pages keep their folders, so that the links between them work.
-set(patterns docs/*.md store/*.md redis_compat/*.md client/*.md bench/*.md bench/*.svg tests/*.md
+set(patterns docs/*.md store/*.md redis_compat/*.md client/*.md bench/*.md docs/*.svg tests/*.md
     docker/*.md docker/*.yml docker/*.yaml docker/*.json docker/Dockerfile docker/site.py)
 list(TRANSFORM patterns PREPEND ${PROJECT_SOURCE_DIR}/)
 file(GLOB_RECURSE pages RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS ${patterns})
-foreach(page README.md ${pages})
+foreach(page README.md CONTRIBUTING.md ${pages})
   get_filename_component(folder ${page} DIRECTORY)
   install(FILES ${PROJECT_SOURCE_DIR}/${page} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder}
           COMPONENT server)

@@ -6,10 +6,7 @@
 
 namespace cloakroom {
 
-// The switches of this file have no default, so that a new type or op without a case does not
-// compile, even without -Werror.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic error "-Wswitch"
+// The switches of this file have no default, so that a type or op without a case does not compile.
 
 const CollectionType* FindCollectionType(ValueType type) {
   switch (type) {
@@ -56,8 +53,6 @@ std::optional<CollectionOp> CollectionOpOf(OpKind kind) {
   }
   return std::nullopt;
 }
-
-#pragma GCC diagnostic pop
 
 const CollectionType& TypeOf(ValueType type) {
   const CollectionType* const found = FindCollectionType(type);

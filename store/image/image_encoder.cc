@@ -49,10 +49,9 @@ void ImageEncoder::CutBlock() {
   block.form = packed ? BlockForm::kZstd : BlockForm::kStored;
   AppendBlock(out_, salt_, block, packed ? packed_ : items_);
   end_.raw_bytes += items_.size();
-  if (items_.size() > 2 * kBlockBytes)
-    std::string().swap(items_);  // an assignment would keep the memory
-  else
-    items_.clear();
+  const bool was_large = items_.size() > 2 * kBlockBytes;
+  items_.clear();
+  if (was_large) items_.shrink_to_fit();
 }
 
 void ImageEncoder::Finish() {

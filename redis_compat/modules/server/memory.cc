@@ -236,12 +236,12 @@ const CommandSpec kMemorySubcommands[] = {
      MemoryUsage},
 };
 
-const CommandSpec kMemory[] = {
+const CommandSpec kMemoryCommands[] = {
     ContainerRow("memory", "server", "4.0.0", "Shows how memory is used", kMemorySubcommands),
 };
 
 }  // namespace
 
-void RegisterMemory(Registry& registry) { registry.Add(kMemory); }
+void RegisterMemory(Registry& registry) { registry.Add(kMemoryCommands); }
 
 }  // namespace cloakroom

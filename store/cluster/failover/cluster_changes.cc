@@ -20,12 +20,6 @@ constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica tha
 constexpr TimeMs kHandOverAgainMs = 5000;
 
 /// The entry of a shard, or nullptr.
-TopologyShard* ShardIn(Topology& topology, ShardId id) {
-  for (TopologyShard& shard : topology.shards)
-    if (shard.id == id) return &shard;
-  return nullptr;
-}
-
 }  // namespace
 
 void ClusterMember::Tick() {

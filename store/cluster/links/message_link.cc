@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kMessageHeadBytes = 5;
+constexpr size_t kHeadBytes = 5;
 constexpr size_t kMessageKindAt = 4;
 constexpr size_t kRestBytesKept = size_t{64} << 10;
 
@@ -74,14 +74,14 @@ void MessageLink::Received(size_t size_bytes) {
   std::string_view bytes(space_.data(), size_bytes);
   const bool continues = !rest_.empty();
   if (continues) bytes = rest_.append(bytes);
-  while (bytes.size() >= kMessageHeadBytes) {
+  while (bytes.size() >= kHeadBytes) {
     const size_t payload_bytes = LoadInt<uint32_t>(bytes.data());
     if (payload_bytes > kMessageBytesMax)
       return events_.Lost(*this, "the peer has sent a message that is too long");
-    if (bytes.size() - kMessageHeadBytes < payload_bytes) break;
+    if (bytes.size() - kHeadBytes < payload_bytes) break;
     const auto kind = static_cast<Kind>(bytes[kMessageKindAt]);
-    const std::string_view payload = bytes.substr(kMessageHeadBytes, payload_bytes);
-    bytes.remove_prefix(kMessageHeadBytes + payload_bytes);
+    const std::string_view payload = bytes.substr(kHeadBytes, payload_bytes);
+    bytes.remove_prefix(kHeadBytes + payload_bytes);
     Take(kind, payload);
   }
   if (continues)

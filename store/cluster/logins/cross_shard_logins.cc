@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kPatienceUs = 5'000'000;  // then the other shard is asked to refuse the session
-constexpr int64_t kAgainUs = 50'000;        // between two messages
+constexpr int64_t kSendAgainUs = 50'000;    // between two messages
 constexpr size_t kSessionBytesMax = 2'000'000;  // with the rest, it fits into one message
 constexpr int64_t kRememberedUs = 60'000'000;
 constexpr int64_t kWindDownUs = 300'000;  // how long a handover waits for jobs
@@ -253,7 +253,7 @@ void CrossShardLogins::Park(Job& job) {
 
 void CrossShardLogins::Send(uint64_t number, Job& job) {
   const int64_t now_us = clock_.MonotonicUs();
-  if (job.sent_us != 0 && now_us - job.sent_us < kAgainUs) return;
+  if (job.sent_us != 0 && now_us - job.sent_us < kSendAgainUs) return;
   LoginMessage message;
   message.from = self_;
   message.epoch = epoch_;

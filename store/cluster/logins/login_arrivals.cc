@@ -10,12 +10,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kQueueMax = 4096;  // the senders ask again
+constexpr size_t kArrivalsMax = 4096;  // the senders ask again
 
 }  // namespace
 
 void LoginArrivals::OnMessage(const NodeMessage& message) {
-  if (queue_.size() < kQueueMax) queue_.push_back({message.from, std::string(message.payload)});
+  if (queue_.size() < kArrivalsMax) queue_.push_back({message.from, std::string(message.payload)});
 }
 
 void LoginArrivals::Stop() {

@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kCheckUs = 5'000'000;  // then a shard that is silent makes the check fail
-constexpr int64_t kAskAgainUs = 50'000;
+constexpr int64_t kCheckAgainUs = 50'000;
 // An outcome holds while the lock surely does. Its evictions are kept for a login that takes long.
 constexpr int64_t kValidUs = UserAnswers::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
@@ -127,7 +127,7 @@ void UserChecks::BeginRound(Job& job, Stage stage) {
 void UserChecks::Send(uint64_t number, Job& job) {
   using Verb = UserMessage::Verb;
   const int64_t now_us = clock_.MonotonicUs();
-  if (job.sent_us != 0 && now_us - job.sent_us < kAskAgainUs) return;
+  if (job.sent_us != 0 && now_us - job.sent_us < kCheckAgainUs) return;
   const bool is_repeated = std::exchange(job.sent_us, now_us) != 0;
   if (job.stage == Stage::kLocks || is_repeated) {  // to ask again keeps the lock
     UserMessage lock =

@@ -17,7 +17,7 @@ void AppendAttempt(std::string& out, const SlotAttempt& attempt) {
     AppendVarint(out, number);
 }
 
-ShardId ReadShard(ByteReader& in) {
+ShardId ReadShardId(ByteReader& in) {
   const uint64_t shard = in.Varint();
   if (shard >= kNoShard) in.Fail();
   return static_cast<ShardId>(shard);
@@ -25,7 +25,7 @@ ShardId ReadShard(ByteReader& in) {
 
 SlotAttempt ReadAttempt(ByteReader& in) {
   SlotAttempt attempt;
-  attempt.from = ReadShard(in);
+  attempt.from = ReadShardId(in);
   for (uint64_t* const number :
        {&attempt.epoch, &attempt.to_epoch, &attempt.number, &attempt.attempt})
     *number = in.Varint();
@@ -66,8 +66,8 @@ std::string Encode(const SlotsReport& report) {
 Result<SlotsReport> DecodeSlotsReport(std::string_view bytes) {
   ByteReader in(bytes);
   SlotsReport report;
-  report.from = ReadShard(in);
-  report.to = ReadShard(in);
+  report.from = ReadShardId(in);
+  report.to = ReadShardId(in);
   report.bytes_left = in.Varint();
   report.bytes_per_second = in.Varint();
   report.is_full = in.Varint() != 0;

@@ -21,12 +21,6 @@ constexpr uint64_t kSmallerForClients = 4;
 constexpr size_t kSmallerAfterFailure = 4;
 constexpr size_t kSweepStepsMax = 16;  // in one turn
 
-TopologyShard* ShardIn(Topology& topology, ShardId id) {
-  for (TopologyShard& shard : topology.shards)
-    if (shard.id == id) return &shard;
-  return nullptr;
-}
-
 }  // namespace
 
 SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,

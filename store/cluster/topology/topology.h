@@ -185,4 +185,11 @@ inline constexpr std::string_view kMovesSetting = "slots-move";
 /// Whether `some` is a quorum: more than half of `all`. Neither has an id twice.
 [[nodiscard]] bool IsQuorum(std::span<const NodeId> some, std::span<const NodeId> all);
 
+/// The shard `id` of a topology that is being changed, or null.
+[[nodiscard]] inline TopologyShard* ShardIn(Topology& topology, ShardId id) {
+  for (TopologyShard& shard : topology.shards)
+    if (shard.id == id) return &shard;
+  return nullptr;
+}
+
 }  // namespace cloakroom
