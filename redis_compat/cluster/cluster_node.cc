@@ -264,7 +264,7 @@ void ClusterNode::TopologyChanged() {
 /// Called when the topology has changed, or the role of this node.
 void ClusterNode::LearnSlots() {
   if (moves_ == nullptr || member_->topology() == nullptr) return;
-  moves_->Learned();
+  moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
   had_many_ = had_many_ || has_many_;
   if (has_many_)
@@ -275,10 +275,10 @@ void ClusterNode::LearnSlots() {
 }
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
-  event_relay_.Heard(message);
+  event_relay_.OnMessage(message);
   if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
   if (moves_ == nullptr) return;
-  moves_->Heard(message);
+  moves_->OnMessage(message);
   logins_->OnMessage(message);
   env_.scheduler.RequestTurn();
 }

@@ -30,7 +30,7 @@ void EventRelay::Announce(const Topology& newest, NodeId self) {
       post_(shard.primary, NodeMessageKind::kListens, {});
 }
 
-void EventRelay::Heard(const NodeMessage& message) {
+void EventRelay::OnMessage(const NodeMessage& message) {
   if (message.kind == NodeMessageKind::kListens)
     listeners_[message.from] = clock_.MonotonicUs() + kListensUs;
   if (message.kind != NodeMessageKind::kKeyEvents) return;

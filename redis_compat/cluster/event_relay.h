@@ -29,7 +29,7 @@ class EventRelay final : public RemoteListeners {
   /// Tells the primaries that this node has subscribers, if it is time to.
   void Announce(const Topology& newest, NodeId self);
   /// Takes a message of the kinds kListens and kKeyEvents. Others are ignored.
-  void Heard(const NodeMessage& message);
+  void OnMessage(const NodeMessage& message);
   /// Sends a message to subscribers at nodes that have no copy of this node's shard. The others get
   /// it with the records of the shard.
   void Publish(std::string_view channel, std::string_view payload, bool sharded);

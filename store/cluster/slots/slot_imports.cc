@@ -30,7 +30,7 @@ SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answe
 }
 SlotImports::~SlotImports() { shard_.keys().RemoveChangeObserver(*this); }
 
-void SlotImports::Learned(const Topology& topology, ShardId shard, uint64_t epoch) {
+void SlotImports::OnTopologyChanged(const Topology& topology, ShardId shard, uint64_t epoch) {
   self_ = shard;
   epoch_ = epoch;
   has_slots_ = std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();

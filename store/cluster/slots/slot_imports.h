@@ -34,7 +34,7 @@ class SlotImports final : public ChangeObserver {
 
   /// Ends the transfers that the topology does not know any more. `epoch` is the one in which this
   /// process is the primary of `shard`; 0: it is not.
-  void Learned(const Topology& topology, ShardId shard, uint64_t epoch);
+  void OnTopologyChanged(const Topology& topology, ShardId shard, uint64_t epoch);
   /// Takes a message.
   void Take(NodeId from, const SlotsMessage& message);
   /// Applies what has come, and answers.

@@ -43,14 +43,14 @@ SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Op
   shard_.KeepOrigin();
 }
 
-void SlotMoves::Learned() {
+void SlotMoves::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
   if (newest == nullptr) return;
   needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
   const TopologyShard* const shard = newest->FindShard(member_.shard());
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
   const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
-  imports_.Learned(*newest, member_.shard(), member_.led_epoch());
+  imports_.OnTopologyChanged(*newest, member_.shard(), member_.led_epoch());
   UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
   // Another primary may have left anything.
@@ -158,7 +158,7 @@ uint64_t SlotMoves::EntryBytes() const {
   return keys.Use().used / (entries + 1);
 }
 
-void SlotMoves::Heard(const NodeMessage& message) {
+void SlotMoves::OnMessage(const NodeMessage& message) {
   if (message.kind == NodeMessageKind::kSlots) {
     if (const Result<SlotsMessage> read = DecodeSlotsMessage(message.payload))
       imports_.Take(message.from, *read);

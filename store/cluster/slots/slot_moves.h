@@ -42,11 +42,11 @@ class SlotMoves {
   /// `is_busy` tells whether something is under way in these slots that must end before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
   /// Called when the topology or this node's role has changed.
-  void Learned();
+  void OnTopologyChanged();
   /// Adds to `next` what is due: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
   /// Takes a message of the kinds kSlots, kSlotsAnswer and kSlotsReport. Others are ignored.
-  void Heard(const NodeMessage& message);
+  void OnMessage(const NodeMessage& message);
   /// Up to which record no failover of this shard can lose anything.
   [[nodiscard]] uint64_t Safe() const;
   /// Does some work, within about `slice_us`. Called in each turn in which this node serves and no
