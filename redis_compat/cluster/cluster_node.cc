@@ -180,7 +180,8 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
   copy_ = std::make_unique<ClusterReplica>(
       shard, replication,
       ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
-                             .is_busy = [this] { return events_.is_busy(); }});
+                             .is_busy = [this] { return events_.is_busy(); },
+                             .failed = [this](const Error& error) { events_.failed(error); }});
   TRY_VOID(copy_->Begin(*member_));
   moves_ = std::make_unique<SlotMoves>(env_.clock, shard, *member_, move_options_, [this] {
     slots_are_free_ = true;
