@@ -150,10 +150,10 @@ int SetProtocol(lua_State* lua) {
 /// Accepts the flags that Redis accepts, without effect. The changes of a script are one record,
 /// which always goes to the log and to all replicas.
 int SetReplication(lua_State* lua) {
-  constexpr double kAll = 3;
+  constexpr double kAllFlags = 3;
   if (lua_gettop(lua) != 1) return RaiseError(lua, "redis.set_repl() requires two arguments.");
   const double flags = lua_tonumber(lua, 1);
-  if (!(flags > -1 && flags < kAll + 1))
+  if (!(flags > -1 && flags < kAllFlags + 1))
     return RaiseError(
         lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
   return 0;
