@@ -83,7 +83,7 @@ cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_re
                ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
 target_link_libraries(client_test PRIVATE cloakroom_server)
 if(CLOAKROOM_BENCH)
-  cloakroom_test(load_test server unit unit/bench/*.cc)
+  cloakroom_test(load_test store unit unit/bench/*.cc)
   target_link_libraries(load_test PRIVATE cloakroom_load_options)
 endif()
 
