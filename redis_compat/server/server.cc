@@ -121,6 +121,7 @@ class ServerImpl final : public Server {
 
   std::function<void()> ready_;
   std::function<void(const Error& error)> failed_;
+  uint64_t synced_ = 0;  // the newest record on disk, as of the last turn
   bool serves_ = false;  // BeginServing was called
   bool has_failed_ = false;
   bool stops_after_script_ = false;  // SaveAndStop was called while a slow script was under way
@@ -374,6 +375,10 @@ bool ServerImpl::RunUpkeep() {
   if (persistence_ != nullptr && upkeep_.Run(served, [this] { return persistence_->Step(); }))
     more = true;
   if (saves_.Step(upkeep_, served)) more = true;
+  if (const uint64_t synced = shard_.Reached(AckLevel::kDisk); synced != synced_) {
+    synced_ = synced;
+    clients_.OnAcknowledged();  // WAITAOF may wait for this disk
+  }
   const int64_t now_us = env_.clock.MonotonicUs();
   if (cluster_ != nullptr &&
       cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2), turn_.executed()))

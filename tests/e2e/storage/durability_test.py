@@ -18,6 +18,15 @@ KILLS = 50
 WINDOW = 64  # commands under way on a connection
 
 
+class WaitAofTest(InFolder):
+    def test_a_server_without_replicas_answers_when_its_log_is_on_disk(self):
+        with servers.cloakroom() as server:
+            client = server.connect()
+            client.call("SET", "k", "v")
+            self.assertEqual(client.call("WAITAOF", 1, 0, 0), [1, 0])
+            client.close()
+
+
 class KillTest(InFolder):
     """The process is killed at any moment under load; all that was answered is there."""
 
