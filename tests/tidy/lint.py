@@ -17,12 +17,14 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 Command = list[str]
 
 
-def sources() -> list[str]:
+def sources(below: tuple[str, ...]) -> list[str]:
     """The files to check, committed or not."""
     listed = subprocess.check_output(
-        ["git", "ls-files", "-co", "--exclude-standard", "*.py", "*.h", "*.cc"], text=True)
+        ["git", "ls-files", "-co", "--exclude-standard", "--", *below], text=True)
     unlinted = rules.listed_paths(pathlib.Path(rules.UNLINTED).read_text("utf-8"))
-    return [path for path in listed.splitlines() if path not in unlinted and os.path.exists(path)]
+    return [path for path in listed.splitlines()
+            if path.endswith((".py", ".h", ".cc")) and path not in unlinted
+            and os.path.exists(path)]
 
 
 def by_folder(paths: list[str]) -> list[list[str]]:
@@ -34,19 +36,21 @@ def python_commands(paths: list[str]) -> list[Command]:
     """flake8 for all files, and mypy for those that are no tests."""
     typed = [path for path in paths
              if not path.startswith("tests/") and not path.endswith("_test.py")]
-    mypy = ["env", "MYPYPATH=bench/rows:tests/e2e", "mypy", "--follow-imports", "silent",
-            "--disallow-untyped-defs", "--cache-dir", os.devnull]
+    mypy = ["mypy", "--config-file", "tests/tidy/mypy.ini"]
     flake8 = [["flake8", "--max-line-length", str(rules.COLUMNS_MAX), *paths]] if paths else []
     return flake8 + [[*mypy, *folder] for folder in by_folder(typed)]
 
 
 def units(paths: list[str], compiled: list[list[str]]) -> list[list[str]]:
-    """Groups `paths` as the build does. Headers of the product are checked where they are included.
-    Other headers may have no user that is checked, so those of a folder make a unit."""
+    """Groups `paths` as the build does. A header of the product is checked with the sources of its
+    folder. Other headers may have no user that is checked, so those of a folder make a unit."""
     grouped = [[path for path in unit if path in paths] for unit in compiled]
     rest = [path for path in paths if not any(path in unit for unit in grouped)]
     alone = [[path] for path in rest if path.endswith(".cc")]
-    headers = [path for path in rest if path.endswith(".h") and not rules.in_product(path)]
+    covered = {os.path.dirname(path) for path in paths
+               if path.endswith(".cc") and rules.in_product(path)}
+    headers = [path for path in rest
+               if path.endswith(".h") and os.path.dirname(path) not in covered]
     return [unit for unit in grouped if unit] + alone + by_folder(headers)
 
 
@@ -64,8 +68,10 @@ def cpp_commands(paths: list[str], build: pathlib.Path, alone: bool) -> list[Com
     checked = "|".join(re.escape(path) for path in paths if not rules.in_product(path)) or "^$"
     commands = []
     for number, unit in enumerate(sorted(units(paths, compiled), key=len, reverse=True)):
-        file = build / f"unit_{number}.cc"
-        file.write_text("".join(f'#include "{path}"\n' for path in unit), "utf-8")
+        file = pathlib.Path(unit[0])
+        if len(unit) > 1 or file.suffix == ".h":
+            file = build / f"unit_{number}.cc"
+            file.write_text("".join(f'#include "{path}"\n' for path in unit), "utf-8")
         commands.append([
             "clang-tidy", "--quiet", "--config-file=.clang-tidy",
             rf"--header-filter=^\./((store|redis_compat|client)/|({checked})$)", str(file), "--",
@@ -85,8 +91,7 @@ def passes(command: Command) -> bool:
 def main(build: str, *words: str) -> int:
     os.chdir(ROOT)
     alone = words == ("all",)
-    below = tuple(os.path.relpath(word) for word in words) if words and not alone else ("",)
-    paths = [path for path in sources() if path.startswith(below)]
+    paths = sources(() if alone else words)
     python = [path for path in paths if path.endswith(".py")]
     cpp = [path for path in paths if path not in python]
     commands = python_commands(python) + cpp_commands(cpp, pathlib.Path(build), alone)

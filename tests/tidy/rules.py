@@ -146,8 +146,9 @@ LARGER_CLASSES = {"ReplicationSimulator": 1130}
 FOLDER_FILES_MAX = 50
 README_LINES_MAX = 60
 COLUMNS_MAX = 100
-# The list of sources that no linter sees.
+# The list of sources that no linter sees. It may only get shorter.
 UNLINTED = "tests/tidy/unlinted.txt"
+UNLINTED_MAX = 537
 
 # Said in two pieces, so that this file does not break its own rule.
 LEFT_UNDONE = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b")
@@ -302,5 +303,8 @@ def check_folders(files):
     for folder in sorted({_folder(path) for path in sources}):
         if f"{folder}/README.md" not in files:
             yield folder, 1, "no README.md"
-    for path in sorted(listed_paths(files.get(UNLINTED, "")) - set(files)):
+    unlinted = listed_paths(files.get(UNLINTED, ""))
+    if len(unlinted) > UNLINTED_MAX:
+        yield UNLINTED, 1, "a new file is linted"
+    for path in sorted(unlinted - set(files)):
         yield UNLINTED, 1, f"there is no {path}"
