@@ -13,7 +13,8 @@ add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
 set_target_properties(cloakroom_client PROPERTIES
-                      POSITION_INDEPENDENT_CODE ON CXX_EXTENSIONS OFF EXPORT_NAME client)
+                      POSITION_INDEPENDENT_CODE ON CXX_EXTENSIONS OFF EXPORT_NAME client
+                      UNITY_BUILD ON)
 target_include_directories(cloakroom_client PUBLIC
                            $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
                            $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/cloakroom>)

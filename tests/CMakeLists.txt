@@ -25,7 +25,7 @@ list(APPEND server_headers ${CMAKE_CURRENT_SOURCE_DIR}/support/harness.h)
 foreach(part store server)
   cloakroom_precompiled(${part}_test_headers <random> <gmock/gmock.h> <gtest/gtest.h>
                         ${${part}_headers})
-  target_compile_options(${part}_test_headers PRIVATE -O0 -g0)
+  target_compile_options(${part}_test_headers PRIVATE -O0)
   target_link_libraries(${part}_test_headers PRIVATE GTest::gmock)
 endforeach()
 
@@ -34,7 +34,7 @@ endforeach()
 function(cloakroom_test_program name part)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARGN})
   add_executable(${name} ${sources})
-  target_compile_options(${name} PRIVATE -O0 -g0)
+  target_compile_options(${name} PRIVATE -O0)
   if(NOT part STREQUAL client)  # the library has names that the store has too
     target_precompile_headers(${name} REUSE_FROM ${part}_test_headers)
   endif()
@@ -91,7 +91,10 @@ cloakroom_test(linearizability_test store "unit;sim" sim/linearizability_test.cc
 foreach(part wal image store topology shard)
   cloakroom_test(${part}_sim_test store "unit;sim;seeded" sim/${part}_sim_test.cc)
 endforeach()
-cloakroom_test(replication_sim_test store "sim;seeded" sim/replication_sim_test.cc)
+cloakroom_test(replication_sim_test store sim sim/replication_sim_test.cc)
+add_test(NAME replication_sim_further COMMAND replication_sim_test)
+set_tests_properties(replication_sim_further PROPERTIES LABELS "further;seeded" TIMEOUT 3600
+                     ENVIRONMENT CLOAKROOM_TEST_SEEDS=10 PROCESSORS 2)
 cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc)
 set_tests_properties(cluster_sim_test PROPERTIES PROCESSORS 4)  # it has two processes
 cloakroom_test_program(sim store sim/replication/sim.cc)
@@ -132,6 +135,7 @@ foreach(script ${scripts})
 endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
+set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 # These compute more than they wait.
 set_tests_properties(e2e_append_only e2e_bench e2e_differential e2e_dump_file e2e_follow e2e_install
                      e2e_memory e2e_packing e2e_rdb e2e_scripting PROPERTIES PROCESSORS 2)

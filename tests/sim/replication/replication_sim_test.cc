@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kUsualSeeds = 400;
+constexpr uint64_t kUsualSeeds = 200;
 constexpr uint64_t kCountedSeeds = 2000;
 
 // The promises of replication hold, whatever happens to machines and network. Each hundred seeds

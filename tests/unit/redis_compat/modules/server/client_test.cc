@@ -1,5 +1,5 @@
-#include "redis_compat/command/client_line.h"
 #include "redis_compat/modules/server/client.h"
+#include "redis_compat/command/client_line.h"
 
 #include <gtest/gtest.h>
 
