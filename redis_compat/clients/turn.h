@@ -97,7 +97,7 @@ class Turn final : public ConnectionEvents {
   /// Sets how much memory the process has allocated outside the tables, clients included. Until the
   /// next call the turn adds what clients allocate since then.
   void SetOutsideBytes(size_t bytes);
-  /// The number of clients that wait for the end of CLIENT PAUSE. O(that number).
+  /// The number of clients whose command is postponed. O(that number).
   [[nodiscard]] size_t PausedCount() const;
   [[nodiscard]] const ConnectionCounters& counters() const { return counters_; }
 

@@ -40,7 +40,7 @@ class OpSink final : public CopySink {
   const SlotSet& slots_;
   const TimeMs now_;
   WriteBatch& out_;
-  SessionSpace::Placed placed_;  // a buffer, kept for its memory
+  SessionSpace::Placed placed_;  // a buffer
   // The collection between BeginElements and EndElements.
   uint32_t db_ = 0;
   const Entry* collection_ = nullptr;
