@@ -36,7 +36,7 @@ class IncludesTest(unittest.TestCase):
                 ("store/shard/shard.cc", '"store/uv/uv_clock.h"'),
                 ("store/uv/uv_clock.cc", '"store/op/op.h"'),
                 ("redis_compat/resp/reply_writer.cc", '"store/op/op.h"'),
-                ("redis_compat/dispatch/dispatcher.cc", '"store/node/status.h"'),
+                ("redis_compat/dispatch/dispatcher.cc", '"store/persistence/persistence.h"'),
                 ("redis_compat/dispatch/dispatcher.cc", '"store/types/string.h"'),
                 ("redis_compat/modules/data/strings.cc", '"store/shard/shard.h"'),
                 ("redis_compat/modules/data/strings.cc", '"store/cluster/topology/topology.h"'),
