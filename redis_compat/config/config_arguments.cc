@@ -13,7 +13,7 @@ namespace {
 
 /// Overwrites `part`, which lies in `argument`.
 void Hide(char* argument, std::string_view part) {
-  std::fill_n(argument + (part.data() - argument), part.size(), '*');
+  if (!part.empty()) std::fill_n(argument + (part.data() - argument), part.size(), '*');
 }
 
 }  // namespace
