@@ -77,6 +77,8 @@ foreach(folder ${folders})
 endforeach()
 set_property(TEST cluster_test image_test keyspace_test migrate_test rdb_test replication_test
              resp_test sessions_test table_test tls_test types_test APPEND PROPERTY LABELS seeded)
+target_compile_options(table_test PRIVATE -O1)  # its own loops take most of its time
+set_target_properties(table_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_test(contract_test store unit contract/*.cc)
 cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_report.cc
                ../client/cli/reply_text.cc ../client/cli/ring_draw.cc
