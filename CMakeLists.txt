@@ -113,6 +113,11 @@ foreach(list store_headers server_headers)
 endforeach()
 cloakroom_precompiled(cloakroom_store_headers ${store_headers})
 cloakroom_precompiled(cloakroom_server_headers ${server_headers})
+# Under the sanitizers the server's unit tests run for seconds, and optimizing it takes minutes.
+if(CLOAKROOM_SANITIZE AND NOT CLOAKROOM_FUZZ)
+  set(server_options -O0)
+endif()
+target_compile_options(cloakroom_server_headers PRIVATE ${server_options})
 
 # cloakroom_library(NAME store|server FILE...) makes a static library, with those precompiled headers.
 function(cloakroom_library name headers)
@@ -133,7 +138,7 @@ function(cloakroom_unit part folders)
   add_library(${name} OBJECT ${files})
   target_link_libraries(${name} PRIVATE cloakroom_dependencies)
   target_precompile_headers(${name} REUSE_FROM cloakroom_${part}_headers)
-  target_compile_options(${name} PRIVATE ${ARGN})
+  target_compile_options(${name} PRIVATE ${ARGN} ${${part}_options})
   target_sources(cloakroom_${part} PRIVATE $<TARGET_OBJECTS:${name}>)
 endfunction()
 # Code that takes little of a server's time is optimized less, which halves its compilation.
@@ -184,7 +189,7 @@ target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 
 add_executable(cloakroom-server ${process})
 target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
-target_compile_options(cloakroom-server PRIVATE ${cold})
+target_compile_options(cloakroom-server PRIVATE ${cold} ${server_options})
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit
                                                spdlog::spdlog)

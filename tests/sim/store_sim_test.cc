@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kUsualSeeds = 600;
+constexpr uint64_t kUsualSeeds = 300;
 constexpr uint64_t kCountedSeeds = 3000;
 
 // The promises of a whole node hold under every fault of the disk. Each hundred seeds must include

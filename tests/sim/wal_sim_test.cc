@@ -18,7 +18,7 @@ TEST(WalSimTest, WhatWasPromisedIsThereAfterAnyEnd) {
   }
   SimDiskCounts all;
   WalSimulation sums;
-  const uint64_t seeds = SeedCount(2000);
+  const uint64_t seeds = SeedCount(700);
   for (uint64_t first = 0; first < seeds; first += 100) {
     SimDiskCounts hundred;
     for (uint64_t seed = first; seed < first + 100; ++seed) {

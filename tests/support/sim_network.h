@@ -206,7 +206,7 @@ class SimNetwork final : public Network, public Scheduler {
       return Put(bytes);
     }
     void Write(std::string bytes, size_t from) override { pending_ = bytes.substr(from); }
-    [[nodiscard]] size_t Unwritten() const override { return pending_.size(); }
+    [[nodiscard]] size_t Unwritten() const override { return pending_.size() - pending_sent_; }
     void SetKeepAlive(int seconds) override { peer_->keep_alive_s = seconds; }
     void Close() override {
       peer_->closed = true;
@@ -243,8 +243,11 @@ class SimNetwork final : public Network, public Scheduler {
         return;
       }
       if (pending_.empty()) return;
-      pending_.erase(0, Put(pending_));
-      if (pending_.empty()) events_->Written();
+      pending_sent_ += Put(std::string_view(pending_).substr(pending_sent_));
+      if (pending_sent_ < pending_.size()) return;
+      pending_.clear();
+      pending_sent_ = 0;
+      events_->Written();
     }
 
    private:
@@ -260,6 +263,7 @@ class SimNetwork final : public Network, public Scheduler {
     Info info_;
     StreamEvents* events_ = nullptr;
     std::string pending_;
+    size_t pending_sent_ = 0;
     bool reading_ = false;
     bool end_told_ = false;
     bool break_told_ = false;

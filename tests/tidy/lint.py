@@ -8,12 +8,14 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
 import rules
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
 Command = list[str]
 
 
@@ -73,7 +75,7 @@ def cpp_commands(paths: list[str], build: pathlib.Path, alone: bool) -> list[Com
             file = build / f"unit_{number}.cc"
             file.write_text("".join(f'#include "{path}"\n' for path in unit), "utf-8")
         commands.append([
-            "clang-tidy", "--quiet", "--config-file=.clang-tidy",
+            CLANG_TIDY, "--quiet", "--config-file=.clang-tidy",
             rf"--header-filter=^\./((store|redis_compat|client)/|({checked})$)", str(file), "--",
             "-std=c++20", "-I.", "-DNDEBUG", '-DCLOAKROOM_SOURCE_DIR="."',
             *(["-DCLOAKROOM_INJECT_BUGS"] if not rules.in_product(unit[0]) else []),

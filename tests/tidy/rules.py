@@ -231,9 +231,8 @@ def check_machine(path, text):
         yield _line_of(text, match.start()), f"ambient randomness: {match.group()}"
     code = without_words(text)
     for kind, patterns in MACHINE.items():
-        for pattern in patterns:
-            for match in re.finditer(pattern, code):
-                yield _line_of(code, match.start()), f"ambient {kind}: {match.group().strip()}"
+        for match in re.finditer(rf"\b(?=[a-zR])(?:{'|'.join(patterns)})", code):
+            yield _line_of(code, match.start()), f"ambient {kind}: {match.group().strip()}"
 
 
 def check_shape(path, text):

@@ -1,7 +1,6 @@
 #include "store/cluster/ring/hash_ring.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "store/base/check.h"
 #include "store/base/format.h"
@@ -31,7 +30,9 @@ HashRing::HashRing(std::span<const WeightedShard> shards, uint32_t vnodes) {
       nodes_.push_back({RingPoint(name), id});
     }
   }
-  std::ranges::sort(nodes_, {}, [](const VirtualNode& n) { return std::tuple(n.point, n.shard); });
+  std::sort(nodes_.data(), nodes_.data() + total, [](const VirtualNode& a, const VirtualNode& b) {
+    return a.point != b.point ? a.point < b.point : a.shard < b.shard;
+  });
 }
 
 ShardId HashRing::OwnerOf(uint64_t point) const {

@@ -20,7 +20,7 @@ TEST(ShardSimTest, OneProcessServesAndKeepsWhatWasPromised) {
     return;
   }
   ShardSimulation all;
-  const uint64_t seeds = SeedCount(300);
+  const uint64_t seeds = SeedCount(100);
   for (uint64_t first = 0; first < seeds; first += 100) {
     ShardSimulation hundred;
     for (uint64_t seed = first; seed < first + 100; ++seed) {

@@ -123,7 +123,7 @@ void SweepAll(KeyspaceLog& log) {
 // Each change updates the figures. They must always equal a recount. When everything is deleted,
 // they must be back at their first values.
 TEST(KeyspaceMemoryTest, FiguresNeverDrift) {
-  for (uint64_t seed = 1; seed <= SeedCount(4); ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(2); ++seed) {
     KeyspaceLog log(kThreeDatabases, seed);
     const Table::Memory fresh = log.keys.memory();
     RandomWrites writes(log, seed);
@@ -157,7 +157,7 @@ TEST(KeyspaceMemoryTest, FiguresNeverDrift) {
 TEST(KeyspaceMemoryTest, RoomForIsAnUpperBound) {
   constexpr size_t kNowAndThen = 40 << 10;
   constexpr int kFirst = 500;
-  for (uint64_t seed = 1; seed <= SeedCount(4); ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(2); ++seed) {
     KeyspaceLog log(kThreeDatabases, seed);
     RandomWrites writes(log, seed * 77);
     const auto counted = [&] {

@@ -13,10 +13,10 @@ namespace cloakroom {
 namespace {
 
 using Walker = Result<void> (*)(std::string_view, PackedVisit);
-using Elements = std::vector<std::string>;
+using Texts = std::vector<std::string>;
 
-Elements Walk(Walker walker, std::string_view packed) {
-  Elements words;
+Texts Walk(Walker walker, std::string_view packed) {
+  Texts words;
   const Result<void> walked = walker(packed, [&](std::string_view element) {
     words.emplace_back(element);
     return true;
@@ -51,7 +51,7 @@ const std::string kListpack = FromHex(
     "ff");
 
 TEST(ListpackTest, ReadsEveryEncoding) {
-  const Elements expected = {
+  const Texts expected = {
       "5",   "-1", "4095", "-32768", "8388607", "-2147483648", "-9223372036854775808",
       "abc", "",   "hello"};
   std::string packed = kListpack;
@@ -63,21 +63,21 @@ TEST(ListpackTest, ReadsEveryEncoding) {
 // Strings from 4 KiB on have a size of four bytes; from entries of 128 bytes on, the size behind
 // takes several.
 TEST(ListpackTest, WhatIsWrittenReadsBack) {
-  Elements words = {"",
-                    "0",
-                    "-1",
-                    "127",
-                    "128",
-                    "-4096",
-                    "4095",
-                    "32767",
-                    "-8388608",
-                    "2147483647",
-                    "-9223372036854775808",
-                    "9223372036854775807",
-                    "007",
-                    "+1",
-                    "text"};
+  Texts words = {"",
+                 "0",
+                 "-1",
+                 "127",
+                 "128",
+                 "-4096",
+                 "4095",
+                 "32767",
+                 "-8388608",
+                 "2147483647",
+                 "-9223372036854775808",
+                 "9223372036854775807",
+                 "007",
+                 "+1",
+                 "text"};
   for (const size_t size : {63, 64, 125, 126, 127, 4095, 4096, 16375, 16376, 16377, 16378, 16384,
                             2097140, 2097144, 2097145, 2097146, 2097147})
     words.emplace_back(size, 'x');
@@ -100,12 +100,12 @@ TEST(ListpackTest, ManyElementsAreNotCounted) {
 
 TEST(ListpackTest, RefusesASizeBehindThatIsNotTheEntrys) {
   EXPECT_EQ(Walk(ForEachInListpack, FromHex("0b000000 0100 82 6162 04 ff")),
-            Elements{"refused: byte 9 of the listpack: expected the size 3 behind the entry"});
+            Texts{"refused: byte 9 of the listpack: expected the size 3 behind the entry"});
 }
 
 TEST(ListpackTest, RefusesAWrongCount) {
   EXPECT_EQ(Walk(ForEachInListpack, FromHex("0b000000 0200 82 6162 03 ff")),
-            Elements{"refused: byte 4 of the listpack: expected the count 1, not 2"});
+            Texts{"refused: byte 4 of the listpack: expected the count 1, not 2"});
 }
 
 TEST(ListpackTest, EndsEarlyWhenAsked) {
@@ -131,7 +131,7 @@ TEST(ZiplistTest, ReadsEveryEncoding) {
   packed.Int<uint32_t>(static_cast<uint32_t>(10 + entries.bytes.size() + 1));
   packed.Int<uint32_t>(static_cast<uint32_t>(10 + entries.bytes.size() - 6)).Int<uint16_t>(11);
   packed.Raw(entries.bytes).Byte(255);
-  const Elements expected = {
+  const Texts expected = {
       "0",   "12", "-128",    "-32768", "8388607", "-2147483648", "-9223372036854775808",
       "abc", "hi", long_text, ""};
   EXPECT_EQ(Walk(ForEachInZiplist, packed.bytes), expected);
@@ -139,12 +139,12 @@ TEST(ZiplistTest, ReadsEveryEncoding) {
 }
 
 TEST(ZiplistTest, ReadsAnEmptyOne) {
-  EXPECT_EQ(Walk(ForEachInZiplist, FromHex("0b000000 0a000000 0000 ff")), Elements{});
+  EXPECT_EQ(Walk(ForEachInZiplist, FromHex("0b000000 0a000000 0000 ff")), Texts{});
 }
 
 TEST(ZiplistTest, RefusesASizeBeforeThatIsNotThatEntrys) {
   EXPECT_EQ(Walk(ForEachInZiplist, FromHex("0f000000 0c000000 0200 00f3 03f6 ff")),
-            Elements{"refused: byte 12 of the ziplist: expected the size of the entry before, 2"});
+            Texts{"refused: byte 12 of the ziplist: expected the size of the entry before, 2"});
 }
 
 // Values may have spare bytes behind them; sizes from 254 on take five bytes.
@@ -153,27 +153,27 @@ TEST(ZipmapTest, ReadsSpareBytesAndLongSizes) {
   RdbBytes packed;
   packed.Raw(FromHex("02 03 666f6f 02 01 6869 00"));
   packed.Raw(FromHex("01 61 fefe000000 00")).Raw(long_value).Byte(255);
-  EXPECT_EQ(Walk(ForEachInZipmap, packed.bytes), (Elements{"foo", "hi", "a", long_value}));
+  EXPECT_EQ(Walk(ForEachInZipmap, packed.bytes), (Texts{"foo", "hi", "a", long_value}));
   Mangle(ForEachInZipmap, packed.bytes);
 }
 
-TEST(IntsetTest, ReadsEveryWidth) {
+TEST(RedisIntsetTest, ReadsEveryWidth) {
   EXPECT_EQ(Walk(ForEachInIntset, FromHex("02000000 03000000 0080 ffff ff7f")),
-            (Elements{"-32768", "-1", "32767"}));
+            (Texts{"-32768", "-1", "32767"}));
   EXPECT_EQ(Walk(ForEachInIntset, FromHex("04000000 02000000 00000080 ffffff7f")),
-            (Elements{"-2147483648", "2147483647"}));
+            (Texts{"-2147483648", "2147483647"}));
   const std::string wide = FromHex("08000000 01000000 0000000000000080");
-  EXPECT_EQ(Walk(ForEachInIntset, wide), Elements{"-9223372036854775808"});
+  EXPECT_EQ(Walk(ForEachInIntset, wide), Texts{"-9223372036854775808"});
   Mangle(ForEachInIntset, wide);
 }
 
-TEST(IntsetTest, RefusesAWrongOrderWidthOrCount) {
+TEST(RedisIntsetTest, RefusesAWrongOrderWidthOrCount) {
   EXPECT_EQ(Walk(ForEachInIntset, FromHex("02000000 02000000 0500 0500")),
-            Elements{"refused: byte 10 of the intset: expected more than 5, not 5"});
+            Texts{"refused: byte 10 of the intset: expected more than 5, not 5"});
   EXPECT_EQ(Walk(ForEachInIntset, FromHex("03000000 01000000 050000")),
-            Elements{"refused: byte 0 of the intset: expected a width of 2, 4 or 8, not 3"});
+            Texts{"refused: byte 0 of the intset: expected a width of 2, 4 or 8, not 3"});
   EXPECT_EQ(Walk(ForEachInIntset, FromHex("02000000 ffffffff 0500")),
-            Elements{"refused: byte 4 of the intset: expected a count of 1, not 4294967295"});
+            Texts{"refused: byte 4 of the intset: expected a count of 1, not 4294967295"});
 }
 
 }  // namespace

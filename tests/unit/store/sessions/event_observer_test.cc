@@ -16,7 +16,7 @@ namespace {
 
 using Lines = std::vector<std::string>;
 
-class Recorder final : public EventObserver {
+class EventRecorder final : public EventObserver {
  public:
   void KeyExpired(uint32_t db, std::string_view key) override {
     lines.push_back("expired " + std::to_string(db) + " " + std::string(key));
@@ -68,7 +68,7 @@ class EventObserverTest : public ::testing::Test {
   }
 
   KeyspaceLog log;
-  Recorder recorder;
+  EventRecorder recorder;
 };
 
 TEST_F(EventObserverTest, ASweptKeyIsToldOnce) {

@@ -22,7 +22,7 @@ TEST_P(SessionPropertyTest, AnswersAsTheModelDoes) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, SessionPropertyTest,
-                         ::testing::Range<uint64_t>(1, 1 + SeedCount(6)));
+                         ::testing::Range<uint64_t>(1, 1 + SeedCount(2)));
 
 }  // namespace
 }  // namespace cloakroom

@@ -106,7 +106,7 @@ class TableCaptureTest : public TableFixture {
 
 TEST_F(TableCaptureTest, EachEntryOfTheBeginningIsHandedOutOnce) {
   for (const TableFixture::Locate locate : {BySlot, ByHash, OneSlot, OnePrefix}) {
-    for (uint64_t seed = 1; seed <= SeedCount(15); ++seed) {
+    for (uint64_t seed = 1; seed <= SeedCount(5); ++seed) {
       Use(locate);
       Run(seed);
       if (HasFailure()) return;

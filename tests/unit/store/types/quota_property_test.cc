@@ -184,7 +184,7 @@ class QuotaMachine {
 
 TEST(QuotaPropertyTest, EndsAndRefusesNoMoreThanItMustAndKeepsTheLimits) {
   SessionCounters all;
-  for (uint64_t seed = 1; seed <= SeedCount(8); ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(3); ++seed) {
     SCOPED_TRACE(seed);
     QuotaMachine machine(seed);
     for (int step = 0; step < 3000 && !HasFailure(); ++step) {

@@ -17,7 +17,7 @@
 namespace cloakroom {
 namespace {
 
-ListenAddress Address(std::string host, uint16_t port) {
+ListenAddress AddressAt(std::string host, uint16_t port) {
   ListenAddress address;
   address.host = std::move(host);
   address.port = port;
@@ -28,16 +28,16 @@ TEST(UvNetworkTest, SaysWhyItCannotListen) {
   UvLoop loop;
   UvNetwork network(loop);
   // Reserved for documentation: no machine has this address.
-  const Result<ListenerPtr> absent = network.Listen(Address("192.0.2.1", 0), [](StreamPtr) {});
+  const Result<ListenerPtr> absent = network.Listen(AddressAt("192.0.2.1", 0), [](StreamPtr) {});
   ASSERT_FALSE(absent.has_value());
   EXPECT_EQ(absent.error().code, Code::kUnavailable);
-  const Result<ListenerPtr> first = network.Listen(Address("127.0.0.1", 0), [](StreamPtr) {});
+  const Result<ListenerPtr> first = network.Listen(AddressAt("127.0.0.1", 0), [](StreamPtr) {});
   ASSERT_TRUE(first.has_value());
   const Result<ListenerPtr> second =
-      network.Listen(Address("127.0.0.1", (*first)->port()), [](StreamPtr) {});
+      network.Listen(AddressAt("127.0.0.1", (*first)->port()), [](StreamPtr) {});
   ASSERT_FALSE(second.has_value());
   EXPECT_EQ(second.error().code, Code::kInvalid);
-  EXPECT_EQ(second.error().message, "Address already in use");
+  EXPECT_EQ(second.error().message, "AddressAt already in use");
 }
 
 // libuv would take the beginning of the path for the whole.
@@ -51,8 +51,8 @@ TEST(UvNetworkTest, SaysWhatIsNoAddress) {
   ListenAddress address;
   address.path = testing::TempDir() + std::string(200, 'x');
   EXPECT_EQ(why(address), "its path is longer than 107 bytes");
-  EXPECT_EQ(why(Address("caf\xE9", 0)), "it is not UTF-8");
-  EXPECT_EQ(why(Address(std::string("127.0.0.1\0", 10), 0)),
+  EXPECT_EQ(why(AddressAt("caf\xE9", 0)), "it is not UTF-8");
+  EXPECT_EQ(why(AddressAt(std::string("127.0.0.1\0", 10), 0)),
             "there is a blank or a control character in it");
 }
 

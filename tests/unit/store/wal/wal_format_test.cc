@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-const std::string kPage = CLOAKROOM_SOURCE_DIR "/store/wal/FORMAT.md";
+const std::string kPageOfDocs = CLOAKROOM_SOURCE_DIR "/store/wal/FORMAT.md";
 
 // The documentation of the format has this example.
 TEST(WalFormatTest, WritesTheDocumentedExample) {
@@ -30,7 +30,7 @@ TEST(WalFormatTest, WritesTheDocumentedExample) {
   for (size_t i = 0; i < bytes.size(); ++i)
     dump += fmt::format("{}{:02x} ", i % 16 == 0 ? fmt::format("\n{:04x}  ", i) : "",
                         static_cast<unsigned char>(bytes[i]));
-  EXPECT_EQ(ExampleBytes(kPage), bytes) << dump;
+  EXPECT_EQ(ExampleBytes(kPageOfDocs), bytes) << dump;
 }
 
 TEST(WalFormatTest, HeadersAreReadBack) {

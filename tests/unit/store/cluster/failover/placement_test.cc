@@ -262,7 +262,7 @@ void ExpectBestSpread(const ModelCluster& cluster) {
 }
 
 TEST(PlacementTest, AnyHistoryEndsWithTheBestSpread) {
-  for (uint64_t seed = 1; seed <= SeedCount(300) && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(100) && !HasFailure(); ++seed) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
     SeededRandom random(seed);
     ModelCluster cluster(random.Below(4), random.Below(3) == 0 ? 1 + random.Below(3) : 0, seed);

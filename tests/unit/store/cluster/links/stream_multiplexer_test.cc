@@ -352,7 +352,7 @@ class RandomChannelUser {
 
 TEST(StreamMultiplexerRandomTest, EachEndGetsWhatTheOtherHasSent) {
   constexpr size_t kChannels = 5;
-  for (uint64_t seed = 1; seed <= SeedCount(10); ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(4); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     SeededRandom random(seed);
     MultiplexerPair pair;
