@@ -73,31 +73,36 @@ function(cloakroom_test name part labels)
   endif()
 endfunction()
 
-# cloakroom_unit_tests(NAME PART UNIT...) builds one program of many folders, which ctest runs in
-# as many shares as it has units. A unit names its folders as "a|b". Each costs seconds before its
-# first line, so there are few. The last has the folders that no other names.
-function(cloakroom_unit_tests name part folder)
-  file(GLOB_RECURSE rest CONFIGURE_DEPENDS unit/${folder}/*.cc)
+# cloakroom_unit_tests(PART TOP UNIT...) builds the program PART_test of the folders below unit/TOP.
+# ctest runs each folder in a process of its own. A unit names its folders as "a|b", and the last has
+# all others. Each unit costs seconds of compilation before its first line, so there are few.
+function(cloakroom_unit_tests part top)
+  file(GLOB_RECURSE rest CONFIGURE_DEPENDS unit/${top}/*.cc)
   list(FILTER rest EXCLUDE REGEX /unit/store/table/)
-  cloakroom_test_program(${name} ${part} ${rest})
-  set_target_properties(${name} PROPERTIES UNITY_BUILD_MODE GROUP)
-  add_dependencies(unit_tests ${name})
-  list(LENGTH ARGN shares)
-  set(share 0)
+  cloakroom_test_program(${part}_test ${part} unit/main.cc ${rest})
+  set_target_properties(${part}_test PROPERTIES UNITY_BUILD_MODE GROUP)
+  add_dependencies(unit_tests ${part}_test)
   foreach(unit ${ARGN})
     set(files ${rest})
-    list(FILTER files INCLUDE REGEX "/unit/${folder}/(${unit})/")
+    list(FILTER files INCLUDE REGEX "/unit/${top}/(${unit})/")
     list(REMOVE_ITEM rest ${files})
-    set_source_files_properties(${files} PROPERTIES UNITY_GROUP ${name}_${share})
-    add_test(NAME ${name}_${share} COMMAND ${name})
-    set_tests_properties(${name}_${share} PROPERTIES LABELS "unit;seeded" TIMEOUT 3600 PROCESSORS 2
-                         COST 50 ENVIRONMENT "GTEST_TOTAL_SHARDS=${shares};GTEST_SHARD_INDEX=${share}")
-    math(EXPR share "${share} + 1")
+    string(MAKE_C_IDENTIFIER ${part}_${unit} group)
+    set_source_files_properties(${files} PROPERTIES UNITY_GROUP ${group})
+  endforeach()
+  file(GLOB folders CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/${top}/*)
+  list(REMOVE_ITEM folders store/table)
+  foreach(folder ${folders})
+    add_test(NAME ${folder} COMMAND ${part}_test ${folder})
+    set_tests_properties(${folder} PROPERTIES LABELS unit TIMEOUT 3600 PROCESSORS 2)
   endforeach()
 endfunction()
-cloakroom_unit_tests(store_test store store
-                     "base|image|merge|op|rdb|uv|wal" "cluster|persistence|replication|tls" ".*")
-cloakroom_unit_tests(server_test server redis_compat "dispatch|modules|resp|script" ".*")
+cloakroom_unit_tests(store store "base|collections|image|merge|op|rdb|uv|wal"
+                     "cluster|persistence|replication|tls" ".*")
+cloakroom_unit_tests(server redis_compat "dispatch|modules|resp|script" ".*")
+set_property(TEST store/cluster store/collections store/image store/keyspace store/rdb
+             store/replication store/sessions store/tls store/types redis_compat/migrate
+             redis_compat/resp APPEND PROPERTY LABELS seeded)
+set_tests_properties(store/cluster PROPERTIES COST 60)
 cloakroom_test(table_test store "unit;seeded" unit/store/table/*.cc)
 target_compile_options(table_test PRIVATE -O1)  # its own loops take most of its time
 set_target_properties(table_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)

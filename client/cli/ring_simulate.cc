@@ -72,6 +72,7 @@ std::vector<ShardingOutcome> RingSimulation::Outcomes() const {
     shrunk += std::max(0.0, FairPart(before_, shard.id) - FairPart(after_, shard.id));
   const auto optimum = static_cast<uint64_t>(std::llround(static_cast<double>(keys_) * shrunk));
   std::vector<ShardingOutcome> outcomes;
+  outcomes.reserve(tracks_.size());
   for (const Track& track : tracks_)
     outcomes.push_back({track.strategy, keys_, track.moved, optimum,
                         Largest(before_, track.count_before, keys_),

@@ -111,6 +111,12 @@ bool MayListKey(const AclUser& user, const Command& command, Args args, std::str
   });
 }
 
+bool MayReadAllKeys(const AclUser& user, const Command& command, Args args) {
+  return AnySelector(user, [&](const Selector& selector) {
+    return selector.AllowsCommand(command, args[1]) && selector.ReadsAllKeys();
+  });
+}
+
 bool MayListChannel(const AclUser& user, std::string_view channel) {
   return AnySelector(
       user, [&](const Selector& selector) { return selector.AllowsChannel(channel, false); });

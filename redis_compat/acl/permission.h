@@ -60,6 +60,8 @@ class Permissions {
 /// Whether `command`, which lists keys, may show `key` to `user`.
 [[nodiscard]] bool MayListKey(const AclUser& user, const Command& command, Args args,
                               std::string_view key);
+/// Whether `command`, which has a key, may read any other, as SORT does by its patterns.
+[[nodiscard]] bool MayReadAllKeys(const AclUser& user, const Command& command, Args args);
 [[nodiscard]] bool MayListChannel(const AclUser& user, std::string_view channel);
 /// Whether INFO shows `user` the figures of `ns`. A user with neither namespaces nor keys is one
 /// for monitoring, and sees all.

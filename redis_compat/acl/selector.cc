@@ -219,6 +219,12 @@ bool Selector::AllowsKey(std::string_view key, uint8_t use) const {
          });
 }
 
+bool Selector::ReadsAllKeys() const {
+  return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyPattern& each) {
+           return (each.use & kReadsKey) != 0 && each.glob == "*";
+         });
+}
+
 bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
   return all_channels_ || std::any_of(channels_.begin(), channels_.end(), [&](const auto& glob) {
            return is_pattern ? glob == channel : GlobMatch(glob, channel, false);

@@ -33,6 +33,8 @@ class Selector {
   [[nodiscard]] bool AllowsCommand(const Command& command, std::string_view first_word) const;
   /// `use` has kReadsKey and kWritesKey. 0: any pattern will do.
   [[nodiscard]] bool AllowsKey(std::string_view key, uint8_t use) const;
+  /// Whether it has a pattern that allows to read any key.
+  [[nodiscard]] bool ReadsAllKeys() const;
   /// A pattern of channels must be one of the selector's, letter for letter.
   [[nodiscard]] bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   [[nodiscard]] bool AllowsNamespace(std::string_view ns) const;

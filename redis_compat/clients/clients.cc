@@ -171,7 +171,7 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
   const bool waits = connection.queue == Queue::kPaused || connection.forwarded_bytes > 0 ||
-                     connection.client.takes_dump;
+                     connection.client.is_blocked() || connection.client.takes_dump;
   if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
       !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
     Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);
@@ -232,6 +232,11 @@ void Clients::Push(ClientState& client, std::string_view message) {
   turn_.replies().Push(*client.connection, message);
 }
 
+bool Clients::Unblock(uint64_t id, bool with_error) {
+  const auto found = connections_.find(id);
+  return found != connections_.end() && turn_.Unblock(*found->second, with_error);
+}
+
 void Clients::Pause(PauseMode mode, TimeMs until_ms) {
   pause_.Begin(mode, until_ms, dispatcher_.shard().steady());
 }
@@ -248,8 +253,18 @@ size_t Clients::UnsentBytes() const {
   size_t bytes = 0;
   for (const auto& [id, connection] : connections_)
     if (connection->queue != Connection::Queue::kClosed)
-      bytes += connection->PendingBytes() + connection->forwarded_bytes;
+      bytes += connection->PendingBytes() +
+               (connection->client.is_blocked() ? 0 : connection->forwarded_bytes);
   return bytes;
+}
+
+size_t Clients::CountWaiting() const {
+  return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
+    const Connection& connection = *each.second;
+    // A client that this node forwards to itself has two connections.
+    return connection.queue == Connection::Queue::kPaused ||
+           (connection.client.is_blocked() && !connection.client.also_writes_here);
+  }));
 }
 
 }  // namespace cloakroom

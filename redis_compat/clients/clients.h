@@ -72,6 +72,7 @@ class Clients final : public ClientControl {
   void ForEach(FunctionRef<void(ClientState&)> visit) override;
   size_t Kill(const ClientFilter& filter, const ClientState& self) override;
   void Push(ClientState& client, std::string_view message) override;
+  bool Unblock(uint64_t id, bool with_error) override;
   void Pause(PauseMode mode, TimeMs until_ms) override;
   void Unpause() override { pause_.End(); }
   [[nodiscard]] PauseMode paused() const override { return pause_.mode(); }
@@ -88,6 +89,8 @@ class Clients final : public ClientControl {
   [[nodiscard]] size_t over_limit() const { return over_limit_.size(); }
   /// How many bytes of replies are not sent yet, and of requests that the primary has not answered.
   [[nodiscard]] size_t UnsentBytes() const;
+  /// How many clients have a command that is blocked or postponed. O(clients).
+  [[nodiscard]] size_t CountWaiting() const;
 
  private:
   Connection& Add(StreamPtr stream);

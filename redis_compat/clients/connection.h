@@ -71,6 +71,8 @@ class Connection final : public StreamEvents {
     input_.Consume(bytes);
     parsed_ahead_ -= bytes;
   }
+  /// Removes the oldest request, of `bytes`, from the input. None may be parsed.
+  void Skip(size_t bytes) { input_.Consume(bytes); }
   /// Returns the parsed requests to the input. ParseNext parses them again.
   void ParseAgain();
   /// Moves the rest of the input out of the arena, at the end of a turn.
@@ -107,6 +109,7 @@ class Connection final : public StreamEvents {
     kRunning,     // has requests in the group that is being executed
     kScript,      // has sent the slow script that is under way
     kPaused,      // waits for the end of CLIENT PAUSE
+    kBlocked,     // waits for a key: see BlockedClients
     kWaiting,     // waits for the next turn, because memory or the log has no room for its command
     kStalled,     // waits until its output shrinks
     kForwarding,  // waits for replies of the primary, which has its earlier requests

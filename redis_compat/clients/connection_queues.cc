@@ -28,7 +28,7 @@ void ConnectionQueues::MoveTo(Connection& connection, Queue queue, bool front) {
 
 void ConnectionQueues::Suspend(Connection& connection, Queue queue) {
   connection.ParseAgain();
-  connection.SetReading(false);
+  connection.SetReading(connection.client.blocking != Blocking::kNo && !connection.peer_ended);
   MoveTo(connection, queue);
 }
 

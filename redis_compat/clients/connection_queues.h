@@ -25,7 +25,8 @@ class ConnectionQueues {
 
   /// Moves a connection to the back of `queue`, or to its front.
   void MoveTo(Connection& connection, Queue queue, bool front = false);
-  /// Has a connection wait in `queue` without reading. Its parsed requests return to its input.
+  /// Has a connection wait in `queue` without reading, unless its command is a blocking one. Its
+  /// parsed requests return to its input.
   void Suspend(Connection& connection, Queue queue);
   /// Lets a suspended connection read again. Its requests count as new input.
   void Resume(Connection& connection);

@@ -38,6 +38,8 @@ class Forwarder {
   ///   first_key  see Dispatcher::Prepared
   [[nodiscard]] virtual Verdict Take(Connection& connection, const Command* command, Args words,
                                      const KeyRef& first_key, std::string_view bytes) = 0;
+  /// Tells the primary that has a client's blocking command to end the wait.
+  virtual void Unblock(Connection& connection) = 0;
 
  protected:
   ~Forwarder() = default;

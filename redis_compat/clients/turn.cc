@@ -39,7 +39,8 @@ Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
       destroy_(std::move(destroy)),
       queues_(scheduler),
       replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
-      acks_(dispatcher, meter, scheduler, control, replies_) {}
+      acks_(dispatcher, meter, scheduler, control, replies_),
+      blocked_(dispatcher.shard(), scheduler) {}
 
 bool Turn::Run() {
   executed_ = 0;
@@ -53,6 +54,10 @@ bool Turn::Run() {
     EndDue();
   acks_.BeginTurn();
   ResumeWaiting();
+  while (Connection* const connection = blocked_.TakeTimedOut())
+    if (connection->queue == Queue::kBlocked) Unblock(*connection, false);
+  if (blocked_.any_ready() && !pauses_) [[unlikely]]
+    ServeBlocked();
   bool flushed = false;
   while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().durability().Congested()) {
     if (!flushed && executed_ > 0 && queues_.Empty(Queue::kFresh) &&
@@ -84,7 +89,8 @@ bool Turn::Run() {
   arena_.Reset();
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
   return !stopped_ && !dispatcher_.shard().durability().Congested() &&
-         !(queues_.Empty(Queue::kFresh) && queues_.Empty(Queue::kBacklog) && !AnyWaitsForMemory());
+         (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) || AnyWaitsForMemory() ||
+          blocked_.any_ready());
 }
 
 void Turn::RunBusy() {
@@ -111,7 +117,8 @@ void Turn::RunBusy() {
     Finish(connection, *outcome, start);
     if (queues_.TakeDeferredClose()) queues_.Close(connection);
     if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);
-    ResumePaused();
+    if (resumes_after_script_) ResumePaused();
+    ResumeIf([](const ClientState& /*client*/) { return true; });
   }
   replies_.EndTurn();
   EmptyArena();
@@ -121,8 +128,7 @@ void Turn::RunBusy() {
 
 void Turn::AnswerBusy(Connection& connection) {
   if (connection.client.waits) {  // it was resumed just before the script began
-    connection.SetReading(false);
-    queues_.MoveTo(connection, Queue::kPaused);
+    queues_.Suspend(connection, Queue::kPaused);
     return;
   }
   items_.clear();
@@ -187,8 +193,7 @@ void Turn::Parse(Connection& connection) {
   const size_t items_before = items_.size();
   while (items_.size() < items_max) {
     Item item{&connection, words_.views.size(), 0, 0, false, {}};
-    const RequestParser::Status status = connection.ParseNext(limits, words_, item.bytes);
-    if (status == RequestParser::Status::kNeedMore) {
+    if (ParseItem(item, limits) == RequestParser::Status::kNeedMore) {
       visit.more = false;
       if (items_.size() > items_before)
         items_.back().bytes += item.bytes;
@@ -196,15 +201,22 @@ void Turn::Parse(Connection& connection) {
         connection.Executed(item.bytes);
       break;
     }
-    item.malformed = status == RequestParser::Status::kError;
-    item.words = words_.views.size() - item.first_word;
-    if (!item.malformed) item.prepared = dispatcher_.Prepare(connection.client, Words(item));
     items_.push_back(item);
     if (item.malformed) break;
   }
   visits_.push_back(visit);
   if (connection.over_limit) [[unlikely]]
     Admit(connection, items_before);
+}
+
+/// Parses the next request of the item's connection, and prepares it.
+inline RequestParser::Status Turn::ParseItem(Item& item, const RequestLimits& limits) {
+  const RequestParser::Status status = item.connection->ParseNext(limits, words_, item.bytes);
+  if (status == RequestParser::Status::kNeedMore) return status;
+  item.malformed = status == RequestParser::Status::kError;
+  item.words = words_.views.size() - item.first_word;
+  if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, Words(item));
+  return status;
 }
 
 /// Refuses a connection above maxclients if it sends any other command than REPLICATE and AUTH.
@@ -249,6 +261,8 @@ void Turn::ExecuteGroup() {
       EndMalformed(*item.connection);
     else
       Execute(item);
+    if (blocked_.any_ready()) [[unlikely]]
+      ServeBlocked();
   }
 }
 
@@ -270,12 +284,15 @@ void Turn::Execute(const Item& item) {
     mark = BeginMark(item.prepared.command, out);
   const size_t start = out.size();
   connection.client.output_bytes_max = start + replies_.ReplyBytesMax(connection);
+  const bool was_blocked = connection.client.is_blocked();
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
   if (mark != std::string::npos) [[unlikely]]
     EndMark(connection.client, mark, out);
+  if (was_blocked && !connection.client.is_blocked()) [[unlikely]]
+    blocked_.Remove(connection);
   if (outcome.postponed) [[unlikely]] {
-    queues_.Suspend(connection, Queue::kPaused);
+    Suspend(item, Queue::kPaused);
     replies_.NeedsFlush(connection);
     return;
   }
@@ -316,12 +333,13 @@ bool Turn::Forwards(const Item& item) {
     case Forwarder::Verdict::kHere:
       return false;
     case Forwarder::Verdict::kPaused:
-      queues_.Suspend(connection, Queue::kPaused);
+      Suspend(item, Queue::kPaused);
       return true;
     case Forwarder::Verdict::kWait:
-      queues_.Suspend(connection, Queue::kForwarding);
+      Suspend(item, Queue::kForwarding);
       return true;
     case Forwarder::Verdict::kForwarded:
+      if (connection.client.is_blocked()) blocked_.Remove(connection);
       ++executed_;
       ++connection.taken;
       connection.Executed(item.bytes);
@@ -331,6 +349,75 @@ bool Turn::Forwards(const Item& item) {
       return true;
   }
   return false;
+}
+
+// Blocking commands
+
+/// Has a connection wait in `queue` with the request `item`, or in kBlocked if that waits for keys.
+void Turn::Suspend(const Item& item, Queue queue) {
+  Connection& connection = *item.connection;
+  ClientState& client = connection.client;
+  const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  if (client.blocking == Blocking::kNo && command != nullptr &&
+      (command->spec->flags & kBlocking) != 0 && !client.in_multi)
+    client.blocking = Blocking::kHeld;
+  const bool on_keys = client.blocking == Blocking::kOnKeys && queue == Queue::kPaused;
+  queues_.Suspend(connection, on_keys ? Queue::kBlocked : queue);
+  if (client.blocking != Blocking::kNo && connection.peer_ended) return EndBlocking(connection);
+  if (!on_keys) return;
+  blocked_.Add(connection, Words(item));
+  client.block.request_bytes = item.bytes;
+  // A node sends something behind a blocking command only to end its wait.
+  const bool is_recalled = client.is_forwarded && connection.input().size() > item.bytes;
+  if (is_recalled || client.wait_until_ms.value_or(INT64_MAX) <= dispatcher_.shard().steady())
+    Unblock(connection, false);
+}
+
+/// Runs the commands of those blocked clients again whose keys have come.
+void Turn::ServeBlocked() {
+  if (stopped_ || dispatcher_.busy()) return;
+  blocked_.Serve([this](Connection& connection, std::string_view key) {
+    queues_.MoveTo(connection, Queue::kRunning);
+    Item item{&connection, words_.views.size(), 0, 0, false, {}};
+    (void)ParseItem(item, {.word_bytes_max = kWordBytesMax, .unauthenticated = false});
+    connection.client.block.ready_key = key;
+    if (forwarder_ == nullptr || !Forwards(item)) Execute(item);
+    connection.client.block.ready_key.reset();
+    if (connection.queue == Queue::kRunning) queues_.Resume(connection);
+  });
+}
+
+bool Turn::Unblock(Connection& connection, bool with_error) {
+  ClientState& client = connection.client;
+  if (connection.queue == Queue::kClosing || connection.queue == Queue::kClosed) return false;
+  if (client.blocking == Blocking::kForwarded) {
+    client.blocking = Blocking::kUnblocking;
+    client.block.ends_with_error = with_error;
+    forwarder_->Unblock(connection);
+    return true;
+  }
+  if (client.blocking != Blocking::kOnKeys) return false;
+  blocked_.Remove(connection);
+  client.EndWait();
+  client.last_active_ms = dispatcher_.shard().steady();
+  if (with_error) dispatcher_.meter().CountError(kUnblockedReply);
+  if (client.reply_mode == ReplyMode::kOn)
+    connection.output.Writer(replies_.pool()) += with_error             ? kUnblockedReply
+                                                 : client.protocol == 3 ? "_\r\n"
+                                                                        : "*-1\r\n";
+  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+  replies_.NeedsFlush(connection);
+  connection.ParseAgain();
+  connection.Skip(client.block.request_bytes);
+  queues_.Resume(connection);
+  return true;
+}
+
+/// Closes a client that has gone, so that nothing is popped for it.
+void Turn::EndBlocking(Connection& connection) {
+  if (connection.client.blocking >= Blocking::kForwarded) return queues_.Close(connection);
+  blocked_.Remove(connection);
+  replies_.CloseAfterReply(connection);
 }
 
 /// Marks a connection whose next reply only the primary may send.
@@ -434,6 +521,10 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
         connection.client.address, held_bytes);
     ++counters_.query_buffer_limit_disconnections;
     queues_.Close(connection);
+  } else if (connection.peer_ended && connection.client.blocking != Blocking::kNo) [[unlikely]] {
+    EndBlocking(connection);
+  } else if (connection.queue == Queue::kBlocked && connection.client.is_forwarded) [[unlikely]] {
+    queues_.Resume(connection);  // see Suspend
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
@@ -449,6 +540,13 @@ void Turn::ResumeIf(FunctionRef<bool(const ClientState&)> is_due) {
   scheduler_.RequestTurn();
 }
 
+void Turn::ResumePaused() {
+  resumes_after_script_ = !queues_.Empty(Queue::kScript);
+  if (resumes_after_script_) return;
+  while (Connection* const connection = queues_.First(Queue::kBlocked)) queues_.Resume(*connection);
+  ResumeIf([](const ClientState& /*client*/) { return true; });
+}
+
 void Turn::ResumeWaiting() {
   while (Connection* const connection = queues_.First(Queue::kWaiting))
     queues_.MoveTo(*connection, Queue::kBacklog);
@@ -460,13 +558,6 @@ bool Turn::AnyWaitsForMemory() {
   for (const Connection* at = queues_.First(Queue::kWaiting); at != nullptr; at = at->next_in_queue)
     if (at->client.awaited_log_bytes == 0) return true;
   return false;
-}
-
-size_t Turn::PausedCount() const {
-  size_t count = 0;
-  for (const Connection* at = queues_.First(Queue::kPaused); at != nullptr; at = at->next_in_queue)
-    ++count;
-  return count;
 }
 
 void Turn::EmptyArena() {
@@ -507,6 +598,7 @@ void Turn::DestroyClosed() {
   while (Connection* const connection = queues_.PopClosed()) {
     if (connection->touched) std::erase(touched_, connection);
     replies_.Forget(*connection);
+    blocked_.Remove(*connection);
     acks_.AdoptTokens(*connection);
     client_memory_.Forget(*connection);
     dispatcher_.Leave(connection->client);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/clients/ack_waiter.h"
+#include "redis_compat/clients/blocked_clients.h"
 #include "redis_compat/clients/client_memory.h"
 #include "redis_compat/clients/connection.h"
 #include "redis_compat/clients/connection_queues.h"
@@ -79,11 +80,11 @@ class Turn final : public ConnectionEvents {
 
   /// Runs the commands of those postponed clients again for which `is_due` holds.
   void ResumeIf(FunctionRef<bool(const ClientState&)> is_due);
-  /// Runs the commands of all postponed clients again, because a pause has ended or requests go
-  /// another way.
-  void ResumePaused() {
-    ResumeIf([](const ClientState& /*client*/) { return true; });
-  }
+  /// Runs the commands of all postponed and blocked clients again, because a pause has ended or
+  /// requests go another way.
+  void ResumePaused();
+  /// See ClientControl::Unblock. Called during a turn.
+  bool Unblock(Connection& connection, bool with_error);
 
   [[nodiscard]] ConnectionQueues& queues() { return queues_; }
   [[nodiscard]] ReplyWriter& replies() { return replies_; }
@@ -97,8 +98,6 @@ class Turn final : public ConnectionEvents {
   /// Sets how much memory the process has allocated outside the tables, clients included. Until the
   /// next call the turn adds what clients allocate since then.
   void SetOutsideBytes(size_t bytes);
-  /// The number of clients whose command is postponed. O(that number).
-  [[nodiscard]] size_t PausedCount() const;
   [[nodiscard]] const ConnectionCounters& counters() const { return counters_; }
 
   // ConnectionEvents
@@ -127,10 +126,14 @@ class Turn final : public ConnectionEvents {
   [[nodiscard]] Connection* Pick();
   void FillGroup();
   void Parse(Connection& connection);
+  [[nodiscard]] RequestParser::Status ParseItem(Item& item, const RequestLimits& limits);
   void Admit(Connection& connection, size_t first_item);
   void ExecuteGroup();
   void Execute(const Item& item);
   [[nodiscard]] bool Forwards(const Item& item);
+  void Suspend(const Item& item, Queue queue);
+  void ServeBlocked();
+  void EndBlocking(Connection& connection);
   static void NoteLease(const Item& item);
   [[nodiscard]] static size_t BeginMark(const Command* command, std::string& out);
   void EndMark(const ClientState& client, size_t at, std::string& out);
@@ -163,6 +166,7 @@ class Turn final : public ConnectionEvents {
   ConnectionQueues queues_;
   ReplyWriter replies_;
   AckWaiter acks_;
+  BlockedClients blocked_;
   ReadArena arena_;
   std::vector<Connection*> touched_;  // have input in the arena
 
@@ -177,7 +181,8 @@ class Turn final : public ConnectionEvents {
   std::vector<Visit> visits_;
 
   bool stopped_ = false;
-  bool pauses_ = false;  // see SetPauses
+  bool resumes_after_script_ = false;  // ResumePaused was called while one was under way
+  bool pauses_ = false;                // see SetPauses
   uint32_t executed_ = 0;
   uint32_t picks_ = 0;
   bool late_ = false;            // the turn has lasted kTurnMaxUs, and executes nothing more

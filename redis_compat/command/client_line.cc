@@ -14,6 +14,7 @@ std::string ClientFlags(const ClientState& client) {
   if (client.monitor) flags += 'O';
   if (client.subscribed()) flags += 'P';
   if (client.in_multi) flags += 'x';
+  if (client.is_blocked()) flags += 'b';
   if (client.watch_dirty) flags += 'd';
   if (client.close_after_reply) flags += 'c';
   if (client.unix_socket) flags += 'U';

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "store/base/time.h"
+#include "store/table/entry.h"
 
 namespace cloakroom {
 
@@ -34,6 +35,19 @@ enum class AwaitedEvent : uint8_t {
   kPromotionEnded,  // this replica has become a primary, or has failed to
   kCopyChanged,     // the copy to a Redis has reached another state
 };
+
+/// How far a command with kBlocking has come. In each state but kNo the client's input is still
+/// read, so that its end is noticed.
+enum class Blocking : uint8_t {
+  kNo,
+  kHeld,        // it has not run yet, and waits as any command may
+  kOnKeys,      // it has found none of its keys, and waits here for one
+  kForwarded,   // a primary elsewhere has it
+  kUnblocking,  // that primary was told to end the wait
+};
+
+inline constexpr std::string_view kUnblockedReply =
+    "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
 inline constexpr std::string_view kDefaultUser = "default";
 
@@ -62,6 +76,7 @@ struct ClientState {
   size_t output_bytes_max = SIZE_MAX;  // see Reply: the next reply stops beyond this size
   bool reply_is_cut = false;           // one has, so the client must be disconnected
   bool decides_expiry = false;         // a Redis that is followed: it deletes what has expired
+  bool is_script = false;              // it stands for a script
   bool monitor = false;
   bool takes_end_mark = false;    // REPLCONF capa eof: a dump file may come without its size
   bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
@@ -134,11 +149,23 @@ struct ClientState {
   uint64_t awaited_log_bytes = 0;       // space in the log; 0: it does not wait for that
   uint64_t awaited_job = 0;             // a job that it has begun, such as an image; 0: none
   int64_t awaited_count = 0;            // what it will answer when that job has ended
-  std::optional<TimeMs> wait_until_ms;  // when WAIT gives up
+  std::optional<TimeMs> wait_until_ms;  // when WAIT or a blocking command gives up
+  Blocking blocking = Blocking::kNo;
+  struct Block {
+    ValueType type{};      // of the keys that it waits for
+    size_t first_key = 0;  // the index of a word
+    size_t keys = 0;
+    size_t request_bytes = 0;                     // of the command, which stays in the input
+    std::optional<std::string_view> ready_key{};  // the key for which it runs again
+    bool ends_with_error = false;                 // kUnblocking: for CLIENT UNBLOCK ERROR
+  };
+  Block block;
+  [[nodiscard]] bool is_blocked() const { return blocking >= Blocking::kOnKeys; }
   /// Called when a command has ended, perhaps with an error. The next one must not take over what
   /// it has waited for.
   void EndWait() {
     waits = false;
+    blocking = Blocking::kNo;
     awaited_event = AwaitedEvent::kNone;
     awaited_memory_bytes = 0;
     awaited_log_bytes = 0;

@@ -52,6 +52,16 @@ std::vector<KeySpec> KeySpecsOf(const Command& command) {
   const bool writes = (command.spec->flags & kWrite) != 0;
   const std::string_view usual = writes ? "RW access update" : "RO access";
   const std::string_view use = keys.use.empty() ? usual : keys.use;
+  if ((command.spec->flags & kReadsByPatterns) != 0) {
+    std::vector<KeySpec> specs = {{.flags = use, .begin = keys.first},
+                                  {.flags = use, .begin = keys.first + 1, .unknown = true}};
+    if (writes)
+      specs.push_back({.flags = keys.use_of_rest, .begin = keys.first + 1, .unknown = true});
+    return specs;
+  }
+  if (keys.count_word != 0 && !keys.use_of_rest.empty())
+    return {{.flags = use, .begin = keys.first},
+            {.flags = keys.use_of_rest, .begin = keys.count_word, .counted = true}};
   if (keys.count_word != 0)
     return {{.flags = use, .begin = keys.count_word, .counted = true, .step = keys.counted_step}};
   if (keys.first <= 0) return {};

@@ -18,6 +18,7 @@ struct KeySpec {
   bool counted = false;    // the word at `begin` is the number of keys that follow
   int last = 0;            // counts from `begin`; negative: from the end
   int step = 1;
+  bool unknown = false;  // the keys are somewhere from `begin` on
 };
 
 [[nodiscard]] std::vector<KeySpec> KeySpecsOf(const Command& command);

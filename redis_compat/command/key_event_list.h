@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <forward_list>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -50,6 +52,8 @@ class KeyEventList {
   void Add(EventClass type, std::string_view name, uint32_t db, std::string_view key) {
     if (Wants(type)) events_.push_back({type, db, name, key, reply_->out().size()});
   }
+  /// A copy of a key that no word of the command names. It lasts until Clear.
+  [[nodiscard]] std::string_view Keep(std::string_view key) { return kept_.emplace_front(key); }
   /// Sets the reply of the command that is about to add events.
   void set_reply(Reply& reply) { reply_ = &reply; }
   [[nodiscard]] const std::vector<Event>& events() const { return events_; }
@@ -63,6 +67,7 @@ class KeyEventList {
     if (events_.capacity() > kKeepMax) [[unlikely]]
       events_ = std::vector<Event>();
     events_.clear();
+    kept_.clear();
   }
 
  private:
@@ -70,6 +75,7 @@ class KeyEventList {
 
   uint32_t classes_ = 0;
   std::vector<Event> events_;
+  std::forward_list<std::string> kept_;
   Reply* reply_ = nullptr;
 };
 

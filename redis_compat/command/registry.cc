@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -218,6 +219,20 @@ bool IsSentByNodes(std::string_view original) {
 bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys) {
   if (spec.find_keys != nullptr) return spec.find_keys(args, keys);
   const KeyRange& range = spec.keys;
+  if (range.count_word != 0) {
+    const auto at = static_cast<size_t>(range.count_word);
+    if (at >= args.size()) return false;
+    // Redis parses the number like atoi here: "1e3" is 1, and so is 2^32 + 1. Commands are
+    // stricter.
+    const int count = static_cast<int>(std::strtol(std::string(args[at]).c_str(), nullptr, 10));
+    if (count < 1 || static_cast<size_t>(count) >= args.size() - at) return false;
+    for (size_t i = 1; i <= static_cast<size_t>(count); ++i) keys.push_back(at + i);
+    // It also names the destination last if the number is not in its strict form.
+    if (int64_t strict = 0; range.first > 0)
+      keys.insert(ParseInteger(args[at], strict) ? keys.end() - count : keys.end(),
+                  static_cast<size_t>(range.first));
+    return true;
+  }
   if (range.first <= 0) return true;
   const auto count = static_cast<int64_t>(args.size());
   const int64_t last = range.last < 0 ? count + range.last : range.last;

@@ -80,6 +80,7 @@ enum CommandFlag : uint64_t {
   kNamesPatterns = 1ULL << 47,    // all words from 1 on are patterns of channels
   kAboveMaxClients = 1ULL << 48,  // a connection above maxclients may send it: replicas do
   kFloatIncrement = 1ULL << 49,   // COMMAND DOCS shows its argument "increment" as a double
+  kReadsByPatterns = 1ULL << 50,  // reads keys that no word names
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
@@ -157,7 +158,8 @@ struct CommandSpec {
   /// For kSplitsKeys, kAsksAllShards and kOfUserAnywhere.
   ReplyMerge merge = ReplyMerge::kByType;
   std::span<const CommandSpec> subcommands = {};
-  /// Appends the indexes of the key words. Returns false if `args` are wrong. For kMovableKeys.
+  /// Appends the indexes of the key words. Returns false if `args` are wrong. nullptr: `keys` tells
+  /// them.
   bool (*find_keys)(Args args, std::vector<size_t>& keys) = nullptr;
   /// Removes passwords and session tokens from a copy of the words, which SLOWLOG or MONITOR then
   /// shows. nullptr: the command has no secrets.

@@ -7,6 +7,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "store/base/coding.h"
+#include "store/base/number.h"
 #include "store/base/put.h"
 
 namespace cloakroom {
@@ -145,13 +146,8 @@ Result<void> Reply::Push(size_t count) {
 }
 
 Result<void> Reply::Double(double value) {
-  char text[40];
-  int size = 0;
-  if (std::isinf(value))
-    size = std::snprintf(text, sizeof text, "%s", value > 0 ? "inf" : "-inf");
-  else
-    size = std::snprintf(text, sizeof text, "%.17g", value);
-  const std::string_view digits(text, static_cast<size_t>(size));
+  const DoubleText text(value);
+  const std::string_view digits = text.view();
   if (protocol_ == 2) return Bulk(digits);
   Put(",");
   Put(digits);

@@ -187,6 +187,9 @@ class ClientControl {
   virtual size_t Kill(const ClientFilter& filter, const ClientState& self) = 0;
   /// Sends a message to a client. The client must not be the one whose command is running.
   virtual void Push(ClientState& client, std::string_view message) = 0;
+  /// Ends the wait of a client in a blocking command, as if its time were up or with an error.
+  /// False: there is no such client.
+  virtual bool Unblock(uint64_t id, bool with_error) = 0;
   /// Pauses clients until `until_ms`, in steady time. A pause that is under way never becomes
   /// shorter or weaker.
   virtual void Pause(PauseMode mode, TimeMs until_ms) = 0;

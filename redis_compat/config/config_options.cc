@@ -380,9 +380,10 @@ constexpr Option kOptions[] = {
     {"unixsocketgroup", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::unix_socket_group>},
     {"unixsocketperm", "", kOctal, kImmutable, "0", 0, 0777, "",
      Number<&Settings::unix_socket_mode>},
-    {"zset-max-listpack-entries", "zset-max-ziplist-entries", kInteger, kNoEffect, "128", 0,
-     kInt64Max},
-    {"zset-max-listpack-value", "zset-max-ziplist-value", kMemory, kNoEffect, "64", 0, kInt64Max},
+    {"zset-max-listpack-entries", "zset-max-ziplist-entries", kInteger, 0, "128", 0, kInt64Max, "",
+     Clamped<&Settings::sorted_packed_entries_max>},
+    {"zset-max-listpack-value", "zset-max-ziplist-value", kMemory, 0, "64", 0, kInt64Max, "",
+     Clamped<&Settings::sorted_packed_member_bytes_max>},
 };
 // clang-format on
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
 
@@ -50,6 +51,10 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
     if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster))
       return moved;
   if (AnyOf(client, args, command, Writes)) {
+    if (shard_.following() && client.blocking == Blocking::kOnKeys)
+      return Error{Code::kVerbatim,
+                   "UNBLOCKED force unblock from blocking operation, instance state changed "
+                   "(master -> replica?)"};
     if (shard_.following())
       return Error{Code::kVerbatim, "READONLY You can't write against a read only replica."};
     if (role_limits_.lacks_replicas)
@@ -65,6 +70,19 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
                  fmt::format("STALE This replica is further behind its primary than {} allows.",
                              client.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
   return std::nullopt;
+}
+
+Result<void> CommandGate::CheckSequences() const {
+  constexpr uint32_t kFirstBuild = 5;  // see kNodeBuild
+  const Topology* const topology =
+      server_.cluster == nullptr ? nullptr : server_.cluster->topology();
+  if (topology == nullptr) return {};
+  for (const TopologyNode& node : topology->nodes)
+    if (node.build < kFirstBuild)
+      return Fail(Code::kUnavailable,
+                  "lists and sorted sets need version 0.2.0 on all nodes: upgrade {}:{}", node.host,
+                  node.port);
+  return {};
 }
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {

@@ -60,6 +60,9 @@ class CommandGate {
                                                    : is(*command.spec, args.size());
   }
 
+  /// Checks that all nodes of the cluster, if there is one, can read lists and sorted sets.
+  [[nodiscard]] Result<void> CheckSequences() const;
+
  private:
   const Registry& registry_;
   const Shard& shard_;

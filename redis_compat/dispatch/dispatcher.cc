@@ -211,7 +211,10 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   if (prepared.has_token) ctx.first_token = &prepared.first_token;
   ctx.events = key_events.ListFor(reply);
   acks.ForgetToken();
+  const bool was_counted = client.blocking == Blocking::kOnKeys;  // when it began to wait
   Result<void> done = command.spec->handler(ctx, args, reply);
+  if (batch.has_sequences() && done) [[unlikely]]
+    done = gate.CheckSequences();
   if (budget.limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
     // The log comes first, because evicted entries are lost even if it has no room.
     if (!FitsLog()) done = FitLog(ctx);
@@ -234,6 +237,8 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     out.resize(start);
     waits = true;
     last_reading_us = clock.MonotonicUs();
+    if (client.blocking == Blocking::kOnKeys && !was_counted)
+      Observe(client, db, args, command, last_reading_us - began_us);
     return;
   }
   if (!done) [[unlikely]] {
@@ -265,18 +270,15 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;
-    const bool was_counted =
-        (command.spec->flags & kRunsScripts) != 0 && scripts->ReplyWasCounted();
-    if (!was_counted) meter.CountError(std::string_view(out).substr(start));
+    if ((command.spec->flags & kRunsScripts) == 0 || !scripts->ReplyWasCounted())
+      meter.CountError(std::string_view(out).substr(start));
   }
   const size_t shift = pubsub.HasKept() ? Place(out, start) : 0;
   if (ctx.events != nullptr) [[unlikely]]
     key_events.PublishPending(out, shift);
 
   last_reading_us = clock.MonotonicUs();
-  const int64_t duration_us = last_reading_us - began_us;
-  meter.CountCall(command, duration_us);
-  Observe(client, db, args, command, duration_us);
+  if (!was_counted) Observe(client, db, args, command, last_reading_us - began_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts->EndCall();
 }
@@ -460,6 +462,7 @@ uint64_t Dispatcher::UndoLogin(const UndeliveredToken& undelivered) {
 
 void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
                                const Command& command, int64_t duration_us) {
+  meter.CountCall(command, duration_us);
   const uint64_t flags = command.spec->flags;
   const int64_t threshold_us = server.slow_log.threshold_us();
   const bool is_slow =

@@ -48,7 +48,7 @@ ScriptRunner::ScriptRunner(const Parts& parts, CallHandler call,
     : parts_(parts), call_(std::move(call)), engine_(*this, options) {
   client_.address = "lua";
   client_.authenticated = true;
-  client_.in_exec = true;
+  client_.in_exec = client_.is_script = true;
 }
 
 // The command on the fiber

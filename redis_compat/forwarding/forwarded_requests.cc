@@ -1,5 +1,8 @@
 #include "redis_compat/forwarding/forwarded_requests.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <utility>
 
 #include "store/base/check.h"
@@ -54,6 +57,16 @@ void ForwardedRequests::TakeAll(StringPool& pool,
   for (size_t i = first; i < requests.size(); ++i) {
     visit(std::string_view(text).substr(at, requests[i].bytes), requests[i]);
     at += requests[i].bytes;
+  }
+}
+
+void ForwardedRequests::UpdateTimeout(int64_t now_us) {
+  size_t at = begin_;
+  for (size_t i = first_; i < requests_.size(); at += requests_[i++].bytes) {
+    const Request& request = requests_[i];
+    if (request.until_us == 0 || request.fate != Fate::kSend) continue;
+    const int64_t left_ms = std::max<int64_t>((request.until_us - now_us + 999) / 1000, 1);
+    fmt::format_to(&text_[at + request.timeout_at], "{:0{}}", left_ms, kTimeoutDigits);
   }
 }
 

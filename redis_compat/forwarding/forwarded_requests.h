@@ -34,7 +34,14 @@ class ForwardedRequests {
     int32_t slot = -1;    // that of its keys; -1: it has none
     uint32_t ticket = 0;  // the place of its reply: see ReplyOrder
     uint32_t part = 0;    // of the client's Gathering, counted from 1; 0: it is no part
+    // A blocking command. With a timeout, that has kTimeoutDigits at timeout_at of its bytes.
+    bool blocks = false;
+    size_t timeout_at = 0;
+    int64_t until_us = 0;  // in monotonic time; 0: it has no timeout
   };
+
+  /// The width of a timeout in milliseconds, so that a shorter one fits into its place.
+  static constexpr size_t kTimeoutDigits = 15;
 
   /// The end of the buffer, for the bytes of a new request. Call Add when they are there.
   [[nodiscard]] std::string& Writer(StringPool& pool);
@@ -64,6 +71,9 @@ class ForwardedRequests {
   /// Takes all requests out, with their bytes.
   ///   precondition  nothing of them was sent
   void TakeAll(StringPool& pool, FunctionRef<void(std::string_view bytes, Request request)> visit);
+
+  /// Gives a blocking command the time that it has left. Precondition: nothing was sent.
+  void UpdateTimeout(int64_t now_us);
 
   /// Decides the fate of each request after the channel was lost.
   ///   none_executed  whether the primary has said that it has executed none of them

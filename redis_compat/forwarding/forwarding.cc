@@ -179,6 +179,10 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
     dispatcher_.gate().SetMisroute({});
+  if (client.blocking >= Blocking::kForwarded) [[unlikely]] {
+    connection.route->order().ContinueAt(0);
+    return Verdict::kWait;
+  }
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   if (!is_here() && command != nullptr) {
@@ -212,7 +216,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
                         (command->spec->flags & (kWrite | kReadonly)) != 0;
   if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
   const bool has_slot = to.kind == Kind::kSlot;
-  return ForwardTo(connection, router_.home(), *command,
+  return ForwardTo(connection, router_.home(), *command, words,
                    has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
 }
 
@@ -255,12 +259,13 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
 
 /// Forwards a request to the primary of one shard.
 Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
-                                          const Command& command, int32_t slot,
+                                          const Command& command, Args words, int32_t slot,
                                           std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   ClientRoute& route = RouteOf(connection);
-  if (route.order().gathering() != nullptr) {  // its reply comes first
+  const bool blocks = (spec.flags & kBlocking) != 0;
+  if (blocks ? !route.order().idle() : route.order().gathering() != nullptr) {
     route.order().ContinueAt(0);
     return Verdict::kWait;
   }
@@ -271,11 +276,18 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
     return Verdict::kWait;
   }
   if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
-  channel.Forward(
-      bytes,
-      {.silent = !WantsReply(connection.client), .repeatable = IsRepeatable(spec), .slot = slot});
+  const ForwardedRequests::Request request{
+      .silent = !WantsReply(connection.client), .repeatable = IsRepeatable(spec), .slot = slot};
+  if (blocks) [[unlikely]]
+    channel.ForwardBlocking(spec, words, request);
+  else
+    channel.Forward(bytes, request);
   Count(connection.client, command);
   return Verdict::kForwarded;
+}
+
+void Forwarding::Unblock(Connection& connection) {
+  for (const auto& channel : connection.route->channels()) channel->Unblock();
 }
 
 /// Whether only the primary can execute a command outside MULTI.
@@ -353,12 +365,17 @@ bool Forwarding::EndTurn() {
 /// Called on the primary of a single shard until it has answered all requests that were forwarded
 /// before.
 void Forwarding::LeaveIdle() {
+  constexpr size_t kFewRoutes = 16;
+  constexpr int64_t kUsARoute = 20;  // those of blocked clients may be many, and stay for long
+  const int64_t now_us = clock_.MonotonicUs();
+  if (routes_.size() > kFewRoutes && now_us < leave_us_) return;
   std::erase_if(routes_, [](const auto& each) {
     const bool ends = std::all_of(each.second->channels().begin(), each.second->channels().end(),
                                   [](const auto& channel) { return channel->EndIfIdle(); });
     if (ends) each.second->Detach();
     return ends;
   });
+  leave_us_ = now_us + kUsARoute * static_cast<int64_t>(routes_.size());
   if (!routes_.empty()) return;
   turn_.SetForwarder(nullptr);
   if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
@@ -423,8 +440,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       return Verdict::kHere;
     }
     RouteOf(connection).NoteMoves(router_.moves());
-    return ForwardTo(connection, shard, command, has_slot ? static_cast<int32_t>(to.slot) : -1,
-                     bytes);
+    return ForwardTo(connection, shard, command, words,
+                     has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
   }
   if (to.kind == Kind::kCrossed) return Refuse(connection, &command, std::string(kCrossSlot));
   if (!is_idle) {

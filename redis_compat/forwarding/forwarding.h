@@ -34,6 +34,9 @@ namespace cloakroom {
 /// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction. The
 /// primary watches keys for the client. If the channel is lost, the next EXEC answers a null.
 ///
+/// A blocking command is forwarded alone: after the replies before it, and before any other
+/// request.
+///
 /// While there is no primary, requests wait. When there is one again, it gets those that were
 /// surely not executed, and those that only read. The others are answered with UNCERTAIN.
 class Forwarding final : public Forwarder {
@@ -73,6 +76,7 @@ class Forwarding final : public Forwarder {
 
   [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
                              const KeyRef& first_key, std::string_view bytes) override;
+  void Unblock(Connection& connection) override;
   /// Called before each turn.
   void BeginTurn() { primaries_.loopback().Deliver(); }
   /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
@@ -117,7 +121,7 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args words,
                                   const KeyRef& first_key);
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
-                                  int32_t slot, std::string_view bytes);
+                                  Args words, int32_t slot, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
   void Misroute(std::string error);
   void GatherKeys(Connection& connection, const Command& command, Args words);
@@ -152,6 +156,7 @@ class Forwarding final : public Forwarder {
   bool retry_due_ = false;         // whether retry_timer_ runs
   int64_t changed_us_ = 0;         // when a primary or the owner of a slot changed last
   int64_t blind_us_ = 0;           // since when requests wait for the topology
+  int64_t leave_us_ = 0;           // when LeaveIdle is due
 
   ChannelContext channels_;
   std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id

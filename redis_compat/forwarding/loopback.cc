@@ -10,8 +10,8 @@ namespace cloakroom {
 
 class Loopback::End final : public Stream {
  public:
-  explicit End(Loopback& loopback) : loopback_(loopback) {}
-  void Join(End& other) { other_ = &other; }
+  End(Loopback& loopback, Pair& pair, End* other)
+      : loopback_(loopback), pair_(pair), other_(other) {}
 
   [[nodiscard]] Info info() const override {
     Info info;
@@ -21,7 +21,7 @@ class Loopback::End final : public Stream {
   void SetEvents(StreamEvents* events) override { events_ = events; }
   void StartReading() override {
     reading_ = true;
-    loopback_.Wake();
+    loopback_.Wake(pair_);
   }
   void StopReading() override { reading_ = false; }
   [[nodiscard]] size_t TryWrite(std::string_view bytes) override {
@@ -30,13 +30,13 @@ class Loopback::End final : public Stream {
   void Write(std::string bytes, size_t from) override {
     unwritten_ = std::move(bytes);
     unwritten_.erase(0, from);
-    loopback_.Wake();
+    loopback_.Wake(pair_);
   }
   [[nodiscard]] size_t Unwritten() const override { return unwritten_.size(); }
   void SetKeepAlive(int /*seconds*/) override {}
   void Close() override {
     closed_ = true;
-    loopback_.Wake();
+    loopback_.Wake(pair_);
   }
   [[nodiscard]] bool closed() const { return closed_; }
 
@@ -62,11 +62,11 @@ class Loopback::End final : public Stream {
   void Read() {
     while (!closed_ && reading_ && !arrived_.empty()) {
       const std::span<char> space = events_->ReadSpace();
-      if (space.empty()) return loopback_.Wake();  // to ask again
+      if (space.empty()) return loopback_.Wake(pair_);  // to ask again
       const size_t size_bytes = std::min(space.size(), arrived_.size());
       std::copy_n(arrived_.data(), size_bytes, space.data());
       arrived_.erase(0, size_bytes);
-      if (!other_->unwritten_.empty()) loopback_.Wake();  // now there is room for it
+      if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // now there is room for it
       events_->Received(size_bytes);
     }
   }
@@ -78,12 +78,13 @@ class Loopback::End final : public Stream {
     const std::string_view taken = bytes.substr(0, room_bytes);
     if (taken.empty()) return 0;
     arrived.append(taken);
-    loopback_.Wake();
+    loopback_.Wake(pair_);
     return taken.size();
   }
 
   Loopback& loopback_;
-  End* other_ = nullptr;
+  Pair& pair_;
+  End* const other_;
   StreamEvents* events_ = nullptr;
   std::string arrived_;
   std::string unwritten_;
@@ -93,30 +94,38 @@ class Loopback::End final : public Stream {
   bool closed_ = false;
 };
 
+/// The two ends of a stream.
+struct Loopback::Pair {
+  explicit Pair(Loopback& loopback)
+      : first(loopback, *this, &second), second(loopback, *this, &first) {}
+
+  End first;
+  End second;
+  std::list<Pair>::iterator place;
+  bool is_due = false;
+};
+
 Loopback::Loopback(Scheduler& scheduler) : scheduler_(scheduler) {}
 Loopback::~Loopback() = default;
 
 std::pair<StreamPtr, StreamPtr> Loopback::MakeStream() {
-  auto first = std::make_unique<End>(*this);
-  auto second = std::make_unique<End>(*this);
-  first->Join(*second);
-  second->Join(*first);
-  std::pair<StreamPtr, StreamPtr> ends{StreamPtr(first.get()), StreamPtr(second.get())};
-  ends_.push_back(std::move(first));
-  ends_.push_back(std::move(second));
-  return ends;
+  Pair& pair = pairs_.emplace_front(*this);
+  pair.place = pairs_.begin();
+  return {StreamPtr(&pair.first), StreamPtr(&pair.second)};
+}
+
+void Loopback::Wake(Pair& pair) {
+  if (!std::exchange(pair.is_due, true)) due_.push_back(&pair);
+  scheduler_.RequestTurn();
 }
 
 void Loopback::Deliver() {
-  if (!due_) return;
-  due_ = false;
-  for (size_t i = 0; i < ends_.size(); ++i) ends_[i]->Step();  // which may make streams
-  for (size_t i = 0; i < ends_.size();) {
-    const auto at = ends_.begin() + static_cast<std::ptrdiff_t>(i);
-    if (ends_[i]->closed() && ends_[i + 1]->closed())
-      ends_.erase(at, at + 2);
-    else
-      i += 2;
+  if (due_.empty()) return;
+  for (Pair* const pair : std::exchange(due_, {})) {
+    pair->is_due = false;
+    pair->first.Step();
+    pair->second.Step();
+    if (pair->first.closed() && pair->second.closed() && !pair->is_due) pairs_.erase(pair->place);
   }
 }
 

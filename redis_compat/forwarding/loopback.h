@@ -1,6 +1,6 @@
 #pragma once
 
-#include <memory>
+#include <list>
 #include <utility>
 #include <vector>
 
@@ -20,22 +20,21 @@ class Loopback {
   /// Makes a stream, and returns its two ends. They must not outlive the Loopback.
   [[nodiscard]] std::pair<StreamPtr, StreamPtr> MakeStream();
 
-  /// Hands over what was written, and calls the events of all ends. Called before each turn.
+  /// Hands over what was written, and calls the events that are due. Streams that rest cost
+  /// nothing. Called before each turn.
   void Deliver();
   /// Whether Deliver has something to do. Outside a turn, a turn was requested for it.
-  [[nodiscard]] bool due() const { return due_; }
+  [[nodiscard]] bool due() const { return !due_.empty(); }
 
  private:
   class End;
+  struct Pair;
 
-  void Wake() {
-    due_ = true;
-    scheduler_.RequestTurn();
-  }
+  void Wake(Pair& pair);
 
   Scheduler& scheduler_;
-  bool due_ = false;
-  std::vector<std::unique_ptr<End>> ends_;  // the two ends of a stream stand side by side
+  std::list<Pair> pairs_;
+  std::vector<Pair*> due_;
 };
 
 }  // namespace cloakroom

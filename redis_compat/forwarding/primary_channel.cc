@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/acl/user.h"
+#include "redis_compat/command/blocking.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
@@ -37,6 +38,40 @@ void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Re
     TellChanges();
   requests_.Writer(context_.turn.replies().pool()).append(bytes);
   Add(request);
+}
+
+void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args words,
+                                     ForwardedRequests::Request request) {
+  ClientState& client = connection_.client;
+  const size_t timeout_word = TimeoutWordOf(spec, words);
+  Result<TimeMs> timeout_ms = ParseTimeout(words[timeout_word]);  // the primary refuses a wrong one
+  if (client.wait_until_ms)
+    timeout_ms = std::max<TimeMs>(*client.wait_until_ms - context_.shard.steady(), 1);
+  if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
+  std::string bytes = fmt::format("*{}\r\n", words.size());
+  for (size_t i = 0; i < words.size(); ++i) {
+    if (i != timeout_word || timeout_ms.value_or(0) == 0) {
+      AppendWord(bytes, words[i]);
+      continue;
+    }
+    const std::string text =
+        fmt::format("{:0{}}e-3", *timeout_ms, ForwardedRequests::kTimeoutDigits);
+    AppendWord(bytes, text);
+    request.timeout_at = bytes.size() - text.size() - 2;
+    request.until_us = context_.clock.MonotonicUs() + *timeout_ms * 1000;
+  }
+  request.blocks = true;
+  Forward(bytes, request);
+  client.EndWait();
+  client.blocking = Blocking::kForwarded;
+}
+
+// Any request will do. With the slot of the blocking command, it follows that to another shard.
+void PrimaryChannel::Unblock() {
+  if (idle()) return;
+  AppendCommand(requests_.Writer(context_.turn.replies().pool()),
+                {"HELLO", connection_.client.protocol == 3 ? "3" : "2"});
+  Add({.silent = true, .repeatable = true, .slot = requests_.back().slot});
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
@@ -128,6 +163,7 @@ bool PrimaryChannel::Open() {
   differs_ = long_name;
   changes_ = context_.primaries.changes(shard_);
   opened_us_ = context_.clock.MonotonicUs();
+  requests_.UpdateTimeout(opened_us_);
   stream_->SetEvents(this);
   stream_->StartReading();
   return true;
@@ -248,6 +284,7 @@ void PrimaryChannel::Received(size_t size_bytes) {
   std::string_view bytes(context_.read_space.data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
+    if (!idle() && requests_.front().blocks) is_served_ = true;
     if (sign == kWriteMark || !mark_.empty()) {
       if (!TakeMark(bytes)) return EndStrange();
       continue;
@@ -294,6 +331,14 @@ void PrimaryChannel::EndStrange() {
 /// Appends a piece of a reply or push to the client's output. If the client also gets messages from
 /// this node, it gets the reply as a whole, so that no message comes in its middle.
 void PrimaryChannel::Show(std::string_view piece, bool is_end) {
+  const ClientState& client = connection_.client;
+  std::string whole_reply;
+  if (client.blocking == Blocking::kUnblocking && client.block.ends_with_error) [[unlikely]] {
+    partial_.append(piece);
+    if (!is_end) return;
+    whole_reply = std::exchange(partial_, {});
+    piece = whole_reply == "*-1\r\n" || whole_reply == "_\r\n" ? kUnblockedReply : whole_reply;
+  }
   if (!scanner_.is_push()) {
     const ForwardedRequests::Request& request = requests_.front();
     if (request.part != 0) return order_.gathering()->Append(request.part - 1, piece);
@@ -302,7 +347,6 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
       return;
     }
   }
-  const ClientState& client = connection_.client;
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
   const bool whole = client.subscribed() || client.monitor;
   if (whole && !(is_end && partial_.empty())) [[unlikely]] {
@@ -333,6 +377,7 @@ void PrimaryChannel::EndReply() {
 void PrimaryChannel::EndRequest() {
   const ForwardedRequests::Request request = requests_.front();
   requests_.Pop(context_.turn.replies().pool());
+  is_served_ = false;
   if (request.part != 0)
     order_.gathering()->End(request.part - 1);
   else
@@ -393,7 +438,12 @@ void PrimaryChannel::Lose(bool none_executed) {
   if (std::exchange(is_torn_, false)) return context_.turn.queues().Close(connection_);
   if (!idle()) order_.Restart(requests_.front());
   if (watches_) connection_.client.watch_dirty = true;
-  requests_.Lose(none_executed);
+  // The mark of a pop leaves the primary at once, while its reply waits for the log and for
+  // replicas. Without one, a blocking command was waiting, and goes on with that at the next
+  // primary.
+  const bool was_waiting =
+      connection_.client.blocking >= Blocking::kForwarded && !std::exchange(is_served_, false);
+  requests_.Lose(none_executed || was_waiting);
   AnswerLost();
   watches_ = watches_ && !idle();  // WATCH itself may be sent again
   if (!idle() && changes_ == context_.primaries.changes(shard_))

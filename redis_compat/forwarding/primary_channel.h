@@ -47,6 +47,10 @@ class PrimaryChannel final : public StreamEvents {
 
   /// Forwards a request.
   void Forward(std::string_view bytes, const ForwardedRequests::Request& request);
+  /// Forwards a command with kBlocking. If it has waited here, it keeps its deadline.
+  void ForwardBlocking(const CommandSpec& spec, Args words, ForwardedRequests::Request request);
+  /// Has the primary end the wait of the blocking command, if this channel has it.
+  void Unblock();
   /// Forwards the client's queue as one transaction.
   void ForwardQueue(ForwardedRequests::Request request);
   /// Notes WATCH and UNWATCH, which are being forwarded.
@@ -138,6 +142,7 @@ class PrimaryChannel final : public StreamEvents {
   bool watches_ = false;      // whether the primary watches keys for the client
   bool has_written_ = false;  // whether any request could have written
   bool is_torn_ = false;      // whether the client has got a part of a reply
+  bool is_served_ = false;    // whether the primary may have served the blocking command
   bool late_ = false;         // another node is the primary, but replies may still come
   bool flushing_ = false;     // Flush is due
   bool waiting_ = false;      // waits for a primary

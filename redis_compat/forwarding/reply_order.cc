@@ -73,6 +73,11 @@ void ReplyOrder::Report() {
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) bytes += channel->bytes();
   connection_.forwarded_bytes = bytes + early_bytes_;
+  ClientState& client = connection_.client;
+  if (client.blocking >= Blocking::kForwarded && idle()) {
+    client.blocking = Blocking::kNo;
+    client.last_active_ms = context_.shard.steady();
+  }
   replies.Answered(connection_, unanswered() <= continue_at_);
 }
 

@@ -15,10 +15,15 @@ bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> name
   return std::find(names.begin(), names.end(), name) != names.end();
 }
 
-/// Whether the command computes a string from its old value.
-bool EditsString(std::string_view name) {
-  return IsOneOf(name, {"append", "setrange", "setbit", "bitfield", "incr", "incrby", "decr",
-                        "decrby", "incrbyfloat"});
+/// The type of the old values from which a command computes new ones, if such a value can be left
+/// out.
+std::optional<ValueType> TypeThatIsRead(const CommandSpec& spec) {
+  if (spec.group == "list") return ValueType::kList;
+  if (spec.group == "sorted-set") return ValueType::kSortedSet;
+  if (IsOneOf(spec.name, {"append", "setrange", "setbit", "bitfield", "bitop", "incr", "incrby",
+                          "decr", "decrby", "incrbyfloat"}))
+    return ValueType::kString;
+  return std::nullopt;
 }
 
 std::optional<uint32_t> DatabaseOf(std::string_view word) {
@@ -44,7 +49,7 @@ LeftOutKeys::Note LeftOutKeys::NoteOf(uint32_t db, std::string_view key) const {
 
 /// Replaces the note of `key`. One that says nothing is not kept.
 void LeftOutKeys::Remember(uint32_t db, std::string_view key, const Note& note) {
-  if (note.is_string || note.deadline != kNoDeadline) {
+  if (note.type || note.deadline != kNoDeadline) {
     notes_[db].insert_or_assign(std::string(key), note);
     return;
   }
@@ -90,12 +95,13 @@ void LeftOutKeys::Skip(uint32_t db, Args args, const UnsupportedCommand& command
   using enum UnsupportedCommand::Effect;
   const std::optional<std::string_view> key = WrittenKey(command, args);
   if (!key) return;
-  if (command.effect == kTakes || command.effect == kMoves) Doubt(db, args[1]);
-  if (command.effect == kStores) LeaveOut(db, *key, {});
-  if (command.effect != kWritesString || NoteOf(db, *key).is_string) return;
+  if (command.effect == kTakes) Doubt(db, args[1]);
+  if (command.effect == kStores) LeaveOut(db, *key, {.type = ValueType::kSortedSet});
+  if (command.effect != kWritesString || NoteOf(db, *key).type == ValueType::kString) return;
   const Entry* const entry = Stored(db, *key);
-  LeaveOut(db, *key,
-           {.is_string = true, .deadline = entry == nullptr ? kNoDeadline : entry->deadline()});
+  LeaveOut(
+      db, *key,
+      {.type = ValueType::kString, .deadline = entry == nullptr ? kNoDeadline : entry->deadline()});
 }
 
 LeftOutKeys::Verdict LeftOutKeys::Take(uint32_t db, Args args, const CommandSpec& spec,
@@ -116,7 +122,7 @@ LeftOutKeys::Verdict LeftOutKeys::Take(uint32_t db, Args args, const CommandSpec
 /// Takes a new deadline. The primary sends it only for a key that it has.
 LeftOutKeys::Verdict LeftOutKeys::Expire(uint32_t db, std::string_view key, TimeMs deadline) {
   if (Stored(db, key) != nullptr) return {};
-  Remember(db, key, {.is_string = NoteOf(db, key).is_string, .deadline = deadline});
+  Remember(db, key, {.type = NoteOf(db, key).type, .deadline = deadline});
   return {.done = true};
 }
 
@@ -156,12 +162,19 @@ LeftOutKeys::Verdict LeftOutKeys::Write(uint32_t db, Args args, const CommandSpe
     return std::any_of(keys_.begin() + static_cast<ptrdiff_t>(from), keys_.end(),
                        [&](size_t i) { return is(NoteOf(db, args[i])); });
   };
-  const auto is_string = [](const Note& note) { return note.is_string; };
   const auto has_deadline = [](const Note& note) { return note.deadline != kNoDeadline; };
   const std::string_view first = args[keys_[0]];
-  if (EditsString(spec.name) && any_key(0, is_string)) return {.done = true, .left_out = first};
-  if (spec.name == "bitop" && any_key(1, is_string)) {
-    LeaveOut(db, first, {.is_string = true});
+  const std::optional<ValueType> read = TypeThatIsRead(spec);
+  const auto is_left_out = [read](const Note& note) { return read && note.type == read; };
+  const bool stores = spec.name == "bitop" || (spec.flags & (kStoresUnion | kStoresSubset)) != 0;
+  if (spec.name == "sort" && keys_.size() > 1 && NoteOf(db, first).type) {
+    LeaveOut(db, args[keys_.back()], {.type = ValueType::kList});
+    return {.done = true, .left_out = args[keys_.back()]};
+  }
+  if (any_key(stores ? 1 : 0, is_left_out)) {
+    if (stores) LeaveOut(db, first, {.type = read});
+    for (const size_t i : keys_)
+      if (!stores && !is_left_out(NoteOf(db, args[i]))) LeaveOut(db, args[i], {.type = read});
     return {.done = true, .left_out = first};
   }
   // Without conditions, KEEPTTL is the only option that can follow the last value.
@@ -179,7 +192,7 @@ LeftOutKeys::Verdict LeftOutKeys::SetKeepingDeadlines(uint32_t db, Args args) {
   for (const size_t i : keys_) {
     Note note = NoteOf(db, args[i]);
     if (note.deadline_in_doubt) {
-      note.is_string = true;
+      note.type = ValueType::kString;
       Remember(db, args[i], note);
       verdict.left_out = args[i];
       continue;

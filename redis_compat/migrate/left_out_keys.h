@@ -21,11 +21,12 @@ namespace cloakroom {
 /// Keeps the keys that a copy leaves out from making other keys wrong. A key is here as it is in
 /// the Redis, or not at all:
 ///
-///   RENAME list k            deletes k
+///   RENAME stream k          deletes k
 ///   PFADD k a, APPEND k x    k stays away, and does not become "x"
-///   SET list v KEEPTTL       v gets the deadline of the list
+///   SET stream v KEEPTTL     v gets the deadline of the stream
 ///
-/// So it remembers the names of strings that are left out, and of other keys that have a deadline.
+/// So it remembers the names of strings and sorted sets that are left out, and of other keys that
+/// have a deadline.
 class LeftOutKeys {
  public:
   explicit LeftOutKeys(Shard& shard) : shard_(shard) {}
@@ -50,9 +51,9 @@ class LeftOutKeys {
  private:
   /// What is known of a key that is left out.
   struct Note {
-    bool is_string = false;
+    std::optional<ValueType> type{};  // if it is one of ours, whose commands would change a part
     TimeMs deadline = kNoDeadline;
-    // A list that is left empty goes without a DEL, and its deadline with it.
+    // An array that is left empty goes without a DEL, and its deadline with it.
     bool deadline_in_doubt = false;
   };
   using Notes = std::map<std::string, Note, std::less<>>;

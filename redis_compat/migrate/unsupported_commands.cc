@@ -11,39 +11,11 @@ namespace {
 using enum UnsupportedCommand::Effect;
 
 // What Redis 6 to 8.8 and Valkey 7 to 9.1 send. They rewrite their other commands into these, or
-// into commands that there are here: BLPOP and LMPOP into LPOP, MIGRATE into DEL, INCREX into SET.
+// into commands that there are here: GEOADD into ZADD, MIGRATE into DEL, INCREX into SET.
 constexpr UnsupportedCommand kUnsupported[] = {
-    {"lpush", kAdds, "list"},
-    {"rpush", kAdds, "list"},
-    {"lpushx", kAdds, "list"},
-    {"rpushx", kAdds, "list"},
-    {"lset", kAdds, "list"},
-    {"linsert", kAdds, "list"},
-    {"lpop", kTakes, "list"},
-    {"rpop", kTakes, "list"},
-    {"lrem", kTakes, "list"},
-    {"ltrim", kTakes, "list"},
-    {"rpoplpush", kMoves, "list", 2},
-    {"lmove", kMoves, "list", 2},
-    {"brpoplpush", kMoves, "list", 2},
-    {"blmove", kMoves, "list", 2},
-    {"sort", kStores, "list", 2, true},
-    {"zadd", kAdds, "zset"},
-    {"zincrby", kAdds, "zset"},
-    {"geoadd", kAdds, "zset"},
-    {"zrem", kTakes, "zset"},
-    {"zremrangebyscore", kTakes, "zset"},
-    {"zremrangebyrank", kTakes, "zset"},
-    {"zremrangebylex", kTakes, "zset"},
-    {"zpopmin", kTakes, "zset"},
-    {"zpopmax", kTakes, "zset"},
-    {"zunionstore", kStores, "zset"},
-    {"zinterstore", kStores, "zset"},
-    {"zdiffstore", kStores, "zset"},
-    {"zrangestore", kStores, "zset"},
-    {"geosearchstore", kStores, "zset"},
-    {"georadius", kStores, "zset", 6, true},
-    {"georadiusbymember", kStores, "zset", 5, true},
+    {"geosearchstore", kStores, "geo"},
+    {"georadius", kStores, "geo", 6, true},
+    {"georadiusbymember", kStores, "geo", 5, true},
     {"xadd", kAdds, "stream"},
     {"xdel", kAdds, "stream"},
     {"xdelex", kAdds, "stream"},
@@ -142,13 +114,10 @@ const UnsupportedCommand& FindUnsupportedCommand(Args args) {
 std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command, Args args) {
   if (command.effect == kWritesNoKey || command.key >= args.size()) return std::nullopt;
   if (!command.after_store) return args[command.key];
-  // The last STORE counts. A pattern or a key may be called "store", too.
+  // The last STORE counts. A key may be called "store", too.
   std::optional<std::string_view> key;
   for (size_t i = command.key; i + 1 < args.size(); ++i) {
-    if (args.Is(i, "STORE") || args.Is(i, "STOREDIST"))
-      key = args[++i];
-    else if (args.Is(i, "BY") || args.Is(i, "GET"))
-      ++i;
+    if (args.Is(i, "STORE") || args.Is(i, "STOREDIST")) key = args[++i];
   }
   return key;
 }

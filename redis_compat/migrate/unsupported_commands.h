@@ -15,8 +15,7 @@ struct UnsupportedCommand {
   enum class Effect : uint8_t {
     kAdds,          // creates or changes a key of its type, which exists afterwards
     kTakes,         // changes a key of its type, and deletes it if it is left empty
-    kMoves,         // takes from the key in word 1, and adds to the key in word 2
-    kStores,        // replaces a key of any type, with its deadline
+    kStores,        // replaces a key of any type with a sorted set that we cannot compute
     kWritesString,  // creates or changes a string, in a way that we cannot compute
     kWritesNoKey,   // changes something that is no key
     kEmptiesSlots,  // deletes the keys of EmptiedSlots
@@ -27,7 +26,7 @@ struct UnsupportedCommand {
   /// Lower case. "cluster|setslot" is a subcommand. "json." stands for all names that begin so.
   std::string_view name;
   Effect effect = Effect::kUnknown;
-  std::string_view type{};   // type of its key: "list", "zset", ...
+  std::string_view type{};   // type of its key: "stream", "JSON", ...
   uint8_t key = 1;           // index of the key that it writes
   bool after_store = false;  // whether options begin at `key` instead, and STORE names the key
 };

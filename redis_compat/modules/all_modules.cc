@@ -32,6 +32,11 @@ void RegisterAllModules(Registry& registry) {
   RegisterHashes(registry);
   RegisterHashDeadlines(registry);
   RegisterSets(registry);
+  RegisterLists(registry);
+  RegisterSortedSets(registry);
+  RegisterSortedRanges(registry);
+  RegisterSortedAlgebra(registry);
+  RegisterSort(registry);
   RegisterSession(registry);
   RegisterScripting(registry);
 }

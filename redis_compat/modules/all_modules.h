@@ -33,6 +33,11 @@ void RegisterConditionalStrings(Registry& registry);
 void RegisterHashes(Registry& registry);
 void RegisterHashDeadlines(Registry& registry);
 void RegisterSets(Registry& registry);
+void RegisterLists(Registry& registry);
+void RegisterSortedSets(Registry& registry);
+void RegisterSortedRanges(Registry& registry);
+void RegisterSortedAlgebra(Registry& registry);
+void RegisterSort(Registry& registry);
 void RegisterSession(Registry& registry);
 void RegisterScripting(Registry& registry);
 

@@ -250,6 +250,8 @@ void ServerImpl::ApplyOptions() {
   packed.hash_entries_max = now.hash_packed_entries_max;
   packed.hash_value_bytes_max = now.hash_packed_value_bytes_max;
   packed.set_intset_entries_max = now.set_intset_entries_max;
+  packed.sorted_entries_max = now.sorted_packed_entries_max;
+  packed.sorted_member_bytes_max = now.sorted_packed_member_bytes_max;
   env_.scheduler.SetPollPause(now.poll_pause_us);
   if (persistence_ != nullptr) persistence_->SetOptions(now.persistence);
   role_.ApplyOptions();

@@ -102,7 +102,7 @@ const ServerMetrics& ServerProcess::metrics() const {
   metrics_.output_kbps = KiloBytes(rates_.output.PerSecond());
   metrics_.connected_clients =
       parts_.clients.size() - parts_.clients.over_limit() - parts_.clients.forwarded();
-  metrics_.blocked_clients = parts_.turn.PausedCount();
+  metrics_.blocked_clients = parts_.clients.CountWaiting();
   metrics_.stopping = parts_.shutdown.began();
   metrics_.loop = parts_.meter.metrics();
   metrics_.max_clients = parts_.settings.clients_max;

@@ -28,6 +28,7 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
                                      std::function<void(const Error& error)> failed)
     : env_(env),
       config_(parts.config),
+      turn_(parts.turn),
       dispatcher_(parts.dispatcher),
       shard_(parts.dispatcher.shard()),
       accounts_(parts.accounts),
@@ -265,6 +266,7 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
     TRY_VOID(standalone_->Promote());
   else
     standalone_->Follow({std::string(host), port});
+  turn_.ResumePaused();  // a replica has nothing for blocked clients
   config_.NoteReplicaOf(host, port);
   return {};
 }

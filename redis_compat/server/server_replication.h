@@ -86,6 +86,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
 
   ServerEnv env_;
   Config& config_;
+  Turn& turn_;
   Dispatcher& dispatcher_;
   Shard& shard_;
   const Accounts& accounts_;

@@ -16,6 +16,7 @@ class FunctionRef<R(Args...)> {
   template <typename F, typename = std::enable_if_t<!std::is_same_v<std::decay_t<F>, FunctionRef>>>
   FunctionRef(F&& f)  // NOLINT: implicit, so that a lambda can be passed as it is
       : object_(const_cast<void*>(static_cast<const void*>(std::addressof(f)))),
+        // NOLINTNEXTLINE(performance-unnecessary-value-param): they are moved on
         call_([](void* object, Args... args) -> R {
           return (*static_cast<std::remove_reference_t<F>*>(object))(std::forward<Args>(args)...);
         }) {}

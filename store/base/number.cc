@@ -50,6 +50,32 @@ bool ParseLongDouble(std::string_view text, long double& out) {
   return true;
 }
 
+bool ParseDouble(std::string_view text, double& out) {
+  if (text.empty() || std::isspace(static_cast<unsigned char>(text[0]))) return false;
+  errno = 0;
+  if (text.find('\0') != std::string_view::npos || !ParseLooseDouble(text, out)) return false;
+  return errno != ERANGE || (!std::isinf(out) && out != 0);
+}
+
+bool ParseLooseDouble(std::string_view text, double& out) {
+  const char* const text_end = text.data() + text.size();
+  const auto [end, error] = std::from_chars(text.data(), text_end, out);
+  if (error == std::errc{} && end == text_end) return !std::isnan(out);
+  const std::string terminated(text);  // only strtod reads "+1" and "0x1p3"
+  char* rest = nullptr;
+  out = std::strtod(terminated.c_str(), &rest);
+  return *rest == '\0' && !std::isnan(out);
+}
+
+DoubleText::DoubleText(double value) {
+  const auto integer = std::abs(value) < 1e17 ? static_cast<int64_t>(value) : 0;
+  const auto [end, error] =
+      integer != 0 && static_cast<double>(integer) == value
+          ? std::to_chars(text_, std::end(text_), integer)
+          : std::to_chars(text_, std::end(text_), value, std::chars_format::general, 17);
+  size_ = static_cast<size_t>(end - text_);
+}
+
 std::string FormatLongDouble(long double value) {
   if (std::isinf(value)) return value > 0 ? "inf" : "-inf";
   char buffer[kLongDoubleCharsMax + 1];

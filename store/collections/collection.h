@@ -18,7 +18,7 @@ namespace cloakroom {
 class Collection {
  public:
   /// About how much memory the object itself takes, which memory() leaves out.
-  static constexpr size_t kObjectBytes = 32;
+  static constexpr size_t kObjectBytes = 40;
 
   Collection() = default;
   virtual ~Collection() = default;

@@ -15,6 +15,7 @@ namespace cloakroom {
 
 class Collection;
 class CollectionEdit;
+class NamedType;
 class WriteBatch;
 struct Op;
 struct PackedLimits;
@@ -34,40 +35,27 @@ class CollectionType {
   [[nodiscard]] virtual bool has_values() const = 0;
   /// The answer of OBJECT ENCODING. `entry` may be compressed.
   [[nodiscard]] virtual std::string_view EncodingName(const Entry& entry) const = 0;
+  /// nullptr: the elements are told apart by their places, as those of a list are.
+  [[nodiscard]] virtual const NamedType* named() const = 0;
 
   // Reading. Elements that are dead at `now` are left out. The views of an element are valid only
   // within `visit`, because a type may have to spell it out, as an intset does its integers.
 
   [[nodiscard]] virtual size_t Size(const Entry& entry, TimeMs now) const = 0;
-  /// Visits the element `name`. False: there is none.
-  virtual bool Find(const Entry& entry, std::string_view name, TimeMs now,
-                    VisitElement visit) const = 0;
-  /// Visits some elements and returns the next cursor, as Table::Scan does. A small collection is
-  /// visited whole, whatever the cursor.
-  virtual uint64_t Scan(const Entry& entry, TimeMs now, uint64_t cursor,
-                        VisitElement visit) const = 0;
-  void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const {
-    uint64_t cursor = 0;
-    do cursor = Scan(entry, now, cursor, visit);
-    while (cursor != 0);
-  }
+  /// Visits all elements, in their order if they have one.
+  virtual void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const = 0;
 
   // Writing ops, for those who copy a collection. No elements make no op.
 
   /// Adds the ops that put `elements` into the collection at `key`, which is created if absent.
+  /// A list gets them at its end.
   ///   key_deadline  is set before the deadlines of the elements, which may end the key.
   ///                 kNoDeadline: the key keeps the one it has
   virtual void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements,
                    TimeMs key_deadline, WriteBatch& batch) const = 0;
-  /// Adds the op that removes the elements `names`. It ignores absent ones.
-  virtual void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
-                      WriteBatch& batch) const = 0;
 
   // The ops of this type: see CollectionOpOf.
 
-  /// Visits the elements that `op` changes, with as much of each as the op has. The views point
-  /// into the op. False: it changes others too, so a copy must get the whole key again.
-  virtual bool ReadOp(const Op& op, VisitElement visit) const = 0;
   /// Applies `op`. False: no element is left, and the caller erases the entry.
   [[nodiscard]] virtual bool Apply(const Op& op, CollectionEdit& edit) const = 0;
 
@@ -97,6 +85,35 @@ class CollectionType {
 
  protected:
   ~CollectionType() = default;
+};
+
+/// A type whose elements have unique names. A live copy follows its changes by these names.
+class NamedType : public CollectionType {
+ public:
+  [[nodiscard]] const NamedType* named() const final { return this; }
+
+  /// Visits the element `name`. False: there is none.
+  virtual bool Find(const Entry& entry, std::string_view name, TimeMs now,
+                    VisitElement visit) const = 0;
+  /// Visits some elements and returns the next cursor, as Table::Scan does. A small collection is
+  /// visited whole, whatever the cursor.
+  virtual uint64_t Scan(const Entry& entry, TimeMs now, uint64_t cursor,
+                        VisitElement visit) const = 0;
+  void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const override {
+    uint64_t cursor = 0;
+    do cursor = Scan(entry, now, cursor, visit);
+    while (cursor != 0);
+  }
+
+  /// Adds the op that removes the elements `names`. It ignores absent ones.
+  virtual void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
+                      WriteBatch& batch) const = 0;
+  /// Visits the elements that `op` will change in `entry`, which may be nullptr, with as much of
+  /// each as the op has.
+  virtual void ReadOp(const Op& op, const Entry* entry, VisitElement visit) const = 0;
+
+ protected:
+  ~NamedType() = default;
 };
 
 }  // namespace cloakroom

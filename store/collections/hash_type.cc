@@ -200,7 +200,7 @@ bool DeleteFields(CollectionEdit& edit, ElementReader names) {
   return size > 0;
 }
 
-class HashType final : public CollectionType {
+class HashType final : public NamedType {
  public:
   [[nodiscard]] std::string_view name() const override { return "hash"; }
   [[nodiscard]] bool has_values() const override { return true; }
@@ -242,14 +242,13 @@ class HashType final : public CollectionType {
     batch.HashDelete(db, key, names);
   }
 
-  bool ReadOp(const Op& op, VisitElement visit) const override {
+  void ReadOp(const Op& op, const Entry* /*entry*/, VisitElement visit) const override {
     for (ElementReader elements(op.payload); elements.more();) {
       Element field{elements.Next()};
       if (op.kind == OpKind::kHashSet) field.value = elements.Next();
       if (op.kind == OpKind::kHashDeadlines) field.deadline = elements.NextDeadline();
       visit(field);
     }
-    return true;
   }
   [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
     const ElementReader elements(op.payload);
@@ -267,7 +266,7 @@ class HashType final : public CollectionType {
         entry != nullptr && (!HashIsPacked(*entry) || op.count <= kPackedLookupsMax);
     size_t known = 0;
     bool wide = entry != nullptr && !HashIsSmall(*entry);
-    ReadOp(op, [&](const Element& field) {
+    ReadOp(op, entry, [&](const Element& field) {
       wide |= std::max(field.name.size(), field.value.size()) > limits.hash_value_bytes_max;
       if (!looks_up) return;
       if (const auto old = HashGet(*entry, field.name, kBeforeAllDeadlines))

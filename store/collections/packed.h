@@ -20,12 +20,12 @@ struct PackedItem {
   const char* start = nullptr;  // where the item's size stands; the item ends where `bytes` ends
 };
 
-/// The most bytes of a packed set, and of a packed hash that has a field or value longer than its
-/// limit. Redis would make a table of such a hash at once. Here it may stay packed, because a table
-/// costs more than a kilobyte, and small hashes often have one long value.
+/// The most bytes of a packed set or list, and of a packed hash or sorted set that has an element
+/// longer than its limit. Redis would make a table of such a hash at once. Here it may stay packed,
+/// because a table costs more than a kilobyte, and small hashes often have one long value.
 inline constexpr size_t kPackedBytesMax = 8 << 10;
 
-/// The most members of a packed set.
+/// The most elements of a packed set or list.
 inline constexpr size_t kPackedMembersMax = 128;
 
 /// The most elements of one op that are looked up in a packed collection to bound its memory.
@@ -54,6 +54,14 @@ class PackedWalk {
   const char* at_;
   const char* end_;
 };
+
+/// Where the item at `index` begins, or the end of `packed` if it has no more items. O(index).
+[[nodiscard]] inline size_t PackedOffset(std::string_view packed, size_t index) {
+  PackedWalk walk(packed);
+  PackedItem item{packed.substr(0, 0)};
+  while (index > 0 && walk.Next(item)) --index;
+  return static_cast<size_t>(item.bytes.data() + item.bytes.size() - packed.data());
+}
 
 /// How many items `packed` has. O(items).
 [[nodiscard]] size_t PackedCount(std::string_view packed);

@@ -116,7 +116,7 @@ bool DeleteMembers(CollectionEdit& edit, ElementReader members) {
   return any_left;
 }
 
-class SetType final : public CollectionType {
+class SetType final : public NamedType {
  public:
   [[nodiscard]] std::string_view name() const override { return "set"; }
   [[nodiscard]] bool has_values() const override { return false; }
@@ -152,9 +152,8 @@ class SetType final : public CollectionType {
     batch.SetRemove(db, key, names);
   }
 
-  bool ReadOp(const Op& op, VisitElement visit) const override {
+  void ReadOp(const Op& op, const Entry* /*entry*/, VisitElement visit) const override {
     for (ElementReader members(op.payload); members.more();) visit({members.Next()});
-    return true;
   }
   [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
     const ElementReader members(op.payload);
@@ -168,7 +167,7 @@ class SetType final : public CollectionType {
     size_t known = 0;
     if (entry != nullptr &&
         (entry->encoding() == Encoding::kTable || op.count <= kPackedLookupsMax)) {
-      ReadOp(op, [&](const Element& member) {
+      ReadOp(op, entry, [&](const Element& member) {
         if (SetContains(*entry, member.name))
           known += member.name.size() + ElementTable::kElementBytes;
       });

@@ -2,7 +2,9 @@
 
 #include "store/base/check.h"
 #include "store/collections/hash_type.h"
+#include "store/collections/list_type.h"
 #include "store/collections/set_type.h"
+#include "store/collections/sorted_type.h"
 
 namespace cloakroom {
 
@@ -14,6 +16,10 @@ const CollectionType* FindCollectionType(ValueType type) {
       return &kHashType;
     case ValueType::kSet:
       return &kSetType;
+    case ValueType::kList:
+      return &kListType;
+    case ValueType::kSortedSet:
+      return &kSortedSetType;
     case ValueType::kString:
     case ValueType::kSession:
     case ValueType::kTombstone:
@@ -36,6 +42,15 @@ std::optional<CollectionOp> CollectionOpOf(OpKind kind) {
       return CollectionOp{ValueType::kSet, Effect::kPut};
     case OpKind::kSetRemove:
       return CollectionOp{ValueType::kSet, Effect::kRemove};
+    case OpKind::kListSplice:
+      return CollectionOp{ValueType::kList, Effect::kPut};
+    case OpKind::kListRemove:
+      return CollectionOp{ValueType::kList, Effect::kRemove};
+    case OpKind::kSortedAdd:
+      return CollectionOp{ValueType::kSortedSet, Effect::kPut};
+    case OpKind::kSortedRemove:
+    case OpKind::kSortedRemoveRanks:
+      return CollectionOp{ValueType::kSortedSet, Effect::kRemove};
     case OpKind::kPutString:
     case OpKind::kPutText:
     case OpKind::kAppendString:

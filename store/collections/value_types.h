@@ -19,6 +19,11 @@ namespace cloakroom {
 /// The answer of TYPE for a key of `type`.
 [[nodiscard]] std::string_view TypeName(ValueType type);
 
+/// Whether `type` is that of a list or a sorted set: see item_sequence.h.
+[[nodiscard]] inline bool IsSequence(ValueType type) {
+  return type == ValueType::kList || type == ValueType::kSortedSet;
+}
+
 /// What an op does to which type of collection.
 struct CollectionOp {
   enum class Effect : uint8_t {

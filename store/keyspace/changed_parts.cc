@@ -75,6 +75,7 @@ bool ChangedParts::Concerns(const StatePart& part) const {
 
 void ChangedParts::Add(std::string name) {
   if (overrun_) return;
+  if (!mirrors_.empty()) mirrors_.erase(name);
   const size_t bytes = kNameBytes + name.size();
   if (!noted_.insert(std::move(name)).second) return;
   bytes_ += bytes;
@@ -91,10 +92,23 @@ bool ChangedParts::Take(std::string& name) {
   return true;
 }
 
+void ChangedParts::BeginMirror(const std::string& name) { mirrors_[name] = {}; }
+
+ListMirror* ChangedParts::FindMirror(const std::string& name) {
+  const auto found = mirrors_.find(name);
+  return found == mirrors_.end() ? nullptr : &found->second;
+}
+
+void ChangedParts::NoteFlushed(uint32_t db) {
+  flushed.insert(db);
+  std::erase_if(mirrors_, [db](const auto& each) { return StatePart::Of(each.first).db == db; });
+}
+
 void ChangedParts::Clear() {
   // Frees the memory, which may be large.
   noted_ = Names(0, noted_.hash_function());
   taken_ = Names(0, taken_.hash_function());
+  mirrors_.clear();
   flushed.clear();
   replaced.clear();
   bytes_ = 0;
@@ -105,15 +119,15 @@ void ChangedParts::WillApply(const Op& op) {
   if (op.ForSessions()) return NoteSession(op);
   switch (op.kind) {
     case OpKind::kFlushDb:
-      flushed.insert(op.db);
+      NoteFlushed(op.db);
       break;
     case OpKind::kFlushAll:
       flushed.insert(0);  // the sessions are copied there
-      keys_.ForEachDatabase([this](uint32_t db) { flushed.insert(db); });
+      keys_.ForEachDatabase([this](uint32_t db) { NoteFlushed(db); });
       break;
     case OpKind::kSwapDb:
       for (const uint32_t db : {op.db, op.db2}) {
-        flushed.insert(db);
+        NoteFlushed(db);
         replaced.insert(db);
       }
       break;
@@ -136,10 +150,14 @@ void ChangedParts::NoteValue(const Op& op) {
   StatePart part{.db = op.db, .key = op.key};
   if (entry == nullptr || !IsSentInParts(*entry)) return Add(part);
   if (const std::optional<CollectionOp> edit = CollectionOpOf(op.kind)) {
-    const bool names_all = TypeOf(edit->type).ReadOp(op, [&](const Element& element) {
-      Add({.kind = Kind::kElement, .db = op.db, .key = op.key, .element = element.name});
-    });
-    if (names_all) return;
+    if (const NamedType* const type = TypeOf(edit->type).named())
+      return type->ReadOp(op, entry, [&](const Element& element) {
+        Add({.kind = Kind::kElement, .db = op.db, .key = op.key, .element = element.name});
+      });
+    if (ListMirror* const mirror = FindMirror(part.Name())) {
+      mirror->WillApply(op, *entry);
+      part.kind = Kind::kListChanges;
+    }
   }
   switch (op.kind) {
     case OpKind::kSetDeadline:

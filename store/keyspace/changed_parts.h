@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -10,6 +11,7 @@
 #include "store/base/hash.h"
 #include "store/base/slot_set.h"
 #include "store/keyspace/keyspace.h"
+#include "store/keyspace/list_mirror.h"
 #include "store/sessions/change_observer.h"
 
 namespace cloakroom {
@@ -17,13 +19,14 @@ namespace cloakroom {
 /// Names a part of the state. When it is sent, its current value is sent.
 struct StatePart {
   enum class Kind : uint8_t {
-    kKey,       // a whole key, or its deletion
-    kElement,   // an element of a large collection
-    kBytes,     // bytes of a large string
-    kDeadline,  // the deadline of a large value
-    kSession,   // `key` is a SessionKey
-    kRevoked,   // when the sessions of the user `key` in the namespace `element` were revoked
-    kPolicy,    // the policy of the namespace `key`
+    kKey,          // a whole key, or its deletion
+    kElement,      // an element of a large collection
+    kBytes,        // bytes of a large string
+    kDeadline,     // the deadline of a large value
+    kListChanges,  // what the ListMirror of a large list has noted
+    kSession,      // `key` is a SessionKey
+    kRevoked,      // when the sessions of the user `key` in the namespace `element` were revoked
+    kPolicy,       // the policy of the namespace `key`
   };
   Kind kind = Kind::kKey;
   uint32_t db = 0;
@@ -62,6 +65,11 @@ class ChangedParts final : public ChangeObserver {
   [[nodiscard]] bool Take(std::string& name);
   [[nodiscard]] size_t size() const { return noted_.size() + taken_.size(); }
 
+  /// Has a new mirror follow the large list with the part `name`, until that is listed again.
+  void BeginMirror(const std::string& name);
+  /// nullptr: the key is listed to be sent whole, or is no large list.
+  [[nodiscard]] ListMirror* FindMirror(const std::string& name);
+
   /// Databases that were flushed or swapped. They must be flushed in the copy first.
   std::set<uint32_t> flushed;
   /// Databases that were swapped. All their keys must be sent after the flush.
@@ -82,6 +90,7 @@ class ChangedParts final : public ChangeObserver {
   [[nodiscard]] bool Concerns(const StatePart& part) const;
   void NoteSession(const Op& op);
   void NoteValue(const Op& op);
+  void NoteFlushed(uint32_t db);
 
   Keyspace& keys_;
   const size_t bytes_max_;
@@ -90,6 +99,7 @@ class ChangedParts final : public ChangeObserver {
   bool overrun_ = false;
   Names noted_;
   Names taken_;  // Take removes from here; when it is empty, the two sets are swapped
+  std::map<std::string, ListMirror> mirrors_;  // by the names of their keys
 };
 
 }  // namespace cloakroom

@@ -53,6 +53,8 @@ class Databases {
   /// The time of the record that is being applied, or was applied last. What is dead by then is
   /// gone for ops.
   [[nodiscard]] TimeMs time() const { return time_; }
+  /// Whether there ever was a list or a sorted set.
+  [[nodiscard]] bool had_sequences() const { return had_sequences_; }
   void AdvanceTo(TimeMs time) {
     // Invariant: the log's time never goes back. What was dead earlier is freed for good.
     CHECK(time >= time_);
@@ -136,6 +138,7 @@ class Databases {
   uint64_t expired_keys_ = 0;
   uint64_t expired_fields_ = 0;
   std::string scratch_;
+  bool had_sequences_ = false;
 };
 
 }  // namespace cloakroom

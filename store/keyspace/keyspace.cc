@@ -119,6 +119,8 @@ bool Keyspace::AnyFieldHasDeadline(TimeMs now) const {
   return found;
 }
 
+bool Keyspace::HadSequences() const { return impl_->databases.had_sequences(); }
+
 TimeMs Keyspace::MeanDeadline(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);
   return table == nullptr ? kNoDeadline : table->MeanDeadline();

@@ -64,6 +64,8 @@ class Keyspace {
   [[nodiscard]] size_t SizeWithFieldDeadlines(uint32_t db) const;
   /// Whether any field that lives at `now` has a deadline. O(hashes with dead fields).
   [[nodiscard]] bool AnyFieldHasDeadline(TimeMs now) const;
+  /// Whether there was a list or a sorted set since the start. O(1).
+  [[nodiscard]] bool HadSequences() const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   /// How many keys of `slot` the database has.

@@ -90,9 +90,9 @@ class DigestSink final : public CaptureSink {
     AddBytes(large.key, large.done, bytes);
     Done(number, large, bytes.size());
   }
-  void OnElement(uint64_t number, ValueType /*type*/, const Element& element) override {
+  void OnElement(uint64_t number, ValueType type, const Element& element) override {
     Large& large = large_.at(number);
-    AddElement(large.key, element);
+    AddElement(large.key, type, large.done, element);
     Done(number, large, 1);
   }
 
@@ -117,9 +117,10 @@ class DigestSink final : public CaptureSink {
   void AddBytes(const Sum& key, uint64_t at, std::string_view bytes) {
     sum_ += form_.Begin(Part::kBytes).Of(key).Number(at).Text(bytes).sum();
   }
-  void AddElement(const Sum& key, const Element& element) {
+  void AddElement(const Sum& key, ValueType type, uint64_t index, const Element& element) {
     form_.Begin(Part::kElement).Of(key).Text(element.name).Text(element.value);
     if (element.deadline != kNoDeadline) form_.Time(element.deadline);
+    if (TypeOf(type).named() == nullptr) form_.Number(index);
     sum_ += form_.sum();
   }
   void Done(uint64_t number, Large& large, uint64_t size) {
@@ -172,8 +173,9 @@ void DigestSink::OnSession(const CapturedSession& session) {
 void DigestSink::OnEntry(uint32_t db, const Entry& entry) {
   const Sum key = AddKey(db, entry.key(), entry.type(), entry.deadline());
   if (entry.type() == ValueType::kString) return AddBytes(key, 0, entry.value());
+  uint64_t index = 0;
   TypeOf(entry.type()).ForEach(entry, kBeforeAllDeadlines, [&](const Element& element) {
-    AddElement(key, element);
+    AddElement(key, entry.type(), index++, element);
   });
 }
 

@@ -20,8 +20,9 @@ void SendChanged(const StatePart& part, const Entry& entry, TimeMs now, CopySink
                     entry.value().substr(part.offset, part.size_bytes), kNoDeadline);
     return;
   }
-  if (part.kind != PartKind::kElement) return;
-  const bool found = TypeOf(entry.type()).Find(entry, part.element, now, [&](const Element& each) {
+  const NamedType* const type = TypeOf(entry.type()).named();
+  if (part.kind != PartKind::kElement || type == nullptr) return;
+  const bool found = type->Find(entry, part.element, now, [&](const Element& each) {
     sink.BeginElements(part.db, entry);
     sink.AddElement(each);
     sink.EndElements(kNoDeadline);
@@ -111,10 +112,14 @@ bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
   const Entry* const entry = keys_.Find(part.db, keys_.Ref(part.key), now);
   if (entry == nullptr || !IsSentInParts(*entry)) {
     SendWhole(part, entry, now, sink);
+  } else if (part.kind == PartKind::kListChanges) {
+    large_.try_emplace(StatePart{.db = part.db, .key = part.key}.Name());
+    return false;
   } else if (part.kind != PartKind::kKey) {
     SendChanged(part, *entry, now, sink);
   } else {
     large_.insert_or_assign(name, Progress{});
+    if (entry->type() == ValueType::kList) changes_.BeginMirror(name);
     return false;
   }
   return true;
@@ -135,18 +140,25 @@ void LiveCopier::SendWhole(const StatePart& part, const Entry* stored, TimeMs no
 std::string LiveCopier::SendPiece(TimeMs now, CopySink& sink) {
   const auto first = large_.begin();
   std::string name = first->first;
-  if (SendPieceOf(StatePart::Of(name), first->second, now, sink)) large_.erase(first);
+  if (SendPieceOf(name, first->second, now, sink)) large_.erase(first);
   return name;
 }
 
 /// Returns true if all is sent, or if the value has been replaced. In that case ChangedParts lists
 /// the key again.
-bool LiveCopier::SendPieceOf(const StatePart& part, Progress& progress, TimeMs now,
-                             CopySink& sink) const {
+bool LiveCopier::SendPieceOf(const std::string& name, Progress& progress, TimeMs now,
+                             CopySink& sink) {
+  const StatePart part = StatePart::Of(name);
   const Entry* const entry = keys_.Find(part.db, keys_.Ref(part.key), now);
   if (entry == nullptr || !IsSentInParts(*entry)) {
     SendWhole(part, entry, now, sink);
     return true;
+  }
+  ListMirror* mirror = nullptr;
+  if (entry->type() == ValueType::kList) {
+    mirror = changes_.FindMirror(name);
+    if (mirror == nullptr) return true;
+    progress = {.begun = !mirror->empty(), .type = ValueType::kList};
   }
   TimeMs deadline = kNoDeadline;
   if (!progress.begun) {
@@ -166,10 +178,11 @@ bool LiveCopier::SendPieceOf(const StatePart& part, Progress& progress, TimeMs n
     progress.at += piece.size();
     return progress.at == value.size();
   }
+  if (mirror != nullptr) return mirror->SendPiece(part.db, *entry, kPieceBytes, deadline, sink);
   size_t bytes = 0;
   const auto add = [&](const Element& each) { bytes = sink.AddElement(each); };
   sink.BeginElements(part.db, *entry);
-  do progress.at = TypeOf(progress.type).Scan(*entry, now, progress.at, add);
+  do progress.at = TypeOf(progress.type).named()->Scan(*entry, now, progress.at, add);
   while (progress.at != 0 && bytes < kPieceBytes);
   sink.EndElements(deadline);
   return progress.at == 0;

@@ -11,45 +11,18 @@
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
 #include "store/keyspace/changed_parts.h"
+#include "store/keyspace/copy_sink.h"
 #include "store/keyspace/keyspace.h"
-#include "store/table/element.h"
 
 namespace cloakroom {
-
-/// Puts what a LiveCopier sends into the language of the copy. Views are valid during the call.
-/// Where a function takes a deadline of the key, kNoDeadline leaves the key's as it is.
-class CopySink {
- public:
-  virtual void Delete(uint32_t db, std::string_view key) = 0;
-  /// Replaces a key by the string in `entry`, with its deadline.
-  virtual void PutString(uint32_t db, const Entry& entry) = 0;
-  /// Announces changes to a large value that the copy must have already, whole or in part.
-  virtual void WillAmend(uint32_t db, const Entry& entry) = 0;
-  /// Overwrites bytes of a string, which is created if absent.
-  virtual void PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
-                        TimeMs deadline) = 0;
-
-  /// Begins to put elements into a collection, which is created if absent. `entry` is valid until
-  /// EndElements. There may be no element.
-  virtual void BeginElements(uint32_t db, const Entry& entry) = 0;
-  /// Returns how many bytes the elements since BeginElements take.
-  virtual size_t AddElement(const Element& element) = 0;
-  virtual void EndElements(TimeMs deadline) = 0;
-  virtual void RemoveElement(uint32_t db, const Entry& entry, std::string_view name) = 0;
-
-  /// Sends the present value of a session, a revocation or a policy.
-  virtual void PutSessionPart(const StatePart& part) = 0;
-
- protected:
-  ~CopySink() = default;
-};
 
 /// Copies a keyspace that continues to change. It walks the tables as SCAN does, and notes what
 /// changes meanwhile. Both give names of parts. The owner takes them in the order that suits its
 /// copy, and passes them to Send.
 ///
 /// A part is sent as it is at that moment, and sets a value instead of changing it. So it does no
-/// harm to send one again. When nothing is left to send, the copy equals the keyspace.
+/// harm to send one again. Large lists are the exception: see ListMirror. When nothing is left to
+/// send, the copy equals the keyspace.
 class LiveCopier {
  public:
   struct Options {
@@ -110,8 +83,8 @@ class LiveCopier {
     uint64_t at = 0;  // byte of a string, or cursor of a collection
   };
 
-  [[nodiscard]] bool SendPieceOf(const StatePart& part, Progress& progress, TimeMs now,
-                                 CopySink& sink) const;
+  [[nodiscard]] bool SendPieceOf(const std::string& name, Progress& progress, TimeMs now,
+                                 CopySink& sink);
   void SendWhole(const StatePart& part, const Entry* stored, TimeMs now, CopySink& sink) const;
 
   const Keyspace& keys_;

@@ -30,6 +30,7 @@ std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots
   const TopologyShard* const shard = newest.FindShard(id);
   if (shard == nullptr) return fmt::format("missing: {}", SlotsText(slots));
   std::vector<std::string> nodes;
+  nodes.reserve(shard->replicas.size());
   for (const ShardReplica& copy : shard->replicas)
     nodes.push_back(
         fmt::format("{}:{}", newest.Find(copy.node)->host, newest.Find(copy.node)->port));

@@ -23,7 +23,7 @@ Result<std::string> FindLog(Disk& disk, const std::string& directory, const std:
   });
   names.insert(names.begin(), usual);
   for (const std::string& name : names) {
-    const std::string path = fmt::format("{}/{}", directory, name);
+    std::string path = fmt::format("{}/{}", directory, name);
     if (name != usual && !disk.ListNow(path)) continue;
     TRY(const std::vector<WalSegment> segments, ListWalSegments(disk, path));
     if (!std::ranges::all_of(segments, &WalSegment::empty)) return path;

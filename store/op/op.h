@@ -29,6 +29,12 @@ enum class OpKind : uint8_t {
   kPutText = 15,        // as kPutString, for a value that OBJECT ENCODING never calls an int
   kHashDeadlines = 16,  // count varint, then so many pairs of field and deadline varint, 0 = none
   kSetOrigin = 17,      // no key, db 0; bytes: see Keyspace::origin
+  // The indexes of lists and sorted sets count from 0. What lies beyond the end is left out.
+  kListSplice = 18,  // index varint, removed varint, count varint, then elements that replace those
+  kListRemove = 19,  // index varint, removed varint; deletes a list that is left empty
+  kSortedAdd = 20,   // count varint, then so many pairs of member and score: 8 bytes, a double
+  kSortedRemove = 21,       // count varint, then members; deletes a set that is left empty
+  kSortedRemoveRanks = 22,  // as kListRemove
   // Ops of sessions are numbered from 64 on: see session_op.h. Payload: varint size, bytes.
   kSessionFirst = 64,
 };

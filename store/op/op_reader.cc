@@ -1,5 +1,7 @@
 #include "store/op/op_reader.h"
 
+#include <bit>
+#include <cmath>
 #include <limits>
 
 namespace cloakroom {
@@ -25,6 +27,11 @@ bool HasKey(OpKind kind) {
 }
 
 }  // namespace
+
+bool IsScore(std::string_view value) {
+  return value.size() == sizeof(double) &&
+         !std::isnan(std::bit_cast<double>(LoadInt<uint64_t>(value.data())));
+}
 
 bool OpReader::Next(Op& op) {
   if (bytes_.left() == 0) return false;
@@ -59,12 +66,21 @@ void OpReader::ReadPayload(Op& op) {
       break;
     case OpKind::kHashSet:
     case OpKind::kHashDeadlines:
+    case OpKind::kSortedAdd:
       ReadElements(op, 2);
       break;
     case OpKind::kHashDelete:
     case OpKind::kSetAdd:
     case OpKind::kSetRemove:
+    case OpKind::kSortedRemove:
       ReadElements(op, 1);
+      break;
+    case OpKind::kListSplice:
+    case OpKind::kListRemove:
+    case OpKind::kSortedRemoveRanks:
+      op.offset = bytes_.Varint();
+      op.removed = bytes_.Varint();
+      if (op.kind == OpKind::kListSplice) ReadElements(op, 1);
       break;
     case OpKind::kSwapDb:
       op.db2 = ReadDb(bytes_);
@@ -95,8 +111,10 @@ void OpReader::ReadElements(Op& op, uint32_t parts) {
     (void)bytes_.Sized();
     if (op.kind == OpKind::kHashDeadlines)
       (void)ReadDeadline(bytes_);
-    else if (parts == 2)
+    else if (parts == 2 && op.kind != OpKind::kSortedAdd)
       (void)bytes_.Sized();
+    else if (parts == 2 && !IsScore(bytes_.Sized()))
+      bytes_.Fail();
   }
   op.payload = std::string_view(start, static_cast<size_t>(bytes_.at() - start));
 }

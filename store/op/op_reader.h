@@ -18,7 +18,8 @@ struct Op {
   std::string_view key;
   std::string_view key2;
   TimeMs deadline = 0;       // kPutString, kPutText, kSetDeadline
-  uint64_t offset = 0;       // kAppendString, kWriteString
+  uint64_t offset = 0;       // kAppendString, kWriteString; the index in a list or sorted set
+  uint64_t removed = 0;      // how many elements are removed from there on
   std::string_view payload;  // a value, elements (see ElementReader) or a session op's payload
 
   /// Whether this is an op of a session.
@@ -49,8 +50,10 @@ class OpReader {
   ByteReader bytes_;
 };
 
-/// The elements of kHashSet (field, value, field, ...), kHashDeadlines (field, deadline, field,
-/// ...), kHashDelete, kSetAdd and kSetRemove.
+/// Whether `value` is a score of a sorted set: the eight bytes of a double that is not NaN.
+[[nodiscard]] bool IsScore(std::string_view value);
+
+/// The elements of an op of a collection, in the order that op.h gives: field, value, field, ...
 class ElementReader {
  public:
   /// `payload` is that of an Op that an OpReader has checked.

@@ -118,6 +118,44 @@ void WriteBatch::SetRemove(uint32_t db, const KeyRef& key,
   Elements(OpKind::kSetRemove, db, key, members.size(), members);
 }
 
+void WriteBatch::ListSplice(uint32_t db, const KeyRef& key, uint64_t index, uint64_t removed,
+                            std::span<const std::string_view> elements) {
+  if (elements.empty()) return ListRemove(db, key, index, removed);
+  Prefix(OpKind::kListSplice, db, key, {index, removed, elements.size()});
+  for (const std::string_view element : elements) AppendSized(bytes_, element);
+  has_sequences_ = true;
+}
+
+void WriteBatch::ListRemove(uint32_t db, const KeyRef& key, uint64_t index, uint64_t count) {
+  if (count > 0) Prefix(OpKind::kListRemove, db, key, {index, count});
+}
+
+void WriteBatch::SortedAdd(uint32_t db, const KeyRef& key,
+                           std::span<const std::string_view> members_scores) {
+  CHECK(members_scores.size() % 2 == 0);
+  Elements(OpKind::kSortedAdd, db, key, members_scores.size() / 2, members_scores);
+  has_sequences_ = has_sequences_ || !members_scores.empty();
+}
+
+void WriteBatch::SortedRemove(uint32_t db, const KeyRef& key,
+                              std::span<const std::string_view> members) {
+  Elements(OpKind::kSortedRemove, db, key, members.size(), members);
+}
+
+void WriteBatch::SortedRemoveRanks(uint32_t db, const KeyRef& key, uint64_t first, uint64_t count) {
+  if (count > 0) Prefix(OpKind::kSortedRemoveRanks, db, key, {first, count});
+}
+
+void WriteBatch::Repeat(const Op& op, const KeyRef& key) {
+  if (op.kind == OpKind::kListSplice)
+    Prefix(op.kind, op.db, key, {op.offset, op.removed, op.count});
+  else if (op.count == 0)
+    Prefix(op.kind, op.db, key, {op.offset, op.removed});
+  else
+    Prefix(op.kind, op.db, key, {op.count});
+  bytes_.append(op.payload);
+}
+
 void WriteBatch::FlushDb(uint32_t db) { Keyless(OpKind::kFlushDb, db); }
 
 void WriteBatch::FlushAll() { Keyless(OpKind::kFlushAll, 0); }

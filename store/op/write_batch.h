@@ -11,6 +11,7 @@
 #include "store/base/position.h"
 #include "store/base/time.h"
 #include "store/op/op.h"
+#include "store/op/op_reader.h"
 
 namespace cloakroom {
 
@@ -58,6 +59,24 @@ class WriteBatch {
   /// Removes members, and ignores absent ones. Deletes a set that is left empty.
   void SetRemove(uint32_t db, const KeyRef& key, std::span<const std::string_view> members);
 
+  /// An index behind the last element of any list, and a number of elements that none exceeds.
+  static constexpr uint64_t kListEnd = (uint64_t{1} << 42) - 1;
+  /// Replaces `removed` elements of the list at `key`, from `index` on, with `elements`. Creates
+  /// the list if it is absent.
+  void ListSplice(uint32_t db, const KeyRef& key, uint64_t index, uint64_t removed,
+                  std::span<const std::string_view> elements);
+  /// Removes `count` elements from `index` on. Deletes a list that is left empty.
+  void ListRemove(uint32_t db, const KeyRef& key, uint64_t index, uint64_t count);
+  /// Sets the scores of members of the sorted set at `key`, which is created if absent: member,
+  /// score, member, score, ... For scores see IsScore.
+  void SortedAdd(uint32_t db, const KeyRef& key, std::span<const std::string_view> members_scores);
+  /// Removes members, and ignores absent ones. Deletes a set that is left empty.
+  void SortedRemove(uint32_t db, const KeyRef& key, std::span<const std::string_view> members);
+  /// Removes `count` members from the rank `first` on. Deletes a set that is left empty.
+  void SortedRemoveRanks(uint32_t db, const KeyRef& key, uint64_t first, uint64_t count);
+  /// Adds an op of a collection as an OpReader has read it. `key` is the op's.
+  void Repeat(const Op& op, const KeyRef& key);
+
   void FlushDb(uint32_t db);
   /// Ends every key of every database and every session. Policies stay.
   void FlushAll();
@@ -73,12 +92,15 @@ class WriteBatch {
     ClearBuffer(bytes_, kKeepBytesMax);
     positions_.clear();
     beyond_ = 0;
+    has_sequences_ = false;
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
   /// How many bytes the ops may write or move: those of the batch, gaps that are filled, and
   /// strings that must move to grow. A copy and the timers of hash fields are of unknown size, and
   /// count as very large.
   [[nodiscard]] size_t reach() const { return bytes_.size() + beyond_; }
+  /// Whether an op may make a list or a sorted set, which nodes before build 5 cannot read.
+  [[nodiscard]] bool has_sequences() const { return has_sequences_; }
   /// The positions of all keys in the batch, in order. kRename and kCopy have two; kFlushDb,
   /// kFlushAll, kSwapDb and kSetOrigin have none.
   [[nodiscard]] const std::vector<Position>& positions() const { return positions_; }
@@ -96,6 +118,7 @@ class WriteBatch {
   std::string bytes_;
   std::vector<Position> positions_;
   size_t beyond_ = 0;
+  bool has_sequences_ = false;
 };
 
 }  // namespace cloakroom

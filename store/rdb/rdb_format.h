@@ -59,12 +59,20 @@ inline constexpr uint8_t kRdbKeyMetadata = 243;
 
 /// The types that we write. Those that we read are in rdb_type.cc.
 inline constexpr uint8_t kRdbString = 0;
+inline constexpr uint8_t kRdbList = 1;
 inline constexpr uint8_t kRdbSet = 2;
 inline constexpr uint8_t kRdbHash = 4;
+inline constexpr uint8_t kRdbSortedSet = 5;
 inline constexpr uint8_t kRdbSetIntset = 11;
 inline constexpr uint8_t kRdbHashListpack = 16;
+inline constexpr uint8_t kRdbSortedListpack = 17;
+inline constexpr uint8_t kRdbListNodes = 18;
 inline constexpr uint8_t kRdbValkeyTimedHash = 22;
 inline constexpr uint8_t kRdbRedisTimedHash = 24;
+
+/// What a node of a list of type kRdbListNodes holds.
+inline constexpr uint8_t kRdbPlainNode = 1;   // one element
+inline constexpr uint8_t kRdbPackedNode = 2;  // a listpack
 
 /// A length whose two top bits are set is an encoded string. The other bits say how it is encoded.
 inline constexpr uint8_t kRdbInt8 = 0;
@@ -82,20 +90,20 @@ enum class RdbLayout : uint8_t {
   kPairsTimes,        // first i64, n (deadline - first + 1 or 0 as a length, field, value)
   kPairsEndings,      // n (field, value, deadline i64 or -1)
   kMembers,           // n (member)
+  kTextScores,        // n (member, score: size u8 up to 252 and its text, or 253 .. 255)
+  kScores,            // n (member, score f64)
+  kZiplists,          // n (string that holds a ziplist)
+  kNodes,             // n (kind of node as a length, string)
   kZipmap,            // a string that holds a zipmap; the next ones hold other packed forms
-  kZiplistPairs,      //
-  kListpackPairs,     //
+  kZiplistPairs,      // field and value, or member and score
+  kListpackPairs,     // the same
   kListpackTriples,   // listpack of field, value, deadline or 0
   kListpackTriplesX,  // i64, then as kListpackTriples
+  kZiplistMembers,    //
   kListpackMembers,   //
   kIntset,            //
   // These are skipped:
-  kBlob,           // string
-  kStrings,        // n (string)
-  kStringsText,    // n (string, number as text: size u8 up to 252 and its bytes, or 253 .. 255)
-  kStringsDouble,  // n (string, f64)
-  kStringsTagged,  // n (length, string)
-  kStream1,        // see rdb_skip.cc
+  kStream1,  // see rdb_skip.cc
   kStream2,
   kStream3,
   kStream4,

@@ -84,7 +84,7 @@ class RdbImport final : public RdbSink {
 };
 
 /// Describes the skipped keys for a person, with the beginnings of the first names: "2 of type
-/// list, 1 of type zset: jo... (db 0, list), qu... (db 0, list), ...".
+/// stream, 1 of type module: jo... (db 0, stream), qu... (db 0, stream), ...".
 [[nodiscard]] std::string DescribeOthers(const RdbImport::Report& report);
 
 }  // namespace cloakroom

@@ -44,7 +44,7 @@ class RdbReader {
 
   struct Counters {
     uint64_t bytes = 0;
-    uint64_t keys = 0;         // strings, hashes and sets that the sink got
+    uint64_t keys = 0;         // strings and collections that the sink got
     uint64_t other_keys = 0;   // of types that we do not have
     uint64_t empty_keys = 0;   // skipped silently: old servers could save some
     uint64_t functions = 0;    // skipped libraries of functions

@@ -33,8 +33,9 @@ class RdbSink {
 
   /// Begins a string or collection. Its parts follow, then End. An empty collection does not begin.
   virtual Result<void> Begin(const RdbKey& key) = 0;
-  /// The whole of a string as one word; or the next fields and values (field, value, field, ...) or
-  /// members. The words are valid during the call. If a field comes again, its last value counts.
+  /// The whole of a string as one word; or the next fields and values (field, value, field, ...),
+  /// members and scores (see IsScore), or other elements. The words are valid during the call. If a
+  /// field comes again, its last value counts.
   virtual Result<void> Part(std::span<const std::string_view> words) = 0;
   /// A field of a hash with a deadline of its own (Redis 7.4, Valkey 9), in unix milliseconds.
   virtual Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
@@ -42,7 +43,7 @@ class RdbSink {
   virtual Result<void> End() = 0;
 
   /// A key whose type we do not have. It is skipped, unless this returns an error.
-  ///   type  "list", "zset", "stream", "module"
+  ///   type  "stream", "array", "module"
   virtual Result<void> Other(const RdbKey& key, std::string_view type) = 0;
 };
 

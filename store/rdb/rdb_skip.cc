@@ -11,7 +11,6 @@ constexpr uint64_t kStreamIdBytes = 16;
 constexpr uint64_t kTimeBytes = 8;
 constexpr uint64_t kDoubleBytes = 8;
 constexpr uint64_t kFloatBytes = 4;
-constexpr uint8_t kNumberTextMax = 252;  // 253 .. 255: NaN or an infinity, and nothing follows
 
 // What a module writes: the kind of each value, then the value, and the end.
 enum ModulePart : uint64_t {
@@ -52,13 +51,6 @@ void SkipArrayElement(RdbCursor& cursor) {
 void RdbSkipper::Start(RdbLayout layout) {
   layout_ = layout;
   switch (layout) {
-    case RdbLayout::kBlob:
-      stage_ = Stage::kBlob;
-      return;
-    case RdbLayout::kStrings:
-    case RdbLayout::kStringsText:
-    case RdbLayout::kStringsDouble:
-    case RdbLayout::kStringsTagged:
     case RdbLayout::kArray:
       stage_ = Stage::kCount;
       return;
@@ -91,12 +83,8 @@ bool RdbSkipper::Next(RdbCursor& cursor) {
       Count(cursor);
       break;
     case Stage::kElement:
-      Element(cursor);
+      SkipArrayElement(cursor);
       if (cursor.ok() && --left_ == 0) stage_ = Stage::kDone;
-      break;
-    case Stage::kBlob:
-      cursor.SkipString();
-      if (cursor.ok()) stage_ = Stage::kDone;
       break;
     case Stage::kModuleId:
       cursor.SkipLength();
@@ -121,18 +109,8 @@ bool RdbSkipper::Next(RdbCursor& cursor) {
 
 void RdbSkipper::Count(RdbCursor& cursor) {
   left_ = cursor.Length();
-  if (layout_ == RdbLayout::kArray && cursor.Length() != 0) cursor.SkipLength();
+  if (cursor.Length() != 0) cursor.SkipLength();
   if (cursor.ok()) stage_ = left_ > 0 ? Stage::kElement : Stage::kDone;
-}
-
-void RdbSkipper::Element(RdbCursor& cursor) const {
-  if (layout_ == RdbLayout::kArray) return SkipArrayElement(cursor);
-  if (layout_ == RdbLayout::kStringsTagged) cursor.SkipLength();
-  cursor.SkipString();
-  if (layout_ == RdbLayout::kStringsDouble) cursor.Skip(kDoubleBytes);
-  if (layout_ != RdbLayout::kStringsText) return;
-  const uint8_t size = cursor.Byte();
-  if (size <= kNumberTextMax) cursor.Skip(size);
 }
 
 RdbSkipper::Stage RdbSkipper::AfterModulePart(RdbCursor& cursor) const {

@@ -32,7 +32,6 @@ class RdbSkipper {
   enum class Stage : uint8_t {
     kCount,
     kElement,
-    kBlob,
     kModuleId,
     kMetadataClass,
     kModulePart,
@@ -54,7 +53,6 @@ class RdbSkipper {
   };
 
   void Count(RdbCursor& cursor);
-  void Element(RdbCursor& cursor) const;
   Stage AfterModulePart(RdbCursor& cursor) const;
   void StreamUnit(RdbCursor& cursor);
   void StreamNumbers(RdbCursor& cursor);
@@ -64,7 +62,7 @@ class RdbSkipper {
   void SkipEmptyStages();
   [[nodiscard]] bool Since(RdbLayout layout) const { return layout_ >= layout; }
 
-  RdbLayout layout_ = RdbLayout::kBlob;
+  RdbLayout layout_ = RdbLayout::kArray;
   Stage stage_ = Stage::kDone;
   uint64_t left_ = 0;  // elements, nodes, pending entries or messages that follow
   uint64_t groups_left_ = 0;

@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <utility>
 
 #include "store/base/check.h"
 #include "store/base/number.h"
+#include "store/collections/scored.h"
 #include "store/rdb/packed_form.h"
 
 namespace cloakroom {
@@ -18,6 +21,9 @@ size_t TupleSize(RdbLayout layout) {
     case RdbLayout::kListpackTriples:
     case RdbLayout::kListpackTriplesX:
       return 3;
+    case RdbLayout::kZiplists:
+    case RdbLayout::kNodes:
+    case RdbLayout::kZiplistMembers:
     case RdbLayout::kListpackMembers:
     case RdbLayout::kIntset:
       return 1;
@@ -32,7 +38,9 @@ Walker WalkerOf(RdbLayout layout) {
   switch (layout) {
     case RdbLayout::kZipmap:
       return ForEachInZipmap;
+    case RdbLayout::kZiplists:
     case RdbLayout::kZiplistPairs:
+    case RdbLayout::kZiplistMembers:
       return ForEachInZiplist;
     case RdbLayout::kIntset:
       return ForEachInIntset;
@@ -102,6 +110,10 @@ Result<bool> RdbValueReader::Next(RdbCursor& cursor) {
     case RdbLayout::kPairsTimes:
     case RdbLayout::kPairsEndings:
     case RdbLayout::kMembers:
+    case RdbLayout::kTextScores:
+    case RdbLayout::kScores:
+    case RdbLayout::kZiplists:
+    case RdbLayout::kNodes:
       return Counted(cursor);
     default:
       return Packed(cursor);
@@ -128,11 +140,13 @@ Result<bool> RdbValueReader::Counted(RdbCursor& cursor) {
   }
   TRY_VOID(Element(cursor));
   if (!cursor.ok() || --*left_ > 0) return false;
-  TRY_VOID(End());
+  if (begun_) TRY_VOID(End());
   return true;
 }
 
 Result<void> RdbValueReader::Element(RdbCursor& cursor) {
+  if (key_->type == ValueType::kSortedSet) return ScoredElement(cursor);
+  if (layout_ == RdbLayout::kZiplists || layout_ == RdbLayout::kNodes) return Node(cursor);
   if (layout_ == RdbLayout::kMembers) {
     const std::string_view member = cursor.String(decoded_[0]);
     if (!cursor.ok()) return {};
@@ -158,12 +172,43 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
   return EmitField(field, value, deadline);
 }
 
+Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
+  constexpr uint8_t kNanSize = 253;  // +inf and -inf follow
+  const std::string_view member = cursor.String(decoded_[0]);
+  packed_at_ = cursor.offset();
+  double score = NAN;
+  if (layout_ == RdbLayout::kScores) {
+    score = std::bit_cast<double>(cursor.Int<uint64_t>());
+  } else if (const uint8_t size = cursor.Byte(); size > kNanSize) {
+    score = size == kNanSize + 1 ? HUGE_VAL : -HUGE_VAL;
+  } else if (size < kNanSize && !ParseLooseDouble(cursor.Bytes(size), score)) {
+    score = NAN;
+  }
+  return cursor.ok() ? EmitScore(member, score) : Result<void>();
+}
+
+/// Reads a node of a list.
+Result<void> RdbValueReader::Node(RdbCursor& cursor) {
+  packed_at_ = cursor.offset();
+  const uint64_t kind = layout_ == RdbLayout::kNodes ? cursor.Length() : kRdbPackedNode;
+  const std::string_view bytes = cursor.String(decoded_[0]);
+  if (!cursor.ok()) return {};
+  if (kind == kRdbPlainNode) return PackedElement(bytes);
+  if (kind == kRdbPackedNode) return Unpack(bytes);
+  return Malformed(fmt::format("expected a kind of node of a list, not {}", kind));
+}
+
 Result<bool> RdbValueReader::Packed(RdbCursor& cursor) {
   if (layout_ == RdbLayout::kListpackTriplesX) cursor.Skip(sizeof(int64_t));  // the first deadline
   packed_at_ = cursor.offset();
   const std::string_view packed = cursor.String(decoded_[0]);
   if (!cursor.ok()) return false;
+  TRY_VOID(Unpack(packed));
+  if (begun_) TRY_VOID(End());
+  return true;
+}
 
+Result<void> RdbValueReader::Unpack(std::string_view packed) {
   Result<void> taken;
   const Result<void> walked = WalkerOf(layout_)(packed, [&](std::string_view element) {
     taken = PackedElement(element);
@@ -173,8 +218,7 @@ Result<bool> RdbValueReader::Packed(RdbCursor& cursor) {
   if (!walked) return Malformed(walked.error().message);
   if (held_ != 0)
     return Malformed(fmt::format("expected {} elements for each field", TupleSize(layout_)));
-  if (begun_) TRY_VOID(End());
-  return true;
+  return {};
 }
 
 tl::unexpected<Error> RdbValueReader::Malformed(std::string_view what) const {
@@ -194,7 +238,9 @@ Result<void> RdbValueReader::PackedElement(std::string_view element) {
   }
   if (tuple == 2) {
     held_ = 0;
-    return EmitField(field_, element, kNoDeadline);
+    if (key_->type == ValueType::kHash) return EmitField(field_, element, kNoDeadline);
+    double score = 0;
+    return EmitScore(field_, ParseLooseDouble(element, score) ? score : NAN);
   }
   if (held_ == 1) {
     value_.assign(element);
@@ -213,6 +259,11 @@ Result<void> RdbValueReader::EmitField(std::string_view field, std::string_view 
   TRY_VOID(Begin());
   if (deadline == kNoDeadline) return parts_.Add(field, value);
   return sink_.FieldWithDeadline(field, value, deadline);
+}
+
+Result<void> RdbValueReader::EmitScore(std::string_view member, double score) {
+  if (std::isnan(score)) return Malformed("expected a score that is a number");
+  return EmitField(member, Scored::ValueOf(score), kNoDeadline);
 }
 
 Result<void> RdbValueReader::Begin() {

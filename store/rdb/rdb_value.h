@@ -36,7 +36,7 @@ class RdbParts {
   std::vector<std::string_view> words_;
 };
 
-/// Reads the value of a string, hash or set, one unit at a time, so that it may arrive in pieces.
+/// Reads the value of a string or collection, one unit at a time, so that it may arrive in pieces.
 class RdbValueReader {
  public:
   explicit RdbValueReader(RdbSink& sink) : sink_(sink), parts_(sink) {}
@@ -55,11 +55,15 @@ class RdbValueReader {
   [[nodiscard]] Result<bool> String(RdbCursor& cursor);
   [[nodiscard]] Result<bool> Counted(RdbCursor& cursor);
   [[nodiscard]] Result<void> Element(RdbCursor& cursor);
+  [[nodiscard]] Result<void> ScoredElement(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Node(RdbCursor& cursor);
   [[nodiscard]] Result<bool> Packed(RdbCursor& cursor);
+  [[nodiscard]] Result<void> Unpack(std::string_view packed);
   [[nodiscard]] tl::unexpected<Error> Malformed(std::string_view what) const;
   [[nodiscard]] Result<void> PackedElement(std::string_view element);
   [[nodiscard]] Result<void> EmitField(std::string_view field, std::string_view value,
                                        TimeMs deadline);
+  [[nodiscard]] Result<void> EmitScore(std::string_view member, double score);
   [[nodiscard]] Result<void> Begin();
   [[nodiscard]] Result<void> End();
 

@@ -2,7 +2,9 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/number.h"
 #include "store/collections/hash_value.h"
+#include "store/collections/scored.h"
 #include "store/collections/set_value.h"
 #include "store/collections/value_types.h"
 #include "store/rdb/listpack_writer.h"
@@ -10,6 +12,18 @@
 
 namespace cloakroom {
 namespace {
+
+constexpr size_t kListpackBytesMax = 1 << 20;
+
+/// Appends a string with a listpack, to which `add` adds each element of `entry`.
+void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
+                    FunctionRef<void(const Element&, ListpackWriter&)> add) {
+  std::string packed;
+  ListpackWriter writer(packed);
+  TypeOf(entry.type()).ForEach(entry, now, [&](const Element& each) { add(each, writer); });
+  writer.Finish();
+  AppendRdbString(out, packed);
+}
 
 class RedisHash final : public RedisForm {
  public:
@@ -30,19 +44,14 @@ class RedisHash final : public RedisForm {
   }
 
   [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& hash) const override {
-    constexpr size_t kListpackBytesMax = 1 << 20;
     if (!HashIsSmall(hash) || hash.value_size() > kListpackBytesMax) return std::nullopt;
     return kRdbHashListpack;
   }
-  [[nodiscard]] std::string Pack(const Entry& hash, TimeMs now) const override {
-    std::string packed;
-    ListpackWriter writer(packed);
-    HashForEach(hash, now, [&writer](const Element& field) {
+  void AppendPacked(std::string& out, const Entry& hash, TimeMs now) const override {
+    AppendListpack(out, hash, now, [](const Element& field, ListpackWriter& writer) {
       writer.Add(field.name);
       writer.Add(field.value);
     });
-    writer.Finish();
-    return packed;
   }
 };
 
@@ -66,24 +75,86 @@ class RedisSet final : public RedisForm {
     return SetIsIntset(set) ? std::optional(kRdbSetIntset) : std::nullopt;
   }
   /// Redis's intset differs from ours only in its head.
-  [[nodiscard]] std::string Pack(const Entry& set, TimeMs /*now*/) const override {
+  void AppendPacked(std::string& out, const Entry& set, TimeMs /*now*/) const override {
     const auto width = static_cast<uint32_t>(static_cast<uint8_t>(set.value()[0]));
     const std::string_view integers = set.value().substr(1);
     std::string packed;
     AppendInt(packed, width);
     AppendInt(packed, static_cast<uint32_t>(integers.size() / width));
-    return packed.append(integers);
+    AppendRdbString(out, packed.append(integers));
+  }
+};
+
+class RedisList final : public RedisForm {
+ public:
+  [[nodiscard]] std::string_view put_command() const override { return "RPUSH"; }
+  void ForEachWord(const Element& each, FunctionRef<void(std::string_view)> visit) const override {
+    visit(each.name);
+  }
+  [[nodiscard]] std::string_view remove_command() const override { return {}; }
+
+  [[nodiscard]] uint8_t ElementsType(std::optional<RdbDialect> /*timed*/) const override {
+    return kRdbList;
+  }
+  void AppendElement(std::string& out, const Element& element) const override {
+    AppendRdbString(out, element.name);
+  }
+
+  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& list) const override {
+    return list.encoding() == Encoding::kTable ? std::nullopt : std::optional(kRdbListNodes);
+  }
+  void AppendPacked(std::string& out, const Entry& list, TimeMs now) const override {
+    AppendRdbLength(out, 1);
+    AppendRdbLength(out, kRdbPackedNode);
+    AppendListpack(out, list, now,
+                   [](const Element& each, ListpackWriter& writer) { writer.Add(each.name); });
+  }
+};
+
+class RedisSortedSet final : public RedisForm {
+ public:
+  [[nodiscard]] std::string_view put_command() const override { return "ZADD"; }
+  void ForEachWord(const Element& each, FunctionRef<void(std::string_view)> visit) const override {
+    visit(DoubleText(Scored::ScoreOfValue(each.value)).view());
+    visit(each.name);
+  }
+  [[nodiscard]] std::string_view remove_command() const override { return "ZREM"; }
+
+  [[nodiscard]] uint8_t ElementsType(std::optional<RdbDialect> /*timed*/) const override {
+    return kRdbSortedSet;
+  }
+  void AppendElement(std::string& out, const Element& element) const override {
+    AppendRdbString(out, element.name);
+    out += element.value;
+  }
+
+  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& set) const override {
+    if (set.encoding() != Encoding::kPlain || set.value_size() > kListpackBytesMax)
+      return std::nullopt;
+    return kRdbSortedListpack;
+  }
+  void AppendPacked(std::string& out, const Entry& set, TimeMs now) const override {
+    AppendListpack(out, set, now, [](const Element& each, ListpackWriter& writer) {
+      writer.Add(each.name);
+      writer.Add(DoubleText(Scored::ScoreOfValue(each.value)).view());
+    });
   }
 };
 
 const RedisForm* FindRedisForm(ValueType type) {
   static constexpr RedisHash kHash;
   static constexpr RedisSet kSet;
+  static constexpr RedisList kList;
+  static constexpr RedisSortedSet kSortedSet;
   switch (type) {
     case ValueType::kHash:
       return &kHash;
     case ValueType::kSet:
       return &kSet;
+    case ValueType::kList:
+      return &kList;
+    case ValueType::kSortedSet:
+      return &kSortedSet;
     case ValueType::kString:
     case ValueType::kSession:
     case ValueType::kTombstone:
@@ -136,7 +207,7 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
   if (entry.type() == ValueType::kString) return AppendRdbString(out, entry.value());
   const RedisForm& form = RedisFormOf(entry.type());
   const bool timed = HasFieldDeadlines(entry, times.now);
-  if (!timed && form.PackedType(entry)) return AppendRdbString(out, form.Pack(entry, times.now));
+  if (!timed && form.PackedType(entry)) return form.AppendPacked(out, entry, times.now);
   const RdbElements elements(entry.type(), timed ? std::optional(dialect) : std::nullopt,
                              timed ? HashNextDeadline(entry, times.now) : times.now,
                              times.ahead_ms);

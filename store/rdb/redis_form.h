@@ -21,7 +21,7 @@ class RedisForm {
   [[nodiscard]] virtual std::string_view put_command() const = 0;
   virtual void ForEachWord(const Element& element,
                            FunctionRef<void(std::string_view word)> visit) const = 0;
-  /// The command that removes elements. After the key it takes their names.
+  /// The command that removes elements. After the key it takes their names. Empty: they have none.
   [[nodiscard]] virtual std::string_view remove_command() const = 0;
 
   /// The type in a dump of a collection that is written element by element.
@@ -30,10 +30,10 @@ class RedisForm {
   /// Appends an element of such a collection, without its deadline.
   virtual void AppendElement(std::string& out, const Element& element) const = 0;
 
-  /// The type in a dump if `entry` is written as one string. No value: it is too large for that.
+  /// The type in a dump if `entry` is written in a packed form. No value: it is too large for that.
   [[nodiscard]] virtual std::optional<uint8_t> PackedType(const Entry& entry) const = 0;
-  /// That string. Precondition: no element that lives at `now` has a deadline.
-  [[nodiscard]] virtual std::string Pack(const Entry& entry, TimeMs now) const = 0;
+  /// Appends that form. Precondition: no element that lives at `now` has a deadline.
+  virtual void AppendPacked(std::string& out, const Entry& entry, TimeMs now) const = 0;
 
  protected:
   ~RedisForm() = default;

@@ -352,6 +352,7 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
   Namespace& ns = sessions_.namespaces().At(session.ns);
   Withdraw(key, *entry, session);
   std::vector<SessionKey> spent;
+  spent.reserve(session.spent_count());
   for (size_t i = 0; i < session.spent_count(); ++i) spent.push_back(session.spent_key(i));
   ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
   sessions_.table().Erase(key.ref(), entry);

@@ -7,9 +7,10 @@
 
 namespace cloakroom {
 
-/// One element of a collection: a field of a hash, or a member of a set.
+/// One element of a collection: a field of a hash, a member of a set or sorted set, or an
+/// element of a list.
 struct Element {
-  std::string_view name;          // unique within its collection
+  std::string_view name;          // unique within its collection, unless that is a list
   std::string_view value{};       // empty if the elements of the type have none
   TimeMs deadline = kNoDeadline;  // only a field of a hash may have one
 

@@ -18,16 +18,19 @@ enum class ValueType : uint8_t {
   kSession = 3,
   kTombstone = 4,
   kUserIndex = 5,
+  kList = 6,
+  kSortedSet = 7,
 };
 
 /// How to read the value bytes. Images store these numbers: never change the order. No
 /// number is free, so a type may give those that it does not share a meaning of its own.
-///   kPlain   the value itself, or a packed hash or set
+///   kPlain   the value itself, or a packed collection
 ///   kRaw     a string made by APPEND or SETRANGE (OBJECT ENCODING says raw)
 ///   kIntset  a set of integers, sorted
 ///   kTable   a pointer to a Collection, which the entry owns
 ///   kText    a string made by INCRBYFLOAT (OBJECT ENCODING never says int)
-///   kWide    a packed hash that has or had a long field or value (OBJECT ENCODING says hashtable)
+///   kWide    a packed hash or sorted set that has or had a long element. OBJECT ENCODING
+///            calls it what Redis calls a large one
 ///   kTimed, kTimedWide   as kPlain and kWide, for a packed hash of which a field has a deadline
 enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTimed, kTimedWide };
 

@@ -18,7 +18,7 @@ namespace cloakroom {
 class MemberList {
  public:
   MemberList() = default;
-  MemberList(MemberList&&) = default;  // the copies keep their addresses
+  MemberList(MemberList&&) noexcept = default;  // the copies keep their addresses
   MemberList& operator=(MemberList&&) = default;
   MemberList(const MemberList&) = delete;
   MemberList& operator=(const MemberList&) = delete;

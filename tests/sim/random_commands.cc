@@ -41,9 +41,10 @@ RandomCommands::Words RandomCommands::Next() {
   if (keys_ > kFewKeys && Chance(6)) return Many();
   const uint64_t draw = random_.Below(100);
   if (in_multi_ && draw < 25) return {draw < 22 ? "EXEC" : "DISCARD"};
-  if (draw < 15) return OnString();
-  if (draw < 25) return OnHash();
-  if (draw < 33) return OnSet();
+  if (draw < 12) return OnString();
+  if (draw < 21) return OnHash();
+  if (draw < 25) return OnSet();
+  if (draw < 33) return OnSequence();
   if (draw < 47) return OnKey();
   if (draw < 49) return OnAll();
   if (draw < 53) return OnTransaction();
@@ -135,6 +136,31 @@ RandomCommands::Words RandomCommands::OnSet() {
   }
 }
 
+RandomCommands::Words RandomCommands::OnSequence() {
+  switch (random_.Below(14)) {
+    case 0:
+      return {Any({"LPOP", "RPOP", "ZPOPMIN", "ZPOPMAX"}), Key(), Number(4)};
+    case 1:
+      return {"LMOVE", Key(), Key(), Any({"LEFT", "RIGHT"}), Any({"LEFT", "RIGHT"})};
+    case 2:
+      return {"LSET", Key(), Number(3), Value()};
+    case 3:
+      return {"LREM", Key(), "0", Number(5)};
+    case 4:
+      return {Any({"LTRIM", "ZREMRANGEBYRANK"}), Key(), Number(3), Number(400)};
+    case 5:
+      return {"ZREM", Key(), Any(kNames), "m" + Number(1500)};
+    case 6:
+      return {"ZUNIONSTORE", Key(), "2", Key(), Key()};
+    case 7:
+    case 8:
+    case 9:
+      return {"ZADD", Key(), Number(20) + ".5", Any(kNames), Number(20), Value()};
+    default:
+      return {Any({"LPUSH", "RPUSH"}), Key(), Number(5), Value()};
+  }
+}
+
 RandomCommands::Words RandomCommands::OnKey() {
   switch (random_.Below(12)) {
     case 0:
@@ -185,13 +211,14 @@ RandomCommands::Words RandomCommands::OnTransaction() {
 /// A command that makes a value too large for the packed form, or for one part of an image.
 RandomCommands::Words RandomCommands::Large() {
   if (Chance(20)) return {"SETRANGE", Key(), std::to_string(20'000 + random_.Below(60'000)), "x"};
-  const bool set = Chance(50);
-  Words words = {set ? "SADD" : "HSET", Key()};
-  if (!set && Chance(50))
+  Words words = {Any({"SADD", "HSET", "HSET", "RPUSH", "ZADD"}), Key()};
+  const bool is_hash = words[0] == "HSET";
+  if (is_hash && Chance(50))
     words = {"HSETEX", Key(), "PX", std::to_string(1 + random_.Below(5000)), "FIELDS", "550"};
   for (uint64_t i = 0, first = random_.Below(1000); i < 550; ++i) {
+    if (words[0] == "ZADD") words.push_back(Number(1000));
     words.push_back("m" + std::to_string(first + i));
-    if (!set) words.push_back(Number(1000));
+    if (is_hash) words.push_back(Number(1000));
   }
   return words;
 }

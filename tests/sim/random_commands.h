@@ -51,6 +51,7 @@ class RandomCommands {
   [[nodiscard]] Words OnString();
   [[nodiscard]] Words OnHash();
   [[nodiscard]] Words OnSet();
+  [[nodiscard]] Words OnSequence();
   [[nodiscard]] Words OnKey();
   [[nodiscard]] Words OnAll();
   [[nodiscard]] Words OnTransaction();

@@ -182,6 +182,7 @@ class FakeServerControl final : public OptionControl,
     static_cast<void>(self);
     return killed;
   }
+  bool Unblock(uint64_t /*id*/, bool /*with_error*/) override { return false; }
   void Push(ClientState& client, std::string_view message) override {
     pushed[client.id] += message;
   }

@@ -4,14 +4,19 @@
 #include <string>
 #include <vector>
 
+#include "store/base/number.h"
+#include "store/collections/scored.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/keyspace.h"
 
 namespace cloakroom {
 
+inline std::string ScoreText(double score) { return std::string(DoubleText(score).view()); }
+
 /// An entry as text that does not depend on its encoding: "string <value>", "hash <f>=<v> ..." or
-/// "set <m> ...". Fields and members are sorted. "@<deadline>" follows if there is one, also
-/// behind the value of a field. Fields that are dead at `now` are left out.
+/// "set <m> ...". Fields and members are sorted. Lists and sorted sets keep their order.
+/// "@<deadline>" follows if there is one, also behind the value of a field. Fields that are dead at
+/// `now` are left out.
 inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadlines) {
   std::string text(TypeName(entry.type()));
   if (entry.type() == ValueType::kString) {
@@ -22,7 +27,12 @@ inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadline
     type.ForEach(entry, now, [&](const Element& each) {
       std::string rest = type.has_values() ? "=" + std::string(each.value) : "";
       if (each.deadline != kNoDeadline) rest += "@" + std::to_string(each.deadline);
-      elements.emplace(each.name, rest);
+      if (entry.type() == ValueType::kSortedSet)
+        rest = "=" + ScoreText(Scored::ScoreOfValue(each.value));
+      if (IsSequence(entry.type()))
+        text.append(" ").append(each.name).append(rest);
+      else
+        elements.emplace(each.name, rest);
     });
     for (const auto& [name, rest] : elements) text.append(" ").append(name).append(rest);
   }

@@ -23,7 +23,16 @@ struct KeyspaceModel {
     std::map<std::string, std::string> fields;
     std::map<std::string, TimeMs> field_deadlines;
     std::set<std::string> members;
+    std::vector<std::string> list;
+    std::map<std::string, double> scores;
     TimeMs deadline = kNoDeadline;
+
+    [[nodiscard]] std::vector<Scored> Ranked() const {
+      std::vector<Scored> ranked;
+      for (const auto& [member, score] : scores) ranked.push_back({member, score});
+      std::sort(ranked.begin(), ranked.end());
+      return ranked;
+    }
   };
   using Database = std::map<std::string, Value>;
 
@@ -45,9 +54,11 @@ struct KeyspaceModel {
     KeyspaceDump dump(databases.size());
     for (uint32_t db = 0; db < databases.size(); ++db) {
       for (const auto& [key, value] : databases[db]) {
-        std::string text = value.type == ValueType::kString ? "string " + value.text
-                           : value.type == ValueType::kHash ? "hash"
-                                                            : "set";
+        std::string text(TypeName(value.type));
+        if (value.type == ValueType::kString) text += " " + value.text;
+        for (const std::string& element : value.list) text += " " + element;
+        for (const Scored& each : value.Ranked())
+          text.append(" ").append(each.member).append("=" + ScoreText(each.score));
         for (const auto& [field, content] : value.fields) {
           text += " " + field + "=" + content;
           if (const auto at = value.field_deadlines.find(field); at != value.field_deadlines.end())
@@ -71,8 +82,11 @@ class KeyspacePlayer {
   static constexpr uint32_t kDatabases = 4;
 
   explicit KeyspacePlayer(uint64_t seed) : log(kDatabases, seed), random_(seed) {
-    log.keys.packed_limits() = {
-        .hash_entries_max = 6, .hash_value_bytes_max = 20, .set_intset_entries_max = 8};
+    log.keys.packed_limits() = {.hash_entries_max = 6,
+                                .hash_value_bytes_max = 20,
+                                .set_intset_entries_max = 8,
+                                .sorted_entries_max = 10,
+                                .sorted_member_bytes_max = 6};
   }
 
   /// Applies one record of a few ops, after a random time.
@@ -125,7 +139,9 @@ class KeyspacePlayer {
     db_ = Db();
     key_ = Key();
     const bool exists = Database().count(key_) == 1;
-    const uint64_t kind = Below(20);
+    const uint64_t kind = Below(26);
+    if (kind >= 20 && kind < 23 && Is(ValueType::kList)) return ListOp();
+    if (kind >= 23 && Is(ValueType::kSortedSet)) return SortedOp();
     if (kind < 3) return Put();
     if (kind < 5 && Is(ValueType::kString)) return Append();
     if (kind < 7 && Is(ValueType::kString)) return Write();
@@ -234,6 +250,45 @@ class KeyspacePlayer {
     }
     log.batch.SetAdd(db_, Ref(), items);
     set.members.insert(names.begin(), names.end());
+  }
+  void ListOp() {
+    KeyspaceModel::Value& value = Database()[key_];
+    value.type = ValueType::kList;
+    std::vector<std::string>& list = value.list;
+    const size_t index = Below(2) == 0 ? Below(list.size() + 1) : Below(2) * list.size();
+    const size_t removed =
+        Below(std::min<size_t>(list.size() - index, Below(9) == 0 ? 300 : 2) + 1);
+    const auto names = list.empty() || Below(3) > 0 ? Names(true) : std::vector<std::string>();
+    log.batch.ListSplice(db_, Ref(), index, removed,
+                         std::vector<std::string_view>(names.begin(), names.end()));
+    const auto at = list.begin() + static_cast<ptrdiff_t>(index);
+    list.insert(list.erase(at, at + static_cast<ptrdiff_t>(removed)), names.begin(), names.end());
+    if (list.empty()) Database().erase(key_);
+  }
+  void SortedOp() {
+    KeyspaceModel::Value& set = Database()[key_];
+    set.type = ValueType::kSortedSet;
+    const std::vector<std::string> names = Names(Below(2) == 0);
+    const uint64_t kind = set.scores.empty() ? 2 : Below(6);
+    if (kind == 0) {
+      log.batch.SortedRemove(db_, Ref(), std::vector<std::string_view>(names.begin(), names.end()));
+      for (const std::string& name : names) set.scores.erase(name);
+    } else if (kind == 1) {
+      const std::vector<Scored> ranked = set.Ranked();
+      const size_t first = Below(ranked.size());
+      const size_t count = 1 + Below(ranked.size() - first);
+      log.batch.SortedRemoveRanks(db_, Ref(), first, count);
+      for (size_t i = first; i < first + count; ++i)
+        set.scores.erase(std::string(ranked[i].member));
+    } else {
+      std::vector<std::string_view> words;
+      for (const std::string& name : names) {
+        set.scores[name] = static_cast<double>(Below(9)) / 2 - 2;
+        words.insert(words.end(), {name, Scored::ValueOf(set.scores[name])});
+      }
+      log.batch.SortedAdd(db_, Ref(), words);
+    }
+    if (set.scores.empty()) Database().erase(key_);
   }
   void WholeDatabases() {
     const uint32_t db2 = Db();

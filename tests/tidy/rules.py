@@ -79,7 +79,7 @@ MAY_INCLUDE = {
     "redis_compat/clients": ["redis_compat/acl", "redis_compat/command", "redis_compat/config",
                              "redis_compat/dispatch", "redis_compat/migrate", "redis_compat/resp",
                              "store/cluster/topology", "store/replication", "store/shard",
-                             "store/tls", "store/env"],
+                             "store/sessions/change_observer.h", "store/tls", "store/env"],
     "redis_compat/forwarding": ["redis_compat/acl", "redis_compat/clients", "redis_compat/command",
                                 "redis_compat/config", "redis_compat/dispatch",
                                 "redis_compat/migrate", "redis_compat/resp", "store/cluster/ring",

@@ -119,6 +119,34 @@ void CommandSink::RemoveElement(uint32_t db, const Entry& entry, std::string_vie
   Add({RedisFormOf(entry.type()).remove_command(), entry.key(), name});
 }
 
+// Redis inserts and removes by value. So the elements that go are first given a value of their own.
+void CommandSink::SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
+                             std::span<const std::string_view> elements) {
+  Select(db);
+  if (removed == 0) {
+    BeginMany("LPUSH", key);
+    for (size_t i = elements.size(); i-- > 0;) AddWord(elements[i]);
+    return EndMany();
+  }
+  const std::string gap = fmt::format("{}:gap:{}", kCopyMarker, now_);
+  const size_t replaced = std::min(removed, elements.size());
+  if (elements.size() > removed) {
+    Add({"LSET", key, std::to_string(index), gap});
+    for (const std::string_view element : elements.first(elements.size() - removed))
+      Add({"LINSERT", key, "BEFORE", gap, element});
+    index += elements.size() - removed;
+  }
+  for (const std::string_view element : elements.last(replaced))
+    Add({"LSET", key, std::to_string(index++), element});
+  for (size_t i = replaced; i < removed; ++i) Add({"LSET", key, std::to_string(index++), gap});
+  if (removed > replaced) Add({"LREM", key, std::to_string(removed - replaced), gap});
+}
+
+void CommandSink::TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) {
+  Select(db);
+  Add({"LTRIM", key, std::to_string(first), std::to_string(first + kept - 1)});
+}
+
 // As in a dump file, a key of database 0 that has the session's name takes precedence.
 void CommandSink::PutSessionPart(const StatePart& part) {
   CHECK(part.kind == StatePart::Kind::kSession);  // only a copy of slots gets the others

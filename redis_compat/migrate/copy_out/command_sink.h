@@ -40,6 +40,9 @@ class CommandSink final : public CopySink {
   size_t AddElement(const Element& element) override;
   void EndElements(TimeMs deadline) override;
   void RemoveElement(uint32_t db, const Entry& entry, std::string_view name) override;
+  void SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
+                  std::span<const std::string_view> elements) override;
+  void TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) override;
   void PutSessionPart(const StatePart& part) override;
 
   void FlushDb(uint32_t db);

@@ -8,9 +8,9 @@
 
 namespace cloakroom {
 
-/// The loop of HSCAN and SSCAN. It scans until COUNT elements were visited, or the scan is over. As
-/// in Redis, the number of steps is bounded as well, so that a sparse table does not hold up other
-/// clients.
+/// The loop of HSCAN, SSCAN and ZSCAN. It scans until COUNT elements were visited, or the scan is
+/// over. As in Redis, the number of steps is bounded as well, so that a sparse table does not hold
+/// up other clients.
 ///   scan_once  scans a step from `cursor`, adds to `visited`, and returns the next cursor
 ///   returns    the next cursor
 template <typename ScanOnce>

@@ -86,6 +86,7 @@ class RestoredValue final : public RdbSink {
 
   /// Whether a field or member occurs twice. No server writes such payloads.
   [[nodiscard]] bool HasRepeats(uint64_t seed) const {
+    if (type_ == ValueType::kString || TypeOf(type_).named() == nullptr) return false;
     Distinct seen(seed);
     seen.Reserve(elements_.size());
     for (const Element& each : elements_.View())

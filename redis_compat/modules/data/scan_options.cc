@@ -26,7 +26,8 @@ Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned) {
       options.pattern = args[i + 1];
     } else if (has_value && scanned == Scanned::kKeys && args.Is(i, "TYPE")) {
       options.type = args[i + 1];
-    } else if (scanned == Scanned::kFields && args.Is(i, "NOVALUES")) {
+    } else if ((scanned == Scanned::kFields && args.Is(i, "NOVALUES")) ||
+               (scanned == Scanned::kScores && args.Is(i, "NOSCORES"))) {
       options.no_values = true;
       --i;  // it has no value
     } else {

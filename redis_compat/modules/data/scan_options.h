@@ -9,12 +9,12 @@
 
 namespace cloakroom {
 
-/// The options of SCAN, HSCAN and SSCAN.
+/// The options of SCAN, HSCAN, SSCAN and ZSCAN.
 struct ScanOptions {
   int64_t count = 10;                    // at least 1
   std::optional<std::string_view> type;  // SCAN only
   std::optional<std::string_view> pattern;
-  bool no_values = false;  // HSCAN only
+  bool no_values = false;  // NOVALUES of HSCAN, NOSCORES of ZSCAN
 
   [[nodiscard]] bool Matches(std::string_view text) const {
     return !pattern || *pattern == "*" || GlobMatch(*pattern, text, false);
@@ -29,10 +29,11 @@ inline constexpr uint64_t kScanCursorEnd = uint64_t{1} << 53;
 ///   errors  kInvalid  "invalid cursor"
 [[nodiscard]] Result<uint64_t> ParseScanCursor(std::string_view text);
 
-enum class Scanned : uint8_t { kKeys, kFields, kMembers };
+enum class Scanned : uint8_t { kKeys, kFields, kMembers, kScores };
 
-/// Parses [MATCH pattern] [COUNT count], for keys [TYPE type] and for fields [NOVALUES]. They begin
-/// at args[from]. A repeated option replaces the earlier one. Fails with Redis's errors.
+/// Parses [MATCH pattern] [COUNT count], for keys [TYPE type], for fields [NOVALUES] and for scores
+/// [NOSCORES]. They begin at args[from]. A repeated option replaces the earlier one. Fails with
+/// Redis's errors.
 [[nodiscard]] Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned);
 
 }  // namespace cloakroom

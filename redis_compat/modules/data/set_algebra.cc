@@ -1,7 +1,6 @@
 #include "redis_compat/modules/data/set_algebra.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <span>
 #include <string>
 #include <string_view>
@@ -138,16 +137,6 @@ Result<void> SInterCard(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.words().subspan(2, count)));
   if (AwaitsLeaseFor(ctx, sets)) return {};
   return reply.Integer(static_cast<int64_t>(CountIntersection(sets, static_cast<size_t>(limit))));
-}
-
-bool FindSInterCardKeys(Args args, std::vector<size_t>& keys) {
-  if (args.size() < 3) return false;
-  // COMMAND GETKEYS parses the number like atoi: "1e3" is 1, and so is 2^32 + 1. The command itself
-  // is stricter.
-  const int count = static_cast<int>(std::strtol(std::string(args[1]).c_str(), nullptr, 10));
-  if (count < 1 || static_cast<size_t>(count) > args.size() - 2) return false;
-  for (size_t i = 0; i < static_cast<size_t>(count); ++i) keys.push_back(2 + i);
-  return true;
 }
 
 }  // namespace cloakroom

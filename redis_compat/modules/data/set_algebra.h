@@ -16,7 +16,4 @@ Result<void> SUnionStore(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SDiffStore(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SInterCard(CommandContext& ctx, Args args, Reply& reply);
 
-/// Finds the keys of SINTERCARD. Its first argument is their number.
-bool FindSInterCardKeys(Args args, std::vector<size_t>& keys);
-
 }  // namespace cloakroom

@@ -196,13 +196,14 @@ Result<void> ClientTrackingInfo(CommandContext& /*ctx*/, Args /*args*/, Reply& r
   return reply.Array(0);
 }
 
-/// CLIENT UNBLOCK id [TIMEOUT | ERROR] -> 0, because no command blocks.
-Result<void> ClientUnblock(CommandContext& /*ctx*/, Args args, Reply& reply) {
+/// CLIENT UNBLOCK id [TIMEOUT | ERROR] -> 1, or 0 if that client is not blocked.
+Result<void> ClientUnblock(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 4) return SubcommandSyntaxError("CLIENT", args[1]);
   if (args.size() == 4 && !args.Is(3, "TIMEOUT") && !args.Is(3, "ERROR"))
     return Fail(Code::kInvalid, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-  TRY_VOID(args.Integer(2));
-  return reply.Integer(0);
+  TRY(const int64_t id, args.Integer(2));
+  const bool with_error = args.size() == 4 && args.Is(3, "ERROR");
+  return reply.Integer(ctx.server.clients.Unblock(static_cast<uint64_t>(id), with_error) ? 1 : 0);
 }
 
 Result<void> ClientHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {

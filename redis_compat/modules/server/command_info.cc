@@ -17,6 +17,16 @@ void WriteKeySpec(const KeySpec& spec, Reply& reply) {
   static_cast<void>(reply.Bulk("flags"));
   static_cast<void>(reply.Set(CountWords(spec.flags)));
   ForEachWord(spec.flags, [&](std::string_view flag) { static_cast<void>(reply.Simple(flag)); });
+  if (spec.unknown) {
+    for (const std::string_view part : {"begin_search", "find_keys"}) {
+      static_cast<void>(reply.Bulk(part));
+      static_cast<void>(reply.Map(2));
+      static_cast<void>(reply.Pair("type", "unknown"));
+      static_cast<void>(reply.Bulk("spec"));
+      static_cast<void>(reply.Map(0));
+    }
+    return;
+  }
 
   static_cast<void>(reply.Bulk("begin_search"));
   static_cast<void>(reply.Map(2));

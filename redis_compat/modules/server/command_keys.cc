@@ -36,7 +36,7 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
     return Fail(Code::kInvalid, "Invalid number of arguments specified for command");
   const bool valid = FindKeys(spec, target.words, target.keys);
   // Keys count even if the words end within a group, such as a key without its value.
-  if (!valid && (spec.find_keys != nullptr || target.keys.empty()))
+  if (!valid && ((spec.flags & kMovableKeys) != 0 || target.keys.empty()))
     return Fail(Code::kInvalid, "Invalid arguments specified for command");
   return target;
 }

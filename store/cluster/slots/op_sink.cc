@@ -39,7 +39,17 @@ void OpSink::EndElements(TimeMs deadline) {
 }
 
 void OpSink::RemoveElement(uint32_t db, const Entry& entry, std::string_view name) {
-  TypeOf(entry.type()).Remove(db, keys_.Ref(entry.key()), {&name, 1}, out_);
+  TypeOf(entry.type()).named()->Remove(db, keys_.Ref(entry.key()), {&name, 1}, out_);
+}
+
+void OpSink::SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
+                        std::span<const std::string_view> elements) {
+  out_.ListSplice(db, keys_.Ref(key), index, removed, elements);
+}
+
+void OpSink::TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) {
+  out_.ListRemove(db, keys_.Ref(key), first + kept, WriteBatch::kListEnd);
+  out_.ListRemove(db, keys_.Ref(key), 0, first);
 }
 
 void OpSink::PutSessionPart(const StatePart& part) {

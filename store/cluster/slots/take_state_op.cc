@@ -11,33 +11,14 @@ namespace cloakroom {
 namespace {
 
 /// Takes an op of a collection: see TakeStateOp.
-bool TakeCollectionOp(const CollectionOp& what, const Op& op, const KeyRef& key, TimeMs shift,
-                      WriteBatch& out) {
-  const CollectionType& type = TypeOf(what.type);
-  std::vector<Element> elements;
-  if (!type.ReadOp(op, [&elements](const Element& each) { elements.push_back(each); }))
-    return false;
-  switch (what.effect) {
-    case CollectionOp::Effect::kPut:
-      type.Put(op.db, key, elements, kNoDeadline, out);
-      break;
-    case CollectionOp::Effect::kRemove: {
-      std::vector<std::string_view> names;
-      names.reserve(elements.size());
-      for (const Element& each : elements) names.push_back(each.name);
-      type.Remove(op.db, key, names, out);
-      break;
-    }
-    case CollectionOp::Effect::kFieldDeadlines: {
-      std::vector<FieldDeadline> fields;
-      fields.reserve(elements.size());
-      for (const Element& each : elements)
-        fields.push_back({each.name, ShiftedTime(each.deadline, shift)});
-      out.HashSetDeadlines(op.db, key, fields);
-      break;
-    }
+void TakeCollectionOp(const Op& op, const KeyRef& key, TimeMs shift, WriteBatch& out) {
+  if (op.kind != OpKind::kHashDeadlines) return out.Repeat(op, key);
+  std::vector<FieldDeadline> fields;
+  for (ElementReader reader(op.payload); reader.more();) {
+    const std::string_view field = reader.Next();
+    fields.push_back({field, ShiftedTime(reader.NextDeadline(), shift)});
   }
-  return true;
+  out.HashSetDeadlines(op.db, key, fields);
 }
 
 /// Takes an op of a session: see TakeStateOp.
@@ -72,8 +53,10 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
   if (op.db >= keys.databases() || !slots[key.position.slot]) return false;
   const Entry* const entry = keys.Find(op.db, key, now);
   const auto fits = [entry](ValueType type) { return entry == nullptr || entry->type() == type; };
-  if (const std::optional<CollectionOp> what = CollectionOpOf(op.kind))
-    return fits(what->type) && TakeCollectionOp(*what, op, key, shift, out);
+  if (const std::optional<CollectionOp> what = CollectionOpOf(op.kind)) {
+    if (fits(what->type)) TakeCollectionOp(op, key, shift, out);
+    return fits(what->type);
+  }
   const TimeMs deadline = ShiftedTime(op.deadline, shift);
   switch (op.kind) {
     case OpKind::kPutString:

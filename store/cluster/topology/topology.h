@@ -27,7 +27,8 @@ inline constexpr ClusterId kNoCluster = 0;
 ///   2  messages about users with sessions in several shards; ops of any size in those about slots
 ///   3  policies with quotas
 ///   4  zones, addresses for other nodes, and nodes that avoid the primary's role
-inline constexpr uint32_t kNodeBuild = 4;
+///   5  lists and sorted sets
+inline constexpr uint32_t kNodeBuild = 5;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.

@@ -258,6 +258,7 @@ void TopologyRegister::AskForNews() {
     PeerAddress address;
   };
   std::vector<Other> others;
+  others.reserve(options_.seeds.size());
   // Also later, because all known nodes may have moved.
   for (const PeerAddress& seed : options_.seeds) others.push_back({kNoNode, seed});
   if (const auto& document = newest_ ? newest_ : voter_.vote().document)

@@ -24,6 +24,10 @@ void UseOwnKeys(World& world, size_t number, bool is_aware);
 void UseSharedKeys(World& world);
 /// Changes a hash that moves in parts. It stays whole, as do a large string and a large set.
 void UseLargeValues(World& world);
+/// Sends numbers through a list or sorted set, to a client that blocks. Each comes once and in
+/// order, unless faults or an uncertain reply explain otherwise. A large list that is pushed and
+/// popped meanwhile stays whole.
+void UseQueues(World& world);
 /// Counts and lists what never changes, and flushes a database. Each reply must be of all shards.
 void AskAllShards(World& world);
 

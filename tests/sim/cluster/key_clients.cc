@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -159,6 +160,73 @@ void Share(World& world, SharedKeys& shared) {
       world.Problem("a shared key is not linearizable: {}", wrong);
 }
 
+struct JobQueue {
+  std::string key;
+  bool is_sorted = false;
+  std::set<int64_t> pushed{};  // with a reply, and not popped yet
+  int64_t sent = 0;
+  size_t uncertain_pops = 0;
+  bool is_fed = true;
+};
+
+void Produce(World& world, JobQueue& queue) {
+  RespClient client(world, world.Chance(30));
+  while (world.is_open()) {
+    const std::string job = std::to_string(++queue.sent);
+    queue.pushed.insert(queue.sent);
+    if (!client
+             .Use(queue.is_sorted ? Words{"ZADD", queue.key, job, job}
+                                  : Words{"RPUSH", queue.key, job})
+             .ok())
+      queue.pushed.erase(queue.sent);
+  }
+  queue.is_fed = false;
+}
+
+void Consume(World& world, JobQueue& queue) {
+  RespClient client(world, world.Chance(30));
+  client.pause_ms = 20;
+  std::set<int64_t> popped;
+  for (bool is_drained = false; !is_drained && world.good();) {
+    const bool was_fed = queue.is_fed;
+    const int64_t began_ms = world.now_ms();
+    const RespValue reply = client.Use({queue.is_sorted ? "BZPOPMIN" : "BLPOP", queue.key, "1"});
+    is_drained = !was_fed && (reply.is_null() || !LosesNothing(world));
+    if (!reply.ok()) ++queue.uncertain_pops;
+    // The clocks of hosts differ in speed.
+    if (reply.is_null() && world.now_ms() - began_ms < 900) world.Problem("a wait ends early");
+    if (reply.elements.empty()) continue;
+    world.Count("blocking pops");
+    const int64_t job = reply.elements[1].number();
+    queue.pushed.erase(job);
+    if (job < 1 || job > queue.sent || (!popped.insert(job).second && LosesNothing(world)))
+      world.Problem("job {} of {} comes twice, or was never pushed", job, queue.sent);
+  }
+  if (LosesNothing(world) && queue.pushed.size() > queue.uncertain_pops)
+    world.Problem("job {} is lost", *queue.pushed.begin());
+}
+
+/// Turns a list round and round that moves in parts.
+void TurnLargeList(World& world) {
+  constexpr size_t kElements = 150;
+  const std::string key = fmt::format("ring:{}", world.random().Below(1000));
+  Words fill = {"EVAL",
+                "redis.call('del', KEYS[1]) return redis.call('rpush', KEYS[1], unpack(ARGV))", "1",
+                key};
+  for (size_t i = 0; i < kElements; ++i) fill.push_back(fmt::format("{:<500}", i));
+  RespClient client(world);
+  WriteSafely(world, client, {fill});
+  while (world.is_open())
+    static_cast<void>(
+        client.Use({"LMOVE", key, key, world.Chance(70) ? "LEFT" : "RIGHT", "RIGHT"}));
+  Words ring;
+  for (const RespValue& each : client.Insist({"LRANGE", key, "0", "-1"}).elements)
+    ring.push_back(each.text);
+  std::rotate(ring.begin(), std::find(ring.begin(), ring.end(), fill[4]), ring.end());
+  if (!std::ranges::equal(ring, std::span(fill).subspan(4)))
+    world.Problem("the large list differs");
+}
+
 void Expect(World& world, const RespClient& client, std::string_view what, size_t found,
             size_t wanted) {
   if (found != wanted) world.Problem("{} at {} finds {} of {}", what, client.node(), found, wanted);
@@ -257,6 +325,15 @@ void UseLargeValues(World& world) {
   if (client.Insist({"GET", name + ":text"}).text != text)
     world.Problem("the large string differs");
   world.Count("large values");
+}
+
+void UseQueues(World& world) {
+  const auto queue = std::make_shared<JobQueue>();
+  queue->key = fmt::format("jobs:{}", world.random().Below(1000));
+  queue->is_sorted = world.Chance(40);
+  world.Spawn([&world, queue] { Produce(world, *queue); });
+  world.Spawn([&world, queue] { Consume(world, *queue); });
+  if (world.Chance(40)) world.Spawn([&world] { TurnLargeList(world); });
 }
 
 void AskAllShards(World& world) {

@@ -30,7 +30,7 @@ constexpr const char* kExpected[] = {
     // The cluster and its clients.
     "failover", "shard made", "shard gone", "slots moved", "MOVED", "WAIT confirms", "logouts",
     "REVOKE", "REVOKEALL", "logins of visitors", "logins in doubt", "replies of all shards",
-    "large values", "histories"};
+    "large values", "blocking pops", "histories"};
 
 /// Runs every second seed below `end`, and writes a line "count what" for all that they met.
 bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {

@@ -36,6 +36,7 @@ void SpawnClients(World& world) {
   if (world.weather == World::Weather::kCalm || world.Chance(15))
     world.Spawn([&world] { RushLogins(world); });
   if (world.Chance(15)) world.Spawn([&world] { UseLargeValues(world); });
+  if (world.Chance(30)) UseQueues(world);
 }
 
 void CheckAllServe(World& world) {

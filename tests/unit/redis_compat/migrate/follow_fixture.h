@@ -17,7 +17,7 @@
 
 namespace cloakroom {
 
-inline std::string Ack(uint64_t offset) {
+inline std::string AckOf(uint64_t offset) {
   return Words({"REPLCONF", "ACK", std::to_string(offset)});
 }
 

@@ -57,11 +57,11 @@ TEST_F(FollowerLinkTest, FollowsAndTellsHowItIs) {
   const SimPeerPtr peer = Accept(OneKey("k", "v"));
   EXPECT_TRUE(link->status().up);
   EXPECT_EQ(Value("k"), "string v");
-  EXPECT_TRUE(peer->Take().ends_with(Ack(100)));
+  EXPECT_TRUE(peer->Take().ends_with(AckOf(100)));
   peer->Send(Words({"SET", "k", "w"}) + Words({"REPLCONF", "GETACK", "*"}));
   network->Settle();
   EXPECT_EQ(Value("k"), "string w");
-  EXPECT_EQ(peer->Take(), Ack(100 + Words({"SET", "k", "w"}).size()));
+  EXPECT_EQ(peer->Take(), AckOf(100 + Words({"SET", "k", "w"}).size()));
   const FollowerLink::Status status = link->status();
   EXPECT_EQ(status.offset,
             100 + Words({"SET", "k", "w"}).size() + Words({"REPLCONF", "GETACK", "*"}).size());
@@ -71,7 +71,7 @@ TEST_F(FollowerLinkTest, FollowsAndTellsHowItIs) {
   EXPECT_EQ(changes, "up ");
   network->Pass(3000);
   EXPECT_EQ(link->status().heard_s, 3);
-  EXPECT_TRUE(peer->Take().ends_with(Ack(status.offset))) << "each second";
+  EXPECT_TRUE(peer->Take().ends_with(AckOf(status.offset))) << "each second";
 }
 
 TEST_F(FollowerLinkTest, TellsHowFarTheDumpIs) {
@@ -128,9 +128,9 @@ TEST_F(FollowerLinkTest, DisconnectsFromASilentPrimary) {
 
 TEST_F(FollowerLinkTest, StopsForGoodWhereItWouldLoseData) {
   const SimPeerPtr peer = Accept();
-  peer->Send(Words({"LPUSH", "l", "x"}));
+  peer->Send(Words({"XADD", "l", "x"}));
   network->Settle();
-  EXPECT_NE(stopped.find("LPUSH of key ..."), std::string::npos) << stopped;
+  EXPECT_NE(stopped.find("XADD of key ..."), std::string::npos) << stopped;
   EXPECT_TRUE(link->status().stopped);
   EXPECT_EQ(link->status().error, stopped);
   EXPECT_TRUE(peer->closed);

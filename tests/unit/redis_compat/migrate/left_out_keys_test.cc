@@ -43,37 +43,39 @@ class LeftOutKeysTest : public FollowTest {
 
 TEST_F(LeftOutKeysTest, AKeyThatIsReplacedGoes) {
   for (const std::string command :
-       {"ZUNIONSTORE k 1 z", "RENAME list k", "COPY list k REPLACE", "PFADD k a", "PFMERGE k other",
-        "SORT list BY store GET store STORE other STORE k", "GEORADIUS z 1 2 3 km STOREDIST k",
-        "GEORADIUSBYMEMBER z store 3 km STORE k", "SELECT 1 ; COPY list k DB 0 REPLACE"}) {
+       {"GEOSEARCHSTORE k z", "RENAME stream k", "COPY stream k REPLACE", "PFADD k a",
+        "PFMERGE k other", "GEORADIUS z 1 2 3 km STORE other STORE k",
+        "GEORADIUS z 1 2 3 km STOREDIST k", "GEORADIUSBYMEMBER z store 3 km STORE k",
+        "SELECT 1 ; COPY stream k DB 0 REPLACE"}) {
     EXPECT_EQ(After("SET k v ; " + command), "none") << command;
     EXPECT_EQ(target->skipped().commands, 1U);
   }
 }
 
 TEST_F(LeftOutKeysTest, TheEmptyNameIsAKey) {
-  Say(Words({"SET", "", "v"}) + Words({"ZUNIONSTORE", "", "1", "z"}));
+  Say(Words({"SET", "", "v"}) + Words({"GEOSEARCHSTORE", "", "z"}));
   EXPECT_EQ(Value(""), "none");
 }
 
 TEST_F(LeftOutKeysTest, OtherKeysStay) {
   for (const std::string command :
-       {"LPUSH list k", "SORT list BY store STORE other", "SORT list STORE k STORE other",
-        "FT.CREATE k SCHEMA f TEXT", "ZUNIONSTORE z 1 k", "PFMERGE other k", "JSON.SET j $ k",
-        "VADD v VALUES 1 1 k", "ARSET array 0 k", "COPY list k DB 1", "FUNCTION DELETE k"})
+       {"XADD stream k", "GEORADIUS k 1 2 3 km STORE other",
+        "GEORADIUS z 1 2 3 km STORE k STORE other", "FT.CREATE k SCHEMA f TEXT",
+        "GEOSEARCHSTORE z k", "PFMERGE other k", "JSON.SET j $ k", "VADD v VALUES 1 1 k",
+        "ARSET array 0 k", "COPY stream k DB 1", "FUNCTION DELETE k"})
     EXPECT_EQ(After("SET k v ; " + command), "string v") << command;
 }
 
 TEST_F(LeftOutKeysTest, CountsCommandsByName) {
-  Send("LPUSH list x ; lpush list y ; ZADD z 1 m");
+  Send("XADD stream x ; xadd stream y ; XDEL s 1");
   EXPECT_EQ(target->skipped().commands, 3U);
-  EXPECT_EQ(target->skipped().by_name.at("LPUSH"), 2U);
+  EXPECT_EQ(target->skipped().by_name.at("XADD"), 2U);
 }
 
 // The primary has found the key, although it is not here.
 TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
-  EXPECT_EQ(After("LPUSH k x ; SET k v XX"), "string v");
-  EXPECT_EQ(After("LPUSH k x ; MSETEX 1 k v XX"), "string v");
+  EXPECT_EQ(After("XADD k x ; SET k v XX"), "string v");
+  EXPECT_EQ(After("XADD k x ; MSETEX 1 k v XX"), "string v");
   EXPECT_EQ(After("PFADD k x ; SET k v IFNE w"), "string v");
 }
 
@@ -86,34 +88,41 @@ TEST_F(LeftOutKeysTest, NoPartOfAStringComesBack) {
     EXPECT_EQ(After(commands), "none") << commands;
 }
 
+TEST_F(LeftOutKeysTest, NoPartOfASortedSetComesBack) {
+  for (const std::string commands :
+       {"GEOSEARCHSTORE k z ; ZADD k 1 m", "GEOSEARCHSTORE g z ; ZADD o 1 m ; ZUNIONSTORE k 2 o g",
+        "GEOSEARCHSTORE g z ; SORT g STORE l ; RPUSH k x ; LMOVE l k LEFT LEFT ; RPUSH k y"})
+    EXPECT_EQ(After(commands), "none") << commands;
+}
+
 TEST_F(LeftOutKeysTest, ANameIsFreeWhenItsKeyHasGone) {
   for (const std::string command :
        {"DEL other k", "FLUSHDB", "FLUSHALL", "RENAME k other", "MOVE k 1", "SWAPDB 0 1",
-        "ZUNIONSTORE k 1 none", "CLUSTER FLUSHSLOT 7629", "SET o v ; RENAME o k ; DEL k"})
+        "GEOSEARCHSTORE k none", "CLUSTER FLUSHSLOT 7629", "SET o v ; RENAME o k ; DEL k"})
     EXPECT_EQ(After("PFADD k a ; " + command + " ; APPEND k x"), "string x") << command;
 }
 
 TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
   const std::string expire = "PEXPIREAT k " + kFar;
   for (const std::string& commands :
-       {"LPUSH k x ; " + expire + " ; LPUSH k y", "SET k v PXAT " + kFar + " ; PFADD k a",
-        "LPOP k ; " + expire, "PEXPIREAT list " + kFar + " ; COPY list k"}) {
+       {"XADD k x ; " + expire + " ; XADD k y", "SET k v PXAT " + kFar + " ; PFADD k a",
+        "ARDEL k 0 ; " + expire, "PEXPIREAT stream " + kFar + " ; COPY stream k"}) {
     EXPECT_EQ(After(commands + " ; SET k v KEEPTTL"), "string v @" + kFar) << commands;
     EXPECT_EQ(After(commands + " ; MSETEX 2 k u k v KEEPTTL"), "string v @" + kFar) << commands;
   }
-  for (const std::string command : {"PERSIST k", "DEL k", "ZUNIONSTORE k 1 z", "SET k u"})
+  for (const std::string command : {"PERSIST k", "DEL k", "GEOSEARCHSTORE k z", "SET k u"})
     EXPECT_EQ(After(expire + " ; " + command + " ; SET k v KEEPTTL"), "string v") << command;
 }
 
 TEST_F(LeftOutKeysTest, KnowsTheDeadlinesOfTheDump) {
-  Restart(RdbBytes{}.Byte(252).Int(std::stoll(kFar)).Byte(1).String("k").Length(1).String("x"));
+  Restart(RdbBytes{}.Byte(252).Int(std::stoll(kFar)).Byte(7).String("k").Length(1).Length(0));
   Send("SET k v KEEPTTL");
   EXPECT_EQ(Value("k"), "string v @" + kFar);
 }
 
-// The list may have gone with its last element, and its deadline with it.
+// The array may have gone with its last element, and its deadline with it.
 TEST_F(LeftOutKeysTest, AKeyWhoseDeadlineIsInDoubtIsLeftOut) {
-  EXPECT_EQ(After("PEXPIREAT k " + kFar + " ; LPOP k ; MSETEX 2 k v o v KEEPTTL ; APPEND k x"),
+  EXPECT_EQ(After("PEXPIREAT k " + kFar + " ; ARDEL k 0 ; MSETEX 2 k v o v KEEPTTL ; APPEND k x"),
             "none");
   EXPECT_EQ(Value("o"), "string v");
   Send("SET k w");
@@ -121,8 +130,8 @@ TEST_F(LeftOutKeysTest, AKeyWhoseDeadlineIsInDoubtIsLeftOut) {
 }
 
 TEST_F(LeftOutKeysTest, ARestoredValueOfAnotherTypeIsLeftOut) {
-  const std::string list = FromHex("01 01 0178 0c00 0000000000000000");
-  Say(Words({"SET", "k", "v"}) + Words({"RESTORE", "k", kFar, list, "REPLACE", "ABSTTL"}));
+  const std::string payload = FromHex("07 01 00 0c00 0000000000000000");
+  Say(Words({"SET", "k", "v"}) + Words({"RESTORE", "k", kFar, payload, "REPLACE", "ABSTTL"}));
   EXPECT_EQ(Value("k"), "none");
   Send("SET k v KEEPTTL");
   EXPECT_EQ(Value("k"), "string v @" + kFar);

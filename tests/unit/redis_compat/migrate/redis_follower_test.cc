@@ -107,8 +107,8 @@ TEST_F(FollowTest, FollowsAStreamThatIsCutAnywhere) {
       EXPECT_EQ(Value("gone", 3), "none");
       EXPECT_EQ(published, "c=m;s=m!");
       EXPECT_EQ(follower->offset(), 100 + life.size() - stream);
-      EXPECT_EQ(Sent(), Words({"PING"}) + kHandshake + Words({"PSYNC", "?", "-1"}) + Ack(100) +
-                            Ack(before_ack));
+      EXPECT_EQ(Sent(), Words({"PING"}) + kHandshake + Words({"PSYNC", "?", "-1"}) + AckOf(100) +
+                            AckOf(before_ack));
       EXPECT_EQ(follower->counters().full_syncs, 1U);
     }
     // The stream may be cut at every single byte.
@@ -266,14 +266,14 @@ TEST_F(FollowTest, ATypeOfANewerServerStopsTheLinkAtOnce) {
 
 TEST_F(FollowTest, RefusesADumpWithUnsupportedTypes) {
   RdbBytes items = OneKey("k", "v");
-  items.Byte(1).String("list").Length(1).String("x");
-  items.Byte(1).String("list2").Length(1).String("x").Byte(0).String("k2").String("v");
+  items.Byte(7).String("list").Length(1).Length(0);
+  items.Byte(7).String("list2").Length(1).Length(0).Byte(0).String("k2").String("v");
   ShakeHands();
   Say("+FULLRESYNC " + kHistory + " 5\r\n" + SizedDump(items));
-  EXPECT_EQ(
-      error,
-      "there is no type here for 2 of type list: l... (db 0, list), l... (db 0, list). Nothing "
-      "was taken over; option import-other-types skip leaves it out");
+  EXPECT_EQ(error,
+            "there is no type here for 2 of type module: l... (db 0, module), l... (db 0, module). "
+            "Nothing "
+            "was taken over; option import-other-types skip leaves it out");
   EXPECT_EQ(follower->state(), State::kStopped);
   EXPECT_EQ(follower->stop_reason(), error);
   EXPECT_EQ(h->shard.keys().Size(0), 0U) << "nothing half";
@@ -297,11 +297,11 @@ TEST_F(FollowTest, RefusesAnythingElseThatWouldBeLost) {
 TEST_F(FollowTest, SkipsUnsupportedDataIfTheOptionsSaySo) {
   Begin(/*refuse=*/false);
   RdbBytes items = OneKey("k", "v");
-  items.Byte(1).String("list").Length(1).String("x").Byte(0).String("k2").String("v");
+  items.Byte(7).String("list").Length(1).Length(0).Byte(0).String("k2").String("v");
   Sync(items);
   EXPECT_EQ(h->shard.keys().Size(0), 2U);
   EXPECT_EQ(target->skipped().keys, 1U);
-  EXPECT_EQ(target->skipped().description, "1 of type list: l... (db 0, list)");
+  EXPECT_EQ(target->skipped().description, "1 of type module: l... (db 0, module)");
 }
 
 // The primary of a primary has a database selected when the dump is made.
@@ -315,9 +315,9 @@ TEST_F(FollowTest, BeginsInTheDatabaseThatTheDumpNames) {
 
 TEST_F(FollowTest, ACommandThatCannotBeExecutedEndsTheConnection) {
   Sync();
-  Say(Words({"SET", "k", "v"}) + Words({"LPUSH", "l", "x"}) + Words({"SET", "k", "w"}));
+  Say(Words({"SET", "k", "v"}) + Words({"XADD", "l", "x"}) + Words({"SET", "k", "w"}));
   EXPECT_EQ(error,
-            "command LPUSH of key ... (db 0) is for a type that there is not here (list); option "
+            "command XADD of key ... (db 0) is for a type that there is not here (stream); option "
             "import-other-types skip leaves such out");
   EXPECT_EQ(follower->state(), State::kStopped);
   EXPECT_EQ(Value("k"), "string v");
@@ -345,12 +345,12 @@ TEST_F(FollowTest, AcknowledgesItsOffset) {
   EXPECT_EQ(Sent(), "") << "not so often";
   h->clock.Advance(60);
   follower->CaughtUp(Now());
-  EXPECT_EQ(Sent(), Ack(100 + Words({"SET", "k", "v"}).size()));
+  EXPECT_EQ(Sent(), AckOf(100 + Words({"SET", "k", "v"}).size()));
   h->clock.Advance(1000);
   follower->CaughtUp(Now());
   EXPECT_EQ(Sent(), "") << "the offset has not changed";
   EXPECT_TRUE(follower->Tick(Now()).has_value());
-  EXPECT_EQ(Sent(), Ack(100 + Words({"SET", "k", "v"}).size())) << "sent as a sign of life";
+  EXPECT_EQ(Sent(), AckOf(100 + Words({"SET", "k", "v"}).size())) << "sent as a sign of life";
 }
 
 TEST_F(FollowTest, ASilentPrimaryIsGivenUp) {

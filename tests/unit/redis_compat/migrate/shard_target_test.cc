@@ -105,9 +105,9 @@ TEST_F(ShardTargetTest, ReadsChangeNothing) {
 TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
   for (const auto& [words, reported] :
        std::vector<std::pair<std::vector<std::string_view>, std::string>>{
-           {{"ZADD", "z", "1", "m"}, "command ZADD of key ... (db 0) is for a type that there is"},
+           {{"XADD", "z", "1", "m"}, "command XADD of key ... (db 0) is for a type that there is"},
            {{"XGROUP", "CREATE", "xstream", "g", "$"}, "command XGROUP of key xs... (db 0)"},
-           {{"SORT", "source", "STORE", "made"}, "command SORT of key m... (db 0)"},
+           {{"GEOSEARCHSTORE", "made", "source"}, "command GEOSEARCHSTORE of key m... (db 0)"},
            {{"JSON.SET", "j", "."}, "command JSON.SET of key ... (db 0) is for a type"},
            {{"NEW.SET", "j", "."}, "command NEW.SET of key ... (db 0) is not known here"},
            {{"FUNCTION", "LOAD", "x"}, "command FUNCTION (db 0) is for a type"},
@@ -128,8 +128,8 @@ TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
 // A transaction is checked as a whole. No command of it is executed if one cannot be.
 TEST_F(ShardTargetTest, RefusesATransactionAsAWhole) {
   const uint64_t records = h->Records();
-  Say(Words({"MULTI"}) + Words({"SET", "k", "v"}) + Words({"LPUSH", "l", "x"}) + Words({"EXEC"}));
-  EXPECT_NE(error.find("LPUSH of key ..."), std::string::npos) << error;
+  Say(Words({"MULTI"}) + Words({"SET", "k", "v"}) + Words({"XADD", "l", "x"}) + Words({"EXEC"}));
+  EXPECT_NE(error.find("XADD of key ..."), std::string::npos) << error;
   EXPECT_EQ(Value("k"), "none");
   EXPECT_EQ(h->Records(), records);
 }

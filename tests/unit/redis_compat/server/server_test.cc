@@ -346,7 +346,7 @@ TEST_F(ServerTest, IdleConnectionsHoldNoBuffers) {
     EXPECT_EQ(client.query_buffer_bytes + client.query_buffer_free_bytes, 0U);
     EXPECT_EQ(client.output_buffer_bytes, 0U);
   });
-  EXPECT_LE(sizeof(Connection), 896U);
+  EXPECT_LE(sizeof(Connection), 1024U);
 }
 
 }  // namespace

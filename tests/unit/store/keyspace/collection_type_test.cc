@@ -43,7 +43,10 @@ class CollectionTypeTest : public testing::TestWithParam<ValueType> {
   void Remove(const Contents& contents) {
     std::vector<std::string_view> names;
     for (const auto& [name, value] : contents) names.push_back(name);
-    type.Remove(0, log.keys.Ref("k"), names, log.batch);
+    if (type.named() != nullptr)
+      type.named()->Remove(0, log.keys.Ref("k"), names, log.batch);
+    else
+      log.batch.ListRemove(0, log.keys.Ref("k"), 0, names.size());
   }
   [[nodiscard]] Contents Stored() const {
     Contents stored;
@@ -68,11 +71,14 @@ TEST_P(CollectionTypeTest, WhatIsPutCanBeReadAndRemoved) {
     EXPECT_EQ(type.Size(entry, log.now), contents.size());
     EXPECT_EQ(Stored(), contents);
 
-    Contents found;
-    const auto add = [&](const Element& each) { found.emplace(each.name, each.value); };
-    EXPECT_FALSE(type.Find(entry, "99999999", log.now, add));
-    for (const auto& [name, value] : contents) EXPECT_TRUE(type.Find(entry, name, log.now, add));
-    EXPECT_EQ(found, contents);
+    if (const NamedType* const named = type.named()) {
+      Contents found;
+      const auto add = [&](const Element& each) { found.emplace(each.name, each.value); };
+      EXPECT_FALSE(named->Find(entry, "99999999", log.now, add));
+      for (const auto& [name, value] : contents)
+        EXPECT_TRUE(named->Find(entry, name, log.now, add));
+      EXPECT_EQ(found, contents);
+    }
 
     Remove(contents);
     log.Apply();
@@ -99,9 +105,10 @@ TEST_P(CollectionTypeTest, ItsOpsNameTheirElements) {
     const CollectionOp known = CollectionOpOf(op.kind).value_or(CollectionOp{});
     EXPECT_EQ(known.type, GetParam());
     EXPECT_EQ(known.effect, effect);
+    if (type.named() == nullptr) continue;
     size_t named = 0;
-    EXPECT_TRUE(type.ReadOp(
-        op, [&](const Element& each) { named += contents.count(std::string(each.name)); }));
+    type.named()->ReadOp(
+        op, nullptr, [&](const Element& each) { named += contents.count(std::string(each.name)); });
     EXPECT_EQ(named, contents.size());
   }
 }
@@ -113,7 +120,8 @@ TEST_P(CollectionTypeTest, TheLoaderRefusesElementsThatDoNotFit) {
   ASSERT_TRUE(loader.Begin({0, 0, "k", GetParam(), Encoding::kTable, kNoDeadline, 3}));
   EXPECT_FALSE(loader.AddElement(0, element, !type.has_values()));
   ASSERT_TRUE(loader.AddElement(0, element, type.has_values()));
-  EXPECT_FALSE(loader.AddElement(0, element, type.has_values())) << "it comes twice";
+  EXPECT_EQ(loader.AddElement(0, element, type.has_values()).has_value(), type.named() == nullptr)
+      << "it comes twice";
 }
 
 INSTANTIATE_TEST_SUITE_P(All, CollectionTypeTest, testing::ValuesIn(AllCollectionTypes()),

@@ -36,7 +36,7 @@ class RandomWrites {
       case 2:
         return AddTo(db, key, entry, ValueType::kHash);
       case 3:
-        return AddTo(db, key, entry, ValueType::kSet);
+        return AddTo(db, key, entry, kOthers[random_.Below(3)]);
       case 4:
       case 5:
         return batch.Delete(db, key);
@@ -61,6 +61,8 @@ class RandomWrites {
   SeededRandom& random() { return random_; }
 
  private:
+  static constexpr ValueType kOthers[] = {ValueType::kSet, ValueType::kList, ValueType::kSortedSet};
+
   int64_t Small(uint64_t bound) { return static_cast<int64_t>(random_.Below(bound)); }
   std::string Bytes() {
     const uint64_t size_class = random_.Below(100);
@@ -76,15 +78,23 @@ class RandomWrites {
                                : std::string(1 + random_.Below(20), 'a' + char(Small(26))) +
                                      std::to_string(Small(900)));
       if (type == ValueType::kHash) words.push_back(std::string(random_.Below(70), 'v'));
+      if (type == ValueType::kSortedSet) words.push_back(std::to_string(10'000'000 + Small(999)));
     }
     const std::vector<std::string_view> views(words.begin(), words.end());
     if (type == ValueType::kHash)
       log_.batch.HashSet(db, key, views);
+    else if (type == ValueType::kList)
+      log_.batch.ListSplice(db, key, Small(1000), Small(3), views);
+    else if (type == ValueType::kSortedSet)
+      log_.batch.SortedAdd(db, key, views);
     else
       log_.batch.SetAdd(db, key, views);
   }
   /// Deletes some fields of a hash, at once or by deadlines.
   void TakeFrom(uint32_t db, const KeyRef& key, const Entry& entry) {
+    if (entry.type() == ValueType::kList) log_.batch.ListRemove(db, key, Small(9), Small(300));
+    if (entry.type() == ValueType::kSortedSet)
+      log_.batch.SortedRemoveRanks(db, key, Small(9), Small(300));
     if (entry.type() != ValueType::kHash) return;
     std::vector<std::string> fields;
     HashForEach(entry, log_.now, [&](const Element& each) {

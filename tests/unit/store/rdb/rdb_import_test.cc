@@ -92,14 +92,14 @@ TEST_F(RdbImportTest, ALargeHashTakesSeveralRecords) {
 
 TEST_F(RdbImportTest, OtherTypesAreListedOrRefused) {
   RdbBytes items;
-  items.Raw(KeyBytes(1, "l").Length(1).String("a").bytes);
+  items.Raw(KeyBytes(7, "l").Length(1).Length(0).bytes);
   items.Raw(KeyBytes(0, "s").String("value").bytes);
   EXPECT_EQ(Import(items), "");
-  EXPECT_EQ(report.other_types.at("list"), 1U);
+  EXPECT_EQ(report.other_types.at("module"), 1U);
   EXPECT_EQ(report.others.at(0).key, "l");
   EXPECT_EQ(Value("s"), "string value");
   EXPECT_EQ(Import(items, {.refuse_other_types = true}),
-            "key ... of database 0 is a list, a type that is not supported");
+            "key ... of database 0 is a module, a type that is not supported");
 }
 
 TEST_F(RdbImportTest, FieldsKeepTheirDeadlinesAndDeadOnesAreLeftOut) {

@@ -119,24 +119,27 @@ TEST(RdbReaderTest, TheAttributesOfAKeyApplyOnlyToThatKey) {
 // Unsupported types are skipped exactly, so that the next key can be read.
 TEST(RdbReaderTest, PassesOverOtherTypes) {
   RdbBytes items;
-  items.Raw(Key(1, "list").Length(2).String("a").String("b").bytes);
-  items.Raw(Key(3, "zset").Length(3).String("a").Byte(1).Raw("7").String("b").Byte(253).bytes);
-  items.String("c").Byte(255);
-  items.Raw(Key(5, "zset2").Length(1).String("a").Int<uint64_t>(0).bytes);
-  items.Raw(Key(10, "ziplist").String("opaque").bytes);
-  items.Raw(Key(14, "quicklist").Length(1).String("opaque").bytes);
-  items.Raw(Key(17, "zset listpack").String("opaque").bytes);
-  items.Raw(Key(18, "quicklist2").Length(2).Length(2).String("x").Length(1).String("y").bytes);
   items.Raw(Key(7, "module").Length(123456).bytes);
   items.Length(2).Length(300).Length(1).Length(0).Length(3).Int<uint32_t>(0);
   items.Length(4).Int<uint64_t>(0).Length(5).String("opaque").Length(0);
   items.Raw(Key(0, "after").String("v").bytes);
-  EXPECT_EQ(
-      Read(items),
-      (Lines{"0 list passed over: list", "0 zset passed over: zset", "0 zset2 passed over: zset",
-             "0 ziplist passed over: list", "0 quicklist passed over: list",
-             "0 zset listpack passed over: zset", "0 quicklist2 passed over: list",
-             "0 module passed over: module", "0 after string v"}));
+  EXPECT_EQ(Read(items), (Lines{"0 module passed over: module", "0 after string v"}));
+}
+
+TEST(RdbReaderTest, ReadsListsWithEmptyAndPlainNodes) {
+  const std::string empty = FromHex("07000000 0000 ff");
+  RdbBytes items = Key(18, "empty").Length(1).Length(2).String(empty);
+  items.Raw(Key(18, "list").Length(3).Length(2).String(empty).Length(1).String("x").bytes);
+  items.Length(2).String(FromHex("09000000 0100 07 01 ff"));
+  EXPECT_EQ(Read(items), Lines{"0 list list x 7"});
+}
+
+// A sorted set could not order it.
+TEST(RdbReaderTest, RefusesAScoreThatIsNoNumber) {
+  for (const RdbBytes& items :
+       {Key(3, "z").Length(1).String("a").Byte(253), Key(3, "z").Length(1).String("a").String("x"),
+        Key(5, "z").Length(1).String("a").Int(UINT64_MAX)})
+    EXPECT_EQ(Read(items), Lines{"refused: offset 15: expected a score that is a number"});
 }
 
 /// A stream of the form that its type says, with groups, consumers and pending entries.

@@ -37,7 +37,7 @@ TEST(UvNetworkTest, SaysWhyItCannotListen) {
       network.Listen(AddressAt("127.0.0.1", (*first)->port()), [](StreamPtr) {});
   ASSERT_FALSE(second.has_value());
   EXPECT_EQ(second.error().code, Code::kInvalid);
-  EXPECT_EQ(second.error().message, "AddressAt already in use");
+  EXPECT_EQ(second.error().message, "Address already in use");
 }
 
 // libuv would take the beginning of the path for the whole.

@@ -370,6 +370,33 @@ class RandomCopyTest : public CopierTest {
   SeededRandom random{1};
 };
 
+// Changes of a list must arrive exactly once, whenever connections end.
+TEST_F(RandomCopyTest, ALargeListAndASortedSetFollow) {
+  const auto element = [this] { return std::to_string(Below(300)) + std::string(400, 'x'); };
+  for (int i = 0; i < 500; ++i) {
+    source.Run("RPUSH", "list", element());
+    source.Run("ZADD", "set", "0.1", element());
+  }
+  source.Run("PEXPIRE", "list", "100000000");
+  Connect();
+  for (uint64_t round = 0; round < SeedCount(20); ++round) {
+    for (int i = 0; i < 60; ++i) {
+      source.Run(Below(2) == 0 ? "LPUSH" : "RPUSH", "list", element());
+      source.Run(Below(2) == 0 ? "LPOP" : "RPOP", "list");
+      if (Below(4) == 0) source.Run("LSET", "list", std::to_string(Below(400)), element());
+      if (Below(4) == 0) source.Run("LINSERT", "list", "AFTER", element(), element());
+      if (Below(8) == 0) source.Run("LREM", "list", "-2", element());
+      source.Run("ZINCRBY", "set", "-0.3", element());
+      if (Below(4) == 0) source.Run("ZPOPMIN", "set");
+      Move();
+    }
+    Execute();
+    Settle();
+    if (!error.empty()) Copy();
+    ASSERT_TRUE(Found() == Expected()) << "round " << round;
+  }
+}
+
 TEST_F(RandomCopyTest, InTheEndBothHoldTheSame) {
   uint64_t keys = 0;
   uint64_t connections_gone_on = 0;

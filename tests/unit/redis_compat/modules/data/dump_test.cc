@@ -144,8 +144,8 @@ TEST_F(DumpTest, RefusesWhatIsNoValue) {
 }
 
 TEST_F(DumpTest, NamesUnsupportedTypes) {
-  EXPECT_EQ(Run("RESTORE", "a", "0", Payload(RdbBytes{}.Byte(1).Length(1).String("x"))),
-            "-ERR values of type list are not supported\r\n");
+  EXPECT_EQ(Run("RESTORE", "a", "0", Payload(RdbBytes{}.Byte(7).Length(1).Length(0))),
+            "-ERR values of type module are not supported\r\n");
 }
 
 // Keys can be moved from Redis 7.2 to 8 and from Valkey.

@@ -31,36 +31,36 @@ std::string Shown(const std::vector<DocArgument>& arguments, std::string_view se
   return text;
 }
 
-std::string Parsed(std::string_view syntax) { return Shown(ParseDocSyntax(syntax)); }
+std::string Described(std::string_view syntax) { return Shown(ParseDocSyntax(syntax)); }
 
 TEST(DocsSyntaxTest, PlainArguments) {
-  EXPECT_EQ(Parsed(""), "");
-  EXPECT_EQ(Parsed("key value"), "key:key#0 value:string");
-  EXPECT_EQ(Parsed("key newkey"), "key:key#0 newkey:key#1");
-  EXPECT_EQ(Parsed("pattern unix-time-seconds"), "pattern:pattern unix-time-seconds:unix-time");
+  EXPECT_EQ(Described(""), "");
+  EXPECT_EQ(Described("key value"), "key:key#0 value:string");
+  EXPECT_EQ(Described("key newkey"), "key:key#0 newkey:key#1");
+  EXPECT_EQ(Described("pattern unix-time-seconds"), "pattern:pattern unix-time-seconds:unix-time");
 }
 
 TEST(DocsSyntaxTest, OptionsTokensAndChoices) {
-  EXPECT_EQ(Parsed("[NX | XX] [GET] [EX seconds | KEEPTTL]"),
+  EXPECT_EQ(Described("[NX | XX] [GET] [EX seconds | KEEPTTL]"),
             "[<NX|XX>] [GET] [<EX seconds:integer|KEEPTTL>]");
-  EXPECT_EQ(Parsed("[LIMIT offset count]"), "[LIMIT {offset:integer count:integer}]");
-  EXPECT_EQ(Parsed("<ON | OFF>"), "<ON|OFF>");
-  EXPECT_EQ(Parsed("[TYPE <A | B>]"), "[TYPE <A|B>]");
-  EXPECT_EQ(Parsed("[count [WITHVALUES]]"), "[{count:integer [WITHVALUES]}]");
-  EXPECT_EQ(Parsed("ns user|\"\""), "ns:string user:string \"\":string")
+  EXPECT_EQ(Described("[LIMIT offset count]"), "[LIMIT {offset:integer count:integer}]");
+  EXPECT_EQ(Described("<ON | OFF>"), "<ON|OFF>");
+  EXPECT_EQ(Described("[TYPE <A | B>]"), "[TYPE <A|B>]");
+  EXPECT_EQ(Described("[count [WITHVALUES]]"), "[{count:integer [WITHVALUES]}]");
+  EXPECT_EQ(Described("ns user|\"\""), "ns:string user:string \"\":string")
       << "a bar outside brackets does not separate";
 }
 
 TEST(DocsSyntaxTest, Repetitions) {
-  EXPECT_EQ(Parsed("key [key ...]"), "key:key#0...");
-  EXPECT_EQ(Parsed("key field value [field value ...]"),
+  EXPECT_EQ(Described("key [key ...]"), "key:key#0...");
+  EXPECT_EQ(Described("key field value [field value ...]"),
             "key:key#0 {field:string value:string}...");
-  EXPECT_EQ(Parsed("[section ...]"), "[section:string...]");
-  EXPECT_EQ(Parsed("[section [section ...]]"), "[section:string...]");
-  EXPECT_EQ(Parsed("[field value ...]"), "[{field:string value:string}...]");
-  EXPECT_EQ(Parsed("[GET pattern [GET pattern ...]]"), "[GET pattern:pattern...T]");
-  EXPECT_EQ(Parsed("[FIELDS n f v ...]"), "[FIELDS {n:integer {f:string v:string}...}]");
-  EXPECT_EQ(Parsed("[IFVER version | SINCE version UNCHANGED n f ...]"),
+  EXPECT_EQ(Described("[section ...]"), "[section:string...]");
+  EXPECT_EQ(Described("[section [section ...]]"), "[section:string...]");
+  EXPECT_EQ(Described("[field value ...]"), "[{field:string value:string}...]");
+  EXPECT_EQ(Described("[GET pattern [GET pattern ...]]"), "[GET pattern:pattern...T]");
+  EXPECT_EQ(Described("[FIELDS n f v ...]"), "[FIELDS {n:integer {f:string v:string}...}]");
+  EXPECT_EQ(Described("[IFVER version | SINCE version UNCHANGED n f ...]"),
             "[<IFVER version:integer|{SINCE version:integer UNCHANGED {n:integer f:string...}}>]");
 }
 
@@ -74,9 +74,9 @@ TEST(DocsSyntaxTest, AnyTextMakesSomeTree) {
     std::string syntax;
     for (uint64_t i = random() % 20; i > 0; --i) syntax += parts[random() % parts.size()];
     SCOPED_TRACE("seed " + std::to_string(seed) + ": " + syntax);
-    static_cast<void>(Parsed(syntax));
+    static_cast<void>(Described(syntax));
   }
-  static_cast<void>(Parsed(std::string(100'000, '[')));
+  static_cast<void>(Described(std::string(100'000, '[')));
 }
 
 }  // namespace

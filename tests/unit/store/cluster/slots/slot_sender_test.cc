@@ -5,6 +5,7 @@
 #include <string>
 
 #include "store/cluster/slots/take_state_op.h"
+#include "store/collections/item_sequence.h"
 #include "store/op/op_reader.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"
@@ -80,6 +81,36 @@ TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {
   log.Apply();
   copy.sender().Finish();
   EXPECT_TRUE(copy.Level() == DumpKeyspace(log.keys, log.now));
+}
+
+// Each op of a busy list would begin its copy anew, if that did not follow the list's changes.
+TEST(SlotSenderTest, BusyListsAndSortedSetsFinishMoving) {
+  for (uint64_t seed = 1; seed <= SeedCount(5); ++seed) {
+    KeyspaceLog log;
+    SeededRandom random(seed);
+    const KeyRef list = log.keys.Ref("list");
+    const KeyRef set = log.keys.Ref("set");
+    const auto change = [&](bool removes) {
+      const std::string text = std::to_string(random.Draw()) + std::string(200, 'x');
+      const std::string_view element = text;
+      const auto score = static_cast<double>(random.Below(100));
+      const size_t size = ItemView(log.Find("list")).size();
+      const size_t index = random.Below(3) == 0 ? random.Below(size + 1) : random.Below(2) * size;
+      log.batch.ListSplice(0, list, index, removes ? random.Below(2) : 0, {&element, 1});
+      log.batch.SortedAdd(0, set, {{element, Scored::ValueOf(score)}});
+      if (removes) log.batch.ListRemove(0, list, random.Below(2) * (size - 2), random.Below(3));
+      if (removes) log.batch.SortedRemoveRanks(0, set, random.Below(size / 2), 1);
+      log.Apply();
+    };
+    for (int i = 0; i < 3000; ++i) change(false);
+    CopyOfSlots copy(log);
+    for (int steps = 0; !copy.sender().IsLevel(); ++steps) {
+      ASSERT_LT(steps, 60) << "seed " << seed;
+      for (int i = 0; i < 10; ++i) change(true);
+      copy.Step(30'000);
+    }
+    ASSERT_TRUE(copy.Level() == DumpKeyspace(log.keys, log.now)) << "seed " << seed;
+  }
 }
 
 TEST(SlotSenderTest, TheCopyEndsEqualWhateverChanges) {

@@ -1,0 +1,134 @@
+#include "redis_compat/clients/blocked_clients.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+
+BlockedClients::BlockedClients(Shard& shard, Scheduler& scheduler)
+    : shard_(shard),
+      lines_(0, KeyedHash{shard.keys().hash_seed()}),
+      timer_(scheduler.MakeTimer([this, &scheduler] {
+        timer_due_ms_ = kNoDeadline;
+        scheduler.RequestTurn();
+      })) {}
+
+BlockedClients::~BlockedClients() {
+  if (!waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
+}
+
+const std::string& BlockedClients::NameOf(uint32_t db, ValueType type, std::string_view key) {
+  name_.clear();
+  AppendInt(name_, db);
+  name_ += static_cast<char>(type);
+  return name_ += key;
+}
+
+void BlockedClients::Add(Connection& connection, Args words) {
+  if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
+  const auto [at, is_new] = waiters_.try_emplace(&connection);
+  if (!is_new) return;
+  Waiter& waiter = at->second;
+  const ClientState& client = connection.client;
+  for (const std::string_view key :
+       words.words().subspan(client.block.first_key, client.block.keys)) {
+    Lines::value_type& line = *lines_.try_emplace(NameOf(client.db, client.block.type, key)).first;
+    std::list<Connection*>& clients = line.second.clients;
+    if (!clients.empty() && clients.back() == &connection) continue;  // the key is named twice
+    waiter.places.emplace_back(&line, clients.insert(clients.end(), &connection));
+  }
+  waiter.timeout = client.wait_until_ms ? timeouts_.emplace(*client.wait_until_ms, &connection)
+                                        : timeouts_.end();
+  StartTimer();
+}
+
+void BlockedClients::Remove(Connection& connection) {
+  const auto at = waiters_.find(&connection);
+  if (at == waiters_.end()) return;
+  for (const auto& [line, place] : at->second.places) {
+    const bool was_first = place == line->second.clients.begin();
+    line->second.clients.erase(place);
+    if (line->second.clients.empty())
+      lines_.erase(lines_.find(line->first));
+    else if (was_first)
+      MarkReady(*line);  // the key may exist, and Serve may have waited for this client
+  }
+  if (at->second.timeout != timeouts_.end()) timeouts_.erase(at->second.timeout);
+  waiters_.erase(at);
+  if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
+}
+
+// Keys that come
+
+void BlockedClients::WillApply(const Op& op) {
+  if (op.kind == OpKind::kListSplice) {
+    MarkReady(op.db, ValueType::kList, op.key);
+  } else if (op.kind == OpKind::kSortedAdd) {
+    MarkReady(op.db, ValueType::kSortedSet, op.key);
+  } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
+    MarkReady(op.db2, ValueType::kList, op.key2);
+    MarkReady(op.db2, ValueType::kSortedSet, op.key2);
+  } else if (op.kind == OpKind::kSwapDb) {
+    for (Lines::value_type& line : lines_) MarkReady(line);
+  }
+}
+
+void BlockedClients::MarkReady(uint32_t db, ValueType type, std::string_view key) {
+  const auto line = lines_.find(NameOf(db, type, key));
+  if (line != lines_.end()) MarkReady(*line);
+}
+
+void BlockedClients::MarkReady(Lines::value_type& line) {
+  if (!std::exchange(line.second.is_ready, true)) ready_.push_back(line.first);
+}
+
+void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> run) {
+  using Queue = Connection::Queue;
+  const Keyspace& keys = shard_.keys();
+  for (; !ready_.empty(); ready_.pop_front()) {
+    const std::string& name = ready_.front();
+    const auto db = LoadInt<uint32_t>(name.data());
+    const auto type = static_cast<ValueType>(name[sizeof db]);
+    const KeyRef key = keys.Ref(std::string_view(name).substr(sizeof db + 1));
+    const Connection* last = nullptr;
+    for (auto line = lines_.find(name); line != lines_.end(); line = lines_.find(name)) {
+      Connection& first = *line->second.clients.front();
+      const Entry* const entry = keys.Find(db, key, shard_.now());
+      if (first.queue == Queue::kClosing || first.queue == Queue::kClosed) {
+        Remove(first);
+      } else if (entry != nullptr && entry->type() == type &&
+                 (first.queue == Queue::kBlocked || first.queue == Queue::kFresh) &&
+                 std::exchange(last, &first) != &first) {
+        run(first, key.bytes);
+      } else {  // there is nothing to pop, or the first client cannot yet and will run again
+        line->second.is_ready = false;
+        break;
+      }
+    }
+  }
+}
+
+// Timeouts
+
+Connection* BlockedClients::TakeTimedOut() {
+  if (timeouts_.empty()) return nullptr;
+  const auto [until_ms, connection] = *timeouts_.begin();
+  if (until_ms > shard_.steady()) {
+    StartTimer();
+    return nullptr;
+  }
+  timeouts_.erase(std::exchange(waiters_.at(connection).timeout, timeouts_.end()));
+  return connection;
+}
+
+void BlockedClients::StartTimer() {
+  if (timeouts_.empty()) return;
+  const TimeMs until_ms = timeouts_.begin()->first;
+  if (timer_due_ms_ != kNoDeadline && timer_due_ms_ <= until_ms) return;
+  timer_due_ms_ = until_ms;
+  timer_->Start(std::max<TimeMs>(until_ms - shard_.steady(), 0));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,66 @@
+#include "redis_compat/modules/data/pops.h"
+
+#include "redis_compat/command/blocking.h"
+#include "redis_compat/dispatch/dispatcher.h"
+
+namespace cloakroom {
+
+Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& keys) {
+  const CommandSpec& spec = *ctx.command.spec;
+  ClientState& client = ctx.client;
+  TimeMs timeout_ms = 0;
+  if ((spec.flags & kBlocking) != 0) {
+    TRY(timeout_ms, ParseTimeout(args[TimeoutWordOf(spec, args)]));
+  }
+  const bool is_blocked = client.blocking == Blocking::kOnKeys;
+  for (const std::string_view word : args.words().subspan(keys.first, keys.count)) {
+    if (is_blocked && client.block.ready_key.value_or(word) != word) continue;
+    const KeyRef key = ctx.Ref(word);
+    const Entry* const entry = ctx.FindForWrite(key);
+    // A key of another type does not end a wait.
+    if (entry == nullptr || (is_blocked && entry->type() != keys.type)) continue;
+    TRY_VOID(CommandContext::Typed(entry, keys.type));
+    return PopSource{key, entry};
+  }
+  if ((spec.flags & kBlocking) == 0 || client.in_exec || client.in_multi ||
+      client.connection == nullptr)
+    return PopSource{};
+  if (!is_blocked) {
+    client.blocking = Blocking::kOnKeys;
+    client.block = {.type = keys.type, .first_key = keys.first, .keys = keys.count};
+    // The turn's time is rounded down, and the wait must not be too short.
+    if (timeout_ms != 0) client.wait_until_ms = ctx.dispatcher.shard().steady() + timeout_ms + 1;
+  }
+  ctx.waits = true;
+  return PopSource{};
+}
+
+Result<size_t> ParseCount(Args args, size_t i, std::string_view error) {
+  TRY(const int64_t count, args.Integer(i, error));
+  if (count < 0) return Fail(Code::kOutOfRange, "{}", error);
+  return static_cast<size_t>(count);
+}
+
+Result<MultiPop> ParseMultiPop(const CommandContext& ctx, Args args, ValueType type,
+                               std::string_view front, std::string_view back) {
+  const auto positive = [args](size_t i, std::string_view error) -> Result<size_t> {
+    TRY(const size_t number, ParseCount(args, i, error));
+    if (number == 0) return Fail(Code::kOutOfRange, "{}", error);
+    return number;
+  };
+  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
+  TRY(const size_t keys, positive(count_at, "numkeys should be greater than 0"));
+  const size_t end_at = count_at + keys + 1;
+  if (end_at >= args.size() || !(args.Is(end_at, front) || args.Is(end_at, back)))
+    return Fail(Code::kInvalid, "syntax error");
+  MultiPop pop{{type, count_at + 1, keys}, args.Is(end_at, front) ? End::kFront : End::kBack, 1};
+  size_t next = end_at + 1;
+  if (next + 1 < args.size() && args.Is(next, "COUNT")) {
+    TRY(pop.count, positive(next + 1, "count should be greater than 0"));
+    next += 2;
+  }
+  if (next != args.size()) return Fail(Code::kInvalid, "syntax error");
+  return pop;
+}
+
+}  // namespace cloakroom

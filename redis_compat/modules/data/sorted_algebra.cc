@@ -1,0 +1,149 @@
+// Unions, intersections and differences of sorted sets.
+
+#include "store/types/sorted_algebra.h"
+
+#include <utility>
+#include <vector>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/pops.h"
+#include "redis_compat/modules/data/scored_reply.h"
+#include "redis_compat/modules/long_command.h"
+
+namespace cloakroom {
+namespace {
+
+enum class Combine : uint8_t { kUnion, kIntersection, kDifference, kIntersectionSize };
+
+struct Combination {
+  std::vector<WeightedSet> sets;
+  Aggregate aggregate = Aggregate::kSum;
+  bool with_scores = false;
+  size_t limit = 0;  // 0: none
+};
+
+Result<std::vector<WeightedSet>> ReadInputs(CommandContext& ctx, Args args, size_t count_at) {
+  TRY(const int64_t count, args.Integer(count_at));
+  if (count < 1)
+    return Fail(Code::kInvalid, "at least 1 input key is needed for '{}' command",
+                ctx.command.full_name);
+  if (static_cast<size_t>(count) >= args.size() - count_at)
+    return Fail(Code::kInvalid, "syntax error");
+  std::vector<WeightedSet> sets(static_cast<size_t>(count));
+  for (WeightedSet& set : sets) {
+    set.entry = ctx.FindForRead(ctx.Ref(args[++count_at]));
+    if (!CommandContext::Typed(set.entry, ValueType::kSet))
+      TRY_VOID(CommandContext::Typed(set.entry, ValueType::kSortedSet));
+  }
+  return sets;
+}
+
+Result<Aggregate> ParseAggregate(Args args, size_t i) {
+  if (args.Is(i, "SUM")) return Aggregate::kSum;
+  if (args.Is(i, "MIN")) return Aggregate::kMin;
+  if (args.Is(i, "MAX")) return Aggregate::kMax;
+  if (args.Is(i, "COUNT")) return Aggregate::kCount;
+  return Fail(Code::kInvalid, "syntax error");
+}
+
+Result<Combination> ParseCombination(CommandContext& ctx, Args args, Combine combine,
+                                     size_t count_at) {
+  Combination given;
+  TRY(given.sets, ReadInputs(ctx, args, count_at));
+  const bool weighs = combine == Combine::kUnion || combine == Combine::kIntersection;
+  const bool counts = combine == Combine::kIntersectionSize;
+  for (size_t i = count_at + 1 + given.sets.size(); i < args.size(); ++i) {
+    const size_t more = args.size() - i - 1;
+    if (weighs && more >= given.sets.size() && args.Is(i, "WEIGHTS")) {
+      for (WeightedSet& set : given.sets)
+        if (!ParseDouble(args[++i], set.weight))
+          return Fail(Code::kInvalid, "weight value is not a float");
+    } else if (weighs && more > 0 && args.Is(i, "AGGREGATE")) {
+      TRY(given.aggregate, ParseAggregate(args, ++i));
+    } else if (count_at == 1 && !counts && args.Is(i, "WITHSCORES")) {
+      given.with_scores = true;
+    } else if (counts && more > 0 && args.Is(i, "LIMIT")) {
+      TRY(given.limit, ParseCount(args, ++i, "LIMIT can't be negative"));
+    } else {
+      return Fail(Code::kInvalid, "syntax error");
+    }
+  }
+  return given;
+}
+
+Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, Reply& reply) {
+  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
+  TRY(Combination given, ParseCombination(ctx, args, combine, count_at));
+  uint64_t members = 0;
+  for (const WeightedSet& set : given.sets) members += set.size();
+  if (AwaitsLongLease(ctx, members)) return {};
+  // The hash of the first key seeds temporary tables, because clients cannot know it.
+  const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
+  const ScoredList result = combine == Combine::kUnion
+                                ? UniteScores(std::move(given.sets), given.aggregate, seed)
+                            : combine == Combine::kDifference
+                                ? SubtractScores(given.sets, seed)
+                                : IntersectScores(std::move(given.sets), given.aggregate,
+                                                  given.limit == 0 ? SIZE_MAX : given.limit);
+  if (count_at == 2) return StoreScored(ctx, args, result.members, reply);
+  if (combine == Combine::kIntersectionSize)
+    return reply.Integer(static_cast<int64_t>(result.members.size()));
+  return WriteAllScored(result.members, ScoresIf(given.with_scores, reply), reply);
+}
+
+/// ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE how] [WITHSCORES] -> the members;
+/// and the others. With a destination before numkeys they store the result, and answer its size.
+template <Combine kCombine>
+Result<void> ZCombine(CommandContext& ctx, Args args, Reply& reply) {
+  return AnswerCombination(ctx, args, kCombine, reply);
+}
+
+constexpr KeyRange kInputs{.count_word = 1};
+constexpr KeyRange kTargetAndInputs{.first = 1,
+                                    .last = 1,
+                                    .step = 1,
+                                    .use = "OW update",
+                                    .use_of_rest = "RO access",
+                                    .count_word = 2};
+constexpr uint64_t kCombines = kReadonly | kMovableKeys;
+constexpr uint64_t kStoresScores = kWrite | kDenyOom | kMovableKeys | kCopiesValues;
+
+// name, arity, flags, keys, since, summary, syntax, handler
+constexpr CommandSpec kSortedAlgebraCommands[] = {
+    SortedRow("zunion", -3, kCombines, kInputs, "6.2.0",
+              "Returns the members of all sorted sets together",
+              "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
+              "[AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
+              ZCombine<Combine::kUnion>),
+    SortedRow("zinter", -3, kCombines, kInputs, "6.2.0",
+              "Returns the members that all sorted sets have",
+              "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
+              "[AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
+              ZCombine<Combine::kIntersection>),
+    SortedRow("zdiff", -3, kCombines, kInputs, "6.2.0",
+              "Returns the members that only the first sorted set has",
+              "numkeys key [key ...] [WITHSCORES]", ZCombine<Combine::kDifference>),
+    SortedRow("zintercard", -3, kCombines, kInputs, "7.0.0",
+              "Counts the members that all sorted sets have, up to a limit",
+              "numkeys key [key ...] [LIMIT limit]", ZCombine<Combine::kIntersectionSize>),
+    SortedRow("zunionstore", -4, kStoresScores | kStoresUnion, kTargetAndInputs, "2.0.0",
+              "Stores the members of all sorted sets together, and counts them",
+              "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] "
+              "[AGGREGATE (SUM | MIN | MAX | COUNT)]",
+              ZCombine<Combine::kUnion>),
+    SortedRow("zinterstore", -4, kStoresScores | kStoresSubset, kTargetAndInputs, "2.0.0",
+              "Stores the members that all sorted sets have, and counts them",
+              "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] "
+              "[AGGREGATE (SUM | MIN | MAX | COUNT)]",
+              ZCombine<Combine::kIntersection>),
+    SortedRow("zdiffstore", -4, kStoresScores | kStoresSubset, kTargetAndInputs, "6.2.0",
+              "Stores the members that only the first sorted set has, and counts them",
+              "destination numkeys key [key ...]", ZCombine<Combine::kDifference>),
+};
+
+}  // namespace
+
+void RegisterSortedAlgebra(Registry& registry) { registry.Add(kSortedAlgebraCommands); }
+
+}  // namespace cloakroom

@@ -1,0 +1,126 @@
+#include "store/collections/item_sequence.h"
+
+#include <utility>
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+
+/// Hands out the items of a snapshot, and frees what it is done with.
+class ItemCollection::ItemCapture final : public Capture {
+ public:
+  ItemCapture(ItemCollection& of, TakeElement take)
+      : of_(of), take_(std::move(take)), rest_(of.tree_.Snapshot()) {
+    of_.captured_ = true;
+  }
+  ~ItemCapture() override { of_.captured_ = false; }
+
+  bool Step(size_t& budget) override {
+    constexpr size_t kBytesAUnit = 1 << 10;
+    const ItemView items(*rest_);
+    size_t taken = 0;
+    items.While(items.all(), false, [&](std::string_view item) {
+      of_.VisitItem(item, take_);
+      ++taken;
+      budget -= std::min(budget, 1 + item.size() / kBytesAUnit);
+      return budget > 0;
+    });
+    rest_->Erase(0, taken);
+    return rest_->size() == 0;
+  }
+  [[nodiscard]] size_t memory_bytes() const override {
+    return sizeof *this + std::min(rest_->node_bytes(), of_.tree_.unshared_bytes());
+  }
+
+ private:
+  ItemCollection& of_;
+  const TakeElement take_;
+  const std::unique_ptr<ItemTree> rest_;
+};
+
+Table::Memory ItemCollection::memory() const {
+  return {.index_bytes = sizeof *this + tree_.id_bytes(),
+          .block_bytes = tree_.node_bytes(),
+          .large_bytes = tree_.node_bytes()};
+}
+
+bool ItemCollection::Drain(size_t budget) {
+  const size_t count = std::min(budget, tree_.size());
+  tree_.Erase(tree_.size() - count, count);
+  return tree_.size() == 0;
+}
+
+std::unique_ptr<Collection::Capture> ItemCollection::BeginCapture(TimeMs /*time*/,
+                                                                  TakeElement take) {
+  return std::make_unique<ItemCapture>(*this, std::move(take));
+}
+
+void ItemCollection::Append(const ItemCollection& other) {
+  const ItemView items(other.tree_);
+  items.ForEach(items.all(), false, [this](std::string_view item) { tree_.Insert(size(), item); });
+}
+
+ItemView::ItemView(const Entry* entry) {
+  if (entry == nullptr) return;
+  if (entry->encoding() == Encoding::kTable) {
+    tree_ = &ItemCollection::Of(*entry).tree();
+    return;
+  }
+  ByteReader bytes(entry->value());
+  small_.count = bytes.Varint();
+  small_.packed = bytes.Bytes(bytes.left());
+}
+
+SmallItems::SmallItems(CollectionEdit& edit) : edit_(edit), bytes_(edit.context().scratch) {
+  const ItemView stored(edit.entry());
+  bytes_.assign(stored.packed());
+  count_ = stored.size();
+}
+
+void SmallItems::Splice(ItemRange range, std::string_view packed, size_t count) {
+  const size_t offset = range.first == count_ ? bytes_.size() : PackedOffset(bytes_, range.first);
+  bytes_.replace(offset, PackedOffset(std::string_view(bytes_).substr(offset), range.count),
+                 packed);
+  count_ = count_ - range.count + count;
+}
+
+bool SmallItems::WriteBack(Encoding encoding) {
+  if (count_ == 0) return false;
+  char head[kVarintBytesMax];
+  bytes_.insert(0, head, static_cast<size_t>(PutVarint(head, count_) - head));
+  edit_.WriteBack(encoding);
+  return true;
+}
+
+void SmallItems::BecomeLarge(std::unique_ptr<ItemCollection> large) {
+  PackedWalk walk(bytes_);
+  for (PackedItem item; walk.Next(item);) large->tree().Insert(large->size(), item.bytes);
+  edit_.BecomeLarge(std::move(large));
+}
+
+bool SmallItems::IsWellFormed(std::string_view value) {
+  ByteReader bytes(value);
+  const uint64_t count = bytes.Varint();
+  const std::string_view packed = bytes.Bytes(bytes.left());
+  return bytes.ok() && IsWellFormedPacked(packed, 1) && PackedCount(packed) == count;
+}
+
+ItemRange RangeOf(const Op& op, size_t size) {
+  const size_t first = std::min<size_t>(op.offset, size);
+  return {first, std::min<size_t>(op.removed, size - first)};
+}
+
+bool EraseRange(const Op& op, CollectionEdit& edit) {
+  const size_t size = ItemView(edit.entry()).size();
+  const ItemRange range = RangeOf(op, size);
+  if (range.count == size) return false;  // the keyspace frees it in slices
+  if (edit.is_large()) {
+    ItemCollection::Of(*edit.entry()).tree().Erase(range.first, range.count);
+    return true;
+  }
+  SmallItems items(edit);
+  items.Splice(range);
+  return items.WriteBack(edit.entry()->encoding());
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,165 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/collections/collection.h"
+#include "store/collections/collection_edit.h"
+#include "store/collections/item_tree.h"
+#include "store/collections/packed.h"
+#include "store/op/op_reader.h"
+
+namespace cloakroom {
+
+/// What lists and sorted sets share: both are sequences of items. A large one is an ItemTree. A
+/// small one is stored in its entry:
+///
+///   count varint | items, as packed.h has them
+
+/// Neighbouring items: `count` of them, from the index `first` on.
+struct ItemRange {
+  size_t first = 0;
+  size_t count = 0;
+};
+
+/// A large list or sorted set.
+class ItemCollection : public Collection {
+ public:
+  /// The collection of a list or sorted set that has Encoding::kTable.
+  [[nodiscard]] static ItemCollection& Of(const Entry& entry) {
+    return *static_cast<ItemCollection*>(CollectionOf(entry));
+  }
+  /// About the most memory that each element of `op` takes beside its bytes: the rounding of its
+  /// leaf, its part of the nodes above, and its place in an index.
+  [[nodiscard]] static size_t RoomBeside(const Op& op) {
+    return 48 + op.payload.size() / op.count / 4;
+  }
+  [[nodiscard]] ItemTree& tree() { return tree_; }
+  [[nodiscard]] const ItemTree& tree() const { return tree_; }
+
+  [[nodiscard]] size_t size() const final { return tree_.size(); }
+  [[nodiscard]] Table::Memory memory() const override;
+  [[nodiscard]] size_t CountBlockBytes() const final { return tree_.CountNodeBytes(); }
+  bool Drain(size_t budget) final;
+  /// The elements are handed out in their order.
+  [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) final;
+  [[nodiscard]] bool captured() const final { return captured_; }
+
+ protected:
+  explicit ItemCollection(ItemTree::Order* order) : tree_(order) {}
+  /// Appends all items of `other`.
+  void Append(const ItemCollection& other);
+
+ private:
+  class ItemCapture;
+
+  /// Visits the element that `item` stands for.
+  virtual void VisitItem(std::string_view item, VisitElement visit) const = 0;
+
+  ItemTree tree_;
+  bool captured_ = false;
+};
+
+/// Reads the items of a list or sorted set, small or large. The view and the items are valid until
+/// the keyspace changes.
+class ItemView {
+ public:
+  /// nullptr: the sequence is empty.
+  explicit ItemView(const Entry* entry);
+  explicit ItemView(const ItemTree& tree) : tree_(&tree) {}
+  explicit ItemView(const ItemRun& small) : small_(small) {}
+
+  [[nodiscard]] size_t size() const { return tree_ != nullptr ? tree_->size() : small_.count; }
+  [[nodiscard]] ItemRange all() const { return {0, size()}; }
+  /// The item at `index`, which must exist.
+  [[nodiscard]] std::string_view At(size_t index) const {
+    const ItemRun run = RunAt(index);
+    return PackedAt(run.packed, index - run.first).bytes;
+  }
+
+  /// Visits the items of `range`, which must exist, as long as `visit` returns true.
+  template <typename Visit>
+  void While(ItemRange range, bool backwards, Visit&& visit) const {
+    std::vector<std::string_view> reversed;
+    while (range.count > 0) {
+      const ItemRun run = RunAt(backwards ? range.first + range.count - 1 : range.first);
+      const size_t first = std::max(range.first, run.first);
+      const size_t count = std::min(range.first + range.count, run.first + run.count) - first;
+      range = {backwards ? range.first : first + count, range.count - count};
+      PackedWalk walk(run.packed.substr(PackedOffset(run.packed, first - run.first)));
+      PackedItem item;
+      for (size_t i = 0; i < count && walk.Next(item); ++i) {
+        if (backwards && count > 1)
+          reversed.push_back(item.bytes);
+        else if (!visit(item.bytes))
+          return;
+      }
+      for (; !reversed.empty(); reversed.pop_back())
+        if (!visit(reversed.back())) return;
+    }
+  }
+  template <typename Visit>
+  void ForEach(ItemRange range, bool backwards, Visit&& visit) const {
+    While(range, backwards, [&visit](std::string_view item) {
+      visit(item);
+      return true;
+    });
+  }
+
+  /// How many items of a sorted sequence come before some place: see ItemTree::LeafBefore.
+  template <typename IsBefore>
+  [[nodiscard]] size_t CountBefore(double key, IsBefore&& is_before) const {
+    const ItemRun run = size() > 0 && tree_ != nullptr ? tree_->LeafBefore(key, is_before) : small_;
+    size_t count = run.first;
+    PackedWalk walk(run.packed);
+    for (PackedItem item; walk.Next(item) && is_before(item.bytes);) ++count;
+    return count;
+  }
+  /// The packed items of a small sequence.
+  [[nodiscard]] std::string_view packed() const { return small_.packed; }
+
+ private:
+  [[nodiscard]] ItemRun RunAt(size_t index) const {
+    return tree_ != nullptr ? tree_->LeafAt(index) : small_;
+  }
+
+  const ItemTree* tree_ = nullptr;
+  ItemRun small_;
+};
+
+/// A small sequence while an op changes it, in the scratch buffer of the edit.
+class SmallItems {
+ public:
+  /// Begins with the items of the edit's entry, which is small or absent.
+  explicit SmallItems(CollectionEdit& edit);
+
+  [[nodiscard]] ItemView view() const { return ItemView(ItemRun{bytes_, 0, count_}); }
+  [[nodiscard]] size_t size() const { return count_; }
+  [[nodiscard]] size_t size_bytes() const { return bytes_.size(); }
+  /// Replaces the items of `range` with the `count` items in `packed`.
+  void Splice(ItemRange range, std::string_view packed = {}, size_t count = 0);
+
+  /// Makes the items the value of the entry, unless there are none. Returns whether there are any.
+  bool WriteBack(Encoding encoding);
+  /// Gives the items to `large`, and makes that the value of the entry.
+  void BecomeLarge(std::unique_ptr<ItemCollection> large);
+
+  /// Whether `value`, which comes from outside, is a small sequence that is not empty.
+  [[nodiscard]] static bool IsWellFormed(std::string_view value);
+
+ private:
+  CollectionEdit& edit_;
+  std::string& bytes_;
+  size_t count_;
+};
+
+/// The part of the range of an op that a sequence of `size` items has.
+[[nodiscard]] ItemRange RangeOf(const Op& op, size_t size);
+/// Applies an op that removes a range. Returns whether any item is left.
+[[nodiscard]] bool EraseRange(const Op& op, CollectionEdit& edit);
+
+}  // namespace cloakroom

@@ -1,0 +1,424 @@
+#include "store/collections/item_tree.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+#include <cstdlib>
+#include <cstring>
+#include <new>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/collections/packed.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kNodeBytes = 1024;
+constexpr size_t kLeafItemsMax = 64;  // an item is found by stepping over those before it
+constexpr size_t kFanout = 42;
+
+void* Allocate(void* block, size_t bytes) {
+  void* const allocated = std::realloc(block, bytes);
+  CHECK(allocated != nullptr);
+  return allocated;
+}
+
+/// Most of a node is read. So its cache misses should overlap.
+void PrefetchNode(const void* node) {
+  constexpr size_t kLineBytes = 64;
+#pragma GCC unroll 16
+  for (size_t at = 0; at < kNodeBytes; at += kLineBytes)
+    __builtin_prefetch(static_cast<const char*>(node) + at);
+}
+
+}  // namespace
+
+struct ItemTree::Node {
+  uint16_t owners = 1;  // how many trees and inner nodes point here
+  uint8_t count = 0;    // items or children
+  bool is_leaf = false;
+  LeafId id = 0;
+
+  [[nodiscard]] Leaf& leaf();
+  [[nodiscard]] Inner& inner();
+  [[nodiscard]] size_t BlockBytes();
+  /// Whether one node could hold the contents of this and `other`, and a quarter more.
+  [[nodiscard]] bool FitsWith(Node& other);
+  [[nodiscard]] size_t CountBytes();
+};
+
+struct ItemTree::Leaf : Node {
+  uint64_t bytes = 0;  // of the items, which follow
+
+  /// The sizes of blocks are sizes that malloc has.
+  [[nodiscard]] static size_t BlockFor(size_t item_bytes) {
+    const size_t whole = sizeof(Leaf) + item_bytes;
+    const size_t step = std::max(kNodeBytes, std::bit_ceil(whole)) / 8;
+    return (whole + step - 1) & ~(step - 1);
+  }
+  [[nodiscard]] char* data() { return reinterpret_cast<char*>(this + 1); }
+  [[nodiscard]] std::string_view items() { return {data(), bytes}; }
+  [[nodiscard]] size_t OffsetOf(size_t index) {
+    return index == count ? bytes : PackedOffset(items(), index);
+  }
+};
+
+struct ItemTree::Inner : Node {
+  std::array<uint64_t, kFanout> counts;
+  std::array<double, kFanout> keys;
+  std::array<Node*, kFanout> children;
+
+  /// The child that has the item at `index` of this node's `total`, or the last child if the two
+  /// are equal. Makes `index` that within the child.
+  [[nodiscard]] size_t ChildAt(size_t total, size_t& index) const {
+    size_t child = 0;
+    if (index < total / 2) {
+      while (index >= counts[child]) index -= counts[child++];
+      return child;
+    }
+    child = count;
+    do total -= counts[--child];
+    while (total > index);
+    index -= total;
+    return child;
+  }
+  void Attach(size_t at, Node* child, size_t items) {
+    for (size_t i = count++; i > at; --i) Assign(i, *this, i - 1);
+    counts[at] = items;
+    keys[at] = 0;
+    children[at] = child;
+  }
+  void Detach(size_t at) {
+    for (--count; at < count; ++at) Assign(at, *this, at + 1);
+  }
+  void Assign(size_t at, const Inner& from, size_t child) {
+    counts[at] = from.counts[child];
+    keys[at] = from.keys[child];
+    children[at] = from.children[child];
+  }
+};
+
+ItemTree::Leaf& ItemTree::Node::leaf() { return *static_cast<Leaf*>(this); }
+ItemTree::Inner& ItemTree::Node::inner() { return *static_cast<Inner*>(this); }
+
+size_t ItemTree::Node::BlockBytes() { return is_leaf ? Leaf::BlockFor(leaf().bytes) : kNodeBytes; }
+
+bool ItemTree::Node::FitsWith(Node& other) {
+  const size_t both = size_t{count} + other.count;
+  if (!is_leaf) return both <= kFanout * 3 / 4;
+  return both <= kLeafItemsMax * 3 / 4 && leaf().bytes + other.leaf().bytes <= kNodeBytes * 3 / 4;
+}
+
+size_t ItemTree::Node::CountBytes() {
+  size_t bytes = BlockBytes();
+  for (size_t i = 0; !is_leaf && i < count; ++i) bytes += inner().children[i]->CountBytes();
+  return bytes;
+}
+
+ItemTree::ItemTree(Order* order) : order_(order), root_(NewInner()) {}
+ItemTree::~ItemTree() { Release(root_); }
+
+// Nodes and their memory
+
+ItemTree::Inner* ItemTree::NewInner() {
+  static_assert(sizeof(Inner) <= kNodeBytes);
+  node_bytes_ += kNodeBytes;
+  return new (Allocate(nullptr, kNodeBytes)) Inner;
+}
+
+ItemTree::Node* ItemTree::NewLeaf() {
+  auto* const leaf = new (Allocate(nullptr, Leaf::BlockFor(0))) Leaf;
+  leaf->is_leaf = true;
+  node_bytes_ += leaf->BlockBytes();
+  if (order_ == nullptr) return leaf;
+  if (free_ids_.empty()) {
+    leaf->id = static_cast<LeafId>(leaves_.size());
+    leaves_.push_back(leaf);
+  } else {
+    leaf->id = free_ids_.back();
+    free_ids_.pop_back();
+    leaves_[leaf->id] = leaf;
+  }
+  return leaf;
+}
+
+/// Replaces a shared node by a copy, so that it may be changed. Its parent must not be shared.
+ItemTree::Node& ItemTree::Own(Node*& node) {
+  if (node->owners == 1) [[likely]]
+    return *node;
+  const size_t bytes = node->BlockBytes();
+  --node->owners;
+  node = static_cast<Node*>(std::memcpy(Allocate(nullptr, bytes), node, bytes));
+  node->owners = 1;
+  unshared_bytes_ += bytes;
+  for (size_t i = 0; !node->is_leaf && i < node->count; ++i) ++node->inner().children[i]->owners;
+  if (node->is_leaf && order_ != nullptr) leaves_[node->id] = &node->leaf();
+  return *node;
+}
+
+/// Gives a leaf that is not shared `bytes` for its items. Keeps their beginning.
+ItemTree::Leaf& ItemTree::Resize(Node*& leaf, size_t bytes) {
+  const size_t before = leaf->BlockBytes();
+  const size_t after = Leaf::BlockFor(bytes);
+  if (after != before) {
+    leaf = static_cast<Node*>(Allocate(leaf, after));
+    node_bytes_ += after - before;
+    if (order_ != nullptr) leaves_[leaf->id] = &leaf->leaf();
+  }
+  leaf->leaf().bytes = bytes;
+  return leaf->leaf();
+}
+
+/// Takes a node and all below it out of this tree.
+void ItemTree::Discard(Node* node) {
+  Forget(*node);
+  Release(node);
+}
+
+void ItemTree::Forget(Node& node) {
+  node_bytes_ -= node.BlockBytes();
+  unshared_bytes_ += node.BlockBytes();
+  for (size_t i = 0; !node.is_leaf && i < node.count; ++i) Forget(*node.inner().children[i]);
+  if (!node.is_leaf || order_ == nullptr) return;
+  PackedWalk walk(node.leaf().items());
+  for (PackedItem item; walk.Next(item);) order_->Removed(item.bytes, node.id);
+  free_ids_.push_back(node.id);
+}
+
+void ItemTree::Release(Node* node) {
+  if (--node->owners > 0) return;
+  for (size_t i = 0; !node->is_leaf && i < node->count; ++i) Release(node->inner().children[i]);
+  std::free(node);
+}
+
+std::unique_ptr<ItemTree> ItemTree::Snapshot() {
+  auto snapshot = std::make_unique<ItemTree>();
+  Release(snapshot->root_);
+  snapshot->root_ = root_;
+  ++root_->owners;
+  snapshot->size_ = size_;
+  snapshot->node_bytes_ = node_bytes_;
+  unshared_bytes_ = 0;
+  return snapshot;
+}
+
+size_t ItemTree::CountNodeBytes() const { return root_->CountBytes(); }
+
+// Reading
+
+ItemRun ItemTree::LeafAt(size_t index) const {
+  DCHECK(index < size_);
+  Node* node = root_;
+  size_t within = index;
+  for (size_t total = size_; !node->is_leaf;) {
+    const Inner& inner = node->inner();
+    const size_t child = inner.ChildAt(total, within);
+    total = inner.counts[child];
+    node = inner.children[child];
+  }
+  return {node->leaf().items(), index - within, node->count};
+}
+
+ItemRun ItemTree::LeafBefore(double key, FunctionRef<bool(std::string_view)> is_before) const {
+  const auto first_is_before = [&is_before](Node* node) {
+    while (!node->is_leaf) node = node->inner().children[0];
+    return is_before(PackedAt(node->leaf().items(), 0).bytes);
+  };
+  Node* node = root_;
+  size_t first = 0;
+  while (!node->is_leaf) {
+    const Inner& inner = node->inner();
+    size_t child = 0;
+    for (size_t left = inner.count; left > 1; left -= left / 2) {
+      const double middle = inner.keys[child + left / 2];
+      size_t is_less = middle < key ? 1 : 0;  // a branch on this would be mispredicted
+      if (!std::islessgreater(middle, key)) [[unlikely]]
+        is_less = first_is_before(inner.children[child + left / 2]) ? 1 : 0;
+      child += is_less * (left / 2);
+    }
+    node = inner.children[child];
+    PrefetchNode(node);
+    for (size_t i = 0; i < child; ++i) first += inner.counts[i];
+  }
+  return {node->leaf().items(), first, node->count};
+}
+
+std::string_view ItemTree::ItemsOf(LeafId leaf) const {
+  PrefetchNode(leaves_[leaf]);
+  return leaves_[leaf]->items();
+}
+
+// Inserting
+
+void ItemTree::Insert(size_t index, std::string_view item) {
+  DCHECK(index <= size_);
+  if (size_ == 0) Own(root_).inner().Attach(0, NewLeaf(), 0);
+  do {
+    if (root_->count < kFanout) continue;
+    Inner* const above = NewInner();
+    above->Attach(0, root_, size_);
+    UpdateKey(*above, 0);
+    root_ = above;
+  } while (!InsertBelow(Own(root_).inner(), size_, index, item, index == 0 || index == size_));
+  ++size_;
+}
+
+/// Inserts below a node that has room for another child. False: a node was split instead, and the
+/// caller must try again.
+bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_view item,
+                           bool at_an_end) {
+  size_t at = node.ChildAt(total, index);
+  Node& child = Own(node.children[at]);
+  const size_t bytes = VarintBytes(item.size()) + item.size();
+  bool is_alone = false;
+  if (!child.is_leaf) {
+    if (child.count == kFanout) {
+      Split(node, at, !at_an_end ? kFanout / 2 : index == 0 ? 1 : kFanout - 1);
+      return false;
+    }
+    if (!InsertBelow(child.inner(), node.counts[at], index, item, at_an_end)) return false;
+  } else {
+    if (child.count == kLeafItemsMax ||
+        (child.count > 0 && sizeof(Leaf) + child.leaf().bytes + bytes > kNodeBytes)) {
+      is_alone = at_an_end || bytes > kNodeBytes / 4 || child.count == 1;
+      if (!is_alone || (index > 0 && index < child.count)) {
+        Split(node, at, is_alone ? index : child.count / 2);
+        return false;
+      }
+      if (index > 0) ++at;
+      index = 0;
+      node.Attach(at, NewLeaf(), 0);
+    }
+    Put(node.children[at], index, item);
+  }
+  ++node.counts[at];
+  if (index == 0) UpdateKey(node, at);
+  if (is_alone) MergeAround(node, at);
+  return true;
+}
+
+void ItemTree::Put(Node*& node, size_t index, std::string_view item) {
+  const size_t offset = node->leaf().OffsetOf(index);
+  const size_t behind = node->leaf().bytes - offset;
+  const size_t bytes = VarintBytes(item.size()) + item.size();
+  Leaf& leaf = Resize(node, offset + bytes + behind);
+  char* const place = leaf.data() + offset;
+  std::memmove(place + bytes, place, behind);
+  std::copy(item.begin(), item.end(), PutVarint(place, item.size()));
+  ++leaf.count;
+  if (order_ != nullptr) order_->Added(item, leaf.id);
+}
+
+void ItemTree::UpdateKey(Inner& parent, size_t child) const {
+  if (order_ == nullptr) return;
+  Node& node = *parent.children[child];
+  parent.keys[child] =
+      node.is_leaf ? order_->KeyOf(PackedAt(node.leaf().items(), 0).bytes) : node.inner().keys[0];
+}
+
+// Splitting and merging
+
+/// Moves the contents of a node, from `first` on, to the end of another. Neither is shared. Returns
+/// how many items have moved.
+size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
+  const size_t count = from->count - first;
+  size_t items = 0;
+  if (from->is_leaf) {
+    const size_t offset = from->leaf().OffsetOf(first);
+    const std::string_view tail = from->leaf().items().substr(offset);
+    const size_t end = to->leaf().bytes;
+    std::memcpy(Resize(to, end + tail.size()).data() + end, tail.data(), tail.size());
+    PackedWalk walk(tail);
+    for (PackedItem item; order_ != nullptr && walk.Next(item);) {
+      order_->Removed(item.bytes, from->id);
+      order_->Added(item.bytes, to->id);
+    }
+    Resize(from, offset);
+    items = count;
+  } else {
+    for (size_t i = 0; i < count; ++i) {
+      to->inner().Assign(to->count + i, from->inner(), first + i);
+      items += from->inner().counts[first + i];
+    }
+  }
+  from->count = static_cast<uint8_t>(first);
+  to->count = static_cast<uint8_t>(to->count + count);
+  return items;
+}
+
+/// Gives the contents of a child that is not shared, from `first` on, to a new child behind it.
+void ItemTree::Split(Inner& parent, size_t child, size_t first) {
+  Node* right = parent.children[child]->is_leaf ? NewLeaf() : NewInner();
+  const size_t items = MoveTail(parent.children[child], first, right);
+  parent.counts[child] -= items;
+  parent.Attach(child + 1, right, items);
+  UpdateKey(parent, child + 1);
+}
+
+/// Merges a child that is nearly empty with a neighbour, if the two fit together.
+void ItemTree::MergeAround(Inner& parent, size_t child) {
+  Node& node = *parent.children[child];
+  if (!node.FitsWith(node)) return;  // spares the neighbours' cache misses
+  const bool with_left = child > 0 && node.FitsWith(*parent.children[child - 1]);
+  if (!with_left && (child + 1 == parent.count || !node.FitsWith(*parent.children[child + 1])))
+    return;
+  const size_t left = with_left ? child - 1 : child;
+  Own(parent.children[left]);
+  Own(parent.children[left + 1]);
+  parent.counts[left] += MoveTail(parent.children[left + 1], 0, parent.children[left]);
+  Discard(parent.children[left + 1]);
+  parent.Detach(left + 1);
+}
+
+// Erasing
+
+void ItemTree::Erase(size_t index, size_t count) {
+  DCHECK(index + count <= size_);
+  if (count == 0) return;
+  EraseBelow(Own(root_).inner(), size_, index, count);
+  size_ -= count;
+  while (root_->count == 1 && !root_->inner().children[0]->is_leaf) {
+    Node* const below = root_->inner().children[0];
+    Own(root_).count = 0;
+    Discard(root_);
+    root_ = below;
+  }
+}
+
+void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count) {
+  const size_t first = node.ChildAt(total, index);
+  size_t at = first;
+  for (; count > 0; index = 0) {
+    const size_t here = std::min<size_t>(count, node.counts[at] - index);
+    count -= here;
+    if (here == node.counts[at]) {
+      Discard(node.children[at]);
+      node.Detach(at);
+      continue;
+    }
+    if (Own(node.children[at]).is_leaf)
+      Cut(node.children[at], index, here);
+    else
+      EraseBelow(node.children[at]->inner(), node.counts[at], index, here);
+    node.counts[at] -= here;
+    if (index == 0) UpdateKey(node, at);
+    ++at;
+  }
+  while (at-- > first) MergeAround(node, std::min<size_t>(at, node.count - 1U));
+}
+
+void ItemTree::Cut(Node*& node, size_t index, size_t count) {
+  Leaf& leaf = node->leaf();
+  const size_t offset = leaf.OffsetOf(index);
+  const std::string_view rest = leaf.items().substr(offset);
+  const size_t bytes = PackedOffset(rest, count);
+  PackedWalk walk(rest.substr(0, bytes));
+  for (PackedItem item; order_ != nullptr && walk.Next(item);) order_->Removed(item.bytes, leaf.id);
+  std::memmove(leaf.data() + offset, rest.data() + bytes, rest.size() - bytes);
+  leaf.count = static_cast<uint8_t>(leaf.count - count);
+  Resize(node, leaf.bytes - bytes);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <vector>
+
+#include "store/collections/item_tree.h"
+
+namespace cloakroom {
+
+/// Tells by the hash of a member in which leaf of a sorted set's tree it is. It holds neither
+/// members nor scores, and so takes about 11 bytes for each.
+///
+/// It grows and shrinks by one bucket at a time (linear hashing): bucket b of n has the hashes
+/// whose low bits are b. Those that have been split go by one bit more than the others.
+class MemberIndex {
+ public:
+  struct Slot {
+    uint32_t hash;
+    ItemTree::LeafId leaf;
+    friend bool operator==(const Slot&, const Slot&) = default;
+  };
+
+  /// The slots among which those of `hash` are. Valid until the index changes.
+  [[nodiscard]] std::span<const Slot> BucketOf(uint32_t hash) const {
+    return buckets_[hash & MaskOf(hash)];
+  }
+  /// The cursor of the bucket after BucketOf(cursor); 0 after the last. A scan from 0 to 0 meets
+  /// each slot that stays, however the index grows or shrinks meanwhile.
+  [[nodiscard]] uint32_t After(uint32_t cursor) const;
+
+  /// Prefetch in two steps, for a later change: first the head of a bucket, then its slots.
+  void PrefetchHead(uint32_t hash) const { __builtin_prefetch(&buckets_[hash & MaskOf(hash)]); }
+  void PrefetchSlots(uint32_t hash) const {
+    const std::span<const Slot> slots = BucketOf(hash);
+    for (size_t at = 0; at < slots.size(); at += 8) __builtin_prefetch(&slots[at]);
+    if (!slots.empty()) __builtin_prefetch(&slots.back());
+  }
+
+  void Add(const Slot& slot);
+  /// Precondition: the index has `slot`.
+  void Remove(const Slot& slot);
+
+  [[nodiscard]] size_t memory_bytes() const {
+    return bucket_count_ * sizeof(Bucket) + capacity_ * sizeof(Slot);
+  }
+
+ private:
+  using Bucket = std::vector<Slot>;
+
+  [[nodiscard]] uint32_t MaskOf(uint32_t hash) const;
+  void Reserve(Bucket& bucket, size_t slots);
+  void Grow();
+  void Shrink();
+
+  std::deque<Bucket> buckets_ = std::deque<Bucket>(1);
+  size_t bucket_count_ = 1;  // a deque computes its size slowly
+  size_t size_ = 0;
+  size_t capacity_ = 0;  // of all buckets
+};
+
+}  // namespace cloakroom

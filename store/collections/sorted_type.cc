@@ -1,0 +1,166 @@
+#include "store/collections/sorted_type.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "store/collections/sorted_value.h"
+#include "store/op/write_batch.h"
+
+namespace cloakroom {
+namespace {
+
+Scored NextScored(ElementReader& pairs) {
+  const std::string_view member = pairs.Next();
+  return {member, Scored::ScoreOfValue(pairs.Next())};
+}
+
+void RemoveFromSmall(SmallItems& items, std::string_view member) {
+  if (const std::optional<double> score = FindScore(items.view().packed(), member))
+    items.Splice({SortedRank(items.view(), {member, *score}), 1});
+}
+
+/// Puts members into a small set. If it cannot stay small, it becomes large, and the rest of
+/// `pairs` is left.
+void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs) {
+  const PackedLimits& limits = edit.context().limits;
+  bool is_wide = edit.entry() != nullptr && edit.entry()->encoding() == Encoding::kWide;
+  SmallItems items(edit);
+  std::string item;
+  std::string packed;
+  for (; pairs.more(); item.clear(), packed.clear()) {
+    ElementReader rest = pairs;
+    const Scored scored = NextScored(rest);
+    RemoveFromSmall(items, scored.member);
+    is_wide = is_wide || scored.member.size() > limits.sorted_member_bytes_max;
+    if (items.size() >= limits.sorted_entries_max ||
+        (is_wide && items.size_bytes() + scored.member.size() > kPackedBytesMax))
+      return items.BecomeLarge(std::make_unique<LargeSortedSet>(edit.context().seed));
+    scored.AppendTo(item);
+    AppendSized(packed, item);
+    items.Splice({SortedRank(items.view(), scored), 0}, packed, 1);
+    pairs = rest;
+  }
+  items.WriteBack(is_wide ? Encoding::kWide : Encoding::kPlain);
+}
+
+/// Returns whether any member is left.
+bool RemoveScored(CollectionEdit& edit, ElementReader members) {
+  if (edit.is_large()) {
+    LargeSortedSet& set = LargeSortedSet::Of(*edit.entry());
+    while (members.more()) set.Remove(members.Next());
+    return set.size() > 0;
+  }
+  SmallItems items(edit);
+  while (members.more()) RemoveFromSmall(items, members.Next());
+  return items.WriteBack(edit.entry()->encoding());
+}
+
+class SortedSetType final : public NamedType {
+ public:
+  [[nodiscard]] std::string_view name() const override { return "zset"; }
+  [[nodiscard]] bool has_values() const override { return true; }
+  [[nodiscard]] std::string_view EncodingName(const Entry& entry) const override {
+    return entry.encoding() == Encoding::kPlain ? "listpack" : "skiplist";
+  }
+
+  [[nodiscard]] size_t Size(const Entry& entry, TimeMs /*now*/) const override {
+    return ItemView(&entry).size();
+  }
+  void ForEach(const Entry& entry, TimeMs /*now*/, VisitElement visit) const override {
+    const ItemView set(&entry);
+    set.ForEach(set.all(), false,
+                [&visit](std::string_view item) { visit(Scored::Of(item).AsElement()); });
+  }
+  bool Find(const Entry& entry, std::string_view name, TimeMs /*now*/,
+            VisitElement visit) const override {
+    const std::optional<double> score = SortedScore(&entry, name);
+    if (score) visit(Scored{name, *score}.AsElement());
+    return score.has_value();
+  }
+  uint64_t Scan(const Entry& entry, TimeMs /*now*/, uint64_t cursor,
+                VisitElement visit) const override {
+    return SortedScan(entry, cursor, [&visit](const Scored& each) { visit(each.AsElement()); });
+  }
+
+  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
+           WriteBatch& batch) const override {
+    if (elements.empty()) return;
+    std::vector<std::string_view> words;
+    words.reserve(2 * elements.size());
+    for (const Element& each : elements) words.insert(words.end(), {each.name, each.value});
+    batch.SortedAdd(db, key, words);
+    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
+  }
+  void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
+              WriteBatch& batch) const override {
+    batch.SortedRemove(db, key, names);
+  }
+
+  void ReadOp(const Op& op, const Entry* entry, VisitElement visit) const override {
+    const ItemView set(entry);
+    set.ForEach(RangeOf(op, set.size()), false,
+                [&visit](std::string_view item) { visit({Scored::MemberOf(item)}); });
+    for (ElementReader elements(op.payload); elements.more();) {
+      Element element{elements.Next()};
+      if (op.kind == OpKind::kSortedAdd) element.value = elements.Next();
+      visit(element);
+    }
+  }
+  [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
+    ElementReader elements(op.payload);
+    if (op.kind == OpKind::kSortedRemoveRanks) {
+      const bool any_left = EraseRange(op, edit);
+      if (any_left && op.offset == 0 && edit.is_large())
+        LargeSortedSet::Of(*edit.entry()).PrefetchFront();
+      return any_left;
+    }
+    if (op.kind == OpKind::kSortedRemove) return RemoveScored(edit, elements);
+    if (!edit.is_large()) PutIntoSmall(edit, elements);
+    while (elements.more()) LargeSortedSet::Of(*edit.entry()).Put(NextScored(elements));
+    return true;
+  }
+
+  [[nodiscard]] Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
+                             const PackedLimits& limits) const override {
+    bool is_wide = entry != nullptr && entry->encoding() != Encoding::kPlain;
+    ReadOp(op, nullptr, [&](const Element& each) {
+      is_wide = is_wide || each.name.size() > limits.sorted_member_bytes_max;
+    });
+    return {.known_bytes = 0,
+            .element_bytes = ItemCollection::RoomBeside(op),
+            .widened_bytes = kVarintBytesMax + op.count,
+            .may_outgrow = before.elements + op.count > limits.sorted_entries_max ||
+                           (is_wide && before.bytes + op.payload.size() > kPackedBytesMax)};
+  }
+
+  [[nodiscard]] bool IsWellFormed(Encoding encoding, std::string_view value) const override {
+    if (encoding != Encoding::kPlain && encoding != Encoding::kWide) return false;
+    if (!SmallItems::IsWellFormed(value)) return false;
+    ByteReader bytes(value);
+    std::unordered_set<std::string_view> members;
+    Scored last;
+    for (uint64_t left = bytes.Varint(); left > 0; --left) {
+      const std::string_view item = bytes.Sized();
+      if (item.empty() || item.size() < Scored::ScoreBytes(item)) return false;
+      const Scored scored = Scored::Of(item);
+      if (std::isnan(scored.score) || (!members.empty() && !(last < scored))) return false;
+      if (!members.insert(scored.member).second) return false;
+      last = scored;
+    }
+    return true;
+  }
+  [[nodiscard]] std::unique_ptr<Collection> NewCollection(uint64_t hash_seed) const override {
+    return std::make_unique<LargeSortedSet>(hash_seed);
+  }
+};
+
+constexpr SortedSetType kSortedSets{};
+
+}  // namespace
+
+constinit const CollectionType& kSortedSetType = kSortedSets;
+
+}  // namespace cloakroom

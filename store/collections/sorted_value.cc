@@ -1,0 +1,114 @@
+#include "store/collections/sorted_value.h"
+
+#include <string>
+
+#include "store/base/hash.h"
+#include "store/op/op_reader.h"
+
+namespace cloakroom {
+
+std::optional<double> FindScore(std::string_view packed, std::string_view member) {
+  PackedWalk walk(packed);
+  for (PackedItem item; walk.Next(item);) {
+    // Members mostly differ at their ends.
+    if (!member.empty() && item.bytes.back() != member.back()) continue;
+    if (Scored::MemberOf(item.bytes) == member) return Scored::ScoreOf(item.bytes);
+  }
+  return std::nullopt;
+}
+
+std::optional<double> SortedScore(const Entry* entry, std::string_view member) {
+  if (entry != nullptr && entry->encoding() == Encoding::kTable)
+    return LargeSortedSet::Of(*entry).ScoreOf(member);
+  return FindScore(ItemView(entry).packed(), member);
+}
+
+size_t SortedRank(const ItemView& set, const Scored& scored) {
+  return set.CountBefore(scored.score,
+                         [&scored](std::string_view item) { return Scored::Of(item) < scored; });
+}
+
+uint64_t SortedScan(const Entry& entry, uint64_t cursor, FunctionRef<void(const Scored&)> visit) {
+  if (entry.encoding() == Encoding::kTable) return LargeSortedSet::Of(entry).Scan(cursor, visit);
+  const ItemView set(&entry);
+  set.ForEach(set.all(), false, [&visit](std::string_view item) { visit(Scored::Of(item)); });
+  return 0;
+}
+
+uint32_t LargeSortedSet::HashOf(std::string_view member) const {
+  return static_cast<uint32_t>(HashBytes(member, seed_));
+}
+
+std::optional<double> LargeSortedSet::ScoreOf(std::string_view member) const {
+  const uint32_t hash = HashOf(member);
+  for (const MemberIndex::Slot& slot : index_.BucketOf(hash)) {
+    if (slot.hash != hash) continue;
+    if (const std::optional<double> score = FindScore(tree().ItemsOf(slot.leaf), member))
+      return score;
+  }
+  return std::nullopt;
+}
+
+uint64_t LargeSortedSet::Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const {
+  for (const MemberIndex::Slot& slot : index_.BucketOf(static_cast<uint32_t>(cursor))) {
+    PackedWalk walk(tree().ItemsOf(slot.leaf));
+    for (PackedItem item; walk.Next(item);)
+      if (HashOf(Scored::MemberOf(item.bytes)) == slot.hash) visit(Scored::Of(item.bytes));
+  }
+  return index_.After(static_cast<uint32_t>(cursor));
+}
+
+void LargeSortedSet::Put(const Scored& scored) {
+  Remove(scored.member);
+  std::string item;
+  scored.AppendTo(item);
+  tree().Insert(SortedRank(ItemView(tree()), scored), item);
+}
+
+void LargeSortedSet::Remove(std::string_view member) {
+  if (const std::optional<double> score = ScoreOf(member))
+    tree().Erase(SortedRank(ItemView(tree()), {member, *score}), 1);
+}
+
+void LargeSortedSet::PrefetchFront() const {
+  PackedWalk walk(tree().LeafAt(0).packed);
+  PackedItem item;
+  if (walk.Next(item)) index_.PrefetchSlots(HashOf(Scored::MemberOf(item.bytes)));
+  if (walk.Next(item)) index_.PrefetchHead(HashOf(Scored::MemberOf(item.bytes)));
+}
+
+Table::Memory LargeSortedSet::memory() const {
+  constexpr size_t kDequeBytes = 640;  // that an index takes beside its buckets
+  Table::Memory sum = ItemCollection::memory();
+  sum.index_bytes += kDequeBytes + index_.memory_bytes();
+  return sum;
+}
+
+std::unique_ptr<Collection> LargeSortedSet::Copy() const {
+  auto copy = std::make_unique<LargeSortedSet>(seed_);
+  copy->Append(*this);
+  return copy;
+}
+
+bool LargeSortedSet::Load(const Element& element) {
+  if (!IsScore(element.value)) return false;
+  const size_t before = size();
+  Put({element.name, Scored::ScoreOfValue(element.value)});
+  return size() > before;
+}
+
+void LargeSortedSet::VisitItem(std::string_view item, VisitElement visit) const {
+  visit(Scored::Of(item).AsElement());
+}
+
+double LargeSortedSet::KeyOf(std::string_view item) const { return Scored::ScoreOf(item); }
+
+void LargeSortedSet::Added(std::string_view item, ItemTree::LeafId leaf) {
+  index_.Add({HashOf(Scored::MemberOf(item)), leaf});
+}
+
+void LargeSortedSet::Removed(std::string_view item, ItemTree::LeafId leaf) {
+  index_.Remove({HashOf(Scored::MemberOf(item)), leaf});
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "store/collections/item_sequence.h"
+#include "store/collections/member_index.h"
+#include "store/collections/scored.h"
+
+namespace cloakroom {
+
+/// A large sorted set: a tree of its Scored items in their order, and an index that leads from a
+/// member to its leaf.
+class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
+ public:
+  explicit LargeSortedSet(uint64_t hash_seed) : ItemCollection(this), seed_(hash_seed) {}
+
+  /// The collection of a sorted set that has Encoding::kTable.
+  [[nodiscard]] static LargeSortedSet& Of(const Entry& entry) {
+    return *static_cast<LargeSortedSet*>(CollectionOf(entry));
+  }
+  /// O(1).
+  [[nodiscard]] std::optional<double> ScoreOf(std::string_view member) const;
+  /// Visits some members and returns the next cursor, as Table::Scan does.
+  uint64_t Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const;
+  /// Adds a member, or gives it another score. O(log size).
+  void Put(const Scored& scored);
+  /// Ignores an absent member. O(log size).
+  void Remove(std::string_view member);
+  /// Prefetches what the removal of the first members needs, for a set that is used as a queue.
+  void PrefetchFront() const;
+
+  [[nodiscard]] Table::Memory memory() const override;
+  [[nodiscard]] std::unique_ptr<Collection> Copy() const override;
+  [[nodiscard]] bool Load(const Element& element) override;
+
+ private:
+  [[nodiscard]] uint32_t HashOf(std::string_view member) const;
+  void VisitItem(std::string_view item, VisitElement visit) const override;
+  [[nodiscard]] double KeyOf(std::string_view item) const override;
+  void Added(std::string_view item, ItemTree::LeafId leaf) override;
+  void Removed(std::string_view item, ItemTree::LeafId leaf) override;
+
+  const uint64_t seed_;
+  MemberIndex index_;
+};
+
+// Reading a sorted set of either form. An ItemView reads it by rank, and its items are Scored.
+
+/// The score of `member` among packed items. No value: it is not among them. O(items).
+[[nodiscard]] std::optional<double> FindScore(std::string_view packed, std::string_view member);
+/// The score of `member` in the sorted set `entry`, which may be nullptr.
+[[nodiscard]] std::optional<double> SortedScore(const Entry* entry, std::string_view member);
+/// How many members come before `scored`. If the set has it, that is its rank. O(log size).
+[[nodiscard]] size_t SortedRank(const ItemView& set, const Scored& scored);
+/// Visits some members and returns the next cursor. A small set is visited whole, in its order.
+uint64_t SortedScan(const Entry& entry, uint64_t cursor, FunctionRef<void(const Scored&)> visit);
+
+}  // namespace cloakroom

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "store/op/op_reader.h"
+#include "store/table/entry.h"
+
+namespace cloakroom {
+
+class CopySink;
+
+/// What a live copy has of a large list. The elements of a list have no names, so their changes
+/// cannot be listed as those of other collections. Instead the mirror knows which part of the list
+/// the copy has:
+///
+///   the list           | to send |   copied   | to send |
+///   the copy     | stale         |   copied   | stale |
+///
+/// A push or pop only moves these borders. So a busy queue costs no memory here, and what passes
+/// through it between two pieces is never sent. Changes within the copied part are kept until they
+/// are sent.
+///
+/// Unlike other parts, a piece must arrive exactly once. If one may be lost, begin with a new
+/// mirror.
+class ListMirror {
+ public:
+  /// Notes an op that is about to change `list`.
+  void WillApply(const Op& op, const Entry& list);
+  /// Whether the copy has no element to keep. The next piece then begins a new key.
+  [[nodiscard]] bool empty() const { return begin_ == end_; }
+  /// Sends about `bytes_max` of what the copy lacks. True: it equals `list` then.
+  ///   deadline  see CopySink
+  bool SendPiece(uint32_t db, const Entry& list, size_t bytes_max, TimeMs deadline, CopySink& sink);
+
+ private:
+  /// A change within the copied part. It replaces at least one element.
+  struct Splice {
+    size_t index;  // in the copy
+    size_t removed;
+    std::string elements;  // as in the payload of an op
+  };
+
+  void NoteInside(size_t index, size_t removed, std::string_view elements, const Entry& list);
+
+  size_t begin_ = 0;  // the copied part, in the list
+  size_t end_ = 0;
+  size_t stale_front_ = 0;  // how many elements the copy has before it
+  bool has_stale_back_ = false;
+  std::deque<Splice> splices_;
+  size_t splice_bytes_ = 0;
+};
+
+}  // namespace cloakroom
