@@ -45,6 +45,26 @@ def listpack(*entries, count=None):
     return string(struct.pack("<IH", 6 + len(body), count) + body)
 
 
+def ziplist(*entries):
+    """`entries` are encoded, without the size of the one before them."""
+    body = b"".join(bytes([len(before) + 1 if before else 0]) + entry
+                    for before, entry in zip((b"", *entries), entries))
+    last = 10 + len(body) - (len(entries[-1]) + 1 if entries else 0)
+    return string(struct.pack("<IIH", 11 + len(body), last, len(entries)) + body + b"\xff")
+
+
+def compressed(text):
+    """What string() has made, as LZF that copies its bytes and no more."""
+    assert len(text) <= 33
+    return bytes([0xc3, len(text), len(text) - 1, len(text) - 2]) + text[1:]
+
+
+def scored(member, score):
+    return string(member) + struct.pack("<d", score)
+
+
+_ELEMENTS = ziplist(b"\x01a", b"\xf3", b"\xfe\x80", b"\xc0\x39\x30", b"\x00")
+_NODE = listpack(b"\x81a", b"\x07", b"\xdf\xff", b"\x80")
 _ZIPLIST = bytes.fromhex("11000000 0d000000 0200 000166 030176 ff")
 _PAIRS = bytes([2]) + string(b"f") + string(b"v") + string(b"g") + bytes([0xc0, 7])
 
@@ -69,6 +89,17 @@ WHOLE = [
     payload(11, intset(2, [-5, 0, 32767])),
     payload(11, intset(4, [-70000, 5])),
     payload(11, intset(8, [-1 << 63, 1 << 40])),
+    # Lists: linked, a ziplist, nodes of ziplists, and nodes that are plain (1) or listpacks (2).
+    payload(1, bytes([3]) + string(b"a") + b"\xc0\x05" + string(b"a")),
+    payload(10, _ELEMENTS),
+    payload(14, bytes([3]) + _ELEMENTS + ziplist() + compressed(_ELEMENTS)),
+    payload(18, b"\x03\x02" + _NODE + b"\x02" + listpack() + b"\x02" + compressed(_NODE)),
+    payload(18, b"\x03\x01" + string(b"plain") + b"\x02" + _NODE + b"\x01" + compressed(_NODE)),
+    # Sorted sets: scores as text, in which 254 and 255 are infinite; as doubles; two packed forms.
+    payload(3, b"\x03\x01a\xfe\x01b\xff\xc0\x05" + string(b"0.10000000000000001")),
+    payload(5, b"\x03" + scored(b"b", 1e300) + scored(b"a", float("-inf")) + scored(b"", 0.1)),
+    payload(12, ziplist(b"\x01a", b"\x04-inf", b"\xf3", b"\xf3", b"\x01b", b"\x032.5")),
+    payload(17, listpack(b"\x81a", b"\xdf\xff", b"\x07", b"\x832.5", b"\x81b", b"\x83inf")),
 ]
 
 DAMAGED = [
@@ -96,6 +127,15 @@ DAMAGED = [
     payload(11, intset(2, [])),
     payload(11, string(struct.pack("<II", 3, 1) + b"abc")),
     payload(11, string(struct.pack("<II", 2, 9) + b"ab")),
+    *(payload(kind, b"\x00") for kind in (1, 3, 5, 14, 18)),
+    *(payload(kind, ziplist()) for kind in (10, 12)),
+    payload(14, b"\x01" + string(_ZIPLIST[:-1])),
+    payload(17, listpack()),
+    payload(18, b"\x01\x02" + listpack()),
+    payload(18, b"\x01\x03" + _NODE),
+    payload(3, b"\x01\x01a\xfd"),
+    payload(5, b"\x01" + scored(b"a", float("nan"))),
+    payload(5, b"\x02" + scored(b"a", 1) + scored(b"a", 2)),
 ]
 
 

@@ -1,11 +1,17 @@
 """Random commands of the Redis families, from one line of grammar each, with coverage by option.
 
-A line is words and slots: {s} {h} {t} {any} a key (mostly of strings, hashes, sets, or whichever),
-{val} {int} {float} {field} {member} {sec} {ms} {at} {atms} {idx} {count} {pattern} {cursor} {db};
-a + after the name repeats it, {fv+} and {kv+} repeat pairs. [WORD {slot}] is an option: present or
-not, neighbouring options in any order. <A|B> is one of the words; each counts as an option.
+A line is words and slots. {s} {h} {t} {l} {z} {any} are keys: mostly of strings, hashes, sets,
+lists, sorted sets, or whichever. Other slots are methods of Generator. A + after the name repeats a
+slot, and a # also puts the count before. {fv+} {kv+} {sm+} repeat pairs. [WORD {slot}] is an
+option: present or not, neighbouring options in any order. <A|B> is one of the words; each counts as
+an option.
+
+Redis defines no result for two things, so no line asks for them. One is a range of members whose
+scores differ: the sorted sets {x} have only the score 0. The other is the order of equal weights in
+SORT BY ... ALPHA: that line gets only the weights.
 """
 
+import itertools
 import re
 import time
 
@@ -85,6 +91,83 @@ SUNIONSTORE {t} {t+}
 SDIFFSTORE {t} {t+}
 SINTERCARD {numkeys} {t+} [LIMIT {count}]
 SSCAN {t} {cursor} [MATCH {pattern}] [COUNT {count}]
+LPUSH {l} {element+}
+RPUSH {l} {element+}
+LPUSHX {l} {element+}
+RPUSHX {l} {element+}
+LPOP {l}
+LPOP {l} {count}
+RPOP {l}
+RPOP {l} {count}
+LLEN {l}
+LINDEX {l} {rank}
+LSET {l} {rank} {element}
+LRANGE {l} {rank} {rank}
+LTRIM {l} {rank} {rank}
+LINSERT {l} <BEFORE|AFTER> {element} {element}
+LREM {l} {count} {element}
+LPOS {l} {element} [RANK {count}] [COUNT {count}] [MAXLEN {count}]
+RPOPLPUSH {l} {l}
+LMOVE {l} {l} <LEFT|RIGHT> <LEFT|RIGHT>
+LMPOP {l#} <LEFT|RIGHT> [COUNT {count}]
+BLPOP {l+} {timeout}
+BRPOP {l+} {timeout}
+BRPOPLPUSH {l} {l} {timeout}
+BLMOVE {l} {l} <LEFT|RIGHT> <LEFT|RIGHT> {timeout}
+BLMPOP {timeout} {l#} <LEFT|RIGHT> [COUNT {count}]
+ZADD {z} {sm+}
+ZADD {z} [NX] [XX] [GT] [LT] [CH] [INCR] {sm+}
+ZINCRBY {z} {score} {element}
+ZREM {z} {element+}
+ZCARD {z}
+ZSCORE {z} {element}
+ZMSCORE {z} {element+}
+ZRANK {z} {element}
+ZREVRANK {z} {element}
+ZCOUNT {z} {bound} {bound}
+ZRANGE {z} {rank} {rank} [REV] [WITHSCORES] [LIMIT {count} {count}]
+ZRANGE {z} {bound} {bound} <BYSCORE> [REV] [WITHSCORES] [LIMIT {count} {count}]
+ZRANGESTORE {z} {z} {rank} {rank} [REV]
+ZRANGESTORE {z} {z} {bound} {bound} <BYSCORE> [REV] [WITHSCORES] [LIMIT {count} {count}]
+ZREVRANGE {z} {rank} {rank} [WITHSCORES]
+ZRANGEBYSCORE {z} {bound} {bound} [WITHSCORES] [LIMIT {count} {count}]
+ZREVRANGEBYSCORE {z} {bound} {bound} [WITHSCORES] [LIMIT {count} {count}]
+ZREMRANGEBYRANK {z} {rank} {rank}
+ZREMRANGEBYSCORE {z} {bound} {bound}
+ZPOPMIN {z}
+ZPOPMIN {z} {count}
+ZPOPMAX {z}
+ZPOPMAX {z} {count}
+ZMPOP {z#} <MIN|MAX> [COUNT {count}]
+BZPOPMIN {z+} {timeout}
+BZPOPMAX {z+} {timeout}
+BZMPOP {timeout} {z#} <MIN|MAX> [COUNT {count}]
+ZRANDMEMBER {z}
+ZRANDMEMBER {z} {count} [WITHSCORES]
+ZSCAN {z} {cursor} [MATCH {pattern}] [COUNT {count}]
+ZUNION {zt#} [WEIGHTS {weights}] [AGGREGATE {aggregate}] [WITHSCORES]
+ZINTER {zt#} [WEIGHTS {weights}] [AGGREGATE {aggregate}] [WITHSCORES]
+ZDIFF {zt#} [WITHSCORES]
+ZUNIONSTORE {z} {zt#} [WEIGHTS {weights}] [AGGREGATE {aggregate}]
+ZINTERSTORE {z} {zt#} [WEIGHTS {weights}] [AGGREGATE {aggregate}]
+ZDIFFSTORE {z} {zt#}
+ZINTERCARD {zt#} [LIMIT {count}]
+ZUNIONSTORE {x} 2 {zt} {zt} WEIGHTS 0 0
+SET x:string {val}
+ZLEXCOUNT {x} {lex} {lex}
+ZRANGE {x} {lex} {lex} <BYLEX> [REV] [WITHSCORES] [LIMIT {count} {count}]
+ZRANGESTORE {z} {x} {lex} {lex} <BYLEX> [REV] [LIMIT {count} {count}]
+ZRANGEBYLEX {x} {lex} {lex} [LIMIT {count} {count}]
+ZREVRANGEBYLEX {x} {lex} {lex} [LIMIT {count} {count}]
+ZREMRANGEBYLEX {x} {lex} {lex}
+MSET {w} {score} {w} {score}
+SORT {lzt} [ALPHA] [ASC] [DESC] [LIMIT {count} {count}] [GET {lookup}] [STORE {l}]
+SORT {lzt} <BY> {lookup} [DESC] [LIMIT {count} {count}] [GET {lookup}] [GET {lookup}] [STORE {l}]
+SORT {lzt} <BY> w:* <ALPHA> <GET> w:* [DESC] [LIMIT {count} {count}] [STORE {l}]
+SORT_RO {lzt} [BY {lookup}] [DESC] [LIMIT {count} {count}] [GET {lookup}] [STORE {l}]
+EVAL {sorter} 0 SORT {lzt} [BY {lookup}] [GET {lookup}] [STORE {l}]
+EVAL return(redis.pcall(unpack(ARGV))) 0 <BLPOP|BZPOPMIN|LPOP|ZPOPMAX|ZSCORE> {lzt} 0
+EVAL redis.setresp(3)return(redis.pcall(unpack(ARGV))) 0 ZRANGE {z} 0 {rank} [WITHSCORES]
 DEL {any+}
 UNLINK {any+}
 EXISTS {any+}
@@ -127,6 +210,7 @@ CLIENT PAUSE {garbage} <WRITE|ALL>
 CLIENT KILL {garbage}
 CLIENT KILL <ID|ADDR|TYPE|LADDR|SKIPME> {garbage}
 CLIENT REPLY {garbage}
+CLIENT UNBLOCK {garbage} [TIMEOUT] [ERROR]
 AUTH {val}
 AUTH default {val}
 HELLO {garbage}
@@ -141,7 +225,10 @@ SLOWLOG GET {garbage}
 COMMAND GETKEYS GET {any}
 COMMAND GETKEYS MSET {kv+}
 COMMAND GETKEYS SINTERCARD {numkeys} {t+}
+COMMAND GETKEYS <ZUNIONSTORE|BLMPOP> {z} {zt#} LEFT
+COMMAND GETKEYS SORT {l} [BY {lookup}] [STORE {l}] [STORE {l}]
 CONFIG GET <maxmemory|appendonly|databases|hash-max-listpack-entries|set-max-intset-entries>
+CONFIG GET <zset-max-listpack-entries|zset-max-ziplist-value|list-max-listpack-size>
 CONFIG SET {garbage} {val}
 CONFIG RESETSTAT
 """
@@ -150,15 +237,21 @@ CONFIG RESETSTAT
 RARE = {"FLUSHDB", "FLUSHALL", "SWAPDB", "SELECT", "MOVE", "CLIENT", "AUTH", "HELLO", "SLOWLOG",
         "COMMAND", "CONFIG", "ROLE", "DISCARD", "EXEC", "UNWATCH", "WATCH",
         "READONLY", "READWRITE"}
+# Frequent, because so many commands take elements away.
+FREQUENT = {"LPUSH", "RPUSH", "ZADD"}
 
 TOKEN = re.compile(r"\[[^\]]*\]|<[^>]*>|\{[^}]*\}|\S+")
 HUGE = [b"9223372036854775807", b"-9223372036854775808", b"9223372036854775808",
         b"4611686018427387904", b"9223372036854775", b"99999999999999999999"]
 BAD_NUMBERS = [b"", b"abc", b"1.5", b" 1", b"1 ", b"+1", b"01", b"-0", b"1e3", b"0x10", b"-"]
 KEYS = {"s": [b"s:%d" % i for i in range(8)], "h": [b"h:%d" % i for i in range(6)],
-        "t": [b"t:%d" % i for i in range(6)]}
+        "t": [b"t:%d" % i for i in range(6)], "l": [b"l:%d" % i for i in range(4)],
+        "z": [b"z:%d" % i for i in range(4)]}
 MISSING = [b"none:0", b"none:1"]
-EVERY_KEY = KEYS["s"] + KEYS["h"] + KEYS["t"] + MISSING
+EVERY_KEY = [key for keys in KEYS.values() for key in keys] + MISSING
+ODD_SCORES = (b"inf -inf +inf Infinity -0 0.1 1e300 -1e300 1.7976931348623157e308 5e-324 1e-7 1e17"
+              b" 9007199254740993 4503599627370497.5 0x10 0x1p-2 +1 01 .5 5.").split()
+BAD_SCORES = [b"nan", b"", b" 1", b"1 ", b"1e400", b"1e-400", b"abc", b"1e", b"7\0"]
 
 
 class Generator:
@@ -168,11 +261,11 @@ class Generator:
         self.rng = rng
         self.lines = [(line.split()[0], TOKEN.findall(line))
                       for line in GRAMMAR.split("\n") if line]
-        self.weights = [1 if name in RARE else 6 for name, _ in self.lines]
-        self.coverage = {}
-        for name, tokens in self.lines:
-            for label in self._labels(name, tokens):
-                self.coverage.setdefault(label, 0)
+        self.shares = list(itertools.accumulate(
+            1 if name in RARE else 30 if name in FREQUENT else 6 for name, _ in self.lines))
+        self.labels = [self._labels(*line) for line in self.lines]
+        self.coverage = {label: 0 for labels in self.labels for label in labels}
+        self.counted = 0  # how many keys the last # has given
 
     @staticmethod
     def _labels(name, tokens):
@@ -194,11 +287,11 @@ class Generator:
         """One random command; with `lacking`, of a line that has a label in it."""
         rng = self.rng
         if lacking:
-            chosen = [line for line in self.lines
-                      if any(label in lacking for label in self._labels(*line))]
+            chosen = [line for line, labels in zip(self.lines, self.labels)
+                      if not lacking.isdisjoint(labels)]
             name, tokens = rng.choice(chosen or self.lines)
         else:
-            name, tokens = rng.choices(self.lines, self.weights)[0]
+            name, tokens = rng.choices(self.lines, cum_weights=self.shares)[0]
         words, labels, options = [name.encode()], [name], []
         for token in tokens[1:] + [None]:
             if token is not None and token[0] == "[":
@@ -223,21 +316,27 @@ class Generator:
             else:
                 labels.append(f"{name} {token}")
                 words.append(token.encode())
+        # A garbled timeout could be long, and a garbled weight would give {x} other scores.
+        spared = 1 if tokens[-1] == "{timeout}" else 2 if tokens[-2:] == ["0", "0"] else 0
         dice = rng.random()
         if lacking and f"{name} (arity)" in lacking:
             dice *= 0.08
         elif lacking and f"{name} (garbled)" in lacking:
             dice = 0.03 + dice * 0.08
         if dice < 0.03:
-            words = words[:-1] if rng.random() < 0.6 and len(words) > 1 else words + [b"extra"]
+            # Since Redis 7.2 ZRANK and ZREVRANK may have one more word.
+            is_cut = rng.random() < 0.6 and len(words) > 1 or name in ("ZRANK", "ZREVRANK")
+            words = words[:-1] if is_cut else words + [b"extra"]
             labels.append(f"{name} (arity)")
-        elif dice < 0.06 and len(words) > 2 and name != "CLIENT":
+        elif dice < 0.06 and len(words) - spared > 2 and name != "CLIENT":
             garbage = BAD_NUMBERS + HUGE + [b"NX", b"syntax"]
-            words[rng.randrange(2, len(words))] = rng.choice(garbage)
+            words[rng.randrange(2, len(words) - spared)] = rng.choice(garbage)
             labels.append(f"{name} (garbled)")
         elif dice < 0.06:
             words.append(b"garbage")
             labels.append(f"{name} (garbled)")
+        if name == "LPOS":  # Redis 7.0 overflows when it negates this RANK, later ones refuse it
+            words = [b"-" + HUGE[0] if word == HUGE[1] else word for word in words]
         words[0] = self._case(words[0])
         for label in labels:
             self.coverage[label] = self.coverage.get(label, 0) + 1
@@ -247,6 +346,12 @@ class Generator:
         return word.lower() if self.rng.random() < 0.2 else word
 
     def _slot(self, slot):
+        if slot.endswith("#"):
+            keys = self._slot(slot[:-1] + "+")
+            self.counted = len(keys)
+            return [b"%d" % len(keys) if self.rng.random() < 0.9 else self.numkeys(), *keys]
+        if slot == "weights":
+            return [self.score() for _ in range(self.counted)]
         if slot.endswith("+"):
             out, slot = [], slot[:-1]
             for _ in range(self.rng.choice((1, 1, 2, 3, 5))):
@@ -254,10 +359,14 @@ class Generator:
                     out += self._slot("field") + self._slot("val")
                 elif slot == "kv":
                     out += [self._key("s"), self.value()]
+                elif slot == "sm":
+                    out += [self.score(), self.element()]
                 else:
                     out += self._slot(slot)
             return out
-        if slot in ("s", "h", "t", "any"):
+        if slot in ("zt", "lzt"):
+            slot = self.rng.choice(slot[0] + slot)
+        if slot in KEYS or slot == "any":
             return [self._key(slot)]
         return [getattr(self, slot if slot != "val" else "value")()]
 
@@ -303,6 +412,70 @@ class Generator:
                            b"%d" % rng.randrange(12), b"%d" % rng.randint(-100000, 100000),
                            b"m%d" % rng.randrange(12), b"9223372036854775807", b"01", b"",
                            b"m" * 70))
+
+    def x(self):
+        return self.rng.choice((b"x:0", b"x:1") * 6 + (b"x:string", b"x:none"))
+
+    def w(self):
+        """The key of a weight for SORT."""
+        return b"w:%d" % self.rng.randrange(12)
+
+    def element(self):
+        """Of a list or a sorted set. Most are numbers, which SORT takes."""
+        rng = self.rng
+        dice = rng.random()
+        if dice < 0.93:
+            return b"%d" % rng.randrange(12 if dice < 0.75 else 600)
+        return rng.choice((b"m1", b"m2", b"", b"01", b"-1.5", b"\xff\0\r\n", b"1" * 64, b"1" * 65,
+                           b"m" * 300, b"m" * 9000, *HUGE[:3]))
+
+    def score(self):
+        rng = self.rng
+        dice = rng.random()
+        if dice < 0.8:
+            return b"%d" % rng.randint(-5, 5) if dice < 0.6 else b"%.2f" % rng.uniform(-5, 5)
+        return rng.choice(ODD_SCORES if dice < 0.98 else BAD_SCORES)
+
+    def bound(self):
+        """Of a range of scores."""
+        rng = self.rng
+        bound = rng.choice((b"-inf", b"+inf", self.score(), self.score(), self.score(),
+                            rng.choice(BAD_SCORES) if rng.random() < 0.2 else b"0"))
+        return b"(" + bound if rng.random() < 0.3 else bound
+
+    def lex(self):
+        """Of a range of members."""
+        rng = self.rng
+        if rng.random() < 0.05:
+            return rng.choice((b"", b"a", b"+a", b"-a"))
+        return rng.choice((b"-", b"+", b"[" + self.element(), b"(" + self.element()))
+
+    def rank(self):
+        rng = self.rng
+        if rng.random() < 0.07:
+            return rng.choice(HUGE + BAD_NUMBERS)
+        return b"%d" % rng.choice((0, -1, rng.randint(-5, 5), rng.randint(-5, 5),
+                                   rng.randint(-130, 130), rng.randint(-3000, 3000)))
+
+    def aggregate(self):
+        return self.rng.choice((b"SUM", b"MIN", b"max") * 4 + (b"AVG",))
+
+    def lookup(self):
+        """A pattern of SORT."""
+        return self.rng.choice((b"w:*", b"w:*", b"s:*", b"h:*->f1", b"h:*->", b"h:*", b"s:*->f1",
+                                b"*:*", b"#", b"nosort"))
+
+    def sorter(self):
+        """A script that does what `sorted_` of differential_test.py does."""
+        return (b"redis.pcall('SORT', ARGV[2], 'BY', 'nosort', 'LIMIT', 0, 0)"
+                b" redis.pcall('ZADD', 'none', 'XX', 1, 1)"
+                b" local reply, key = redis.pcall(unpack(ARGV)), ARGV[2]"
+                b" if redis.pcall('TYPE', key).ok == 'zset' then"
+                b" redis.pcall('ZUNIONSTORE', key, 1, key) end return reply")
+
+    def timeout(self):
+        rng = self.rng
+        return b"0.002" if rng.random() < 0.9 else rng.choice((b"-1", b"abc", b"", b"nan"))
 
     def sec(self):
         return self._span(100_000, 1)
@@ -385,7 +558,8 @@ class Generator:
         return self.rng.choice((b"0", b"0", b"0", b"1", b"15", b"16", b"-1", b"abc"))
 
     def type(self):
-        return self.rng.choice((b"string", b"hash", b"set", b"zset", b"STRING", b"nosuch"))
+        return self.rng.choice((b"string", b"hash", b"set", b"list", b"zset", b"STRING",
+                                b"nosuch"))
 
     def garbage(self):
         return self.rng.choice((b"0", b"abc", b"-1", b"", b"nosuch", b"1.5"))

@@ -26,6 +26,23 @@ def named(reply: list) -> dict[bytes, typing.Any]:
     return dict(zip(reply[::2], reply[1::2]))
 
 
+def value_of(client: Connection, kind: bytes, key: bytes) -> typing.Any:
+    """The whole value of a key of that TYPE, or None if Cloakroom lacks the type. A sorted set is a
+    list of (member, score)."""
+    if kind == b"string":
+        return client.call("GET", key)
+    if kind == b"hash":
+        return named(client.call("HGETALL", key))
+    if kind == b"set":
+        return set(client.call("SMEMBERS", key))
+    if kind == b"list":
+        return client.call("LRANGE", key, 0, -1)
+    if kind == b"zset":
+        scores = named(client.call("ZRANGE", key, 0, -1, "WITHSCORES"))
+        return [(member, float(score)) for member, score in scores.items()]
+    return None
+
+
 class Holdings(unittest.TestCase):
     """Stores `count` entries of each kind in the namespace `ns`, spread over the slots."""
 
@@ -48,6 +65,7 @@ class Holdings(unittest.TestCase):
         call_all(client, [("SET", f"string {name}", name, "EX", DAY_S),
                           ("HSET", f"hash {name}", "name", name), ("SADD", f"set {name}", name),
                           ("HSETEX", f"hash {name}", "EX", DAY_S, "FIELDS", 1, "code", 1),
+                          ("RPUSH", f"list {name}", 2, 1), ("ZADD", f"zset {name}", "0.5", name),
                           ("SELECT", 3), ("SET", name, "in 3"), ("SELECT", 0)])
         self.ends[f"string {name}"] = client.call("PEXPIRETIME", f"string {name}")
 
@@ -93,8 +111,11 @@ class Holdings(unittest.TestCase):
             self.assertEqual(
                 call_all(client, [("GET", f"string {name}"), ("HGET", f"hash {name}", "name"),
                                   ("SMEMBERS", f"set {name}"), ("TTL", f"set {name}"),
+                                  ("LRANGE", f"list {name}", 0, -1),
+                                  ("ZSCORE", f"zset {name}", name),
                                   ("SELECT", 3), ("GET", name), ("SELECT", 0)]),
-                [name.encode(), name.encode(), [name.encode()], -1, b"OK", b"in 3", b"OK"])
+                [name.encode(), name.encode(), [name.encode()], -1, [b"2", b"1"], b"0.5", b"OK",
+                 b"in 3", b"OK"])
         for key, end in self.ends.items():
             self.assert_near(client.call("PEXPIRETIME", key), end)
             lasting, code = client.call("HPEXPIRETIME", key.replace("string", "hash", 1),

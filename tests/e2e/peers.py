@@ -11,12 +11,14 @@ import tempfile
 import typing
 
 import servers
+from holdings import value_of
 from resp import Connection, ReplyError, encode
 
 DATABASES = (0, 3)
 FAR_MS = 4102444800000
 LONG_S = 2_000_000_000
-# Keys with this beginning get commands after which a copy may have to leave a string out.
+SOON = "0.002"  # the timeout of blocking commands
+# Keys with this beginning get commands after which a copy may have to leave them out.
 DOUBTFUL = b"doubtful:"
 
 Command = tuple[typing.Any, ...]
@@ -49,7 +51,7 @@ def send_all(client: Connection, commands: list[Command]) -> list[typing.Any]:
 
 
 def contents(client: Connection) -> Contents:
-    """{"db key": [type, deadline, value]} of strings, hashes and sets, in a form that JSON keeps.
+    """{"db key": [type, deadline, value]} of Cloakroom's types, in a form that JSON keeps.
     A field of a hash is [name, value, deadline]."""
     found: Contents = {}
     for db in DATABASES:
@@ -68,7 +70,11 @@ def contents(client: Connection) -> Contents:
                 ends = client.call("HPEXPIRETIME", key, "FIELDS", len(flat) // 2, *flat[::2])
                 value = sorted([name.decode(), text.decode(), end]
                                for name, text, end in zip(flat[::2], flat[1::2], ends))
-            if value is not None:
+            elif kind == b"list":
+                value = [each.decode("latin-1") for each in client.call("LRANGE", key, 0, -1)]
+            elif kind == b"zset":
+                value = [[member.decode(), score] for member, score in value_of(client, kind, key)]
+            if value not in (None, []):
                 found[f"{db} {key.decode()}"] = [kind.decode(), deadline, value]
     return found
 
@@ -82,10 +88,11 @@ def near(one: typing.Any, other: typing.Any, slack_ms: int) -> bool:
 
 
 def differences(source: Contents, copy: Contents, slack_ms: int = 0) -> dict[str, typing.Any]:
-    """The keys that the copy has wrong. It may lack only doubtful strings."""
+    """The keys that the copy has wrong. It may lack only doubtful ones, and no hash or set."""
     return {key: (source.get(key), copy.get(key)) for key in source.keys() | copy.keys()
             if not near(source.get(key), copy.get(key), slack_ms) and
-            not (DOUBTFUL.decode() in key and key not in copy and source[key][0] == "string")}
+            not (DOUBTFUL.decode() in key and key not in copy and
+                 source[key][0] not in ("hash", "set"))}
 
 
 class Load:
@@ -100,7 +107,7 @@ class Load:
     def key(self, kind: str = "") -> bytes:
         """Mostly a name that keys of `kind` have."""
         if not kind or self.rng.random() < 0.15:
-            kind = self.rng.choice("shto")
+            kind = self.rng.choice("shtlzo")
         return self.prefix + b"%s%d" % (kind.encode(), self.rng.randrange(4))
 
     def one(self, *choices: typing.Any) -> typing.Any:
@@ -156,6 +163,37 @@ class Load:
             ("HPERSIST", key, *self.fields()), ("HGETDEL", key, *self.fields()),
             ("HDEL", key, field), ("HINCRBY", key, field, 2), ("HINCRBYFLOAT", key, field, "0.5"))
 
+    def of_lists(self) -> Command:
+        key, key2, value, count = self.key("l"), self.key("l"), self.value(), self.one(1, 2)
+        end, end2 = self.one("LEFT", "RIGHT"), self.one("LEFT", "RIGHT")
+        blocking = self.one((f"B{end[0]}POP", key, key2, SOON), ("BRPOPLPUSH", key, key2, SOON),
+                            ("BLMOVE", key, key2, end, end2, SOON), ("BLMPOP", SOON, 1, key, end))
+        return self.one(
+            *[(end[0] + "PUSH", key, value, *range(self.one(1, 2, 3, 150)))] * 3, blocking,
+            (end[0] + "PUSHX", key, value), (end[0] + "POP", key, count), ("LSET", key, -1, value),
+            ("LMPOP", 2, key, key2, end, "COUNT", count), ("LINSERT", key, "AFTER", 1, value),
+            ("LREM", key, self.one(0, 1, -1), value), ("LTRIM", key, count, -count),
+            ("LMOVE", key, key2, end, end2), ("RPOPLPUSH", key, key2),
+            ("SORT", self.key(self.one(*"ltz")), "ALPHA", "DESC", "STORE", self.key()),
+            ("SORT", key, "BY", "store", "GET", self.prefix + b"h*->f", "STORE", key2))
+
+    def of_sorted_sets(self) -> Command:
+        key, key2, member, edge = self.key("z"), self.key("z"), self.value(), self.one("MIN", "MAX")
+        score = self.one(1, 2, "0.1", "-inf", "1e300")
+        blocking = self.one(("BZPOP" + edge, key, key2, SOON), ("BZMPOP", SOON, 1, key, edge))
+        combined = (2, key2, self.key(self.one(*"tz")))
+        lex = self.prefix + b"lex"  # ranges of members need equal scores
+        return self.one(
+            *[("ZADD", key, score, member, *range(self.one(2, 4, 6, 300)))] * 3, blocking,
+            ("ZADD", key, self.one("NX", "XX", "GT", "LT", "INCR"), score, member),
+            ("ZINCRBY", key, score, member), ("ZREM", key, member), ("ZPOP" + edge, key, 2),
+            ("ZMPOP", 2, key, key2, edge, "COUNT", 2), ("ZREMRANGEBYRANK", key, 1, 2),
+            ("ZREMRANGEBYSCORE", key, "(0", score), ("ZDIFFSTORE", key, *combined),
+            (self.one("ZUNIONSTORE", "ZINTERSTORE"), self.key(), *combined, "WEIGHTS", 2, score,
+             "AGGREGATE", self.one("SUM", edge, "COUNT")),
+            ("ZRANGESTORE", key, key2, score, 0, "BYSCORE", "REV"),
+            self.one(("ZADD", lex, 0, member, 0, "b"), ("ZREMRANGEBYLEX", lex, "(1", "[a")))
+
     def of_keys(self) -> Command:
         key, key2, members = self.key(), self.key(), self.key("t")
         rule = self.one((), (), ("NX",), ("XX",), ("GT",), ("LT",))
@@ -175,15 +213,13 @@ class Load:
     def of_other_types(self) -> Command:
         key, any_key = self.key("o"), self.key()
         commands = [
-            ("RPUSH", key, 1, 2), ("ZADD", key, 1, "m"), ("GEOADD", key, 1, 1, "store"),
-            ("SORT", key, "BY", "store", "STORE", any_key), ("ZUNIONSTORE", any_key, 1, key),
-            ("GEORADIUSBYMEMBER", key, "store", 1, "km", "STORE", any_key),
             ("XADD", key, "*", "f", "v"), ("XGROUP", "CREATE", key, "g", 0),
             ("XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">"),
             ("ARSET", key, 5, "a"), ("VADD", key, "VALUES", 2, 1, 2, "e")]
         if self.prefix == DOUBTFUL:
-            commands += [("LMPOP", 1, key, "LEFT", "COUNT", 2), ("ZPOPMIN", key), ("ARDEL", key, 5),
-                         ("LMOVE", key, self.key("o"), "LEFT", "LEFT"), ("PFADD", any_key, "a"),
+            commands += [("GEOADD", key, 1, 1, "store"), ("GEOADD", self.key("z"), 1, 1, "store"),
+                         ("GEORADIUSBYMEMBER", key, "store", 1, "km", "STORE", any_key),
+                         ("ARDEL", key, 5), ("PFADD", any_key, "a"),
                          ("PFMERGE", self.key("s"), any_key)]
         return self.one(*commands)
 
@@ -191,7 +227,8 @@ class Load:
         self.prefix = self.one(b"", DOUBTFUL) if self.other_types else b""
         if self.rng.random() < 0.002:
             return self.one(("FLUSHDB",), ("SWAPDB", *DATABASES))
-        families = [self.of_strings, self.of_hashes, self.of_keys]
+        families = [self.of_strings, self.of_hashes, self.of_lists, self.of_sorted_sets,
+                    self.of_keys]
         return self.one(*families, *[self.of_other_types] * self.other_types)()
 
     def write(self, client: Connection, count: int) -> None:

@@ -8,6 +8,7 @@ import time
 import unittest
 
 import servers
+from holdings import value_of
 from on_disk import wait_for
 from resp import ReplyError
 
@@ -20,21 +21,14 @@ def info(client, section="replication"):
 
 
 def dump(client):
-    """All strings, hashes and sets, with their deadlines; and the sessions' count."""
+    """All keys, with their values and deadlines."""
     state = {}
     cursor = b"0"
     while True:
         cursor, keys = client.call("SCAN", cursor, "COUNT", 1000)
         for key in keys:
             kind = client.call("TYPE", key)
-            if kind == b"string":
-                value = client.call("GET", key)
-            elif kind == b"hash":
-                flat = client.call("HGETALL", key)
-                value = sorted(zip(flat[::2], flat[1::2]))
-            else:
-                value = sorted(client.call("SMEMBERS", key))
-            state[key] = (kind, value, client.call("PEXPIRETIME", key))
+            state[key] = (kind, value_of(client, kind, key), client.call("PEXPIRETIME", key))
         if cursor == b"0":
             return state
 
@@ -135,7 +129,7 @@ class ReplicaCase(unittest.TestCase):
         draw = random.Random(seed)
         for number in range(count):
             key = f"k{draw.randrange(300)}"
-            kind = draw.randrange(8)
+            kind = draw.randrange(11)
             if kind == 0:
                 client.send("SET", key, "v" * draw.randrange(200), "PX",
                             draw.randrange(600_000, 10_000_000))
@@ -151,6 +145,15 @@ class ReplicaCase(unittest.TestCase):
                 client.send("INCR", "n" + key)
             elif kind == 6:
                 client.send("EXPIRE", "h" + key, draw.randrange(1000, 9000))
+            elif kind == 7:
+                client.send(*draw.choice((
+                    ("RPUSH", "queue", *range(number % 9 + 1)), ("LPUSH", "l" + key, number),
+                    ("LMOVE", "queue", "l" + key, "LEFT", "RIGHT"), ("LREM", "queue", -1, 3),
+                    ("LINSERT", "queue", "AFTER", 5, key), ("LTRIM", "l" + key, 1, -1))))
+            elif kind in (8, 9):
+                client.send(*draw.choice((
+                    ("ZINCRBY", "ranking", "0.1", key), ("ZADD", "ranking", number, number),
+                    ("ZADD", "z" + key, number, number % 5), ("ZPOPMAX", "ranking"))))
             else:
                 client.send("SET", key, number)
         for _ in range(count):

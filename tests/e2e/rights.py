@@ -16,7 +16,8 @@ CATEGORIES = ("keyspace read write set hash string bitmap pubsub admin fast slow
               " connection transaction scripting list sortedset stream geo hyperloglog all").split()
 FIRST_ARGUMENTS = ("select|0", "select|1", "get|s:1", "del|s:0", "echo|hello", "publish|news")
 # Not "*": after `%RW~*` Redis takes more patterns, but refuses its own description of the user.
-KEY_PATTERNS = ("**", "s:*", "h:*", "t:*", "?:[0-3]", "[st]:*", "[^s]*", "none*", "s:1", "*1", "")
+KEY_PATTERNS = ("**", "s:*", "h:*", "t:*", "[lz]:*", "?:[0-3]", "[st]:*", "[^s]*", "none*", "s:1",
+                "*1", "")
 CHANNELS = (b"news", b"news.1", b"chat", b"n*", b"*", b"")
 CHANNEL_PATTERNS = ("*", "news", "news*", "n*", "chat", "?hat", "")
 WRONG_RULES = ("+nosuch", "-@nosuch", "+config|nosuch", "-get|a", "+get|", "+config|get|a", "%X~a",
@@ -25,6 +26,10 @@ WRONG_RULES = ("+nosuch", "-@nosuch", "+config|nosuch", "-get|a", "+get|", "+con
 SCRIPT = b"return redis.pcall(unpack(ARGV))"
 
 BITFIELD_WORDS = {b"GET": 3, b"SET": 4, b"INCRBY": 4, b"OVERFLOW": 2}
+# Where a command has the number of its keys.
+KEY_COUNTS = {**dict.fromkeys(b"SINTERCARD LMPOP ZMPOP ZUNION ZINTER ZDIFF ZINTERCARD".split(), 1),
+              **dict.fromkeys(b"EVAL EVAL_RO EVALSHA EVALSHA_RO BLMPOP BZMPOP ZUNIONSTORE"
+                              b" ZINTERSTORE ZDIFFSTORE".split(), 2)}
 DENIAL = re.compile(rb"(?i)permission|executing the script|ACL failure")
 
 
@@ -50,7 +55,7 @@ def is_unclear(words: Words) -> bool:
         while rest and len(rest) >= BITFIELD_WORDS.get(rest[0].upper(), len(rest) + 1):
             rest = rest[BITFIELD_WORDS[rest[0].upper()]:]
         return bool(rest)
-    count = words[2:3] if name.startswith(b"EVAL") else words[1:2] if name == b"SINTERCARD" else []
+    count = words[KEY_COUNTS.get(name, len(words)):][:1]
     return any(not re.fullmatch(rb"0|[1-9]\d{0,5}", word) for word in count)
 
 
@@ -75,7 +80,7 @@ class Rights:
         self.compare, self.apart, self.recent = compare, apart, recent
         self.generator = Generator(rng)
         ours, theirs = map(arities, admin.both)
-        self.arities = {name: ours[name] for name in sorted(ours.keys() & theirs.keys())}
+        self.arities = {name: theirs[name] for name in sorted(ours.keys() & theirs.keys())}
         self.names = list(self.arities)
         self.counts = dict.fromkeys((b"allowed", b"command", b"key", b"channel"), 0)
 

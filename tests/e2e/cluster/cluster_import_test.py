@@ -9,12 +9,12 @@ import unittest
 from migration import follow_test
 import servers
 from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
+from holdings import value_of
 from migration.copy_out_test import status
 from on_disk import wait_for
 from resp import Connection, ReplyError
 
 MARK = b"cloakroom:copy-out"
-READS = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
 
 
 def holdings(client: Connection) -> dict[tuple[int, bytes], typing.Any]:
@@ -23,11 +23,8 @@ def holdings(client: Connection) -> dict[tuple[int, bytes], typing.Any]:
     for db in range(16):
         client.call("SELECT", db)
         for key in set(client.call("KEYS", "*")) - {MARK}:
-            kind = client.call("TYPE", key)
-            value = client.call(READS[kind], key) if kind in READS else None
-            if kind == b"hash":
-                value = dict(zip(value[::2], value[1::2]))
-            found[db, key] = (set(value) if kind == b"set" else value, client.call("TTL", key) > 0)
+            value = value_of(client, client.call("TYPE", key), key)
+            found[db, key] = (value, client.call("TTL", key) > 0)
     client.call("SELECT", 0)
     return found
 
@@ -36,6 +33,8 @@ def fill(client: Connection) -> None:
     client.call("MSET", *(word for i in range(500) for word in (f"sess:{i}", i)))
     client.call("SET", "large", "x" * 300_000, "EX", 3600)
     client.call("SADD", "members", *(f"member of a large set {i}" for i in range(10_000)))
+    client.call("SORT", "members", "ALPHA", "STORE", "queue")
+    client.call("ZUNIONSTORE", "ranking", 1, "members")
     client.call("SELECT", 3)
     client.call("HSET", "cart", "apples", 3)
     client.call("EXPIRE", "cart", 3600)

@@ -1,5 +1,6 @@
 """What happens while slots move. All tests share a cluster of two shards with a replica each."""
 
+import collections
 import contextlib
 import itertools
 import os
@@ -13,7 +14,7 @@ import unittest
 from collections.abc import Iterator
 
 from clusters import Node, is_level, nodes_of
-from holdings import Holdings, call_all, named
+from holdings import Holdings, call_all, named, value_of
 from moving_slots import BALLAST, BALLAST_BYTES, MB, PACE, STANDSTILL, MovesCase
 from on_disk import wait_for
 from resp import Connection, ReplyError
@@ -113,6 +114,8 @@ class MovesTest(MovesCase):
         client.call("HSET", "hash", *(word for pair in fields.items() for word in pair))
         client.call("SADD", "set", *members)
         client.call("SADD", "deleted", *members)
+        items = sorted(members)[:5000]
+        client.call("RPUSH", "list", *items)
         self.begin_move(0.1)
         client.call("DEL", "deleted")
         self.limit(PACE)
@@ -127,12 +130,47 @@ class MovesTest(MovesCase):
             call_all(client, [("SETRANGE", "string", at, b"%04d" % step), ("APPEND", "string", "+"),
                               ("HSET", "hash", one, step), ("HDEL", "hash", other),
                               ("SADD", "set", b"%040d" % one), ("SREM", "set", b"%040d" % other)])
+            if step % 50 == 0:  # these give other elements another index
+                call_all(client, [("LINSERT", "list", "BEFORE", items[step], step),
+                                  ("LREM", "list", 1, items.pop(-step - 2))])
+                items.insert(step, b"%d" % step)
         self.end_move()
         self.assertTrue(client.call("GET", "string") == text)
         self.assertTrue(named(client.call("HGETALL", "hash")) == fields)
         self.assertTrue(set(client.call("SMEMBERS", "set")) == members)
+        self.assertTrue(client.call("LRANGE", "list", 0, -1) == items)
         self.assertGreater(client.call("TTL", "string"), 80000)
-        self.assertEqual(client.call("DBSIZE"), 3)
+        self.assertEqual(client.call("DBSIZE"), 4)
+
+    def test_a_large_queue_and_a_large_sorted_set_move_although_they_are_never_still(self) -> None:
+        """A move that sent a whole value again after each change would not end at this pace."""
+        client, draw = self.client, random.Random(1)
+        client.call("DEL", *BALLAST)
+        queue = collections.deque(b"%040d" % i for i in range(30_000))
+        scores = {member: float(i) for i, member in enumerate(queue)}
+        client.call("RPUSH", "queue", *queue)
+        client.call("ZADD", "zset", *(word for i, each in enumerate(queue) for word in (i, each)))
+        numbers = itertools.count(len(queue))
+        self.limit(2 * MB)
+        self.weigh(self.target, self.source)
+
+        def has_ended() -> bool:
+            for number in itertools.islice(numbers, 5):
+                new, at = b"%040d" % number, draw.randrange(len(queue))
+                old = b"%040d" % draw.randrange(number)
+                replies = call_all(client, [
+                    ("LSET", "queue", at, old), ("RPUSH", "queue", new), ("LPOP", "queue"),
+                    ("ZADD", "zset", at, new), ("ZREM", "zset", old)])
+                queue[at] = old
+                queue.append(new)
+                self.assertEqual(replies[2], queue.popleft())
+                scores[new] = at
+                scores.pop(old, None)
+            return self.slots()[self.source] == 0
+        wait_for(has_ended)
+        self.end_move()
+        self.assertTrue(client.call("LRANGE", "queue", 0, -1) == list(queue))
+        self.assertTrue(dict(value_of(client, b"zset", b"zset")) == scores)
 
     @staticmethod
     def commits(client: Connection, key: str, value: int) -> bool:
@@ -354,7 +392,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.client.call("WAIT", 1, 0), 1)
         self.restart(nodes_of(self.nodes, shard)[:count])
         self.end_move()
-        self.assert_ballast(others=15)
+        self.assert_ballast(others=25)
         holdings.check(self.connect(self.nodes[0]))
 
     def test_the_source_s_primary_dies(self) -> None:

@@ -1,16 +1,19 @@
 """A cluster whose nodes get another build one by one. CLOAKROOM_OLD_BUILD names the folder with the
 last release's cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
 
+import itertools
 import os
 import pathlib
 import sys
 import unittest
 import unittest.mock
 
+import dumps
 import servers
 from cluster.cluster_shards_test import Site
 from clusters import Node, ShardsCase, is_level, is_whole, primary_of
 from on_disk import wait_for
+from resp import ReplyError
 
 OLD_BUILD = os.environ.get("CLOAKROOM_OLD_BUILD", "")
 
@@ -52,6 +55,33 @@ class UpgradeTest(ShardsCase):
         wait_for(lambda: is_level(first, 2))
         self.assertEqual(site.end(), {})
         self.assertEqual(nodes[3].call("GET", "old"), b"value")
+
+    def test_lists_and_sorted_sets_wait_for_the_last_old_node(self) -> None:
+        """It could not read them in the log."""
+        nodes = self.form_old(3)
+        last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
+        for node in others:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_whole(last, 3))
+        wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
+                 and primary_of(nodes) is not last)
+        last.insist("SADD", "set", 1)
+        writes = [("RPUSH", "list", 1), ("ZADD", "zset", 1, 1), ("SORT", "set", "STORE", "sorted"),
+                  ("ZUNIONSTORE", "union", 1, "set"), ("RESTORE", "restored", 0, dumps.WHOLE[-1]),
+                  ("EVAL", "return redis.call('LPUSH', KEYS[1], 1)", 1, "scripted")]
+        for is_stopped in (False, True):  # it could come back as it is
+            if is_stopped:
+                last.server.stop()
+            for node, words in itertools.product(others, writes):
+                with self.assertRaisesRegex(ReplyError, "(?i)upgrade", msg=words):
+                    node.call(*words)
+        self.assertEqual(others[0].call("KEYS", "*"), [b"set"])
+        last.start()
+        wait_for(lambda: self.connect(last).raw("LPUSH", "first", 1) == b":1\r\n")
+        for words in writes:
+            last.call(*words)
+        self.assertEqual(last.call("DBSIZE"), 2 + len(writes))
 
     def test_a_cluster_with_an_old_node_grows(self) -> None:
         nodes = self.form_old(3)

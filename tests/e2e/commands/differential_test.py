@@ -10,6 +10,7 @@ CLOAKROOM_TEST_SEEDS multiplies the rounds. A failure prints its seed and the co
 
 import argparse
 import collections
+import functools
 import os
 import random
 import re
@@ -31,11 +32,17 @@ USERS = 8  # with random rights, for each round
 UNORDERED = {"SINTER", "SUNION", "SDIFF", "KEYS"}
 UNORDERED_TABLES = {"SMEMBERS", "HKEYS", "HVALS", "HGETALL"}
 # Replies that are drawn at random: their shape and origin are compared, then both made equal again.
-DRAWN = {"SPOP", "SRANDMEMBER", "HRANDFIELD", "RANDOMKEY"}
-SCANS = {"SCAN", "SSCAN", "HSCAN"}
+DRAWN = {"SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "RANDOMKEY"}
+SCANS = {"SCAN", "SSCAN", "HSCAN", "ZSCAN"}
 # Integers that say how much time is left. They may differ by the time between the two replies.
 CLOCKS = {"TTL": 60, "PTTL": 60_000, "EXPIRETIME": 60, "PEXPIRETIME": 60_000}
 SHAPE_ONLY = {"TIME", "ROLE"}  # ROLE tells the offset in the log, which is each server's own
+# What reads a whole value of each type, with the words behind the key.
+READS = {b"string": [b"GET"], b"hash": [b"HGETALL"], b"set": [b"SMEMBERS"],
+         b"list": [b"LRANGE", 0, -1], b"zset": [b"ZRANGE", 0, -1, b"WITHSCORES"]}
+# What is tried on a large list and on a large sorted set, before others shrink them.
+OF_LARGE = {"l": set("LPUSH RPUSH LPOP RPOP LINDEX LSET LINSERT LREM LPOS LMOVE".split()),
+            "z": set("ZADD ZINCRBY ZREM ZRANK ZREVRANK ZCOUNT ZPOPMIN ZPOPMAX".split())}
 
 
 class Mismatch(Exception):
@@ -99,6 +106,8 @@ def normal(words, reply, is_table):
 
 
 def compare(words, ours, theirs, is_table=False):
+    if ours == theirs:
+        return
     name = name_of(words)
     a, b = normal(words, ours, is_table), normal(words, theirs, is_table)
     if a != b:
@@ -107,6 +116,21 @@ def compare(words, ours, theirs, is_table=False):
     milliseconds = decode(theirs) * 60_000 // CLOCKS[name] if a == "time" else 0
     if milliseconds < 1 << 47 and a == "time" and abs(decode(ours) - decode(theirs)) > CLOCKS[name]:
         raise Mismatch(f"{words}\n  ours   {ours!r}\n  theirs {theirs!r} (too far apart)")
+
+
+def in_pairs(reply):
+    """Names with their values, which RESP2 and RESP3 give in three shapes."""
+    if isinstance(reply, dict):
+        return list(reply.items())
+    return reply if isinstance(reply[0], list) else list(zip(reply[::2], reply[1::2]))
+
+
+def read_whole(pair, key, kind):
+    """Compares two values. Returns that of redis-server."""
+    words = [READS[kind][0], key, *READS[kind][1:]]
+    replies = pair.raw(*words)
+    compare(words, *replies, True)
+    return replies[1]
 
 
 def drawn(pair, words):
@@ -122,7 +146,8 @@ def drawn(pair, words):
             return
         compare(words, *replies)
         return
-    before = pair.call("SMEMBERS" if name != "HRANDFIELD" else "HGETALL", key)[1]
+    kind = {"H": b"hash", "S": b"set", "Z": b"zset"}[name[0]]
+    before = decode(read_whole(pair, key, kind))
     replies = pair.raw(*words)
     ours, theirs = (decode(reply) for reply in replies)
     if any(isinstance(reply, ReplyError) or reply in (None, []) for reply in (ours, theirs)):
@@ -134,18 +159,16 @@ def drawn(pair, words):
         ours, theirs = [ours], [theirs]
     if len(ours) != len(theirs):
         raise Mismatch(f"{words}: {len(ours)} drawn, Redis {len(theirs)}")
-    if name == "HRANDFIELD":
-        fields = before if isinstance(before, dict) else dict(zip(before[::2], before[1::2]))
-        if len(words) > 3:
-            got = ours if isinstance(ours[0], list) else list(zip(ours[::2], ours[1::2]))
-            bad = [pair_ for pair_ in got if fields.get(pair_[0]) != pair_[1]]
-        else:
-            bad = [field for field in ours if field not in fields]
+    if kind != b"set":
+        before = dict(in_pairs(before))
+    if len(words) > 3:
+        bad = [each for each in in_pairs(ours) if before.get(each[0]) != each[1]]
+        ours = [each[0] for each in in_pairs(ours)]
     else:
         bad = [member for member in ours if member not in before]
     if bad:
         raise Mismatch(f"{words}: drew {bad}, which is not there")
-    distinct = len(words) > 2 and name != "HRANDFIELD" and int(words[2]) > 0
+    distinct = len(words) > 2 and int(words[2]) > 0
     if distinct and len(set(ours)) != len(ours):
         raise Mismatch(f"{words}: drew one twice: {ours}")
     if name == "SPOP":
@@ -173,7 +196,7 @@ def scanned(pair, words):
             steps += 1
             if steps > 100_000 or int(value[0]) >= 1 << 53 and connection is pair.both[0]:
                 raise Mismatch(f"{words}: a scan that does not end, or a cursor beyond 2^53")
-        found.append(sorted(pairs_of(items)) if name_of(words) == "HSCAN" else sorted(items))
+        found.append(pairs_of(items) if name_of(words) in ("HSCAN", "ZSCAN") else sorted(items))
     # A scan may repeat an element; ours and Redis's must cover the same ones.
     if sorted(set(found[0])) != sorted(set(found[1])):
         raise Mismatch(f"{words}\n  ours   {found[0]!r}\n  theirs {found[1]!r}")
@@ -189,11 +212,9 @@ def dumped(pair, words):
     copy = b"restored"
     for connection, payload in zip(pair.both, reversed(payloads)):
         connection.call("RESTORE", copy, 0, payload)
-    kinds = pair.call("TYPE", copy)
-    reader = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}[kinds[1]]
     for check in ([b"TYPE", copy], [b"OBJECT", b"ENCODING", copy]):
         compare(check, *pair.raw(*check))
-    compare([reader.encode(), copy], *pair.raw(reader, copy), True)
+    read_whole(pair, copy, pair.call("TYPE", copy)[1])
     pair.raw("DEL", copy)
 
 
@@ -214,17 +235,36 @@ def bits_written(pair, words):
         pair.raw("APPEND", words[1], "")
 
 
+def sorted_(pair, words):
+    """BY without a * leaves the members of a set in any order, unless they are stored.
+    Redis makes a skiplist of a sorted set that it sorts. Here a read leaves no trace."""
+    # Redis's SORT fails on an ERANGE that an earlier command, or making the skiplist, has left in
+    # errno. ZADD clears it.
+    pair.raw("SORT", *words[1:2], "BY", "nosort", "LIMIT", 0, 0)
+    pair.raw("ZADD", "none", "XX", 1, 1)
+    replies = pair.raw(*words)
+    kind = pair.call("TYPE", words[1])[1] if len(words) > 1 else None
+    if kind == b"zset":
+        pair.raw("ZUNIONSTORE", words[1], 1, words[1])
+    is_unsorted = any(word.upper() == b"BY" and b"*" not in pattern
+                      for word, pattern in zip(words, words[1:]))
+    if is_unsorted and replies[1][:1] == b"*" and kind == b"set":
+        replies = [b"+%s\r\n" % reply.partition(b"\r")[0] for reply in replies]  # their lengths
+    compare(words, *replies)
+
+
 def expire_some(pair, generator):
     """Lets a few keys run out and waits, by the servers' own clocks, until they have."""
     now = max(int(seconds) * 1000 + int(us) // 1000 for seconds, us in pair.call("TIME"))
-    for kind in ("s", "h", "t"):
+    for kind in KEYS:
         pair.raw("PEXPIREAT", generator.rng.choice(KEYS[kind]), now + 20)
+    time.sleep(0.02)  # saves asking all that time
     while min(int(s) * 1000 + int(us) // 1000 for s, us in pair.call("TIME")) <= now + 21:
         pass
 
 
 def grow(pair, generator):
-    """Takes a hash and a set past the sizes where Redis changes their encoding."""
+    """Takes a value of each type past the sizes where Redis changes their encoding."""
     rng = generator.rng
     count = rng.choice((120, 127, 128, 129, 200, 513))
     key = rng.choice(KEYS["h"])
@@ -233,6 +273,17 @@ def grow(pair, generator):
     key = rng.choice(KEYS["t"])
     pair.raw("DEL", key)
     compare([b"SADD"], *pair.raw("SADD", key, *range(rng.choice((500, 512, 513, 600)))))
+    count = rng.choice((126, 127, 128, 129, 300, 300, 600, 4000))
+    members = [b"%d" % number for number in rng.sample(range(count), count)]
+    scored = [word for member in members for word in (b"%g" % (rng.randint(-40, 40) / 8), member)]
+    for letter, kind, verb, words in (("l", b"list", b"RPUSH", members),
+                                      ("z", b"zset", b"ZADD", scored)):
+        key = rng.choice(KEYS[letter])
+        changes = [generator.command(OF_LARGE[letter]) for _ in range(30)]
+        flush(pair, [[b"DEL", key], [verb, key, *words],
+                     *([change[0], key, *change[2:]] for change in changes),
+                     [b"OBJECT", b"ENCODING", key]])
+        read_whole(pair, key, kind)
 
 
 def transaction(pair, other, generator, recent):
@@ -257,7 +308,8 @@ def transaction(pair, other, generator, recent):
 
 
 SPECIAL = {"DBSIZE": counted, "DUMP": dumped, **dict.fromkeys(DRAWN, drawn),
-           **dict.fromkeys(SCANS, scanned), "SETBIT": bits_written, "BITFIELD": bits_written}
+           **dict.fromkeys(SCANS, scanned), "SETBIT": bits_written, "BITFIELD": bits_written,
+           "SORT": sorted_, "SORT_RO": sorted_}
 # Commands whose replies cannot be compared inside another reply, or that change the connection.
 APART = set(SPECIAL) | UNORDERED | UNORDERED_TABLES | set(CLOCKS) | SHAPE_ONLY | {
     "OBJECT", "MEMORY", "EXEC", "DISCARD", "FLUSHALL", "FLUSHDB", "SELECT", "HELLO", "CLIENT"}
@@ -375,11 +427,13 @@ def main():
         sys.exit(SKIPPED)
     rounds = arguments.rounds * int(os.environ.get("CLOAKROOM_TEST_SEEDS", "1"))
     coverage, failures = dict(Generator(random.Random(0)).coverage), []
-    start = servers.redis if arguments.self_check else servers.cloakroom
     # Which commands are slow depends on the machine, so none is logged as slow. Redis keeps no log
-    # of writes by default.
+    # of writes by default. It notices timeouts `hz` times a second, and sorts by its locale.
+    os.environ["LC_ALL"] = "C"
     options = ("--slowlog-log-slower-than", -1, "--save", "", "--appendonly", "no")
-    with start(*options) as ours, servers.redis(*options) as theirs:
+    redis = functools.partial(servers.redis, "--hz", 500)
+    start = redis if arguments.self_check else servers.cloakroom
+    with start(*options) as ours, redis(*options) as theirs:
         seed = arguments.seed
         while seed < arguments.seed + rounds or min(coverage.values()) < TIMES:
             if seed >= arguments.seed + 10 * rounds:

@@ -2,6 +2,7 @@
 """Key events beside redis-server: the same commands, the same sequences of events; keys that
 expire within 100 ms without a read; events of sessions, without their tokens."""
 
+import contextlib
 import random
 import time
 import unittest
@@ -47,6 +48,21 @@ SINTER s no21|SUNION no22 s|SDIFF no23 s|SINTERCARD 2 s no24|SMEMBERS no25|SCARD
 SISMEMBER no27 1|
 SMISMEMBER no28 1|SRANDMEMBER no29|SRANDMEMBER no29 2|SINTERSTORE d no30 c|SUNIONSTORE k s|
 SADD k 1|
+RPUSH l 1 2 3|LPUSH l 0|LPUSHX l 1|RPUSHX l 2|RPUSHX no48 1|LINSERT l AFTER 2 5|LINSERT l AFTER 9 5|
+LINSERT no49 AFTER 2 5|LSET l 0 7|LSET l 0 7|LSET l 99 7|LREM l 0 9|LREM l 1 5|LTRIM l 0 -1|
+LTRIM no50 0 1|LPOP l 0|LPOP l|RPOP l 2|LMOVE l l LEFT RIGHT|RPOPLPUSH l m|LMOVE l k LEFT LEFT|
+BLMOVE m l RIGHT RIGHT 0|BRPOPLPUSH l m 0|BLPOP no51 m 0|BRPOP l 0|LMPOP 2 no52 l LEFT COUNT 9|
+LPOP l|RPUSH l 1|RPOPLPUSH l l|LREM l 0 1|RPUSH l 1|LTRIM l 1 0|RPUSH l 1|BLMPOP 0 1 l RIGHT|
+LLEN no53|LRANGE no54 0 1|LINDEX no55 0|LPOS no56 1|BLPOP no57 0.002|LMOVE no58 l LEFT LEFT|
+ZADD o 1 a 2 b 3 c 4 d 5 e 6 f 7 g 8 h|ZADD o 1 a|ZADD o XX 1 z|ZADD no59 XX 1 a|ZADD o GT 0 a|
+ZADD o CH 2 a|ZADD o INCR 1 a|ZADD o NX INCR 1 a|ZINCRBY o 0 a|ZINCRBY new8 1 a|ZREM o z|ZREM o a|
+ZREM new8 a|ZRANGESTORE p o 0 1|ZRANGESTORE p o 9 9|ZRANGESTORE p no60 0 1|ZUNIONSTORE p 2 o s|
+ZINTERSTORE p 2 o o|ZINTERSTORE p 2 o no61|ZDIFFSTORE p 2 o no62|ZDIFFSTORE p 2 o o|ZPOPMIN o 0|
+ZPOPMIN o|ZPOPMAX o 2|BZPOPMIN no63 o 0|BZPOPMAX o 0|ZMPOP 2 no64 o MIN|BZMPOP 0 1 o MAX COUNT 9|
+ZADD o 0 a 0 b 0 c|ZREMRANGEBYLEX o - [a|ZREMRANGEBYLEX o - [a|ZREMRANGEBYRANK o 0 0|
+ZREMRANGEBYSCORE o 1 2|ZREMRANGEBYSCORE o 0 0|ZPOPMIN no65|ZCARD no66|ZSCORE no67 a|ZRANK no68 a|
+ZRANGE no69 0 1|ZCOUNT no70 0 1|ZUNION 2 no71 no72|ZINTERCARD 1 no73|ZRANDMEMBER no74|ZSCAN no75 0|
+SORT s STORE l|SORT s BY no* GET no*->f STORE l|SORT no76 STORE l|SORT no76 STORE l|SORT_RO no77|
 DEL no31|SET x 1|SET y 1|SET z 1|DEL x none x y|UNLINK z z|EXISTS no32 k no32|TOUCH no33 k|
 TYPE no34|
 SET x 1|RENAME x y|RENAME y y|RENAME x y|SET x 2|RENAME x y|RENAMENX y y|SET x 1|RENAMENX x y|
@@ -91,7 +107,8 @@ class BesideRedis(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         servers.need_model()
-        cls.servers = [servers.cloakroom("--save", "", "--appendonly", "no"), servers.redis()]
+        cls.servers = [servers.cloakroom("--save", "", "--appendonly", "no"),
+                       servers.redis("--hz", 500)]  # how often it notices timeouts
 
     @classmethod
     def tearDownClass(cls):
@@ -146,13 +163,28 @@ class BesideRedis(unittest.TestCase):
                       ["SELECT", "0"], ["EXEC"], ["MULTI"], ["SET", "k", "v"], ["DISCARD"]):
             self.both(*words)
 
+    def test_clients_that_wait(self):
+        """The events of a pop follow those of the write that has ended its wait."""
+        for waits, write in (("BLPOP l 0", "RPUSH l 1"), ("BLMPOP 0 1 l RIGHT", "RPUSH l 1 2"),
+                             ("BLMOVE m n LEFT RIGHT 0", "RENAME l m"),
+                             ("BZPOPMAX z 0", "ZADD z 1 a"), ("BZMPOP 0 1 z MIN", "ZADD z 1 a")):
+            got = []
+            for side in self.sides:
+                with contextlib.closing(side.server.connect(timeout=FEW_SECONDS)) as waiter:
+                    waiter.send(*waits.split())
+                    wait_for(lambda: b"blocked_clients:1" in side.client.call("INFO", "clients"))
+                    side.client.call(*write.split())
+                    got.append((waiter.read_raw(), side.events()))
+            self.assertEqual(*got, waits)
+
     def test_classes(self):
         """Each class alone, on either channel."""
         for letters in ["K" + c for c in "g$lshzxetdmn"] + ["E" + c for c in "g$lshzxetdmn"] + [
                 "KE", "A", "g", "KEgs", "AK", "AE"]:
             self.both("CONFIG", "SET", "notify-keyspace-events", letters)
             for line in ("SET k 1 EX 100", "HSET h f 1", "SADD s 1", "SMOVE s t 1", "GET none",
-                         "RENAME k l", "HDEL h f", "DEL l", "FLUSHALL"):
+                         "RENAME k l", "HDEL h f", "DEL l", "RPUSH l 1", "SORT l STORE m", "LPOP l",
+                         "ZADD z 1 a", "ZPOPMIN z", "FLUSHALL"):
                 self.both(*line.split())
 
     def test_protocol_3(self):
@@ -214,7 +246,11 @@ class BesideRedis(unittest.TestCase):
             if words[0].upper() in (b"FLUSHALL", b"FLUSHDB") and rng.random() < 0.9:
                 continue
             got = [side.after(*words) for side in self.sides]
-            ours, theirs = (without_expired(events) for _, events in got)
+            # The times of expirations may differ by some milliseconds.
+            ours, theirs = (without(b"expired", events) for _, events in got)
+            if any(word.upper().startswith(b"SORT") for word in words):
+                # It looks up weights in the order of a hash table.
+                ours, theirs = without(b"keymiss", ours), without(b"keymiss", theirs)
             self.assertEqual(ours, theirs, words)
             compared += len(ours)
         self.assertGreater(compared, 1000)
@@ -230,9 +266,8 @@ def clock_passes(client, span_ms):
         pass
 
 
-def without_expired(events):
-    """Leaves out expirations, whose times may differ by some milliseconds."""
-    return [event for event in events if event[1] != b"expired" and b":expired" not in event[0]]
+def without(name, events):
+    return [event for event in events if event[1] != name and b":" + name not in event[0]]
 
 
 class Ends(unittest.TestCase):

@@ -30,7 +30,7 @@ class DumpTest(InFolder):
             theirs.call("EXPIRE", "a", "1000")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder)
-            theirs.call("RPUSH", "list", "1")
+            theirs.call("XADD", "stream", "*", "f", "v")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder + "/other.rdb")
         client = self.start()
@@ -50,7 +50,7 @@ class DumpTest(InFolder):
             code, text = tool(empty, "--port", servers.free_port(), "--import-rdb",
                               self.folder + "/other.rdb")
             self.assertEqual(code, 1)
-            self.assertIn("l... (db 0, list)", text)
+            self.assertIn("st... (db 0, stream)", text)
             client = self.start("--import-rdb", self.folder + "/other.rdb",
                                 "--import-other-types", "skip", folder=empty)
             self.assertEqual(client.call("DBSIZE"), 4)
@@ -251,6 +251,8 @@ class DumpTest(InFolder):
         client.call("MSET", "a", "1", "b", "2")
         client.call("PEXPIRE", "a", "1000000")
         client.call("HSET", "h", "f", "v")
+        client.call("RPUSH", "l", "b", "a")
+        client.call("ZADD", "z", "-inf", "m")
         token = client.call("SESSION.CREATE", "web", "ana", "FIELDS", "1", "cart", "3")[1]
         self.server.stop()
         dump = os.path.join(self.folder, "dump.rdb")
@@ -260,6 +262,8 @@ class DumpTest(InFolder):
         with servers.redis("--dir", self.folder) as redis:
             theirs = redis.connect()
             self.assertEqual(theirs.call("MGET", "a", "b"), [b"1", b"2"])
+            self.assertEqual(theirs.call("LRANGE", "l", 0, -1), [b"b", b"a"])
+            self.assertEqual(theirs.call("ZSCORE", "z", "m"), b"-inf")
             key = "session:" + hashlib.sha256(token).hexdigest()[:32]
             found = theirs.call("HGETALL", key)
             self.assertIn(b"ana", found)

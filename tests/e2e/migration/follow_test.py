@@ -42,13 +42,44 @@ def fill(client):
             client.call("SADD", b"t small %d" % count, *range(-count, count))
             client.call("SADD", b"t mixed %d" % count,
                         *(rng.choice(short) + b"%d" % i for i in range(count)))
+            client.call("RPUSH", b"l%d" % count, *rng.choices(short, k=count))
+            client.call("ZADD", b"z%d" % count,
+                        *(word for i in range(count) for word in (rng.choice(rdb_test.SCORES), i)))
         for i, key in enumerate(client.call("KEYS", "*")):
             if i % 3 == 0:
                 client.call("PEXPIREAT", key, FAR_MS + i)
 
 
+def of_lists_and_sorted_sets(rng):
+    """A write to values that fill() has made small or large, or to new ones."""
+    (items, items2), (ranks, ranks2) = (
+        [letter + rng.choice((b"1", b"2", b"100", b"600")) for _ in range(2)]
+        for letter in (b"l", b"z"))
+    member, score, count = rng.randrange(20), rng.choice(rdb_test.SCORES), rng.randrange(1, 4)
+    end, end2, edge = *rng.choices(("LEFT", "RIGHT"), k=2), rng.choice(("MIN", "MAX"))
+    return rng.choice((
+        (end[0] + "PUSH", items, *rng.sample(range(20), 9)), (end[0] + "PUSHX", items, member),
+        (end[0] + "POP", items, count), ("LMPOP", 2, items, items2, end, "COUNT", count),
+        ("LSET", items, -count, member), ("LINSERT", items, "BEFORE", member, score),
+        ("LREM", items, count - 2, member), ("LTRIM", items, 1, -count),
+        ("LMOVE", items, items2, end, end2), ("RPOPLPUSH", items, items2),
+        ("SORT", items, "ALPHA", "DESC", "STORE", items2),
+        ("SORT", ranks, "BY", "hk*->n", "GET", "k*", "LIMIT", 0, 9, "STORE", "l2"),
+        ("ZADD", ranks, *(word for _ in range(9) for word in (count, rng.randrange(300)))),
+        ("ZADD", ranks, rng.choice(("NX", "XX", "GT", "LT", "INCR")), score, member),
+        ("ZINCRBY", ranks, "0.1", member), ("ZREM", ranks, member), ("ZPOP" + edge, ranks, count),
+        ("ZMPOP", 2, ranks, ranks2, edge), ("ZREMRANGEBYRANK", ranks, 1, count),
+        ("ZREMRANGEBYSCORE", ranks, "(1", count), ("ZRANGESTORE", "z2", ranks, 1, 50, "REV"),
+        ("ZUNIONSTORE", ranks, 2, ranks, b"tk%d" % member, "WEIGHTS", 1, score),
+        ("ZINTERSTORE", "z2", 2, ranks, ranks2, "AGGREGATE", edge),
+        ("ZDIFFSTORE", "z2", 2, ranks, ranks2), ("ZADD", "lex", 0, member),
+        ("ZREMRANGEBYLEX", "lex", f"[{member}", f"({member + 2}")))
+
+
 def random_command(rng):
     """One that changes something, mostly; an error changes nothing."""
+    if rng.random() < 0.25:
+        return of_lists_and_sorted_sets(rng)
     key, key2 = (b"k%d" % rng.randrange(300) for _ in range(2))
     text = rng.randbytes(rng.choice((0, 3, 30, 300)))
     hashed, member = b"h" + key, b"m%d" % rng.randrange(40)
@@ -235,19 +266,19 @@ class FollowTest(unittest.TestCase):
     def test_what_there_is_no_type_for_is_refused(self):
         primary, client = self.redis(*WAYS["from memory"])
         client.call("SET", "k", "v")
-        client.call("RPUSH", "mylist", "a")
+        client.call("XADD", "mystream", "*", "f", "v")
         server, copy = self.follow(primary)
         self.logged(server, "stopped: ")
-        self.assertIn("1 of type list: my... (db 0, list)", server.log())
+        self.assertIn("1 of type stream: my... (db 0, stream)", server.log())
         self.assertEqual(copy.call("DBSIZE"), 0)
-        client.call("DEL", "mylist")
+        client.call("DEL", "mystream")
         server, copy = self.follow(primary)
         self.logged(server, "Full sync done")
         client.call("SET", "k2", "v")
-        client.call("ZADD", "myzset", 1, "m")
+        client.call("XADD", "mystream", "*", "f", "v")
         client.call("SET", "k3", "v")
         self.logged(server, "stopped: ")
-        self.assertIn("ZADD of key my...", server.log())
+        self.assertIn("XADD of key my...", server.log())
         self.assertEqual(sorted(copy.call("KEYS", "*")), [b"k", b"k2"])
 
     def test_what_there_is_no_type_for_is_left_out(self):
@@ -256,10 +287,9 @@ class FollowTest(unittest.TestCase):
         server, copy = self.follow(primary, "--import-other-types", "skip")
         self.logged(server, "Full sync done")
         client.call("SELECT", 0)
-        client.call("RPUSH", "l small", "more")
-        client.call("RENAME", "z small", "s0")
+        client.call("COPY", "x", "x2")
+        client.call("RENAME", "x2", "s0")
         client.call("SUNIONSTORE", "t new", "t small 1", "t small 2")
-        client.call("ZUNIONSTORE", "t all", 1, "z large")
         client.call("SETBIT", "s1", 1, 1)
         client.call("PFADD", "hyperloglog", "more")
         client.call("XADD", "x", "*", "f", "v")
@@ -270,6 +300,20 @@ class FollowTest(unittest.TestCase):
         found = contents(copy)
         self.assertEqual(sorted(found), sorted(expected))
         self.assertEqual(found, expected)
+
+    def test_pops_for_clients_that_have_waited_are_followed(self):
+        primary, client = self.redis(*WAYS["from memory"])
+        server, copy = self.follow(primary)
+        self.logged(server, "Full sync done")
+        lines = ("BLPOP l 0", "BRPOP l 0", "BLMOVE l m LEFT RIGHT 0", "BRPOPLPUSH l m 0",
+                 "BLMPOP 0 1 l RIGHT COUNT 2", "BZPOPMIN z 0", "BZPOPMAX z 0",
+                 "BZMPOP 0 1 z MIN COUNT 2")
+        for line in lines:
+            self.connected(primary).send(*line.split())
+        wait_for(lambda: b"blocked_clients:%d" % len(lines) in client.call("INFO", "clients"))
+        client.call("RPUSH", "l", *range(9))
+        client.call("ZADD", "z", *range(18))
+        self.compare(client, copy)
 
     def test_deadlines_are_the_primarys(self):
         primary, client = self.redis(*WAYS["from memory"])

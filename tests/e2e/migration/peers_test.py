@@ -7,6 +7,7 @@ replayed in any case, from tests/e2e/migration/recorded. `peers_test.py --record
 
 import contextlib
 import gzip
+import itertools
 import json
 import os
 import pathlib
@@ -208,17 +209,47 @@ class RecordedTest(PeersCase):
 class RenamedTest(PeersCase):
     def test_commands_are_taken_under_both_names(self) -> None:
         """A Redis sends what it has rewritten under the original name, and the rest as called."""
-        names = [word for name in ("SET", "DEL", "LPUSH")
+        names = [word for name in ("SET", "DEL", "XADD")
                  for word in ("--rename-command", name, f"my-{name}")]
         redis, client = self.connected(servers.redis(*names, "--repl-diskless-sync", "no"))
         client.call("my-SET", "old", "1")
         _, copy = self.follow(redis.port, *SKIP, *names, "--rename-command", "FLUSHALL", "")
         self.wait_for_offset(copy, 0)
         for command in ("FLUSHALL", "my-SET a 1", "my-SET b 1 EX 1000", "my-SET c 1",
-                        "PEXPIRE c -1", "my-LPUSH d x", "my-SET d 1 XX"):
+                        "PEXPIRE c -1", "my-XADD d * f v", "my-SET d 1 XX"):
             client.call(*command.split())
         self.wait_for_offset(copy, int(replication(client)["master_repl_offset"]))
         self.assertCountEqual(copy.call("KEYS", "*"), [b"a", b"b", b"d"])
+
+
+class NewerOptionsTest(PeersCase):
+    REPLIES = {
+        "ZRANK z b WITHSCORE": [1, b"2.5"], "ZREVRANK z b withscore": [0, b"2.5"],
+        "ZRANK z none WITHSCORE": None, "ZRANK none a WITHSCORE": None,
+        "ZSCAN z 0 NOSCORES MATCH a": [b"0", [b"a"]],  # Valkey
+        "ZUNION 2 z t AGGREGATE COUNT WITHSCORES": [b"b", b"1", b"a", b"2"],  # Redis 8.8
+        "ZINTER 2 z t WEIGHTS 2 3 AGGREGATE COUNT WITHSCORES": [b"a", b"5"]}
+    REFUSED = ("ZRANK z a WITHSCORES", "ZRANK z a WITHSCORE x", "ZRANK t a WITHSCORE")
+
+    def filled(self, client: Connection) -> Connection:
+        peers.send_all(client, [("ZADD", "z", 1, "a", "2.5", "b"), ("SADD", "t", "a")])
+        return client
+
+    def test_sorted_sets_take_them(self) -> None:
+        client = self.filled(self.ours()[1])
+        self.assertEqual({line: client.call(*line.split()) for line in self.REPLIES}, self.REPLIES)
+        self.assertEqual(client.raw("ZRANK", "z", "none", "WITHSCORE"), b"*-1\r\n")
+
+    def test_they_answer_as_in_the_servers_that_have_them(self) -> None:
+        client = self.filled(self.ours()[1])
+        for program in peers.programs():
+            theirs = self.filled(self.connected(peers.start(program))[1])
+            for protocol, line in itertools.product((2, 3), (*self.REPLIES, *self.REFUSED)):
+                for each in (client, theirs):
+                    each.call("HELLO", protocol)
+                found, expected = (each.raw(*line.split()) for each in (client, theirs))
+                if line in self.REFUSED or not expected.startswith(b"-ERR syntax"):
+                    self.assertEqual(found, expected, (program, line))
 
 
 @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")

@@ -5,12 +5,15 @@ encoding; what we write it loads, and redis-check-rdb finds nothing wrong with i
 import os
 import random
 import shutil
+import struct
 import subprocess
 import tempfile
 import time
 import unittest
 
+import dumps
 import servers
+from holdings import named, value_of
 
 TOOL = str(servers.BUILD / "rdb_tool")
 
@@ -20,15 +23,17 @@ VARIANTS = {
     "nothing compressed": ("--rdbcompression", "no"),
     "no checksum": ("--rdbchecksum", "no"),
     "nothing packed": ("--hash-max-listpack-entries", "0", "--set-max-intset-entries", "0",
-                       "--zset-max-listpack-entries", "0"),
+                       "--zset-max-listpack-entries", "0", "--list-max-listpack-size", "1"),
     "everything packed": ("--hash-max-listpack-entries", "100000", "--hash-max-listpack-value",
-                          "100000", "--set-max-intset-entries", "100000"),
+                          "100000", "--set-max-intset-entries", "100000",
+                          "--zset-max-listpack-entries", "100000", "--list-compress-depth", "1"),
     "with idle times": ("--maxmemory-policy", "allkeys-lru"),
     "with frequencies": ("--maxmemory-policy", "allkeys-lfu"),
 }
 NUMBERS = [0, 1, -1, 12, 13, 63, 127, 128, -128, -129, 4095, 4096, -4096, -4097, 32767, 32768,
            -32768, -32769, 8388607, 8388608, -8388608, -8388609, 2147483647, 2147483648,
            -2147483648, -2147483649, 9223372036854775807, -9223372036854775808]
+SCORES = [*NUMBERS[::3], "inf", "-inf", "0.1", "-1.5", "1e300", "1e-300"]
 
 
 def words(rng):
@@ -67,15 +72,16 @@ def fill(client):
             client.call("SADD", b"t mixed %d" % count,
                         *(rng.choice(short) + b"%d" % i for i in range(count)))
         client.call("SADD", "t all", *texts)
+        client.call("RPUSH", "l small", *texts[:30])
+        client.call("RPUSH", "l large", *texts, *range(3000))
+        client.call("ZADD", "z small", *(word for pair in zip(SCORES, texts) for word in pair))
+        client.call("ZADD", "z large",
+                    *(word for i in range(300) for word in (str(i / 7), b"m%d" % i)))
+        client.call("ZUNIONSTORE", "z all", 2, "t all", "z small")
         for i, key in enumerate(client.call("KEYS", "*")):
             if i % 3 == 0:
                 client.call("PEXPIREAT", key, 4102444800000 + i)
         # What we do not have is to be passed over.
-        client.call("RPUSH", "l small", *texts[:30])
-        client.call("RPUSH", "l large", *(texts * 5))
-        client.call("ZADD", "z small", 1, "a", "-inf", "b", "1.5", "c")
-        client.call("ZADD", "z large",
-                    *(word for i in range(300) for word in (str(i / 7), b"m%d" % i)))
         for i in range(250):
             client.call("XADD", "x", "*", "field", i, "other", rng.choice(texts)[:200])
         client.call("XGROUP", "CREATE", "x", "g", 0)
@@ -93,20 +99,20 @@ def contents(client):
     for db in range(16):
         client.call("SELECT", db)
         for key in client.call("KEYS", "*"):
-            kind = client.call("TYPE", key).decode()
+            kind = client.call("TYPE", key)
             deadline = max(client.call("PEXPIRETIME", key), 0)
-            if kind == "string":
-                value = client.call("GET", key)
-            elif kind == "hash":
-                flat = client.call("HGETALL", key)
-                value = dict(zip(flat[::2], flat[1::2]))
-            elif kind == "set":
-                value = set(client.call("SMEMBERS", key))
+            value = value_of(client, kind, key)
+            if value is None:
+                others[db, key] = kind.decode()
             else:
-                others[db, key] = kind
-                continue
-            ours[db, key] = (kind, deadline, value)
+                ours[db, key] = (kind.decode(), deadline, value)
     return ours, others
+
+
+def ranked(items):
+    """A sorted set in its order, from members with the bytes of their scores."""
+    scored = sorted((*struct.unpack("<d", score), member) for member, score in named(items).items())
+    return [(member, score) for score, member in scored]
 
 
 def described(path):
@@ -123,8 +129,8 @@ def described(path):
             continue
         items = rest[1:]
         assert len(items) == len(set(items)) or kind != "set", "a member twice"
-        value = {"string": lambda: items[0], "set": lambda: set(items),
-                 "hash": lambda: dict(zip(items[::2], items[1::2]))}[kind]()
+        value = {"string": lambda: items[0], "set": lambda: set(items), "list": lambda: items,
+                 "hash": lambda: named(items), "zset": lambda: ranked(items)}[kind]()
         ours[key] = (kind, int(third), value)
     return ours, others
 
@@ -166,7 +172,7 @@ class RdbTest(unittest.TestCase):
                 client = self.connected(server)
                 fill(client)
                 expected = contents(client)
-                self.assertGreater(len(expected[1]), 10)
+                self.assertEqual(len(expected[1]), 3)
                 path = self.saved(client)
                 self.compare(described(path), expected)
 
@@ -179,6 +185,18 @@ class RdbTest(unittest.TestCase):
                 with servers.redis("--dir", self.folder, "--sanitize-dump-payload", "yes",
                                    *options) as second:
                     self.compare(contents(self.connected(second)), (expected[0], {}))
+
+    def test_the_encodings_of_earlier_versions_are_read_as_redis_reads_them(self):
+        path = os.path.join(self.folder, "dump.rdb")
+        with open(path, "wb") as file:
+            file.write(b"REDIS0010" + b"".join(
+                each[:1] + dumps.string(b"%d" % number) + each[1:-10]
+                for number, each in enumerate(dumps.WHOLE)) + b"\xff" + bytes(8))
+        with servers.redis("--dir", self.folder) as redis, \
+                servers.cloakroom("--import-rdb", path) as ours:
+            expected = contents(self.connected(redis))
+            self.assertEqual(len(expected[0]), len(dumps.WHOLE))
+            self.compare(contents(self.connected(ours)), expected)
 
     def test_what_we_write_is_about_as_small_as_what_redis_saves(self):
         with servers.redis() as server:

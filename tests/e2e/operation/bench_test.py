@@ -419,7 +419,8 @@ class Orchestrator(unittest.TestCase):
     def test_rows_are_measured_kept_and_rendered(self):
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "figures.md")
-            for row in ("get-p16", "rss-sessions", "full-sync", "tls-resume-mutual"):
+            for row in ("get-p16", "rss-sessions", "full-sync", "tls-resume-mutual",
+                        "collections-p16"):
                 done = self.run_bench(row, "--runs", 1, "--scale", 0.001, "--out", report)
                 self.assertEqual(done.returncode, 0, done.stderr)
             stored = json.loads((report.parent / "get-p16.json").read_text("utf-8"))

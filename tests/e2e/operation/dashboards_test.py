@@ -32,6 +32,8 @@ class Dashboards(ReplicaCase):
         model, rows = command_rows(theirs), command_rows(ours)
         for name in (b"replicaof", b"slaveof"):
             rows[name][2].remove(b"loading")  # a full sync does not stand in their way here
+        for name in (b"zrank", b"zrevrank"):
+            model[name][1] = -3  # WITHSCORE, as in Redis 7.2
         self.assertGreater(len(rows.keys() & model.keys()), 200)
         for name in rows.keys() & model.keys():
             self.assertEqual(rows[name], model[name])

@@ -64,7 +64,7 @@ class Transactions(ReplicaCase):
             _, copy = self.start("--replicaof", "127.0.0.1", redis.port)
             wait_for(lambda: info(copy)["master_link_status"] == "up")
             self.assertEqual(info(copy)["slave_priority"], "100")
-            theirs.call("RPUSH", "a list", 1)
+            theirs.call("XADD", "a stream", "*", "f", "v")
             wait_for(lambda: info(copy)["slave_priority"] == "0")
 
 

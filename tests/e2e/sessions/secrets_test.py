@@ -100,7 +100,7 @@ class Secrets(unittest.TestCase):
             # What a Redis has and we have not is answered as by a Redis that lacks it.
             others = [name for name in theirs.call("COMMAND", "LIST") if b"|" not in name
                       and client.call("COMMAND", "INFO", name) == [None]]
-            self.assertIn(b"lpush", others)
+            self.assertIn(b"xadd", others)
             for other in (name.decode() for name in others):
                 with self.assertRaises(ReplyError) as refused:
                     client.call(other, "a", "b")
@@ -217,11 +217,11 @@ class Secrets(unittest.TestCase):
         key = "sess:0123456789abcdef0123456789abcdef"
         with servers.redis() as redis, servers.cloakroom("--import-other-types", "skip") as server:
             theirs, client = redis.connect(), server.connect()
-            theirs.call("RPUSH", key, "1")
+            theirs.call("XADD", key, "*", "f", "v")
             client.call("REPLICAOF", "127.0.0.1", redis.port)
-            wait_for(lambda: "Left out: 1 of type list: sess:0123456..." in server.log())
-            theirs.call("ZADD", key + "2", 1, "a")
-            wait_for(lambda: "ZADD, the first of key sess:0123456..." in server.log())
+            wait_for(lambda: "Left out: 1 of type stream: sess:0123456..." in server.log())
+            theirs.call("XADD", key + "2", "*", "f", "v")
+            wait_for(lambda: "XADD, the first of key sess:0123456..." in server.log())
             self.assertNotIn(key, server.log())
 
 

@@ -38,18 +38,20 @@ class KillTest(InFolder):
             while True:
                 batch = b""
                 for _ in range(WINDOW):
-                    kind = random.choice(["set", "incr", "session", "exec"])
+                    kind = random.choice(["set", "incr", "session", "exec", "push"])
                     number = sent[kind] = sent[kind] + 1
                     if kind == "set":
                         batch += encode(["SET", f"set:{number}", "x" * (number % 300)])
                     elif kind == "incr":
                         batch += encode(["INCR", "counter"])
+                    elif kind == "push":
+                        batch += encode(["RPUSH", "queue", number])
                     elif kind == "session":
                         batch += encode(["SESSION.CREATE", "web", f"user:{number}", "FIELDS", "1",
                                          "n", number])
                     else:
                         batch += (encode(["MULTI"]) + encode(["SET", f"a:{number}", "1"])
-                                  + encode(["SET", f"b:{number}", "1"]) + encode(["EXEC"]))
+                                  + encode(["ZADD", "b", number, number]) + encode(["EXEC"]))
                     under_way.append(kind)
                 client.send_bytes(batch)
                 started.set()
@@ -71,16 +73,19 @@ class KillTest(InFolder):
             self.assertEqual(len(listed), 1, number)
         # A transaction is there whole or not at all, the unanswered ones too.
         for number in range(max(1, counts["exec"] - 200), sent["exec"] + 1):
-            both = client.call("MGET", f"a:{number}", f"b:{number}")
-            self.assertIn(both, ([b"1", b"1"], [None, None]), number)
+            both = [client.call("GET", f"a:{number}"), client.call("ZRANK", "b", number)]
+            self.assertIn(both, ([b"1", number - 1], [None, None]), number)
             if number <= counts["exec"]:
-                self.assertEqual(both, [b"1", b"1"], number)
+                self.assertEqual(both, [b"1", number - 1], number)
+        pushed = client.call("LLEN", "queue")
+        self.assertIn(pushed, range(counts["push"], sent["push"] + 1))
+        self.assertEqual(int(client.call("LINDEX", "queue", -1) or 0), pushed)
 
     def kill_often(self, kills, *options):
         client = self.start("--save", "", *options)
         for _ in range(kills):
             client.call("FLUSHALL")
-            counts = dict.fromkeys(["set", "incr", "session", "exec"], 0)
+            counts = dict.fromkeys(["set", "incr", "session", "exec", "push"], 0)
             started = threading.Event()
 
             def end(server=self.server, delay_s=random.uniform(0, 0.15), started=started):
@@ -119,15 +124,20 @@ class ImageTest(InFolder):
             client.read()
         client.call("HSET", "h", *[word for n in range(3000) for word in (f"f{n}", n)])
         client.call("SADD", "s", *range(3000))
+        client.call("SORT", "s", "DESC", "STORE", "l")
+        client.call("LPOP", "l")
+        client.call("ZADD", "z", *range(6000))
         client.call("SESSION.POLICY", "web", "SET", "idle", "900", "max", "3")
         return client.call("SESSION.CREATE", "web", "ana", "FIELDS", "1", "cart", "3")[1]
 
     def check(self, client, token, keys=2000):
-        self.assertEqual(client.call("DBSIZE"), keys + 2)
+        self.assertEqual(client.call("DBSIZE"), keys + 4)
         self.assertEqual(client.call("GET", "k:7"), b"7")
         self.assertGreater(client.call("TTL", "k:7"), 99000)
         self.assertEqual(client.call("HGET", "h", "f2999"), b"2999")
         self.assertEqual(client.call("SCARD", "s"), 3000)
+        self.assertEqual(client.call("LPOS", "l", 0), 2998)
+        self.assertEqual(client.call("ZRANK", "z", 5999, "WITHSCORE"), [2999, b"5998"])
         self.assertIn(b"ana", client.call("SESSION.GET", token))
         policy = client.call("SESSION.POLICY", "web")
         self.assertEqual(policy[policy.index(b"idle") + 1], 900)

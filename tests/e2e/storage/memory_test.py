@@ -7,6 +7,7 @@ import time
 import unittest
 
 import servers
+from on_disk import wait_for
 from resp import ReplyError, encode
 
 MIB = 1 << 20
@@ -81,7 +82,8 @@ class BesideRedis(unittest.TestCase):
                 if not name.startswith(b"session.")]
 
     def test_over_the_limit(self):
-        for line in ["SET s 1", "HSET h f 1", "SADD set a b", "SET n 5 EX 1000"]:
+        for line in ["SET s 1", "HSET h f 1", "SADD set a b", "SET n 5 EX 1000", "RPUSH l 1 2 3 4",
+                     "ZADD z 1 a 2 b 3 c"]:
             self.both(*words(line))
         self.both("CONFIG", "SET", "maxmemory", "1")
         for line in ["SET s 2", "SET s", "SET s 1 NX XX", "GET s", "APPEND s x", "SETRANGE s 0 x",
@@ -94,7 +96,9 @@ class BesideRedis(unittest.TestCase):
                      "COPY s t", "RENAME none t", "RENAMENX none t", "MOVE s 1", "EXPIRE s 1000",
                      "PERSIST s", "DEL none", "UNLINK none", "TOUCH s", "EXISTS s", "TYPE s",
                      "HSET s f v", "SADD s x", "INCR h", "SELECT 0", "PING", "DBSIZE",
-                     "CONFIG GET maxmemory"]:
+                     "LPUSH l 1", "LSET l 0 1", "LMOVE l l LEFT LEFT", "LPOP l", "BLPOP l 0",
+                     "LTRIM l 1 1", "SORT l", "SORT_RO l", "ZADD z 1 a", "ZUNION 1 z",
+                     "ZRANGESTORE d z 0 1", "ZREM z a", "BZPOPMIN z 0", "CONFIG GET maxmemory"]:
             self.both(*words(line))
         self.both("FLUSHALL")
         self.both("SET", "s", "1")
@@ -236,6 +240,21 @@ class Limits(unittest.TestCase):
         self.assertEqual(self.client.call("EXISTS", "huge"), 0)
         self.assertLess(self.resident_bytes(), 200 * MIB)
 
+    def test_lists_and_sorted_sets_count_and_give_their_memory_back(self):
+        empty = self.info("used_memory")
+        self.client.call("CONFIG", "SET", "maxmemory", empty + 8 * MIB)
+        for verb, score, shrink in (("RPUSH", (), ("LTRIM", "k", 0, 9)),
+                                    ("ZADD", (1,), ("ZREMRANGEBYRANK", "k", 10, -1))):
+            with self.assertRaisesRegex(ReplyError, "^OOM"):
+                for first in range(0, 100_000, 500):
+                    self.client.call(verb, "k", *(word for i in range(first, first + 500)
+                                                  for word in (*score, b"%0200d" % i)))
+            self.assertLessEqual(self.info("used_memory"), empty + 9 * MIB)
+            self.assertAlmostEqual(self.client.call("MEMORY", "USAGE", "k"), 8 * MIB, delta=2 * MIB)
+            self.client.call(*shrink)
+            wait_for(lambda: self.info("used_memory") < empty + 2 * MIB)
+            self.client.call("DEL", "k")
+
     def test_transactions_are_whole(self):
         """What EXEC needs is evicted before, over several turns; then nothing in it is refused."""
         self.client.call("CONFIG", "SET", "maxmemory", 20 * MIB)
@@ -253,7 +272,8 @@ class Limits(unittest.TestCase):
         self.client.call("CONFIG", "SET", "maxmemory", self.info("used_memory") + 8 * MIB)
         members = [f"member{i}" for i in range(20_000)]
         for first, copy in [(("SET", "a", "x" * MIB), ("COPY", "a", "copy{}")),
-                            (("SADD", "a", *members), ("SUNIONSTORE", "copy{}", "a"))]:
+                            (("SADD", "a", *members), ("SUNIONSTORE", "copy{}", "a")),
+                            (("SADD", "a", *members), ("ZUNIONSTORE", "copy{}", "1", "a"))]:
             for names, answer in [(range(20), b"-EXECABORT"), ([0] * 20, b"*21\r\n")]:
                 self.client.call("MULTI")
                 self.client.call(*first)
