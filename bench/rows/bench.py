@@ -13,6 +13,7 @@ import sys
 import time
 
 import cluster_rows
+import collection_rows
 import durability_rows
 import figures
 import memory_rows
@@ -30,8 +31,9 @@ import tls_rows
 from context import Context
 
 # A file of rows for each kind of question, in the order of the table.
-ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, neighbour_rows,
-             pause_rows, durability_rows, replication_rows, cluster_rows, shard_rows]
+ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
+             neighbour_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
+             shard_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 7
 REPORT = peers.ROOT / "docs" / "performance.md"

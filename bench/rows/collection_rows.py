@@ -1,0 +1,148 @@
+"""Rows of lists and sorted sets: processor time, memory, and what waiting clients cost others."""
+
+import contextlib
+import random
+import resource
+import subprocess
+import typing
+
+# This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
+from peers import LOAD_CORE, NOTHING_KEPT, Peer, Running  # type: ignore[attr-defined]
+from context import Context
+from holdings import call_all
+from on_disk import wait_for
+from row import Goal, Row
+from sites import cpu_s
+from throughput_rows import CLIENTS
+
+PIPELINE = 16
+ELEMENT = "item__rand_int__"  # redis-benchmark fills in 12 digits
+COMMANDS = {"lpush": "LPUSH", "lpop": "LPOP", "lrange": "LRANGE of the first 100",
+            "zadd": "ZADD of a new score", "zrange": "ZRANGE of 20 in the middle",
+            "zpopmin": "ZPOPMIN"}
+# The command that fills it, values, elements of each, and the goal.
+SHAPES = {"100,000 lists of 20": ("RPUSH", 100_000, 20, 0.9),
+          "100,000 sorted sets of 20": ("ZADD", 100_000, 20, 0.9),
+          "a sorted set of 1M": ("ZADD", 1, 1_000_000, 0.7),
+          "a list of 1M": ("RPUSH", 1, 1_000_000, 1.0)}
+
+Figures = dict[str, float]
+
+
+def additions(verb: str, key: str, numbers: range, draw: random.Random,
+              scores: range) -> typing.Iterator[tuple]:
+    """The commands that add an element of 16 bytes for each number."""
+    for at in range(0, len(numbers), 200):
+        words: list[str | int] = []
+        for number in numbers[at:at + 200]:
+            words += [draw.choice(scores)] * (verb == "ZADD") + [f"item{number:012}"]
+        yield verb, key, *words
+
+
+def benchmark_s(server: Running, requests: int, *words: str | int) -> float:
+    """The server's time for a run of redis-benchmark. `words` are options and a command."""
+    pin = [] if LOAD_CORE is None else ["taskset", "-c", LOAD_CORE]
+    command = [*pin, "redis-benchmark", "-q", "-p", server.port, "-c", CLIENTS, "-n", requests,
+               *words]
+    before = cpu_s([server])
+    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"redis-benchmark {words}: {done.stderr}")
+    return cpu_s([server]) - before
+
+
+def cpu_us(server: Running, requests: int, *words: str | int) -> float:
+    """The server's time for a command, without that for opening and closing the connections."""
+    overhead_s = benchmark_s(server, CLIENTS, "PING")
+    return (benchmark_s(server, requests, *words) - overhead_s) * 1e6 / requests
+
+
+def times_of(peer: Peer, size: int, requests: int, rounds: int) -> Figures:
+    """Each round pushes as much as it pops, so that values keep their size."""
+    draw, middle = random.Random(1), size // 2
+    commands: dict[str, tuple] = {
+        "lpush": ("LPUSH", "list", ELEMENT), "lpop": ("LPOP", "list"),
+        "lrange": ("LRANGE", "list", 0, 99), "zpopmin": ("ZPOPMIN", "zset"),
+        "zadd": ("ZADD", "zset", "__rand_int__", ELEMENT),
+        "zrange": ("ZRANGE", "zset", middle, middle + 19)}
+    times = dict.fromkeys(commands, 0.0)
+    with peer.start() as server:
+        for verb, key in (("RPUSH", "list"), ("ZADD", "zset")):
+            call_all(server.control, list(additions(verb, key, range(size), draw, range(size))))
+        for _ in range(rounds):
+            call_all(server.control, list(additions("ZADD", "zset", range(size, size + requests),
+                                                    draw, range(-requests, 0))))
+            for name, words in commands.items():
+                times[name] += cpu_us(server, requests, "-P", PIPELINE, "-r", size, *words) / rounds
+    return times
+
+
+def run_times(context: Context) -> tuple[dict, dict]:
+    size = context.count(100_000)
+    requests = context.count(50_000, CLIENTS * PIPELINE) // PIPELINE * PIPELINE
+
+    def measure(peer: Peer) -> Figures:
+        small, large = (times_of(peer, each, requests, context.count(4, 1))
+                        for each in (size, 10 * size))
+        return {**small, **{f"{name}_growth": large[name] / small[name] for name in small}}
+
+    return context.each(measure), {}
+
+
+def run_memory(context: Context) -> tuple[dict, dict]:
+    def element_bytes(peer: Peer, verb: str, values: int, size: int) -> float:
+        values, size, draw = context.count(values), context.count(size), random.Random(1)
+        instants_ms = range(1_700_000_000_000, 1_800_000_000_000)
+        with peer.start() as server:
+            before = server.rss()
+            call_all(server.control, [
+                words for at in range(values) for words in
+                additions(verb, f"key:{at}", range(at * size, (at + 1) * size), draw, instants_ms)])
+            return float(server.settled_rss() - before) / (values * size)
+
+    return context.each(lambda peer: {name: element_bytes(peer, *shape[:3])
+                                      for name, shape in SHAPES.items()}), {}
+
+
+def run_waiting(context: Context) -> tuple[dict, dict]:
+    count, requests = context.count(10_000), context.count(200_000)
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+
+    def measure(peer: Peer) -> Figures:
+        with peer.start(*NOTHING_KEPT, "--maxclients", "11000") as server, \
+                contextlib.ExitStack() as waiters:
+            def push_us() -> float:
+                server.call("FLUSHALL", "SYNC")
+                return cpu_us(server, requests, "-r", requests, "LPUSH", "key:__rand_int__", "job")
+            push_us()
+            calm = push_us()
+            for number in range(1, count + 1):
+                waiter = waiters.enter_context(contextlib.closing(server.connect()))
+                waiter.send("BLPOP", f"queue:{number}", 3600 * (number % 2))
+                if number % 400 == 0 or number == count:  # the listener's backlog is limited
+                    wait_for(lambda: int(server.info("clients")["blocked_clients"]) == number)
+            beside = push_us()
+        return {"cpu_times": beside / calm, "calm_us": calm, "beside_us": beside}
+
+    return context.each(measure), {}
+
+
+ROWS = [
+    Row("collections-p16", "a list and a sorted set of 100,000 elements of 16 B, and of 1M; "
+        f"redis-benchmark with {CLIENTS} clients, pipeline {PIPELINE}", run_times,
+        {metric: label for name, title in COMMANDS.items() for metric, label in (
+            (name, f"{title}: server CPU, us"), (f"{name}_growth", "at 1M, times that"))},
+        [goal for name in COMMANDS for goal in (
+            Goal(name, "ratio", 0.8, f"{name.upper()}, to Valkey", "valkey"),
+            Goal(f"{name}_growth", "own", 1.5, f"{name.upper()} at 1M, times"))]),
+    Row("rss-collections", "RSS beyond that of the empty server, with elements of 16 B and times "
+        "in milliseconds as scores", run_memory, {name: f"{name}, B an element" for name in SHAPES},
+        [Goal(name, "ratio", shape[3], f"{name}, to Valkey", "valkey")
+         for name, shape in SHAPES.items()]),
+    Row("waiting-clients", f"LPUSH by {CLIENTS} clients, pipeline 1, while 10,000 others wait in "
+        "BLPOP for other keys, half of them with a timeout", run_waiting,
+        {"cpu_times": "server CPU a command, times calm", "calm_us": "server CPU calm, us",
+         "beside_us": "server CPU beside them, us"},
+        [Goal("cpu_times", "own", 1.1, "server CPU, times calm")]),
+]
