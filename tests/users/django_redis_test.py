@@ -8,7 +8,8 @@ from django.test.utils import override_settings
 
 from users import UserCase
 
-settings.configure()
+if not settings.configured:
+    settings.configure()
 
 
 class DjangoRedisCache(UserCase):

@@ -2,7 +2,7 @@
 
 SOURCE is a folder with the source of Redis 7.0. The tests need tclsh and redis-cli.
 
-Some of them try a right with a command that this server does not have, such as LPUSH. In a copy of
+Some of them try a right with a command that this server does not have, such as XADD. In a copy of
 the tests, a command with the same rights takes its place. Assertions about such a command itself
 are left out. `--unchanged` runs the tests as they are."""
 
@@ -21,17 +21,15 @@ import servers  # noqa: E402
 
 UNITS = ("unit/acl", "unit/acl-v2", "unit/auth")
 STAND_INS = {
-    r"\bLPUSH\b": "SADD",  # writes a key, and does not read it
     r"\+@stream\n\s*r XADD .*": r"+@keyspace +incr\nr INCR key",
     r"XINFO STREAM key": "OBJECT ENCODING key",  # a subcommand in the category
     r"debug\|object": "debug|digest",
     r"DEBUG OBJECT key": "DEBUG DIGEST",
     r"function\|list": "script|load",
-    r"LLEN SCARD ZCARD XLEN": "SCARD",
+    r" XLEN\b": "",
 }
-ABSENT = "FCALL_RO|MIGRATE|SORT|GEORADIUS|ZCOUNT|ZINTERCARD|PFCOUNT"
+ABSENT = "FCALL_RO|MIGRATE|GEORADIUS|PFCOUNT"
 ABOUT_ABSENT = rf"(?m)^.*\[r ACL DRYRUN \S+ ({ABSENT}) .*\n"
-ALL_ABOUT_ABSENT = "Test sort with ACL permissions"
 
 
 def replace(file: pathlib.Path, changes: dict[str, str]) -> None:
@@ -65,8 +63,7 @@ def main() -> int:
         prepare(options.source, pathlib.Path(folder), options.unchanged)
         # The harness looks for free ports by itself.
         command = ["tclsh", "tests/test_helper.tcl", "--durable", "--clients", "1",
-                   *(word for unit in UNITS for word in ("--single", unit)),
-                   *(() if options.unchanged else ("--skiptest", ALL_ABOUT_ABSENT))]
+                   *(word for unit in UNITS for word in ("--single", unit))]
         return subprocess.run(command, cwd=folder, env={**os.environ, "TERM": "dumb"}).returncode
 
 

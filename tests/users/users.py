@@ -1,13 +1,17 @@
 """What these tests share: the server under test, and programs that use it."""
 
 import http.client
+import json
 import os
+import socket
 import subprocess
 import tempfile
+import typing
 import unittest
 from collections.abc import Callable
 
 import servers
+from on_disk import wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -21,9 +25,34 @@ def server_under_test() -> servers.Server:
 
 class UserCase(unittest.TestCase):
     def setUp(self) -> None:
-        self.server = self.enterContext(server_under_test())
+        self.server = self.start_server()
         self.client = self.server.connect()
         self.addCleanup(self.client.close)
+
+    def start_server(self) -> servers.Server:
+        return self.enterContext(server_under_test())
+
+    def await_blocked(self, clients: int) -> None:
+        """Waits until exactly that many clients wait in a blocking command."""
+        line = b"\nblocked_clients:%d\r" % clients
+        wait_for(lambda: line in self.client.call("INFO", "clients"))
+
+    def start_console(self, *command: object) -> Callable[[str], typing.Any]:
+        """Starts a program that answers each line with a line of JSON. Returns how to ask it."""
+        ours, theirs = socket.socketpair()  # unlike a pipe, it has a timeout
+        self.enterContext(ours).settimeout(60)
+        with theirs:
+            process = subprocess.Popen(list(map(str, command)), stdin=theirs, stdout=theirs)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        answers = self.enterContext(ours.makefile())
+
+        def ask(line: str) -> typing.Any:
+            ours.sendall(f"{line}\n".encode())
+            answer = answers.readline()
+            self.assertTrue(answer, f"the program ended at {line}")
+            return json.loads(answer)
+        return ask
 
     def serve(self, command: Callable[[int], list[str]]) -> servers.Server:
         """Starts the web server that `command` makes of a free port."""
