@@ -41,6 +41,8 @@ class ClockWatch {
     stepped_ = false;
     return known;
   }
+  /// Whether the machine's monotonic clock has run since the last process.
+  [[nodiscard]] bool counted() const { return counted_; }
 
   static constexpr TimeMs kOffMs = 2 * StoreClock::kOffMaxMs;
 

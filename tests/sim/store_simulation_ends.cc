@@ -74,6 +74,8 @@ void StoreSimulator::AfterStart() {
   if (!known || oracle_.last() == 0) line_.reset();
   result_.counts.timed_starts += line_ ? 1 : 0;
   LookAtTime();
+  // Each start that goes by the wall clock may be off by kOffMs, and these errors add up.
+  if (!clock_watch_.counted()) line_.reset();
   if (oracle_.last() < saved_) Problem("{} was in an image, {} is there", saved_, oracle_.last());
   result_.counts.cut_back += oracle_.last() < executed ? 1 : 0;
   Trace("started: {} of {} records", oracle_.last(), executed);
