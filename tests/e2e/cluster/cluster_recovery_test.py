@@ -58,6 +58,7 @@ class ClusterRecoveryTest(ShardsCase):
         before = entries(taker)
         client.call("CLUSTER", "REWEIGH", 0, 0)
         wait_for(lambda: entries(taker) > before)
+        giver.call("CONFIG", "SET", "migration-bandwidth", "1kb")  # the move must outlast the kill
         client.call("SESSION.DESTROY", *tokens)
         call_all(client, [("SET", key, "new") for key in KEYS[::2]] + [("DEL", *KEYS[1::2])])
         taker.call("BACKUP", "taker.img")
