@@ -3,29 +3,44 @@
 #include <cstdint>
 #include <limits>
 
+#include "redis_compat/command/context.h"
 #include "redis_compat/modules/data/scan_options.h"
-#include "store/table/entry.h"
 
 namespace cloakroom {
 
-/// The loop of HSCAN, SSCAN and ZSCAN. It scans until COUNT elements were visited, or the scan is
-/// over. As in Redis, the number of steps is bounded as well, so that a sparse table does not hold
-/// up other clients.
-///   scan_once  scans a step from `cursor`, adds to `visited`, and returns the next cursor
-///   returns    the next cursor
+/// HSCAN, SSCAN and ZSCAN, but for the list of what was found. It scans until COUNT elements were
+/// visited, or the scan is over. As in Redis, the number of steps is bounded as well, so that a
+/// sparse table does not hold up other clients. Then it writes the reply up to the next cursor.
+///   scan_once  scans a step of the entry from a cursor, and returns the next one. It calls its
+///   third
+///              argument with the name of each element, and keeps those for which that is true
+///   returns    the options
 template <typename ScanOnce>
-uint64_t ScanByCount(const Entry& entry, const ScanOptions& options, uint64_t cursor,
-                     ScanOnce&& scan_once) {
+Result<ScanOptions> ScanCollection(CommandContext& ctx, Args args, ValueType type, Scanned scanned,
+                                   Reply& reply, ScanOnce&& scan_once) {
+  TRY(uint64_t cursor, ParseScanCursor(args[2]));
+  TRY(const Entry* const entry, ctx.FindForRead(ctx.Ref(args[1]), type));
+  TRY(const ScanOptions options,
+      ParseScanOptions(args, entry == nullptr ? args.size() : 3, scanned));
   // A collection that is not a table is scanned whole, whatever the cursor.
-  if (entry.encoding() == Encoding::kTable && cursor >= kScanCursorEnd) return 0;
-  constexpr int64_t kStepsEach = 10;
-  constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
-  int64_t steps = options.count > kMax / kStepsEach ? kMax : options.count * kStepsEach;
-  int64_t visited = 0;
-  do {
-    cursor = scan_once(cursor, visited);
-  } while (cursor != 0 && --steps > 0 && visited < options.count);
-  return cursor;
+  if (entry == nullptr || (entry->encoding() == Encoding::kTable && cursor >= kScanCursorEnd)) {
+    cursor = 0;
+  } else {
+    constexpr int64_t kStepsEach = 10;
+    constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
+    int64_t steps = options.count > kMax / kStepsEach ? kMax : options.count * kStepsEach;
+    int64_t visited = 0;
+    const auto matches = [&](std::string_view name) {
+      ++visited;
+      return options.Matches(name);
+    };
+    do {
+      cursor = scan_once(*entry, cursor, matches);
+    } while (cursor != 0 && --steps > 0 && visited < options.count);
+  }
+  reply.Array(2);
+  reply.BulkInteger(static_cast<int64_t>(cursor));
+  return options;
 }
 
 }  // namespace cloakroom

@@ -227,24 +227,15 @@ Result<void> HRandField(CommandContext& ctx, Args args, Reply& reply) {
 /// HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES] -> the next cursor, and fields with
 /// values.
 Result<void> HScan(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(uint64_t cursor, ParseScanCursor(args[2]));
-  TRY(const Entry* entry, ReadHash(ctx, args));
   std::vector<Element> found;
-  bool with_values = true;
-  if (entry == nullptr) {
-    cursor = 0;
-  } else {
-    TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kFields));
-    with_values = !options.no_values;
-    cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
-      return HashScan(*entry, ctx.now, at, [&](const Element& pair) {
-        ++visited;
-        if (options.Matches(pair.name)) found.push_back(pair);
-      });
+  const auto step = [&](const Entry& hash, uint64_t cursor, const auto& matches) {
+    return HashScan(hash, ctx.now, cursor, [&](const Element& pair) {
+      if (matches(pair.name)) found.push_back(pair);
     });
-  }
-  reply.Array(2);
-  reply.BulkInteger(static_cast<int64_t>(cursor));
+  };
+  TRY(const ScanOptions options,
+      ScanCollection(ctx, args, ValueType::kHash, Scanned::kFields, reply, step));
+  const bool with_values = !options.no_values;
   reply.Array(found.size() * (with_values ? 2 : 1));
   for (const Element& pair : found) {
     reply.Bulk(pair.name);

@@ -147,22 +147,13 @@ Result<void> SRandMember(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SSCAN key cursor [MATCH pattern] [COUNT count] -> the next cursor, and members.
 Result<void> SScan(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(uint64_t cursor, ParseScanCursor(args[2]));
-  TRY(const Entry* entry, ReadSet(ctx, args));
   MemberList found;
-  if (entry == nullptr) {
-    cursor = 0;
-  } else {
-    TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kMembers));
-    cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
-      return SetScan(*entry, at, [&](std::string_view member) {
-        ++visited;
-        if (options.Matches(member)) found.Add(*entry, member);
-      });
+  const auto step = [&](const Entry& set, uint64_t cursor, const auto& matches) {
+    return SetScan(set, cursor, [&](std::string_view member) {
+      if (matches(member)) found.Add(set, member);
     });
-  }
-  reply.Array(2);
-  reply.BulkInteger(static_cast<int64_t>(cursor));
+  };
+  TRY_VOID(ScanCollection(ctx, args, ValueType::kSet, Scanned::kMembers, reply, step));
   reply.Array(found.size());
   return WriteMembers(found, reply);
 }

@@ -213,29 +213,22 @@ Result<void> ZRandMember(CommandContext& ctx, Args args, Reply& reply) {
 /// ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES] -> the next cursor, and members with
 /// scores.
 Result<void> ZScan(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(uint64_t cursor, ParseScanCursor(args[2]));
-  TRY(const Entry* entry, ReadSorted(ctx, args));
   std::vector<Scored> found;
-  bool with_scores = true;
-  if (entry == nullptr) {
-    cursor = 0;
-  } else {
-    TRY(const ScanOptions options, ParseScanOptions(args, 3, Scanned::kScores));
-    with_scores = !options.no_values;
-    cursor = ScanByCount(*entry, options, cursor, [&](uint64_t at, int64_t& visited) {
-      return SortedScan(*entry, at, [&](const Scored& each) {
-        ++visited;
-        if (options.Matches(each.member)) found.push_back(each);
-      });
+  bool is_small = false;
+  const auto step = [&](const Entry& set, uint64_t cursor, const auto& matches) {
+    is_small = set.encoding() == Encoding::kPlain;
+    return SortedScan(set, cursor, [&](const Scored& each) {
+      if (matches(each.member)) found.push_back(each);
     });
-  }
-  reply.Array(2);
-  reply.BulkInteger(static_cast<int64_t>(cursor));
+  };
+  TRY(const ScanOptions options,
+      ScanCollection(ctx, args, ValueType::kSortedSet, Scanned::kScores, reply, step));
+  const bool with_scores = !options.no_values;
   reply.Array((with_scores ? 2 : 1) * found.size());
   for (const Scored& each : found) {
     // Redis has whole scores of a listpack as integers, and shows them so here.
-    const bool is_integer = entry->encoding() == Encoding::kPlain &&
-                            std::abs(each.score) <= 0x1p62 && each.score == std::trunc(each.score);
+    const bool is_integer =
+        is_small && std::abs(each.score) <= 0x1p62 && each.score == std::trunc(each.score);
     reply.Bulk(each.member);
     if (with_scores)
       is_integer ? reply.BulkInteger(static_cast<int64_t>(each.score))
