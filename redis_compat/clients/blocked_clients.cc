@@ -7,9 +7,13 @@
 
 namespace cloakroom {
 
-BlockedClients::BlockedClients(Shard& shard, Scheduler& scheduler)
-    : shard_(shard),
-      lines_(0, KeyedHash{shard.keys().hash_seed()}),
+BlockedClients::BlockedClients(Dispatcher& dispatcher, Scheduler& scheduler,
+                               ConnectionQueues& queues, ReplyWriter& replies)
+    : shard_(dispatcher.shard()),
+      meter_(dispatcher.meter()),
+      queues_(queues),
+      replies_(replies),
+      lines_(0, KeyedHash{shard_.keys().hash_seed()}),
       timer_(scheduler.MakeTimer([this, &scheduler] {
         timer_due_ms_ = kNoDeadline;
         scheduler.RequestTurn();
@@ -26,6 +30,48 @@ const std::string& BlockedClients::NameOf(uint32_t db, ValueType type, std::stri
   return name_ += key;
 }
 
+void BlockedClients::Suspend(Connection& connection, const Command* command, Args words,
+                             size_t bytes, Queue queue) {
+  ClientState& client = connection.client;
+  if (client.blocking == Blocking::kNo && command != nullptr &&
+      (command->spec->flags & kBlocking) != 0 && !client.in_multi)
+    client.blocking = Blocking::kHeld;
+  const bool on_keys = client.blocking == Blocking::kOnKeys && queue == Queue::kPaused;
+  queues_.Suspend(connection, on_keys ? Queue::kBlocked : queue);
+  if (client.blocking != Blocking::kNo && connection.peer_ended) return CloseGone(connection);
+  if (!on_keys) return;
+  Add(connection, words);
+  client.block.request_bytes = bytes;
+  // A node sends something behind a blocking command only to end its wait.
+  const bool is_recalled = client.is_forwarded && connection.input().size() > bytes;
+  if (is_recalled || client.wait_until_ms.value_or(INT64_MAX) <= shard_.steady())
+    Unblock(connection, false);
+}
+
+void BlockedClients::Unblock(Connection& connection, bool with_error) {
+  ClientState& client = connection.client;
+  Remove(connection);
+  client.EndWait();
+  client.last_active_ms = shard_.steady();
+  if (with_error) meter_.CountError(kUnblockedReply);
+  const std::string_view null = client.protocol == 3 ? "_\r\n" : "*-1\r\n";
+  if (client.reply_mode == ReplyMode::kOn)
+    connection.output.Writer(replies_.pool()) += with_error ? kUnblockedReply : null;
+  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+  replies_.NeedsFlush(connection);
+  connection.ParseAgain();
+  connection.Skip(client.block.request_bytes);
+  queues_.Resume(connection);
+}
+
+void BlockedClients::CloseGone(Connection& connection) {
+  if (connection.client.blocking >= Blocking::kForwarded) return queues_.Close(connection);
+  Remove(connection);
+  replies_.CloseAfterReply(connection);
+}
+
+/// Puts a client at the end of the lines that its ClientState::block names among `words`, unless it
+/// stands in them already.
 void BlockedClients::Add(Connection& connection, Args words) {
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
   const auto [at, is_new] = waiters_.try_emplace(&connection);
@@ -85,7 +131,6 @@ void BlockedClients::MarkReady(Lines::value_type& line) {
 }
 
 void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> run) {
-  using Queue = Connection::Queue;
   const Keyspace& keys = shard_.keys();
   for (; !ready_.empty(); ready_.pop_front()) {
     const std::string& name = ready_.front();
@@ -112,15 +157,13 @@ void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> 
 
 // Timeouts
 
-Connection* BlockedClients::TakeTimedOut() {
-  if (timeouts_.empty()) return nullptr;
-  const auto [until_ms, connection] = *timeouts_.begin();
-  if (until_ms > shard_.steady()) {
-    StartTimer();
-    return nullptr;
+void BlockedClients::EndTimedOut() {
+  while (!timeouts_.empty()) {
+    const auto [until_ms, connection] = *timeouts_.begin();
+    if (until_ms > shard_.steady()) return StartTimer();
+    timeouts_.erase(std::exchange(waiters_.at(connection).timeout, timeouts_.end()));
+    if (connection->queue == Queue::kBlocked) Unblock(*connection, false);
   }
-  timeouts_.erase(std::exchange(waiters_.at(connection).timeout, timeouts_.end()));
-  return connection;
 }
 
 void BlockedClients::StartTimer() {

@@ -11,7 +11,10 @@
 #include <vector>
 
 #include "redis_compat/clients/connection.h"
+#include "redis_compat/clients/connection_queues.h"
+#include "redis_compat/clients/reply_writer.h"
 #include "redis_compat/command/args.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/base/function_ref.h"
 #include "store/base/hash.h"
 #include "store/env/scheduler.h"
@@ -25,12 +28,18 @@ namespace cloakroom {
 /// make such a key. A client keeps its places while its command runs again.
 class BlockedClients final : private ChangeObserver {
  public:
-  BlockedClients(Shard& shard, Scheduler& scheduler);
+  BlockedClients(Dispatcher& dispatcher, Scheduler& scheduler, ConnectionQueues& queues,
+                 ReplyWriter& replies);
   ~BlockedClients() override;
 
-  /// Puts a client at the end of the lines that its ClientState::block names among `words`, unless
-  /// it stands in them already.
-  void Add(Connection& connection, Args words);
+  /// Has a connection wait in `queue` with a request of `bytes`. If that waits for keys, it waits
+  /// in kBlocked and in their lines instead. nullptr: there is no such command.
+  void Suspend(Connection& connection, const Command* command, Args words, size_t bytes,
+               Connection::Queue queue);
+  /// Ends the wait of a client that is in its lines, with a null or with the error UNBLOCKED.
+  void Unblock(Connection& connection, bool with_error);
+  /// Closes a client that has gone during a blocking command, so that nothing is popped for it.
+  void CloseGone(Connection& connection);
   /// Takes a client out of its lines, if it is in any.
   void Remove(Connection& connection);
 
@@ -39,10 +48,11 @@ class BlockedClients final : private ChangeObserver {
   /// Has the clients of such keys run their commands, the first in a line first, as long as the key
   /// exists. `run` removes a client that waits no longer.
   void Serve(FunctionRef<void(Connection&, std::string_view key)> run);
-  /// A client whose timeout has passed, once. nullptr: there is none.
-  [[nodiscard]] Connection* TakeTimedOut();
+  /// Ends the waits whose timeouts have passed.
+  void EndTimedOut();
 
  private:
+  using Queue = Connection::Queue;
   struct Line {
     std::list<Connection*> clients;
     bool is_ready = false;  // its name is in ready_
@@ -58,12 +68,16 @@ class BlockedClients final : private ChangeObserver {
   void WillApply(const Op& op) override;
   void SessionEnded(const SessionKey& /*key*/) override {}
 
+  void Add(Connection& connection, Args words);
   [[nodiscard]] const std::string& NameOf(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(Lines::value_type& line);
   void StartTimer();
 
   Shard& shard_;
+  CommandMeter& meter_;
+  ConnectionQueues& queues_;
+  ReplyWriter& replies_;
   Lines lines_;
   std::unordered_map<Connection*, Waiter> waiters_;
   std::deque<std::string> ready_;      // names of lines

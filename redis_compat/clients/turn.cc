@@ -40,7 +40,7 @@ Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
       queues_(scheduler),
       replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
       acks_(dispatcher, meter, scheduler, control, replies_),
-      blocked_(dispatcher.shard(), scheduler) {}
+      blocked_(dispatcher, scheduler, queues_, replies_) {}
 
 bool Turn::Run() {
   executed_ = 0;
@@ -54,8 +54,7 @@ bool Turn::Run() {
     EndDue();
   acks_.BeginTurn();
   ResumeWaiting();
-  while (Connection* const connection = blocked_.TakeTimedOut())
-    if (connection->queue == Queue::kBlocked) Unblock(*connection, false);
+  blocked_.EndTimedOut();
   if (blocked_.any_ready() && !pauses_) [[unlikely]]
     ServeBlocked();
   bool flushed = false;
@@ -296,7 +295,7 @@ void Turn::Execute(const Item& item) {
     replies_.NeedsFlush(connection);
     return;
   }
-  if (outcome.waits_for_memory || outcome.waits_for_log) [[unlikely]] {
+  if (outcome.waits_for_room) [[unlikely]] {
     connection.ParseAgain();
     queues_.MoveTo(connection, Queue::kWaiting);
     replies_.NeedsFlush(connection);
@@ -351,26 +350,9 @@ bool Turn::Forwards(const Item& item) {
   return false;
 }
 
-// Blocking commands
-
-/// Has a connection wait in `queue` with the request `item`, or in kBlocked if that waits for keys.
 void Turn::Suspend(const Item& item, Queue queue) {
-  Connection& connection = *item.connection;
-  ClientState& client = connection.client;
   const Command* const command = item.malformed ? nullptr : item.prepared.command;
-  if (client.blocking == Blocking::kNo && command != nullptr &&
-      (command->spec->flags & kBlocking) != 0 && !client.in_multi)
-    client.blocking = Blocking::kHeld;
-  const bool on_keys = client.blocking == Blocking::kOnKeys && queue == Queue::kPaused;
-  queues_.Suspend(connection, on_keys ? Queue::kBlocked : queue);
-  if (client.blocking != Blocking::kNo && connection.peer_ended) return EndBlocking(connection);
-  if (!on_keys) return;
-  blocked_.Add(connection, Words(item));
-  client.block.request_bytes = item.bytes;
-  // A node sends something behind a blocking command only to end its wait.
-  const bool is_recalled = client.is_forwarded && connection.input().size() > item.bytes;
-  if (is_recalled || client.wait_until_ms.value_or(INT64_MAX) <= dispatcher_.shard().steady())
-    Unblock(connection, false);
+  blocked_.Suspend(*item.connection, command, Words(item), item.bytes, queue);
 }
 
 /// Runs the commands of those blocked clients again whose keys have come.
@@ -397,27 +379,8 @@ bool Turn::Unblock(Connection& connection, bool with_error) {
     return true;
   }
   if (client.blocking != Blocking::kOnKeys) return false;
-  blocked_.Remove(connection);
-  client.EndWait();
-  client.last_active_ms = dispatcher_.shard().steady();
-  if (with_error) dispatcher_.meter().CountError(kUnblockedReply);
-  if (client.reply_mode == ReplyMode::kOn)
-    connection.output.Writer(replies_.pool()) += with_error             ? kUnblockedReply
-                                                 : client.protocol == 3 ? "_\r\n"
-                                                                        : "*-1\r\n";
-  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
-  replies_.NeedsFlush(connection);
-  connection.ParseAgain();
-  connection.Skip(client.block.request_bytes);
-  queues_.Resume(connection);
+  blocked_.Unblock(connection, with_error);
   return true;
-}
-
-/// Closes a client that has gone, so that nothing is popped for it.
-void Turn::EndBlocking(Connection& connection) {
-  if (connection.client.blocking >= Blocking::kForwarded) return queues_.Close(connection);
-  blocked_.Remove(connection);
-  replies_.CloseAfterReply(connection);
 }
 
 /// Marks a connection whose next reply only the primary may send.
@@ -522,9 +485,9 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
     ++counters_.query_buffer_limit_disconnections;
     queues_.Close(connection);
   } else if (connection.peer_ended && connection.client.blocking != Blocking::kNo) [[unlikely]] {
-    EndBlocking(connection);
+    blocked_.CloseGone(connection);
   } else if (connection.queue == Queue::kBlocked && connection.client.is_forwarded) [[unlikely]] {
-    queues_.Resume(connection);  // see Suspend
+    queues_.Resume(connection);  // see BlockedClients::Suspend
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);

@@ -133,7 +133,6 @@ class Turn final : public ConnectionEvents {
   [[nodiscard]] bool Forwards(const Item& item);
   void Suspend(const Item& item, Queue queue);
   void ServeBlocked();
-  void EndBlocking(Connection& connection);
   static void NoteLease(const Item& item);
   [[nodiscard]] static size_t BeginMark(const Command* command, std::string& out);
   void EndMark(const ClientState& client, size_t at, std::string& out);
