@@ -121,6 +121,7 @@ struct ClientState {
   std::vector<WatchedKey> watched;
   size_t watched_memory_bytes = 0;  // about how much the watches take, here and in WatchTable
   bool watch_dirty = false;
+  uint64_t watched_at_moves = 0;  // SlotRouter::moves at the last WATCH
 
   // SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. PubSub maintains these.
   std::array<uint32_t, 3> subscriptions{};  // number of subscriptions by Topic
@@ -160,6 +161,7 @@ struct ClientState {
     bool ends_with_error = false;                 // kUnblocking: for CLIENT UNBLOCK ERROR
   };
   Block block;
+  [[nodiscard]] bool awaits_room() const { return (awaited_memory_bytes | awaited_log_bytes) != 0; }
   [[nodiscard]] bool is_blocked() const { return blocking >= Blocking::kOnKeys; }
   /// Called when a command has ended, perhaps with an error. The next one must not take over what
   /// it has waited for.

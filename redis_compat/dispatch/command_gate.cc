@@ -57,7 +57,7 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
                    "(master -> replica?)"};
     if (shard_.following())
       return Error{Code::kVerbatim, "READONLY You can't write against a read only replica."};
-    if (role_limits_.lacks_replicas)
+    if (role_limits_.lacks_replicas && !client.is_blocked())
       return Error{Code::kVerbatim, "NOREPLICAS Not enough good replicas to write."};
   }
   if (!shard_.following()) return std::nullopt;

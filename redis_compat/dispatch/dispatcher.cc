@@ -19,12 +19,12 @@
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/dispatch/queue_probe.h"
+#include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
-#include "store/op/log_room.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -67,8 +67,6 @@ Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& 
 // A larger buffer, which a huge value has left, is freed.
 constexpr size_t kKeepReplyBytesMax = size_t{1} << 20;
 
-constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
-
 }  // namespace
 
 struct Dispatcher::Impl {
@@ -108,8 +106,6 @@ struct Dispatcher::Impl {
     return last_reading_us;
   }
 
-  [[nodiscard]] bool RefusesMemory(const ClientState& client, const Command& command);
-  [[nodiscard]] bool MustWaitLongerForMemory(ClientState& client);
   [[nodiscard]] ScriptRunner& Scripts();
   /// Whether `command`, called by `client`, may run a script.
   [[nodiscard]] static bool MayRunScripts(const ClientState& client, const Command& command) {
@@ -121,14 +117,9 @@ struct Dispatcher::Impl {
   void TakeScriptReply(std::string& out);
   [[nodiscard]] Outcome OutcomeOf(ClientState& client, const Command* command, uint64_t newest,
                                   size_t start, std::string& out);
-  [[nodiscard]] Result<void> Fit(CommandContext& ctx, Args args, Reply& reply, size_t start);
-  [[nodiscard]] bool MustWaitLongerForLog(ClientState& client);
   [[nodiscard]] bool FitsLog() const {
     return batch.empty() || shard.HasLogRoom(batch.bytes().size());
   }
-  [[nodiscard]] Result<void> FitLog(const CommandContext& ctx);
-  [[nodiscard]] Result<void> FitQueueInMemory(ClientState& client);
-  [[nodiscard]] Result<void> FitQueueInLog(ClientState& client);
   void Refuse(ClientState& client, const Command* command, Error error, std::string& out);
   [[nodiscard]] bool Postpones(const ClientState& client, Args args, const Command& command) const;
   void Queue(ClientState& client, Args args, const Command& command, std::string& out);
@@ -217,11 +208,11 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     done = gate.CheckSequences();
   if (budget.limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
     // The log comes first, because evicted entries are lost even if it has no room.
-    if (!FitsLog()) done = FitLog(ctx);
-    if (done) done = Fit(ctx, args, reply, start);
+    if (!FitsLog()) done = MakeRoomInLog(ctx);
+    if (done) done = MakeRoomInMemory(ctx, args, reply, start);
   }
   if (done && !FitsLog()) [[unlikely]]
-    done = FitLog(ctx);
+    done = MakeRoomInLog(ctx);
   reply.Flush();
   const bool of_script = scripts != nullptr && scripts->Is(client);
   if (done && !ctx.waits && reply.is_cut()) [[unlikely]] {
@@ -244,7 +235,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
   if (!done) [[unlikely]] {
     batch.Clear();
     out.resize(start);
-    if (client.awaited_memory_bytes != 0 || client.awaited_log_bytes != 0) {
+    if (client.awaits_room()) {
       key_events.pending().Clear();
       last_reading_us = clock.MonotonicUs();
       return;
@@ -348,13 +339,15 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   if (impl.budget.limited() && !refusal) [[unlikely]] {
     impl.shard.evictor().ProtectNone();
     impl.shard.evictor().Protect({&prepared.first_key.position, 1});
-    if (impl.RefusesMemory(client, *command)) refusal = Error{Code::kNoMemory, ""};
+    (void)impl.Begin();  // the time for evicting counts as the command's
+    if (impl.budget.IsOver() && RefusesMemory(impl.shard, impl.server, client, *command->spec))
+      refusal = Error{Code::kNoMemory, ""};
   }
   if (refusal) client.EndWait();
-  if (client.awaited_memory_bytes != 0 && impl.MustWaitLongerForMemory(client)) [[unlikely]]
-    return {.waits_for_memory = true};
-  if (client.awaited_log_bytes != 0 && impl.MustWaitLongerForLog(client)) [[unlikely]]
-    return {.waits_for_log = true};
+  if (client.awaits_room() && MustWaitLongerForRoom(impl.shard, impl.server, client)) [[unlikely]] {
+    impl.last_reading_us = impl.clock.MonotonicUs();
+    return {.waits_for_room = true};
+  }
   if (!refusal && impl.Postpones(client, args, *command)) [[unlikely]]
     return {.postponed = true};
   impl.began_reading_us = impl.Begin();
@@ -396,9 +389,8 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
     return {.postponed = true};
   }
   // The command runs again, so CLIENT REPLY SKIP still concerns it.
-  if (client.awaited_memory_bytes != 0 || client.awaited_log_bytes != 0) [[unlikely]]
-    return {.waits_for_memory = client.awaited_memory_bytes != 0,
-            .waits_for_log = client.awaited_log_bytes != 0};
+  if (client.awaits_room()) [[unlikely]]
+    return {.waits_for_room = true};
   client.EndWait();
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
@@ -528,133 +520,6 @@ Result<void> Dispatcher::ExecuteForPrimary(ClientState& client, Args args, const
   if (!impl.batch.empty()) impl.shard.Commit(impl.batch);
   if (ctx.restored_clock) Impl::SetClock(ctx, args[static_cast<size_t>(spec.keys.first)]);
   if (ctx.events != nullptr) impl.key_events.PublishPending(impl.dropped, 0);
-  return {};
-}
-
-// Whether memory and the log on disk have room for a command. If not, it waits or is refused.
-
-/// Whether the command is refused because memory is over its limit and nothing can be evicted. That
-/// concerns commands that may grow. Inside MULTI it concerns all that would be queued, because a
-/// queue takes memory, too.
-bool Dispatcher::Impl::RefusesMemory(const ClientState& client, const Command& command) {
-  if (!budget.IsOver()) [[likely]]
-    return false;
-  if (client.queues_for_primary) return false;
-  const uint64_t flags = command.spec->flags;
-  const bool grows = (flags & kDenyOom) != 0 ||
-                     ((flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
-                     (client.in_multi && (flags & kEndsQueue) == 0);
-  if (!grows || server.clients.paused() != PauseMode::kOff) return false;
-  (void)Begin();  // the time for evicting counts as the command's
-  return !shard.MakeRoom();
-}
-
-/// Whether a large command that has waited for memory must wait for another turn.
-bool Dispatcher::Impl::MustWaitLongerForMemory(ClientState& client) {
-  const size_t bytes = std::exchange(client.awaited_memory_bytes, 0);
-  if (!budget.limited() || server.clients.paused() != PauseMode::kOff) return false;
-  (void)Begin();
-  if (!shard.ContinueEvictingFor(bytes)) return false;
-  client.awaited_memory_bytes = bytes;
-  last_reading_us = clock.MonotonicUs();
-  return true;
-}
-
-/// Makes room for the batch, by evicting if needed. If that has evicted an entry which the handler
-/// may have read, the handler runs again. Not for commands inside EXEC: their room was made before
-/// EXEC began, and none of them is refused for memory.
-Result<void> Dispatcher::Impl::Fit(CommandContext& ctx, Args args, Reply& reply, size_t start) {
-  size_t reserved = 0;
-  for (int runs = 0; !batch.empty() && !budget.Fits(batch.reach()); ++runs) {
-    const Shard::Room room = shard.Reserve(batch, ctx.client.input_memory_bytes, reserved);
-    if (room == Shard::Room::kYes) return {};
-    if (room == Shard::Room::kLater) ctx.client.awaited_memory_bytes = reserved;
-    if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
-    const LookupCounters counted = lookups;
-    batch.Clear();
-    key_events.pending().Clear();
-    reply.out().resize(start);
-    TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
-    lookups = counted;
-  }
-  return {};
-}
-
-/// Makes room in the log for the batch. While the log reserves more space, the client waits: a
-/// record without space would hold up the replies after it. Inside EXEC the space was reserved
-/// before, and a command that needs more is refused. A read records little, and nothing while
-/// writes are refused.
-Result<void> Dispatcher::Impl::FitLog(const CommandContext& ctx) {
-  if ((ctx.command.spec->flags & kWrite) == 0) return {};
-  const uint64_t bytes = batch.bytes().size();
-  const bool by_script = scripts != nullptr && scripts->Is(ctx.client);
-  const LogRoom room =
-      ctx.client.in_exec && !by_script ? LogRoom::kNo : shard.durability().MakeLogRoom(bytes);
-  if (room == LogRoom::kYes || (room == LogRoom::kLater && by_script)) return {};
-  if (room == LogRoom::kLater) ctx.client.awaited_log_bytes = bytes;
-  return Fail(Code::kRefused, "{}", shard.durability().log_denial());
-}
-
-/// Whether a command that has waited for space in the log must wait longer.
-bool Dispatcher::Impl::MustWaitLongerForLog(ClientState& client) {
-  const uint64_t bytes = std::exchange(client.awaited_log_bytes, 0);
-  if (server.clients.paused() != PauseMode::kOff) return false;
-  if (shard.durability().MakeLogRoom(bytes) != LogRoom::kLater) return false;
-  client.awaited_log_bytes = bytes;
-  return true;
-}
-
-Result<void> Dispatcher::MakeRoomForQueue(ClientState& client) {
-  // The log comes first, because evicted entries are lost even if the log has no room.
-  TRY_VOID(impl_->FitQueueInLog(client));
-  return impl_->FitQueueInMemory(client);
-}
-
-Result<void> Dispatcher::Impl::FitQueueInLog(ClientState& client) {
-  if (!shard.durability().has_journal()) return {};
-  uint64_t bytes = client.queued_log_bytes;
-  if (client.queue_copies) {
-    RoomPlan plan(shard.keys());
-    bytes =
-        std::max(bytes, ProbeQueue(self, registry, shard, server, random, client, &plan).log_bytes);
-  }
-  if (shard.HasLogRoom(bytes) || !gate.AnyQueued(client, Writes)) return {};
-  switch (shard.durability().MakeLogRoom(bytes)) {
-    case LogRoom::kYes:
-      return {};
-    case LogRoom::kLater:
-      client.awaited_log_bytes = bytes;
-      return Fail(Code::kRefused, "");
-    case LogRoom::kNo:
-      break;
-  }
-  self.Forget(client);
-  return Fail(Code::kExecAbort, "Transaction discarded because of: {}",
-              ErrorLine(Error{Code::kRefused, shard.durability().log_denial()}));
-}
-
-Result<void> Dispatcher::Impl::FitQueueInMemory(ClientState& client) {
-  if (!budget.limited() || !client.queue_grows) return {};
-  // Far from the limit, a rough bound is enough.
-  if (!client.queue_copies &&
-      budget.Fits(ProbeQueue(self, registry, shard, server, random, client, nullptr).reach))
-    return {};
-  const size_t credit = std::min(client.queued_memory_bytes, client.queued_counted_bytes);
-  size_t reserved = 0;
-  for (int runs = 0;; ++runs) {
-    RoomPlan plan(shard.keys());
-    const QueueProbe probe = ProbeQueue(self, registry, shard, server, random, client, &plan);
-    const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
-    if (room == Shard::Room::kYes) break;
-    if (room == Shard::Room::kLater) {
-      client.awaited_memory_bytes = reserved;
-      return Fail(Code::kNoMemory, "");
-    }
-    if (room == Shard::Room::kAgain && runs < kRunsMax) continue;
-    self.Forget(client);
-    return Fail(Code::kExecAbort, "Transaction discarded because of: {}",
-                ErrorLine(Error{Code::kNoMemory, ""}));
-  }
   return {};
 }
 

@@ -44,16 +44,14 @@ class Dispatcher {
     /// How long the command took, also if it was refused.
     int64_t duration_us = 0;
 
-    // If one of the next three is set, the command has had no effect and no reply. The caller keeps
+    // If one of the next two is set, the command has had no effect and no reply. The caller keeps
     // its words, executes the command again later, and no other of that client before it.
 
     /// The command waits for the end of CLIENT PAUSE, or its handler has set CommandContext::waits.
     bool postponed = false;
-    /// The command needs memory that eviction has yet to free: execute it again in the next turn.
-    bool waits_for_memory = false;
-    /// The command needs space in the log on disk: execute it again in any later turn. The log asks
-    /// for a turn when it has made progress.
-    bool waits_for_log = false;
+    /// The command needs memory that eviction has yet to free, or space in the log on disk. The
+    /// log asks for a turn when it has made progress.
+    bool waits_for_room = false;
 
     /// Some part of the reply waits for replicas. See AckDemand::awaited.
     bool awaits_replicas = false;
@@ -150,12 +148,6 @@ class Dispatcher {
   void Unwatch(ClientState& client);
   /// Whether a key that the client watches has changed or expired.
   [[nodiscard]] bool WatchBroken(const ClientState& client) const;
-  /// Makes room for all commands of the queue, in memory by eviction and in the log. Called before
-  /// EXEC runs the first of them.
-  ///   errors  kNoMemory   eviction needs more turns: the client waits, and EXEC runs again
-  ///           kRefused    the log has no space yet: the client waits, and EXEC runs again
-  ///           kExecAbort  the queue cannot fit, and was dropped
-  [[nodiscard]] Result<void> MakeRoomForQueue(ClientState& client);
   /// Executes the client's queue as one record, writes the reply of EXEC, and ends MULTI.
   Result<void> ExecuteQueue(ClientState& client, Reply& reply);
   /// Calls `change`, which gives this server another role. No record may be open then. So within a

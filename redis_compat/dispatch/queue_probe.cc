@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "redis_compat/dispatch/dispatcher.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -38,8 +39,8 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
 
 }  // namespace
 
-QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry, const Shard& shard,
-                      ServerControl& server, Random& random, ClientState& client, RoomPlan* plan) {
+QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
+  ClientState& client = exec.client;
   const uint32_t db = client.db;
   const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use
   QueueProbe probe;
@@ -50,7 +51,7 @@ QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry, const Sh
   for (const std::vector<std::string>& queued : client.queued) {
     words.assign(queued.begin(), queued.end());
     const Args args(words);
-    const Command* const command = registry.Resolve(args);
+    const Command* const command = exec.dispatcher.registry().Resolve(args);
     CHECK(command != nullptr);  // it was found when it was queued
     const CommandSpec& spec = *command->spec;
     const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);
@@ -58,8 +59,8 @@ QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry, const Sh
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol);
-    CommandContext ctx(shard.keys(), batch, shard.now(), shard.wall_offset_ms(), client, random,
-                       server, dispatcher, *command, lookups, KeyRef{});
+    CommandContext ctx(exec.keys, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
+                       exec.dispatcher, *command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;

@@ -25,12 +25,10 @@ struct QueueProbe {
 
 /// Runs the handlers of a queue, each on the keyspace as it is now. It commits and counts nothing,
 /// and drops the replies. O(the queue).
-///   dispatcher  is only handed to the handlers
+///   exec  the context of EXEC
 ///   plan  gets an upper bound of the memory that the queue needs, which includes copies of values
 ///         that earlier commands of the queue write. nullptr: runs only commands that may need
 ///         memory, each as if it were alone.
-[[nodiscard]] QueueProbe ProbeQueue(Dispatcher& dispatcher, const Registry& registry,
-                                    const Shard& shard, ServerControl& server, Random& random,
-                                    ClientState& client, RoomPlan* plan);
+[[nodiscard]] QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan);
 
 }  // namespace cloakroom

@@ -58,11 +58,11 @@ class SimProcess {
       const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
-      if (!outcome.waits_for_log) continue;
+      if (client_.awaited_log_bytes == 0) continue;
       shard.EndTurn();
       machine_.clock.Advance(1);
       machine_.disk.Poll();
-    } while ((outcome.waits_for_memory || outcome.waits_for_log) && failure.empty());
+    } while (outcome.waits_for_room && failure.empty());
     held_.push_back({outcome.level, outcome.depends_on});
     oracle_.Tap(shard);
     return out;

@@ -12,7 +12,7 @@ import sizes
 STATE = ["store/keyspace", "store/collections", "store/sessions", "store/table", "store/op"]
 # What every family of commands uses.
 COMMANDS = ["redis_compat/modules", "redis_compat/acl", "redis_compat/command",
-            "redis_compat/dispatch/dispatcher.h"]
+            "redis_compat/dispatch/dispatcher.h", "redis_compat/dispatch/room.h"]
 # Who may include whom. A folder may always include itself and store/base. An entry with a name at
 # its end allows that one file. docs/architecture.md has a picture of this.
 MAY_INCLUDE = {

@@ -2,6 +2,7 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/room.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/long_command.h"
 
@@ -31,7 +32,7 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
                       client.queued.size() * kPerCommand + client.queued_bytes / kBytesPerElement))
     return {};
   // Eviction for the queue may remove a watched key.
-  if (!ctx.dispatcher.WatchBroken(client)) TRY_VOID(ctx.dispatcher.MakeRoomForQueue(client));
+  if (!ctx.dispatcher.WatchBroken(client)) TRY_VOID(MakeRoomForQueue(ctx));
   if (ctx.dispatcher.WatchBroken(client)) {
     ctx.dispatcher.Forget(client);
     return reply.NullArray();

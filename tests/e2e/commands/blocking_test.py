@@ -129,6 +129,15 @@ class BlockingTest(unittest.TestCase):
         self.connect(self.executor).call("RPUSH", "k", "a")
         self.assert_replies([waiter], ["k", "a"])
 
+    def test_a_wait_outlasts_a_time_in_which_writes_are_refused(self) -> None:
+        waiter = self.waiter("BLMOVE k to LEFT LEFT 0")
+        for option in ("maxmemory", "min-replicas-to-write"):
+            self.do(f"CONFIG SET {option} 9|CLIENT PAUSE 10000 WRITE|CLIENT UNPAUSE")
+            self.assertIn(self.do("SET a b"), ("OOM", "NOREPLICAS"))
+            self.do(f"CONFIG SET {option} 0")
+        self.do("RPUSH k a")
+        self.assert_replies([waiter], "a")
+
     def test_transactions_and_scripts_do_not_wait(self) -> None:
         self.client = self.connect(self.front)
         lines = "|".join(line.format(0) for line in WAITS)

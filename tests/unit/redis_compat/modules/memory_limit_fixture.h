@@ -39,7 +39,8 @@ class MemoryLimitTest : public testing::Test {
   }
 
   Harness h{{RegisterStrings, RegisterKeys, RegisterExpiry, RegisterHashes, RegisterSets,
-             RegisterTransactions, RegisterConnection, RegisterSession}};
+             RegisterTransactions, RegisterConnection, RegisterSession, RegisterSortedSets,
+             RegisterSortedRanges, RegisterSortedAlgebra}};
   Shard::MemoryOptions options;
 };
 

@@ -54,6 +54,20 @@ TEST_F(MemoryTransactionTest, AQueueThatBrokeForMemorySaysSo) {
   }
 }
 
+// What is stored of a large sorted set is mostly a tiny part of it.
+TEST_F(MemoryTransactionTest, ASmallPartOfALargeSortedSetEvictsNothing) {
+  Fill(100);
+  for (int i = 0; i < 2000; ++i) h.Run("ZADD", "z", "1", std::to_string(i) + std::string(500, 'm'));
+  h.Run("ZADD", "few", "1", "new");
+  Limit(400'000, EvictionPolicy::kAllKeysLru);
+  h.Run("MULTI");
+  h.Run("ZADD", "z", "0", "new");
+  h.Run("ZRANGESTORE", "first", "z", "0", "1");
+  h.Run("ZINTERSTORE", "both", "2", "z", "few");
+  EXPECT_EQ(h.Run("EXEC"), "*3\r\n:1\r\n:2\r\n:1\r\n");
+  EXPECT_EQ(h.Run("DBSIZE"), ":104\r\n");
+}
+
 // A transaction that does not fit is refused before any command of it runs.
 TEST_F(MemoryTransactionTest, ATransactionThatDoesNotFitIsRefusedWhole) {
   Fill(10);
@@ -192,7 +206,7 @@ TEST_F(MemoryTransactionTest, ATransactionWaitsForItsRoom) {
     const uint64_t records = h.Records();
     reply = h.Run("EXEC");
     if (!reply.empty()) break;
-    EXPECT_TRUE(h.last_outcome.waits_for_memory);
+    EXPECT_TRUE(h.last_outcome.waits_for_room);
     EXPECT_LE(h.Records(), records + 32) << "a slice";
     ClientState& other = h.AddClient();
     EXPECT_EQ(h.RunAs(other, {"EXISTS", "big0", "big1", "big2"}), ":0\r\n");

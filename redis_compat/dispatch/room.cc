@@ -1,0 +1,110 @@
+#include "redis_compat/dispatch/room.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/command/error_reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/queue_probe.h"
+#include "store/op/log_room.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
+
+Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
+  const LogRoom room = shard.durability().MakeLogRoom(bytes);
+  if (room == LogRoom::kYes || (room == LogRoom::kLater && client.is_script)) return {};
+  if (room == LogRoom::kLater) client.awaited_log_bytes = bytes;
+  return Fail(Code::kRefused, "{}", shard.durability().log_denial());
+}
+
+Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
+  if (!shard.durability().has_journal()) return {};
+  uint64_t bytes = ctx.client.queued_log_bytes;
+  if (ctx.client.queue_copies) {
+    RoomPlan plan(shard.keys());
+    bytes = std::max(bytes, ProbeQueue(ctx, &plan).log_bytes);
+  }
+  if (shard.HasLogRoom(bytes) || !ctx.dispatcher.gate().AnyQueued(ctx.client, Writes)) return {};
+  return ReserveLog(shard, ctx.client, bytes);
+}
+
+Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
+  ClientState& client = ctx.client;
+  if (!shard.budget().limited() || !client.queue_grows) return {};
+  // Far from the limit, a rough bound is enough.
+  if (!client.queue_copies && shard.budget().Fits(ProbeQueue(ctx, nullptr).reach)) return {};
+  const size_t credit = std::min(client.queued_memory_bytes, client.queued_counted_bytes);
+  size_t reserved = 0;
+  for (int runs = 0;; ++runs) {
+    RoomPlan plan(shard.keys());
+    const QueueProbe probe = ProbeQueue(ctx, &plan);
+    const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
+    if (room == Shard::Room::kYes) return {};
+    if (room == Shard::Room::kLater) client.awaited_memory_bytes = reserved;
+    if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
+  }
+}
+
+}  // namespace
+
+bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState& client,
+                   const CommandSpec& spec) {
+  if (client.queues_for_primary || client.is_blocked()) return false;
+  const bool grows = (spec.flags & kDenyOom) != 0 ||
+                     ((spec.flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
+                     (client.in_multi && (spec.flags & kEndsQueue) == 0);
+  return grows && server.clients.paused() == PauseMode::kOff && !shard.MakeRoom();
+}
+
+bool MustWaitLongerForRoom(Shard& shard, const ServerControl& server, ClientState& client) {
+  const size_t memory_bytes = std::exchange(client.awaited_memory_bytes, 0);
+  const uint64_t log_bytes = std::exchange(client.awaited_log_bytes, 0);
+  if (server.clients.paused() != PauseMode::kOff) return false;
+  if (memory_bytes != 0 && shard.budget().limited() && shard.ContinueEvictingFor(memory_bytes))
+    client.awaited_memory_bytes = memory_bytes;
+  if (log_bytes != 0 && shard.durability().MakeLogRoom(log_bytes) == LogRoom::kLater)
+    client.awaited_log_bytes = log_bytes;
+  return client.awaits_room();
+}
+
+Result<void> MakeRoomInMemory(CommandContext& ctx, Args args, Reply& reply, size_t start) {
+  Shard& shard = ctx.dispatcher.shard();
+  size_t reserved = 0;
+  for (int runs = 0; !ctx.batch.empty() && !shard.budget().Fits(ctx.batch.reach()); ++runs) {
+    const Shard::Room room = shard.Reserve(ctx.batch, ctx.client.input_memory_bytes, reserved);
+    if (room == Shard::Room::kYes) return {};
+    if (room == Shard::Room::kLater) ctx.client.awaited_memory_bytes = reserved;
+    if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
+    const LookupCounters counted = ctx.lookups;
+    ctx.batch.Clear();
+    if (ctx.events != nullptr) ctx.events->Clear();
+    reply.out().resize(start);
+    TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
+    ctx.lookups = counted;
+  }
+  return {};
+}
+
+Result<void> MakeRoomInLog(const CommandContext& ctx) {
+  Shard& shard = ctx.dispatcher.shard();
+  if ((ctx.command.spec->flags & kWrite) == 0) return {};
+  if (ctx.client.in_exec && !ctx.client.is_script)
+    return Fail(Code::kRefused, "{}", shard.durability().log_denial());
+  return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
+}
+
+Result<void> MakeRoomForQueue(const CommandContext& ctx) {
+  // The log comes first, because evicted entries are lost even if the log has no room.
+  Result<void> fits = FitQueueInLog(ctx, ctx.dispatcher.shard());
+  if (fits) fits = FitQueueInMemory(ctx, ctx.dispatcher.shard());
+  if (fits || ctx.client.awaits_room()) return fits;
+  ctx.dispatcher.Forget(ctx.client);
+  return Fail(Code::kExecAbort, "Transaction discarded because of: {}", ErrorLine(fits.error()));
+}
+
+}  // namespace cloakroom
