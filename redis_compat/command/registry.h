@@ -194,6 +194,11 @@ struct CommandSpec {
   return (spec.flags & kOfPrimary) != 0;
 }
 
+/// Whether the command changes nothing and sends no message. To execute it twice does no harm.
+[[nodiscard]] inline bool IsRepeatable(const CommandSpec& spec) {
+  return (spec.flags & (kWrite | kMayReplicate)) == 0;
+}
+
 /// Counters of one command or subcommand, for INFO commandstats.
 struct CommandStats {
   uint64_t calls = 0;

@@ -17,6 +17,9 @@ namespace cloakroom {
 
 class PrimaryChannel;
 
+/// How long a request waits for a primary.
+inline constexpr TimeMs kPrimaryWaitMs = 5000;
+
 /// What all channels of a node share. Forwarding owns it.
 struct ChannelContext {
   struct Counters {

@@ -1,7 +1,5 @@
 #include "redis_compat/forwarding/forwarding.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -9,7 +7,6 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/redirection.h"
-#include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
@@ -19,7 +16,6 @@ namespace {
 using Kind = SlotRouter::Route::Kind;
 
 constexpr std::string_view kCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
-constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 
 bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
 
@@ -30,7 +26,6 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
                        Primaries::Accept accept, Primaries::Keeps keeps)
     : clock_(env.clock),
       scheduler_(env.scheduler),
-      random_(env.random),
       turn_(turn),
       dispatcher_(dispatcher),
       control_(control),
@@ -41,6 +36,7 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
       })),
       primaries_(env.clock, env.scheduler, dispatcher.shard(), control, router_, std::move(open),
                  std::move(accept), std::move(keeps)),
+      gatherer_(env.clock, env.random, dispatcher.registry(), control, router_, primaries_),
       channels_{.clock = env.clock,
                 .shard = dispatcher.shard(),
                 .turn = turn,
@@ -50,7 +46,10 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
                 .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
                   return connection.route->To(shard);
                 },
-                .gather_again = std::bind_front(&Forwarding::GatherAgain, this)} {
+                .gather_again =
+                    [this](Connection& connection, const Gathering& last) {
+                      return gatherer_.AskAgain(*connection.route, last);
+                    }} {
   PrimaryChanged(router_.home(), false);
 }
 
@@ -124,7 +123,7 @@ void Forwarding::LinkIsUp() { Retry(); }
 /// the primary before this one if it has not taken its leave in time.
 void Forwarding::Retry() {
   for (PrimaryChannel* const channel : std::exchange(waiting_, {})) {
-    if (channel->WaitedUs() >= kWaitMs * 1000 || !primaries_.has_cluster())
+    if (channel->WaitedUs() >= kPrimaryWaitMs * 1000 || !primaries_.has_cluster())
       channel->GiveUp();
     else if (!channel->Reopen())
       waiting_.push_back(channel);
@@ -224,8 +223,9 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
 /// wait are refused.
 Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Command& command) {
   const int64_t now_us = clock_.MonotonicUs();
-  if (blind_us_ == 0 || now_us - blind_us_ > (kWaitMs + 3 * kRetryMs) * 1000) blind_us_ = now_us;
-  if (now_us - blind_us_ >= kWaitMs * 1000)
+  if (blind_us_ == 0 || now_us - blind_us_ > (kPrimaryWaitMs + 3 * kRetryMs) * 1000)
+    blind_us_ = now_us;
+  if (now_us - blind_us_ >= kPrimaryWaitMs * 1000)
     return Refuse(
         connection, &command,
         std::string(primaries_.has_cluster() ? "CLUSTERDOWN No other node has told this one the "
@@ -425,6 +425,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       if (elsewhere || (here && has_slot))
         return Refuse(connection, &command, std::string(kCrossSlot));
       if (!has_slot && watching != nullptr) shard = watching->shard();
+      if (has_slot) connection.client.watched_at_moves = router_.moves();
     }
     if (shard == kNoShard) shard = router_.home();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec))
@@ -449,95 +450,13 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     return Verdict::kWait;
   }
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
+  const bool silent = !WantsReply(connection.client);
   if (to.kind == Kind::kAll)
-    GatherAll(connection, command, words, !WantsReply(connection.client));
+    gatherer_.AskAll(RouteOf(connection), command, words, silent);
   else
-    GatherKeys(connection, command, words);
+    gatherer_.AskByKeys(RouteOf(connection), command, words, silent);
   Count(connection.client, command);
   return Verdict::kForwarded;
-}
-
-/// Sends each slot the part of a command that concerns its keys.
-void Forwarding::GatherKeys(Connection& connection, const Command& command, Args words) {
-  ClientRoute& route = RouteOf(connection);
-  route.NoteMoves(router_.moves());
-  route.order().Gather(
-      std::make_unique<Gathering>(command.spec->merge, 0, !WantsReply(connection.client)));
-  std::string bytes;
-  for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
-    bytes.clear();
-    AppendCommand(bytes, part.words);
-    const ShardId owner = router_.OwnerOf(part.slot);
-    const size_t number = route.order().gathering()->Expect(owner, std::move(part.keys));
-    route.To(owner == kNoShard ? router_.home() : owner)
-        .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
-                         .slot = static_cast<int32_t>(part.slot),
-                         .part = static_cast<uint32_t>(number) + 1});
-  }
-}
-
-/// Whether any node of a shard was heard a moment ago.
-bool Forwarding::IsThere(ShardId shard) {
-  constexpr TimeMs kSilentMsMax = 2000;
-  const ClusterControl& cluster = *control_.cluster;
-  const TopologyShard* const found = cluster.topology()->FindShard(shard);
-  if (found == nullptr) return false;
-  // This node may have just started.
-  const TimeMs known_ms =
-      primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kSilentMsMax;
-  return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
-    const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
-    return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
-  });
-}
-
-/// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
-void Forwarding::GatherAll(Connection& connection, const Command& command, Args words,
-                           bool silent) {
-  ClientRoute& route = RouteOf(connection);
-  route.NoteMoves(router_.moves());
-  auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
-  const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
-  if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
-  gathering->until_us = clock_.MonotonicUs() + kWaitMs * 1000;
-  route.order().Gather(std::move(gathering));
-  Gathering& all = *route.order().gathering();
-  const bool repeatable = IsRepeatable(*command.spec);
-  // This node must agree, too: it leaves out the shards that it believes to have no slots.
-  if (of_data)
-    all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
-  std::string bytes;
-  for (const ShardId shard : router_.shards()) {
-    // A shard without slots may have been drained, so that its nodes can be stopped.
-    if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
-    // Messages are many, and must not each wait for a shard that is dead.
-    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard)) {
-      all.Settle(all.Expect(shard), "-CLUSTERDOWN None of its nodes can be heard\r\n");
-      continue;
-    }
-    PrimaryChannel& channel = route.To(shard);
-    const auto ask = [&](std::string_view what, size_t part, bool its_repeatable) {
-      channel.Forward(what,
-                      {.repeatable = its_repeatable, .part = static_cast<uint32_t>(part) + 1});
-    };
-    if (of_data) ask(kOwners, all.ExpectOwners(), true);
-    bytes.clear();
-    AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
-    // To flush or to revoke twice does no harm.
-    ask(bytes, all.Expect(shard), repeatable || of_data);
-    if (of_data) ask(kOwners, all.ExpectOwners(), true);
-  }
-}
-
-bool Forwarding::GatherAgain(Connection& connection, const Gathering& last) {
-  if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
-    return false;
-  const std::vector<std::string_view> words(last.words.begin(), last.words.end());
-  const Command* const command = dispatcher_.registry().Resolve(Args(words));
-  CHECK(command != nullptr);
-  GatherAll(connection, *command, Args(words), last.silent());
-  connection.route->order().gathering()->Continue(last);
-  return true;
 }
 
 /// Whether a cluster-aware client can soon be told which node is the primary. Most libraries give
@@ -633,10 +552,11 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   ShardId shard = router_.keyless();
   if (watching != nullptr) shard = watching->shard();
   if (transaction.slot >= 0) shard = router_.OwnerOf(static_cast<uint32_t>(transaction.slot));
-  // What was watched in another shard has moved away from there.
   const bool is_own = is_here() && shard == router_.own();
   if ((watching != nullptr && watching->shard() != shard) || (!client.watched.empty() && !is_own)) {
-    client.watch_dirty = true;
+    if (transaction.slot >= 0 && client.watched_at_moves == router_.moves())
+      return Refuse(connection, &command, std::string(kCrossSlot));
+    client.watch_dirty = true;  // what was watched may have moved away
     return RunHere(connection, &command, true);
   }
   if (is_own) {
@@ -696,10 +616,6 @@ void Forwarding::ExamineSlot(const Command& command, Args words, Transaction& tr
   if (to.kind != Kind::kSlot || (transaction.slot >= 0 && transaction.slot != slot))
     transaction.error = kCrossSlot;
   transaction.slot = slot;
-}
-
-bool Forwarding::IsRepeatable(const CommandSpec& spec) {
-  return (spec.flags & (kWrite | kMayReplicate)) == 0;
 }
 
 }  // namespace cloakroom

@@ -19,7 +19,7 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/client_route.h"
-#include "redis_compat/forwarding/gathering.h"
+#include "redis_compat/forwarding/gatherer.h"
 #include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/primary_channel.h"
 #include "redis_compat/forwarding/slot_router.h"
@@ -43,7 +43,6 @@ class Forwarding final : public Forwarder {
  public:
   using Open = Primaries::Open;
 
-  static constexpr TimeMs kWaitMs = 5000;       // how long a request waits for a primary
   static constexpr TimeMs kRetryMs = 100;       // between two attempts to open channels
   static constexpr TimeMs kRetrySoonMs = 2;     // the same while the next primary is taking over
   static constexpr TimeMs kTakeOverMs = 500;    // how long that may last
@@ -113,8 +112,6 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
     return client.awaited_job != 0 && (command.spec->flags & kEndsWhereBegun) != 0;
   }
-  /// Whether the command changes nothing and sends no message. To execute it twice does no harm.
-  [[nodiscard]] static bool IsRepeatable(const CommandSpec& spec);
   [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
   [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args words,
                                    SlotRouter::Route to, std::string_view bytes);
@@ -124,10 +121,6 @@ class Forwarding final : public Forwarder {
                                   Args words, int32_t slot, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
   void Misroute(std::string error);
-  void GatherKeys(Connection& connection, const Command& command, Args words);
-  void GatherAll(Connection& connection, const Command& command, Args words, bool silent);
-  [[nodiscard]] bool GatherAgain(Connection& connection, const Gathering& last);
-  [[nodiscard]] bool IsThere(ShardId shard);
   [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                    const KeyRef& first_key);
   [[nodiscard]] bool IsHeld(uint32_t slot) const;
@@ -142,7 +135,6 @@ class Forwarding final : public Forwarder {
 
   Clock& clock_;
   Scheduler& scheduler_;
-  Random& random_;
   Turn& turn_;
   Dispatcher& dispatcher_;
   ServerControl& control_;
@@ -151,6 +143,7 @@ class Forwarding final : public Forwarder {
 
   SlotRouter router_;
   Primaries primaries_;
+  Gatherer gatherer_;
   std::set<ShardId> late_shards_;  // whose former primaries may still send replies
   bool holds_paused_ = false;      // a paused client waits for a primary or for the topology
   bool retry_due_ = false;         // whether retry_timer_ runs

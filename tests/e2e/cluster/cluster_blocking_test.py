@@ -114,6 +114,20 @@ class WaitingTest(MovesCase):
         self.assertRegex(aware.read_raw(), rb"^-MOVED \d+ 127.0.0.1:%d" % target.client_port)
         self.assert_each_is_served_once(waiters, target)
 
+    def test_client_unblock_ends_a_wait_while_slots_move(self) -> None:
+        waiters = [(node, self.connect(node)) for node in self.nodes * 4]
+        numbers = [waiter.call("CLIENT", "ID") for _, waiter in waiters]
+
+        def unblock_until_moved(shard: int) -> bool:
+            for number, (_, waiter) in zip(numbers, waiters):
+                waiter.send("BLPOP", number, 0)
+            for number, (node, waiter) in zip(numbers, waiters):
+                wait_for(lambda: node.call("CLIENT", "UNBLOCK", number, "ERROR"))
+                self.assertEqual(texts(waiter.read()), "UNBLOCKED")
+            return self.slots()[shard] == 16384
+        self.weigh(self.target, self.source)
+        wait_for(lambda: unblock_until_moved(self.target))
+
     def test_each_job_is_done_once_while_slots_move(self) -> None:
         workers = self.waiters(self.nodes, "BLPOP k 0")
         jobs = itertools.count()

@@ -138,7 +138,8 @@ class ShardsTest(ShardsCase):
             self.assertIsNotNone(client.call("SESSION.GET", token))
 
     def test_a_transaction_has_one_slot(self) -> None:
-        client = self.connect(self.grow(2, 0)[0])
+        nodes = self.grow(2, 0)
+        client = self.connect(nodes[0])
         client.call("MULTI")
         client.call("SET", "{a}1", 1)
         client.call("INCR", "{a}1")
@@ -153,6 +154,16 @@ class ShardsTest(ShardsCase):
         with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
             client.call("RENAME", "{a}1", "b")
         self.assertIsNone(client.call("GET", "a"))
+        owners = {slot: entry[2][1] for entry in client.call("CLUSTER", "SLOTS")
+                  for slot in range(entry[0], entry[1] + 1)}
+        here, elsewhere = {owners[client.call("CLUSTER", "KEYSLOT", key)]: key
+                           for key in range(100)}.values()
+        for node in nodes:  # a null would have the client try again for ever
+            watcher = self.connect(node)
+            for words in (("WATCH", here), ("MULTI",), ("GET", elsewhere)):
+                watcher.call(*words)
+            with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
+                watcher.call("EXEC")
         client.call("WATCH", "{a}1")
         client.call("MULTI")
         client.call("GET", "{a}1")

@@ -151,7 +151,7 @@ TEST_F(ForwardingLossTest, RequestsWaitForAPrimary) {
   SetPrimary(-1);
   const SimPeerPtr peer = Connect(1);
   EXPECT_EQ(Ask(peer, "PING\r\nINCR k\r\nPING\r\n"), "+PONG\r\n");
-  Pass(Forwarding::kWaitMs / 2);
+  Pass(kPrimaryWaitMs / 2);
   EXPECT_EQ(peer->Take(), "");
   SetPrimary(2);
   Pass(Forwarding::kRetryMs);
@@ -162,7 +162,7 @@ TEST_F(ForwardingLossTest, RequestsDoNotWaitForever) {
   SetPrimary(-1);
   const SimPeerPtr peer = Connect(1);
   Ask(peer, "INCR k\r\nPING\r\n");
-  Pass(Forwarding::kWaitMs - 100);
+  Pass(kPrimaryWaitMs - 100);
   EXPECT_EQ(peer->Take(), "");
   Pass(300);
   const std::string reply = peer->Take();
@@ -178,7 +178,7 @@ TEST_F(ForwardingLossTest, AWrongPrimaryDoesNotProlongTheWait) {
   primary = 2;
   const SimPeerPtr peer = Connect(1);
   Ask(peer, "INCR k\r\n");
-  Pass(Forwarding::kWaitMs + 300);
+  Pass(kPrimaryWaitMs + 300);
   EXPECT_EQ(peer->Take().substr(0, 13), "-CLUSTERDOWN ");
 }
 

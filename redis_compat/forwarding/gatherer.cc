@@ -1,0 +1,97 @@
+#include "redis_compat/forwarding/gatherer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/migrate/command_text.h"
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
+
+}  // namespace
+
+void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
+  route.NoteMoves(router_.moves());
+  route.order().Gather(std::make_unique<Gathering>(command.spec->merge, 0, silent));
+  std::string bytes;
+  for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
+    bytes.clear();
+    AppendCommand(bytes, part.words);
+    const ShardId owner = router_.OwnerOf(part.slot);
+    const size_t number = route.order().gathering()->Expect(owner, std::move(part.keys));
+    route.To(owner == kNoShard ? router_.home() : owner)
+        .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
+                         .slot = static_cast<int32_t>(part.slot),
+                         .part = static_cast<uint32_t>(number) + 1});
+  }
+}
+
+/// Whether any node of a shard was heard a moment ago.
+bool Gatherer::IsThere(ShardId shard) {
+  constexpr TimeMs kSilentMsMax = 2000;
+  const ClusterControl& cluster = *control_.cluster;
+  const TopologyShard* const found = cluster.topology()->FindShard(shard);
+  if (found == nullptr) return false;
+  // This node may have just started.
+  const TimeMs known_ms =
+      primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kSilentMsMax;
+  return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
+    const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
+    return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
+  });
+}
+
+void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent) {
+  route.NoteMoves(router_.moves());
+  auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
+  const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
+  if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
+  gathering->until_us = clock_.MonotonicUs() + kPrimaryWaitMs * 1000;
+  route.order().Gather(std::move(gathering));
+  Gathering& all = *route.order().gathering();
+  const bool repeatable = IsRepeatable(*command.spec);
+  // This node must agree, too: it leaves out the shards that it believes to have no slots.
+  if (of_data)
+    all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
+  std::string bytes;
+  for (const ShardId shard : router_.shards()) {
+    // A shard without slots may have been drained, so that its nodes can be stopped.
+    if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
+    // Messages are many, and must not each wait for a shard that is dead.
+    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard)) {
+      all.Settle(all.Expect(shard), "-CLUSTERDOWN None of its nodes can be heard\r\n");
+      continue;
+    }
+    PrimaryChannel& channel = route.To(shard);
+    const auto ask = [&](std::string_view what, size_t part, bool its_repeatable) {
+      channel.Forward(what,
+                      {.repeatable = its_repeatable, .part = static_cast<uint32_t>(part) + 1});
+    };
+    if (of_data) ask(kOwners, all.ExpectOwners(), true);
+    bytes.clear();
+    AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
+    // To flush or to revoke twice does no harm.
+    ask(bytes, all.Expect(shard), repeatable || of_data);
+    if (of_data) ask(kOwners, all.ExpectOwners(), true);
+  }
+}
+
+bool Gatherer::AskAgain(ClientRoute& route, const Gathering& last) {
+  if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
+    return false;
+  const std::vector<std::string_view> words(last.words.begin(), last.words.end());
+  const Command* const command = registry_.Resolve(Args(words));
+  CHECK(command != nullptr);
+  AskAll(route, *command, Args(words), last.silent());
+  route.order().gathering()->Continue(last);
+  return true;
+}
+
+}  // namespace cloakroom

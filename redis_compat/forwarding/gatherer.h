@@ -1,0 +1,42 @@
+#pragma once
+
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/forwarding/channel_context.h"
+#include "redis_compat/forwarding/client_route.h"
+#include "redis_compat/forwarding/gathering.h"
+#include "store/env/random.h"
+
+namespace cloakroom {
+
+/// Sends a command to several shards. A Gathering on the client's route takes their replies.
+///   silent  the client gets no reply: see CLIENT REPLY
+class Gatherer {
+ public:
+  Gatherer(Clock& clock, Random& random, const Registry& registry, const ServerControl& control,
+           const SlotRouter& router, Primaries& primaries)
+      : clock_(clock),
+        random_(random),
+        registry_(registry),
+        control_(control),
+        router_(router),
+        primaries_(primaries) {}
+
+  /// Sends each slot the part of a command that concerns its keys.
+  void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
+  /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
+  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent);
+  /// See ChannelContext::gather_again.
+  [[nodiscard]] bool AskAgain(ClientRoute& route, const Gathering& last);
+
+ private:
+  [[nodiscard]] bool IsThere(ShardId shard);
+
+  Clock& clock_;
+  Random& random_;
+  const Registry& registry_;
+  const ServerControl& control_;
+  const SlotRouter& router_;
+  Primaries& primaries_;
+};
+
+}  // namespace cloakroom
