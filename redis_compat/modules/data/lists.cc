@@ -164,6 +164,9 @@ Result<void> LPos(CommandContext& ctx, Args args, Reply& reply) {
     } else {
       return Fail(Code::kInvalid, "syntax error");
     }
+    if (rank == INT64_MIN)
+      return Fail(Code::kOutOfRange, "value is out of range, value must between {} and {}",
+                  -INT64_MAX, INT64_MAX);
     if (rank == 0)
       return Fail(Code::kInvalid,
                   "RANK can't be zero: use 1 to start from the first match, 2 from the second ... "

@@ -7,6 +7,7 @@
 
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/context.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/long_command.h"
 #include "store/base/hash.h"
@@ -181,6 +182,8 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
 
   if (options.gets.empty()) options.gets.emplace_back("#");
   ElementBuffer stored;
+  const MemoryBudget& budget = ctx.dispatcher.shard().budget();
+  const bool is_limited = budget.limited() && !ctx.client.decides_expiry;  // no Redis is refused
   if (!options.store) reply.Array(count * options.gets.size());
   for (const SortItem& item : std::span(items).subspan(first, count)) {
     for (const std::string_view pattern : options.gets) {
@@ -189,6 +192,7 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
         stored.Add({value.value_or("")});
       else
         value ? reply.Bulk(*value) : reply.Null();
+      if (is_limited && stored.size_bytes() > budget.limit()) return Fail(Code::kNoMemory, "");
       if (stored.size_bytes() > kStoredBytesMax)
         return Fail(Code::kOutOfRange, "SORT would store more than {} bytes", kStoredBytesMax);
     }
