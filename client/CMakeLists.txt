@@ -46,9 +46,9 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-# The tool waits for servers, mostly. CLI11 throws.
+# The tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
-target_compile_options(cloakroom-cli PRIVATE -fexceptions ${cold})
+target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
                                             CLI11::CLI11)

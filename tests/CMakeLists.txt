@@ -59,7 +59,7 @@ add_custom_target(planted_tests)
 function(cloakroom_test name part labels)
   cloakroom_test_program(${name} ${part} ${ARGN})
   add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 3600 PROCESSORS 2)
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 3600)
   foreach(label unit planted)
     if(${label} IN_LIST labels)
       add_dependencies(${label}_tests ${name})
@@ -93,7 +93,7 @@ function(cloakroom_unit_tests part top)
   list(REMOVE_ITEM folders store/table)
   foreach(folder ${folders})
     add_test(NAME ${folder} COMMAND ${part}_test ${folder})
-    set_tests_properties(${folder} PROPERTIES LABELS unit TIMEOUT 3600 PROCESSORS 2)
+    set_tests_properties(${folder} PROPERTIES LABELS unit TIMEOUT 3600)
   endforeach()
 endfunction()
 cloakroom_unit_tests(store store "base|collections|image|merge|op|rdb|uv|wal"
@@ -102,7 +102,6 @@ cloakroom_unit_tests(server redis_compat "dispatch|modules|resp|script" ".*")
 set_property(TEST store/cluster store/collections store/image store/keyspace store/rdb
              store/replication store/sessions store/tls store/types redis_compat/migrate
              redis_compat/resp APPEND PROPERTY LABELS seeded)
-set_tests_properties(store/cluster PROPERTIES COST 60)
 cloakroom_test(table_test store "unit;seeded" unit/store/table/*.cc)
 target_compile_options(table_test PRIVATE -O1)  # its own loops take most of its time
 set_target_properties(table_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
@@ -125,10 +124,9 @@ cloakroom_test(store_sim_test store "unit;sim" sim/store_sim_test.cc)
 foreach(part replication store)  # in `./dev test all`, however little time is left
   add_test(NAME ${part}_sim_further COMMAND ${part}_sim_test)
   set_tests_properties(${part}_sim_further PROPERTIES LABELS "further;seeded" TIMEOUT 3600
-                       ENVIRONMENT CLOAKROOM_TEST_SEEDS=10 PROCESSORS 2 COST 100)
+                       ENVIRONMENT CLOAKROOM_TEST_SEEDS=10 COST 100)
 endforeach()
 cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc)
-set_tests_properties(cluster_sim_test PROPERTIES PROCESSORS 4)  # it has two processes
 cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE server_simulations)
 
@@ -168,12 +166,15 @@ endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
-# These compute more than they wait.
-set_tests_properties(e2e_append_only e2e_bench e2e_differential e2e_dump_file e2e_follow e2e_install
-                     e2e_memory e2e_packing e2e_rdb e2e_scripting PROPERTIES PROCESSORS 2)
-# The longest begin first.
-set_tests_properties(e2e_cluster_moves e2e_cluster_nodes e2e_cluster_shards e2e_differential
-                     e2e_dump_file e2e_install e2e_memory e2e_replication PROPERTIES COST 60)
+# The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
+set(cost 100)
+foreach(test e2e_differential e2e_cluster_nodes e2e_cluster_moves cluster_sim_test e2e_cluster_shards
+        e2e_replication e2e_dump_file e2e_memory e2e_durability replication_sim_test e2e_diverged
+        e2e_install e2e_cluster_cables e2e_follow e2e_cluster_blocking store/cluster e2e_docs
+        e2e_bench e2e_full_disk e2e_append_only e2e_cluster_import table_test e2e_cluster_cli)
+  math(EXPR cost "${cost} - 1")
+  set_tests_properties(${test} PROPERTIES COST ${cost})
+endforeach()
 set_tests_properties(e2e_key_events PROPERTIES RUN_SERIAL ON)  # looks at how late events come
 
 foreach(tool rdb_tool cluster_tool follow_tool)

@@ -65,7 +65,7 @@ TEST_F(MemoryTransactionTest, ASmallPartOfALargeSortedSetEvictsNothing) {
   h.Run("ZRANGESTORE", "first", "z", "0", "1");
   h.Run("ZINTERSTORE", "both", "2", "z", "few");
   EXPECT_EQ(h.Run("EXEC"), "*3\r\n:1\r\n:2\r\n:1\r\n");
-  EXPECT_EQ(h.Run("DBSIZE"), ":104\r\n");
+  EXPECT_EQ(h.shard.keys().Size(0), 104);
 }
 
 // A transaction that does not fit is refused before any command of it runs.
