@@ -189,7 +189,7 @@ target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 
 add_executable(cloakroom-server ${process})
 target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
-target_compile_options(cloakroom-server PRIVATE -O0)  # these files only start the process
+target_compile_options(cloakroom-server PRIVATE ${cold} ${server_options})
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit
                                                spdlog::spdlog)
