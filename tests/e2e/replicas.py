@@ -60,10 +60,11 @@ class Relay:
             except OSError:
                 return
             with self.lock:
-                if not self.open:
+                far = socket.socket()
+                if not self.open or far.connect_ex(("127.0.0.1", self.to_port)) != 0:
                     near.close()
+                    far.close()
                     continue
-                far = socket.create_connection(("127.0.0.1", self.to_port))
                 self.pairs.append((near, far))
             for source, sink in ((near, far), (far, near)):
                 threading.Thread(target=self.carry, args=(source, sink), daemon=True).start()
