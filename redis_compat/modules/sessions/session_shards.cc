@@ -90,6 +90,7 @@ Result<bool> OtherShards::AnnounceScattered(std::string_view ns) {
   }
   TRY(const auto done, AwaitJob(ctx_, begin));
   if (!done) AwaitTime(ctx_, ctx_.dispatcher.shard().steady() + 1);
+  ctx_.client.may_leave_job = !done;
   return done.has_value();
 }
 
