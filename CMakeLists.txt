@@ -96,34 +96,31 @@ function(cloakroom_precompiled name)
   add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
   set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
   target_link_libraries(${name} PRIVATE cloakroom_dependencies)
+  set(own base/log.h cluster/topology/topology.h env/disk.h env/network.h env/random.h
+      env/scheduler.h image/image_encoder.h keyspace/keyspace_load.h shard/shard.h wal/wal_recovery.h)
+  list(TRANSFORM own PREPEND ${PROJECT_SOURCE_DIR}/store/)
   target_precompile_headers(${name} PRIVATE
     <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory> <optional> <set>
     <span> <string> <string_view> <unordered_map> <unordered_set> <utility> <variant> <vector>
     <absl/container/btree_map.h> <absl/container/btree_set.h> <fmt/format.h> <tl/expected.hpp>
-    ${ARGN})
+    ${own} ${ARGN})
 endfunction()
-set(store_headers store/base/log.h store/cluster/topology/topology.h store/env/disk.h
-    store/env/network.h store/env/random.h store/env/scheduler.h store/image/image_encoder.h
-    store/keyspace/keyspace_load.h store/shard/shard.h store/wal/wal_recovery.h)
-set(server_headers redis_compat/acl/accounts.h redis_compat/clients/server_env.h
-    redis_compat/command/cluster_control.h redis_compat/command/server_control.h
-    redis_compat/config/settings.h redis_compat/dispatch/dispatcher.h)
-foreach(list store_headers server_headers)
-  list(TRANSFORM ${list} PREPEND ${PROJECT_SOURCE_DIR}/)
-endforeach()
-cloakroom_precompiled(cloakroom_store_headers ${store_headers})
-cloakroom_precompiled(cloakroom_server_headers ${server_headers})
+cloakroom_precompiled(cloakroom_headers)
+set(store_headers cloakroom_headers)
+set(server_headers cloakroom_headers)
 # Under the sanitizers the server's unit tests run for seconds, and optimizing it takes minutes.
 if(CLOAKROOM_SANITIZE AND NOT CLOAKROOM_FUZZ)
   set(server_options -O0)
+  set(server_headers cloakroom_unoptimized_headers)
+  cloakroom_precompiled(${server_headers})
+  target_compile_options(${server_headers} PRIVATE -O0)
 endif()
-target_compile_options(cloakroom_server_headers PRIVATE ${server_options})
 
-# cloakroom_library(NAME store|server FILE...) makes a static library, with those precompiled headers.
-function(cloakroom_library name headers)
+# cloakroom_library(NAME store|server FILE...) makes a static library, with precompiled headers.
+function(cloakroom_library name part)
   add_library(${name} STATIC ${ARGN})
   target_link_libraries(${name} PUBLIC cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_${headers}_headers)
+  target_precompile_headers(${name} REUSE_FROM ${${part}_headers})
 endfunction()
 
 # cloakroom_unit(store|server FOLDERS [OPTION...]) compiles the folders that match as one unit, unless
@@ -137,7 +134,7 @@ function(cloakroom_unit part folders)
   string(MAKE_C_IDENTIFIER "${part}_${folders}" name)
   add_library(${name} OBJECT ${files})
   target_link_libraries(${name} PRIVATE cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_${part}_headers)
+  target_precompile_headers(${name} REUSE_FROM ${${part}_headers})
   target_compile_options(${name} PRIVATE ${ARGN} ${${part}_options})
   target_sources(cloakroom_${part} PRIVATE $<TARGET_OBJECTS:${name}>)
 endfunction()
@@ -151,7 +148,7 @@ cloakroom_unit(store "base|tls|uv|cluster/ring")  # cloakroom-cli links no other
 cloakroom_unit(store "op|table|wal")
 cloakroom_unit(store "collections|keyspace|sessions")
 cloakroom_unit(store "image|rdb")
-cloakroom_unit(store "persistence|replication|cluster/links")
+cloakroom_unit(store "persistence|replication|cluster/links" ${cold})
 cloakroom_unit(store "cluster|merge" ${cold})
 cloakroom_unit(store ".")
 
@@ -188,7 +185,7 @@ add_library(cloakroom_commit STATIC ${PROJECT_BINARY_DIR}/commit.cc)
 target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 
 add_executable(cloakroom-server ${process})
-target_precompile_headers(cloakroom-server REUSE_FROM cloakroom_server_headers)
+target_precompile_headers(cloakroom-server REUSE_FROM ${server_headers})
 target_compile_options(cloakroom-server PRIVATE ${cold} ${server_options})
 target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
 target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit

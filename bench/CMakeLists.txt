@@ -10,7 +10,7 @@ target_compile_options(cloakroom_load_options PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom_load_options PUBLIC cloakroom_load CLI11::CLI11)
 
 add_executable(cloakroom-bench load/main.cc)
-target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_store_headers)
+target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_headers)
 target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_options)
 
 # cloakroom_bench(NAME TINY) builds micro/NAME.cc. The expression TINY picks the benchmarks that
@@ -18,7 +18,7 @@ target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_opti
 find_package(benchmark REQUIRED)
 function(cloakroom_bench name tiny)
   add_executable(${name} micro/${name}.cc)
-  target_precompile_headers(${name} REUSE_FROM cloakroom_store_headers)
+  target_precompile_headers(${name} REUSE_FROM cloakroom_headers)
   target_link_libraries(${name} PRIVATE cloakroom_server benchmark::benchmark_main ${ARGN})
   if(CLOAKROOM_TESTS)
     add_test(NAME ${name} COMMAND ${name} --benchmark_min_time=0.001 --benchmark_filter=${tiny})

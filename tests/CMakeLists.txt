@@ -27,14 +27,9 @@ cloakroom_simulations(server sim/cluster/*.cc sim/replication/*.cc)
 target_link_libraries(server_simulations PUBLIC store_simulations)
 
 # The code of tests is not optimized, because they take far longer to compile than to run.
-list(APPEND store_headers ${CMAKE_CURRENT_SOURCE_DIR}/support/sim_disk.h)
-list(APPEND server_headers ${CMAKE_CURRENT_SOURCE_DIR}/support/harness.h)
-foreach(part store server)
-  cloakroom_precompiled(${part}_test_headers <random> <gmock/gmock.h> <gtest/gtest.h>
-                        ${${part}_headers})
-  target_compile_options(${part}_test_headers PRIVATE -O0)
-  target_link_libraries(${part}_test_headers PRIVATE GTest::gmock)
-endforeach()
+cloakroom_precompiled(test_headers <random> <gmock/gmock.h> <gtest/gtest.h> support/sim_disk.h)
+target_compile_options(test_headers PRIVATE -O0)
+target_link_libraries(test_headers PRIVATE GTest::gmock)
 
 # cloakroom_test_program(NAME store|server|client PATTERN...) builds a program from the files that
 # match, and links it with that library.
@@ -43,7 +38,7 @@ function(cloakroom_test_program name part)
   add_executable(${name} ${sources})
   target_compile_options(${name} PRIVATE -O0)
   if(NOT part STREQUAL client)  # the library has names that the store has too
-    target_precompile_headers(${name} REUSE_FROM ${part}_test_headers)
+    target_precompile_headers(${name} REUSE_FROM test_headers)
   endif()
   target_link_libraries(${name} PRIVATE cloakroom_${part} cloakroom_support GTest::gmock
                                         GTest::gtest_main)
