@@ -81,7 +81,7 @@ inline void AppendVarint(std::string& out, uint64_t value) {
   if (value < 0x80) [[likely]]
     return out.push_back(static_cast<char>(value));
   char buffer[kVarintBytesMax];
-  out.append(buffer, PutVarint(buffer, value));
+  out.append(buffer, static_cast<size_t>(PutVarint(buffer, value) - buffer));
 }
 
 /// Appends the size of `bytes` as a varint, then `bytes`.

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "store/base/check.h"
+#include "store/base/put.h"
 
 namespace cloakroom {
 namespace {
@@ -69,10 +70,11 @@ bool ParseLooseDouble(std::string_view text, double& out) {
 
 DoubleText::DoubleText(double value) {
   const auto integer = std::abs(value) < 1e17 ? static_cast<int64_t>(value) : 0;
-  const auto [end, error] =
+  static_assert(sizeof text_ >= kIntegerTextMax);
+  const char* const end =
       integer != 0 && static_cast<double>(integer) == value
-          ? std::to_chars(text_, std::end(text_), integer)
-          : std::to_chars(text_, std::end(text_), value, std::chars_format::general, 17);
+          ? PutInteger(text_, integer)
+          : std::to_chars(text_, std::end(text_), value, std::chars_format::general, 17).ptr;
   size_ = static_cast<size_t>(end - text_);
 }
 

@@ -31,7 +31,7 @@ void WriteBatch::Prefix(OpKind kind, uint32_t db, const KeyRef& key,
     at = buffer;
   }
   for (const uint64_t number : numbers) at = PutVarint(at, number);
-  bytes_.append(buffer, at);
+  bytes_.append(buffer, static_cast<size_t>(at - buffer));  // quicker than with two iterators
   positions_.push_back(key.position);
 }
 
