@@ -10,6 +10,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/prefetch.h"
 #include "store/collections/packed.h"
 
 namespace cloakroom {
@@ -30,7 +31,7 @@ void PrefetchNode(const void* node) {
   constexpr size_t kLineBytes = 64;
 #pragma GCC unroll 16
   for (size_t at = 0; at < kNodeBytes; at += kLineBytes)
-    __builtin_prefetch(static_cast<const char*>(node) + at);
+    Prefetch(static_cast<const char*>(node) + at);
 }
 
 }  // namespace
@@ -50,7 +51,8 @@ struct ItemTree::Node {
 };
 
 struct ItemTree::Leaf : Node {
-  uint64_t bytes = 0;  // of the items, which follow
+  uint64_t gap : 16 = 0;    // unused bytes, which follow; only leaves up to kNodeBytes have any
+  uint64_t bytes : 48 = 0;  // of the items, which follow those
 
   /// The sizes of blocks are sizes that malloc has.
   [[nodiscard]] static size_t BlockFor(size_t item_bytes) {
@@ -58,7 +60,7 @@ struct ItemTree::Leaf : Node {
     const size_t step = std::max(kNodeBytes, std::bit_ceil(whole)) / 8;
     return (whole + step - 1) & ~(step - 1);
   }
-  [[nodiscard]] char* data() { return reinterpret_cast<char*>(this + 1); }
+  [[nodiscard]] char* data() { return reinterpret_cast<char*>(this + 1) + gap; }
   [[nodiscard]] std::string_view items() { return {data(), bytes}; }
   [[nodiscard]] size_t OffsetOf(size_t index) {
     return index == count ? bytes : PackedOffset(items(), index);
@@ -103,7 +105,9 @@ struct ItemTree::Inner : Node {
 ItemTree::Leaf& ItemTree::Node::leaf() { return *static_cast<Leaf*>(this); }
 ItemTree::Inner& ItemTree::Node::inner() { return *static_cast<Inner*>(this); }
 
-size_t ItemTree::Node::BlockBytes() { return is_leaf ? Leaf::BlockFor(leaf().bytes) : kNodeBytes; }
+size_t ItemTree::Node::BlockBytes() {
+  return is_leaf ? Leaf::BlockFor(leaf().gap + leaf().bytes) : kNodeBytes;
+}
 
 bool ItemTree::Node::FitsWith(Node& other) {
   const size_t both = size_t{count} + other.count;
@@ -145,9 +149,11 @@ ItemTree::Node* ItemTree::NewLeaf() {
 }
 
 /// Replaces a shared node by a copy, so that it may be changed. Its parent must not be shared.
-ItemTree::Node& ItemTree::Own(Node*& node) {
-  if (node->owners == 1) [[likely]]
-    return *node;
+inline ItemTree::Node& ItemTree::Own(Node*& node) {
+  return node->owners == 1 ? *node : Unshare(node);
+}
+
+ItemTree::Node& ItemTree::Unshare(Node*& node) {
   const size_t bytes = node->BlockBytes();
   --node->owners;
   node = static_cast<Node*>(std::memcpy(Allocate(nullptr, bytes), node, bytes));
@@ -158,10 +164,14 @@ ItemTree::Node& ItemTree::Own(Node*& node) {
   return *node;
 }
 
-/// Gives a leaf that is not shared `bytes` for its items. Keeps their beginning.
+/// Gives a leaf that is not shared `bytes` for its items, and no gap. Keeps their beginning.
 ItemTree::Leaf& ItemTree::Resize(Node*& leaf, size_t bytes) {
   const size_t before = leaf->BlockBytes();
   const size_t after = Leaf::BlockFor(bytes);
+  if (Leaf& old = leaf->leaf(); old.gap != 0) {
+    std::memmove(old.data() - old.gap, old.data(), old.bytes);
+    old.gap = 0;
+  }
   if (after != before) {
     leaf = static_cast<Node*>(Allocate(leaf, after));
     node_bytes_ += after - before;
@@ -299,19 +309,30 @@ bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_
   return true;
 }
 
-void ItemTree::Put(Node*& node, size_t index, std::string_view item) {
+/// Adds `bytes` to a leaf, before its item at `index`. Returns where they begin.
+char* ItemTree::MakeRoom(Node*& node, size_t index, size_t bytes) {
+  const size_t before = node->leaf().bytes;
+  if (Leaf& leaf = node->leaf(); index == 0 && leaf.gap >= bytes) {
+    leaf.gap -= bytes;
+    leaf.bytes += bytes;
+    return leaf.data();
+  }
   const size_t offset = node->leaf().OffsetOf(index);
-  const size_t behind = node->leaf().bytes - offset;
-  const size_t bytes = VarintBytes(item.size()) + item.size();
-  Leaf& leaf = Resize(node, offset + bytes + behind);
-  char* const place = leaf.data() + offset;
-  std::memmove(place + bytes, place, behind);
-  std::copy(item.begin(), item.end(), PutVarint(place, item.size()));
-  ++leaf.count;
-  if (order_ != nullptr) order_->Added(item, leaf.id);
+  Leaf& leaf = Resize(node, before + bytes);
+  const char* const behind = leaf.data() + offset;
+  if (index == 0 && before > 0) leaf.gap = leaf.BlockBytes() - sizeof(Leaf) - leaf.bytes;
+  std::memmove(leaf.data() + offset + bytes, behind, before - offset);
+  return leaf.data() + offset;
 }
 
-void ItemTree::UpdateKey(Inner& parent, size_t child) const {
+void ItemTree::Put(Node*& node, size_t index, std::string_view item) {
+  char* const place = MakeRoom(node, index, VarintBytes(item.size()) + item.size());
+  std::copy(item.begin(), item.end(), PutVarint(place, item.size()));
+  ++node->count;
+  if (order_ != nullptr) order_->Added(item, node->id);
+}
+
+inline void ItemTree::UpdateKey(Inner& parent, size_t child) const {
   if (order_ == nullptr) return;
   Node& node = *parent.children[child];
   parent.keys[child] =
@@ -416,8 +437,13 @@ void ItemTree::Cut(Node*& node, size_t index, size_t count) {
   const size_t bytes = PackedOffset(rest, count);
   PackedWalk walk(rest.substr(0, bytes));
   for (PackedItem item; order_ != nullptr && walk.Next(item);) order_->Removed(item.bytes, leaf.id);
-  std::memmove(leaf.data() + offset, rest.data() + bytes, rest.size() - bytes);
   leaf.count = static_cast<uint8_t>(leaf.count - count);
+  if (index == 0) {
+    leaf.gap += bytes;
+    leaf.bytes -= bytes;
+    return;
+  }
+  std::memmove(leaf.data() + offset, rest.data() + bytes, rest.size() - bytes);
   Resize(node, leaf.bytes - bytes);
 }
 

@@ -24,9 +24,10 @@ struct ItemRun {
 ///   inner node   counts    |  2478  |  2419  |  96  |      up to 42 children
 ///                keys      |  0.5   |  17    |  90  |      in a sorted tree: of each first item
 ///                children      |        |        |
-///   leaf                   | header | size item | size item | ... |      up to 1 KiB, or one item
+///   leaf                   | header | gap | size item | size item |      up to 1 KiB, or one item
 ///
-/// A leaf takes the smallest block that holds it. A node at an end of the sequence is not split in
+/// A leaf takes the smallest block that holds it. Its gap lets first items come and go without
+/// moving the others; any other change closes it. A node at an end of the sequence is not split in
 /// half but gets a new neighbour, so a queue consists of full nodes. A snapshot shares all nodes
 /// with its tree, and whoever changes a shared node copies it first.
 ///
@@ -95,6 +96,7 @@ class ItemTree {
   [[nodiscard]] Node* NewLeaf();
   [[nodiscard]] Inner* NewInner();
   Node& Own(Node*& node);
+  Node& Unshare(Node*& node);
   Leaf& Resize(Node*& leaf, size_t bytes);
   void Discard(Node* node);
   void Forget(Node& node);
@@ -102,6 +104,7 @@ class ItemTree {
 
   [[nodiscard]] bool InsertBelow(Inner& node, size_t total, size_t index, std::string_view item,
                                  bool at_an_end);
+  [[nodiscard]] char* MakeRoom(Node*& leaf, size_t index, size_t bytes);
   void Put(Node*& leaf, size_t index, std::string_view item);
   void EraseBelow(Inner& node, size_t total, size_t index, size_t count);
   void Cut(Node*& leaf, size_t index, size_t count);

@@ -6,6 +6,7 @@
 #include <span>
 #include <vector>
 
+#include "store/base/prefetch.h"
 #include "store/collections/item_tree.h"
 
 namespace cloakroom {
@@ -32,11 +33,11 @@ class MemberIndex {
   [[nodiscard]] uint32_t After(uint32_t cursor) const;
 
   /// Prefetch in two steps, for a later change: first the head of a bucket, then its slots.
-  void PrefetchHead(uint32_t hash) const { __builtin_prefetch(&buckets_[hash & MaskOf(hash)]); }
+  void PrefetchHead(uint32_t hash) const { Prefetch(&buckets_[hash & MaskOf(hash)]); }
   void PrefetchSlots(uint32_t hash) const {
     const std::span<const Slot> slots = BucketOf(hash);
-    for (size_t at = 0; at < slots.size(); at += 8) __builtin_prefetch(&slots[at]);
-    if (!slots.empty()) __builtin_prefetch(&slots.back());
+    for (size_t at = 0; at < slots.size(); at += 8) Prefetch(&slots[at]);
+    if (!slots.empty()) Prefetch(&slots.back());
   }
 
   void Add(const Slot& slot);
