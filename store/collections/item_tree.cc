@@ -398,7 +398,8 @@ void ItemTree::MergeAround(Inner& parent, size_t child) {
 void ItemTree::Erase(size_t index, size_t count) {
   DCHECK(index + count <= size_);
   if (count == 0) return;
-  EraseBelow(Own(root_).inner(), size_, index, count);
+  // The first nodes of a queue will soon be empty. To merge them would only move items.
+  EraseBelow(Own(root_).inner(), size_, index, count, /*merges=*/index > 0);
   size_ -= count;
   while (root_->count == 1 && !root_->inner().children[0]->is_leaf) {
     Node* const below = root_->inner().children[0];
@@ -408,7 +409,7 @@ void ItemTree::Erase(size_t index, size_t count) {
   }
 }
 
-void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count) {
+void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges) {
   const size_t first = node.ChildAt(total, index);
   size_t at = first;
   for (; count > 0; index = 0) {
@@ -422,12 +423,12 @@ void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count)
     if (Own(node.children[at]).is_leaf)
       Cut(node.children[at], index, here);
     else
-      EraseBelow(node.children[at]->inner(), node.counts[at], index, here);
+      EraseBelow(node.children[at]->inner(), node.counts[at], index, here, merges);
     node.counts[at] -= here;
     if (index == 0) UpdateKey(node, at);
     ++at;
   }
-  while (at-- > first) MergeAround(node, std::min<size_t>(at, node.count - 1U));
+  while (merges && at-- > first) MergeAround(node, std::min<size_t>(at, node.count - 1U));
 }
 
 void ItemTree::Cut(Node*& node, size_t index, size_t count) {

@@ -106,7 +106,7 @@ class ItemTree {
                                  bool at_an_end);
   [[nodiscard]] char* MakeRoom(Node*& leaf, size_t index, size_t bytes);
   void Put(Node*& leaf, size_t index, std::string_view item);
-  void EraseBelow(Inner& node, size_t total, size_t index, size_t count);
+  void EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges);
   void Cut(Node*& leaf, size_t index, size_t count);
   size_t MoveTail(Node*& from, size_t first, Node*& to);
   void Split(Inner& parent, size_t child, size_t first);
