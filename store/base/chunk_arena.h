@@ -29,8 +29,9 @@ class ChunkArena {
  public:
   static constexpr size_t kChunkBytes = 64 << 10;
   static constexpr size_t kRegionBytes = 2 << 20;
-  /// A process with at most this many regions is small.
-  static constexpr size_t kSmallRegions = 16;
+  /// A process with at most this many regions is small. The spare huge page and the unused rest of
+  /// another would be more than a twelfth of its memory.
+  static constexpr size_t kSmallRegions = 24;
 
   /// Chunks that are cut up further (kCut) have regions of their own, which are never huge pages,
   /// because the parts of their chunks are freed one by one.
