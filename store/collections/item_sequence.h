@@ -110,14 +110,14 @@ class ItemView {
     });
   }
 
-  /// How many items of a sorted sequence come before some place: see ItemTree::LeafBefore.
+  /// The run of a sorted sequence in which some place is: see ItemTree::LeafBefore.
+  [[nodiscard]] ItemRun RunBefore(double key, FunctionRef<bool(std::string_view)> is_before) const {
+    return size() > 0 && tree_ != nullptr ? tree_->LeafBefore(key, is_before) : small_;
+  }
+  /// How many items come before that place.
   template <typename IsBefore>
-  [[nodiscard]] size_t CountBefore(double key, IsBefore&& is_before) const {
-    const ItemRun run = size() > 0 && tree_ != nullptr ? tree_->LeafBefore(key, is_before) : small_;
-    size_t count = run.first;
-    PackedWalk walk(run.packed);
-    for (PackedItem item; walk.Next(item) && is_before(item.bytes);) ++count;
-    return count;
+  [[nodiscard]] size_t CountBefore(double key, const IsBefore& is_before) const {
+    return RunBefore(key, is_before).CountBefore(is_before);
   }
   /// The packed items of a small sequence.
   [[nodiscard]] std::string_view packed() const { return small_.packed; }

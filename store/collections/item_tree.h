@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "store/base/function_ref.h"
+#include "store/collections/packed.h"
 
 namespace cloakroom {
 
@@ -15,6 +16,15 @@ struct ItemRun {
   std::string_view packed;
   size_t first = 0;  // the index of the first of them in the sequence
   size_t count = 0;
+
+  /// The index in the sequence of the first of them that is not before some place, or of their end.
+  template <typename IsBefore>
+  [[nodiscard]] size_t CountBefore(const IsBefore& is_before) const {
+    size_t index = first;
+    PackedWalk walk(packed);
+    for (PackedItem item; walk.Next(item) && is_before(item.bytes);) ++index;
+    return index;
+  }
 };
 
 /// A long sequence of strings, its items: a B+ tree in which each node knows how many items are

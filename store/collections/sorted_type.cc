@@ -119,7 +119,8 @@ class SortedSetType final : public NamedType {
     }
     if (op.kind == OpKind::kSortedRemove) return RemoveScored(edit, elements);
     if (!edit.is_large()) PutIntoSmall(edit, elements);
-    while (elements.more()) LargeSortedSet::Of(*edit.entry()).Put(NextScored(elements));
+    while (elements.more())
+      LargeSortedSet::Of(*edit.entry()).Put(NextScored(elements), edit.context().scratch);
     return true;
   }
 

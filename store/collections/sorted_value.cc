@@ -6,12 +6,26 @@
 #include "store/op/op_reader.h"
 
 namespace cloakroom {
+namespace {
+
+auto IsBefore(const Scored& scored) {
+  return [&scored](std::string_view item) { return Scored::Of(item) < scored; };
+}
+
+/// The last bytes of a text that has enough.
+uint32_t TailOf(std::string_view text) {
+  return LoadInt<uint32_t>(text.data() + text.size() - sizeof(uint32_t));
+}
+
+}  // namespace
 
 std::optional<double> FindScore(std::string_view packed, std::string_view member) {
+  // Members mostly differ at their ends.
+  const bool has_tail = member.size() >= sizeof(uint32_t);
+  const uint32_t tail = has_tail ? TailOf(member) : 0;
   PackedWalk walk(packed);
   for (PackedItem item; walk.Next(item);) {
-    // Members mostly differ at their ends.
-    if (!member.empty() && item.bytes.back() != member.back()) continue;
+    if (item.bytes.size() <= member.size() || (has_tail && TailOf(item.bytes) != tail)) continue;
     if (Scored::MemberOf(item.bytes) == member) return Scored::ScoreOf(item.bytes);
   }
   return std::nullopt;
@@ -24,8 +38,7 @@ std::optional<double> SortedScore(const Entry* entry, std::string_view member) {
 }
 
 size_t SortedRank(const ItemView& set, const Scored& scored) {
-  return set.CountBefore(scored.score,
-                         [&scored](std::string_view item) { return Scored::Of(item) < scored; });
+  return set.CountBefore(scored.score, IsBefore(scored));
 }
 
 uint64_t SortedScan(const Entry& entry, uint64_t cursor, FunctionRef<void(const Scored&)> visit) {
@@ -58,11 +71,17 @@ uint64_t LargeSortedSet::Scan(uint64_t cursor, FunctionRef<void(const Scored&)> 
   return index_.After(static_cast<uint32_t>(cursor));
 }
 
-void LargeSortedSet::Put(const Scored& scored) {
-  Remove(scored.member);
-  std::string item;
-  scored.AppendTo(item);
-  tree().Insert(SortedRank(ItemView(tree()), scored), item);
+void LargeSortedSet::Put(const Scored& scored, std::string& scratch) {
+  // The leaf of the new place is prefetched while the old place is looked for.
+  const ItemView set(tree());
+  const ItemRun run = set.RunBefore(scored.score, IsBefore(scored));
+  const std::optional<double> old = ScoreOf(scored.member);
+  const size_t from = old ? SortedRank(set, {scored.member, *old}) : SIZE_MAX;
+  scratch.clear();
+  scored.AppendTo(scratch);
+  const size_t to = run.CountBefore(IsBefore(scored));
+  if (old) tree().Erase(from, 1);
+  tree().Insert(from < to ? to - 1 : to, scratch);
 }
 
 void LargeSortedSet::Remove(std::string_view member) {
@@ -93,7 +112,8 @@ std::unique_ptr<Collection> LargeSortedSet::Copy() const {
 bool LargeSortedSet::Load(const Element& element) {
   if (!IsScore(element.value)) return false;
   const size_t before = size();
-  Put({element.name, Scored::ScoreOfValue(element.value)});
+  std::string scratch;
+  Put({element.name, Scored::ScoreOfValue(element.value)}, scratch);
   return size() > before;
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "store/collections/item_sequence.h"
@@ -27,7 +28,8 @@ class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
   /// Visits some members and returns the next cursor, as Table::Scan does.
   uint64_t Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const;
   /// Adds a member, or gives it another score. O(log size).
-  void Put(const Scored& scored);
+  ///   scratch  a buffer, whose contents are lost
+  void Put(const Scored& scored, std::string& scratch);
   /// Ignores an absent member. O(log size).
   void Remove(std::string_view member);
   /// Prefetches what the removal of the first members needs, for a set that is used as a queue.

@@ -92,7 +92,8 @@ TEST(LargeSortedSetTest, RanksAreThoseOfAModelAndAScanMeetsWhatStays) {
     LargeSortedSet set(seed);
     std::map<std::string, double> model;
     const auto put = [&](const std::string& member) {
-      set.Put({member, model[member] = static_cast<double>(random.Below(50)) / 4});
+      std::string scratch;
+      set.Put({member, model[member] = static_cast<double>(random.Below(50)) / 4}, scratch);
     };
     std::set<std::string> unseen;
     for (int i = 0; i < 500; ++i) put(*unseen.insert("stays " + std::to_string(i)).first);
