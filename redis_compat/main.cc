@@ -260,7 +260,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   });
   server->OnReady([&] {
     if (server->control().cluster != nullptr && !invocation.data.recover_from.empty()) {
-      const Result<JobId> founded = server->control().cluster->Create();
+      const Result<JobId> founded = server->control().cluster->requests().Create();
       LogLine(LogLevel::kWarning, founded ? "--recover-from founds a new cluster with this node"
                                           : "No cluster was founded: " + founded.error().message);
     }

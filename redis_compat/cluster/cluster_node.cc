@@ -91,11 +91,6 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
     : env_(env),
       started_us_(env.clock.MonotonicUs()),
       is_witness_(settings.cluster.witness),
-      survey_(env.clock, {.send =
-                              [this](NodeId to, std::string_view payload) {
-                                member_->Post(to, NodeMessageKind::kMemory, payload);
-                              },
-                          .measure = [this] { return MeasureMemory(); }}),
       tls_(env.scheduler),
       event_relay_(
           env.clock,
@@ -132,7 +127,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                [this](Topology& next) {
                  const bool moves = moves_ != nullptr && moves_->Change(next);
                  const bool tells = logins_ != nullptr && logins_->Change(next);
-                 return (jobs_ && jobs_->Change(next)) || moves || tells;
+                 return (requests_ && requests_->Change(next)) || moves || tells;
                },
            .wind_down = [this] { return logins_->cross_shard().WindDown(); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
@@ -160,6 +155,8 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
       ShardLinks::Events{.up = [this] { events_.link_is_up(); },
                          .changed = [this](ShardId shard) { with_new_primary_.push_back(shard); }});
   relay_ = std::make_unique<PrimaryRelay>(*links_);
+  requests_ = std::make_unique<NodeRequests>(
+      NodeRequests::Parts{env_.clock, *this, *member_, *links_, admission_}, is_witness_);
   admission_.Ask(seeds_);
   return links_->Start();
 }
@@ -182,6 +179,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
       ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
                              .is_busy = [this] { return events_.is_busy(); },
                              .failed = [this](const Error& error) { events_.failed(error); }});
+  requests_->Loaded(shard, *copy_);
   TRY_VOID(copy_->Begin(*member_));
   moves_ = std::make_unique<SlotMoves>(env_.clock, shard, *member_, move_options_, [this] {
     slots_are_free_ = true;
@@ -195,7 +193,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
   moves_->SetBusy([this](const SlotSet& slots) { return logins_->IsUnderWay(slots); });
   member_->Begin(*copy_, state_is_whole);
   LearnSlots();
-  if (!seeds_.empty() && !member_->has_cluster() && !CheckEmpty()) {
+  if (!seeds_.empty() && !member_->has_cluster() && IsWorthKeeping(shard.keys(), shard.now())) {
     admission_.StayOut();
     Log(LogLevel::kWarning, "{}", admission_.WhyOutside(nullptr, self()));
   } else if (!seeds_.empty()) {
@@ -277,7 +275,7 @@ void ClusterNode::LearnSlots() {
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
   event_relay_.OnMessage(message);
-  if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
+  requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
   logins_->OnMessage(message);
@@ -329,7 +327,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
     member_->HandOver();
   }
   if (now_us >= health_due_us_) static_cast<void>(Health());
-  jobs_->Step(member_->topology());
+  requests_->Step();
   if (member_->topology() != nullptr && events_.has_subscribers()) {
     event_relay_.Announce(*member_->topology(), self());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);
@@ -361,6 +359,28 @@ ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
   if (const std::optional<TimeMs> silent_ms = member_->SilentMs(node)) heard.silent_ms = *silent_ms;
   if (copy_ != nullptr) heard.newest = copy_->ConfirmedBy(node);
   return heard;
+}
+
+ClusterControl::Moves ClusterNode::moves() const {
+  const Topology* const newest = topology();
+  if (newest == nullptr) return {};
+  if (slots_to_move_.first != newest->version)
+    slots_to_move_ = {newest->version, SlotPlan::Left(*newest)};
+  Moves moves{.slots = slots_to_move_.second};
+  if (moves_ == nullptr || moves.slots == 0) return moves;
+  for (const SlotsReport& report : moves_->reports()) {
+    const TopologyShard* const from = newest->FindShard(report.from);
+    if (from == nullptr || from->transfer.to == kNoShard) continue;
+    moves.bytes += report.bytes_left;
+    if (report.is_full) {
+      moves.full.insert(report.to);
+      continue;
+    }
+    moves.bytes_per_second += report.bytes_per_second;
+    if (report.bytes_per_second > 0)
+      moves.seconds = std::max(moves.seconds, report.bytes_left / report.bytes_per_second + 1);
+  }
+  return moves;
 }
 
 ClusterHealth ClusterNode::Health() {

@@ -11,16 +11,15 @@
 #include <vector>
 
 #include "redis_compat/cluster/admission.h"
-#include "redis_compat/cluster/cluster_jobs.h"
 #include "redis_compat/cluster/event_relay.h"
 #include "redis_compat/cluster/health_watch.h"
+#include "redis_compat/cluster/node_requests.h"
 #include "redis_compat/cluster/primary_relay.h"
 #include "redis_compat/cluster/shard_links.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
 #include "store/cluster/failover/cluster_member.h"
-#include "store/cluster/failover/memory_survey.h"
 #include "store/cluster/links/link_network.h"
 #include "store/cluster/links/node_links.h"
 #include "store/cluster/logins/shard_logins.h"
@@ -91,7 +90,7 @@ class ClusterNode final : public ClusterControl {
   /// Connects this node with its server, before the first turn. `jobs` gets the outcomes of
   /// requests.
   void Attach(JobTable& jobs, Events events) {
-    jobs_.emplace(env_.clock, jobs);
+    requests_->Attach(jobs);
     events_ = std::move(events);
   }
   /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection to it
@@ -160,15 +159,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
   [[nodiscard]] ClusterHealth Health() override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
-  [[nodiscard]] Result<JobId> Create() override;
-  [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override;
-  [[nodiscard]] Result<JobId> Remove(NodeId node) override;
-  [[nodiscard]] Result<JobId> Failover(NodeId node) override;
-  [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override;
-  [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override;
-  [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
-  [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
-  [[nodiscard]] Result<JobId> Recover() override;
+  [[nodiscard]] ClusterRequests& requests() override { return *requests_; }
 
  private:
   ClusterNode(const Env& env, const Settings& settings);
@@ -179,15 +170,6 @@ class ClusterNode final : public ClusterControl {
   void TopologyChanged();
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
-  [[nodiscard]] JobId Begin(ClusterJobs::Job job);
-  [[nodiscard]] Result<JobId> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
-  [[nodiscard]] std::optional<NodeMemory> MeasureMemory();
-  [[nodiscard]] std::string TroubleOfRemoval(NodeId node) const;
-  [[nodiscard]] Result<void> CheckAlive(const TopologyShard& shard) const;
-  [[nodiscard]] Result<void> CheckEmpty() const;
-  [[nodiscard]] Result<void> CheckLost() const;
-  [[nodiscard]] Result<void> CheckVoters() const;
-  [[nodiscard]] bool IsThere(NodeId node) const;
   void NoteStranger(const PeerAddress& from, std::string_view message);
   [[nodiscard]] bool HasStranger() const;
 
@@ -195,8 +177,6 @@ class ClusterNode final : public ClusterControl {
   const int64_t started_us_;
   const bool is_witness_;
   Events events_;
-  std::optional<ClusterJobs> jobs_;  // no value: Attach was not called
-  MemorySurvey survey_;
   TlsLayer tls_;
   std::unique_ptr<ClusterMember> member_;
   std::unique_ptr<NodeLinks> links_;
@@ -209,6 +189,7 @@ class ClusterNode final : public ClusterControl {
   std::vector<PeerAddress> seeds_;
   Admission admission_{env_.clock,
                        [this](const PeerAddress& to) { return links_->TroubleWith(to); }};
+  std::unique_ptr<NodeRequests> requests_;
   HealthWatch health_{env_.clock};
   int64_t health_due_us_ = 0;  // when it is to look next
 

@@ -28,6 +28,35 @@ struct SettingChange {
   std::string to;
 };
 
+/// What people ask of the cluster. Each request returns a job of the JobTable at once, or an error
+/// that names what is wrong.
+class ClusterRequests {
+ public:
+  virtual ~ClusterRequests() = default;
+
+  /// Founds a cluster with this node as its only one.
+  [[nodiscard]] virtual Result<JobId> Create() = 0;
+  /// Has this node, which must be empty, join the cluster of the node that other nodes reach at
+  /// `member`.
+  [[nodiscard]] virtual Result<JobId> Join(const PeerAddress& member) = 0;
+  /// Removes a node. If it is alive, its tasks go to other nodes first.
+  [[nodiscard]] virtual Result<JobId> Remove(NodeId node) = 0;
+  /// Hands the primary's role to `node`, or to any copy in step if it is kNoNode.
+  [[nodiscard]] virtual Result<JobId> Failover(NodeId node) = 0;
+  /// Gives a shard another weight in the distribution of slots: see TopologyShard::weight.
+  [[nodiscard]] virtual Result<JobId> Reweigh(ShardId shard, Weight weight) = 0;
+  /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
+  [[nodiscard]] virtual Result<JobId> Set(std::string_view name, std::string_view value) = 0;
+  /// Changes all of these settings at once, or none. The job fails with kVersionConflict if
+  /// somebody else has changed one of them.
+  [[nodiscard]] virtual Result<JobId> Exchange(std::vector<SettingChange> changes) = 0;
+  /// Removes a shard whose nodes are gone for good. Its slots go to others, without their data.
+  [[nodiscard]] virtual Result<JobId> Abandon(ShardId shard) = 0;
+  /// Founds a new cluster with this node and its data, because the old one is lost for good.
+  ///   errors  kUnavailable  the old one can go on, or this copy is not whole
+  [[nodiscard]] virtual Result<JobId> Recover() = 0;
+};
+
 /// What commands may know of the cluster, and ask of it. A server without cluster-enabled has none.
 class ClusterControl {
  public:
@@ -88,30 +117,7 @@ class ClusterControl {
   virtual void ForEachLink(FunctionRef<void(const Link& link)> visit) const = 0;
   /// Warnings for people that do not follow from the topology and HeardOf alone.
   [[nodiscard]] virtual std::vector<std::string> Warnings() const = 0;
-
-  // Requests. Each returns a job of the JobTable at once, or an error that names what is wrong.
-
-  /// Founds a cluster with this node as its only one.
-  [[nodiscard]] virtual Result<JobId> Create() = 0;
-  /// Has this node, which must be empty, join the cluster of the node that other nodes reach at
-  /// `member`.
-  [[nodiscard]] virtual Result<JobId> Join(const PeerAddress& member) = 0;
-  /// Removes a node. If it is alive, its tasks go to other nodes first.
-  [[nodiscard]] virtual Result<JobId> Remove(NodeId node) = 0;
-  /// Hands the primary's role to `node`, or to any copy in step if it is kNoNode.
-  [[nodiscard]] virtual Result<JobId> Failover(NodeId node) = 0;
-  /// Gives a shard another weight in the distribution of slots: see TopologyShard::weight.
-  [[nodiscard]] virtual Result<JobId> Reweigh(ShardId shard, Weight weight) = 0;
-  /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
-  [[nodiscard]] virtual Result<JobId> Set(std::string_view name, std::string_view value) = 0;
-  /// Changes all of these settings at once, or none. The job fails with kVersionConflict if
-  /// somebody else has changed one of them.
-  [[nodiscard]] virtual Result<JobId> Exchange(std::vector<SettingChange> changes) = 0;
-  /// Removes a shard whose nodes are gone for good. Its slots go to others, without their data.
-  [[nodiscard]] virtual Result<JobId> Abandon(ShardId shard) = 0;
-  /// Founds a new cluster with this node and its data, because the old one is lost for good.
-  ///   errors  kUnavailable  the old one can go on, or this copy is not whole
-  [[nodiscard]] virtual Result<JobId> Recover() = 0;
+  [[nodiscard]] virtual ClusterRequests& requests() = 0;
 };
 
 }  // namespace cloakroom

@@ -107,7 +107,7 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     if (user != nullptr) change.to = user->Rules();
   }
   TRY_VOID(CheckUsersFit(topology, settings));
-  return cluster_->Exchange(std::move(settings));
+  return cluster_->requests().Exchange(std::move(settings));
 }
 
 void AccountKeeper::Housekeep(int64_t now_us) {
@@ -223,7 +223,7 @@ void AccountKeeper::Offer(const Topology& topology) {
   if (settings.empty()) return;
   const Result<void> fit = CheckUsersFit(topology, settings);
   if (fit)
-    static_cast<void>(cluster_->Exchange(std::move(settings)));
+    static_cast<void>(cluster_->requests().Exchange(std::move(settings)));
   else if (!std::exchange(has_warned_, true))
     Log(LogLevel::kWarning, "{} users of this node's files stay its own: {}", settings.size(),
         fit.error().message);

@@ -14,7 +14,7 @@ namespace cloakroom {
 
 /// A ClusterControl without a cluster. The test sets what it knows. Requests are
 /// stored as texts.
-class FakeClusterControl final : public ClusterControl {
+class FakeClusterControl final : public ClusterControl, private ClusterRequests {
  public:
   [[nodiscard]] NodeId self() const override { return id; }
   [[nodiscard]] const Topology* topology() const override { return known ? &*known : nullptr; }
@@ -31,6 +31,7 @@ class FakeClusterControl final : public ClusterControl {
     for (const Link& link : links) visit(link);
   }
 
+  [[nodiscard]] ClusterRequests& requests() override { return *this; }
   [[nodiscard]] Result<JobId> Create() override { return Begin("create"); }
   [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override {
     return Begin("join " + member.host + " " + std::to_string(member.port));
@@ -64,12 +65,12 @@ class FakeClusterControl final : public ClusterControl {
   ClusterHealth health;
   std::map<NodeId, Heard> heard;
   std::vector<Link> links;
-  std::vector<std::string> requests;
+  std::vector<std::string> asked;
   std::function<JobId()> begin_job = [] { return kNoJob; };  // called for each request
 
  private:
   Result<JobId> Begin(std::string request) {
-    requests.push_back(std::move(request));
+    asked.push_back(std::move(request));
     return begin_job();
   }
 };

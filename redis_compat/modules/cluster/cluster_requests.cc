@@ -30,18 +30,18 @@ Result<PeerAddress> ReadMember(Args args) {
 }  // namespace
 
 Result<void> ClusterCreate(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster->Create(); });
+  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster->requests().Create(); });
 }
 
 Result<void> ClusterRecover(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster->Recover(); });
+  return RunClusterJob(ctx, reply, [&ctx] { return ctx.server.cluster->requests().Recover(); });
 }
 
 Result<void> ClusterMeet(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 5) return SubcommandSyntaxError("CLUSTER", args[1]);
   return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     TRY(const PeerAddress member, ReadMember(args));
-    return ctx.server.cluster->Join(member);
+    return ctx.server.cluster->requests().Join(member);
   });
 }
 
@@ -51,7 +51,7 @@ Result<void> ClusterForget(CommandContext& ctx, Args args, Reply& reply) {
     TRY(const NodeId node, view.Named(args[2]));
     if (node == view.control().self())
       return Fail(Code::kInvalid, "I tried hard but I can't forget myself...");
-    return ctx.server.cluster->Remove(node);
+    return ctx.server.cluster->requests().Remove(node);
   });
 }
 
@@ -73,7 +73,7 @@ Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply) {
     const bool is_replica = shard != nullptr && shard->primary != next;
     if (!is_replica && names_node) return Fail(Code::kInvalid, "Node {} is not a replica", args[3]);
     if (!is_replica) return Fail(Code::kInvalid, "You should send CLUSTER FAILOVER to a replica");
-    return ctx.server.cluster->Failover(next);
+    return ctx.server.cluster->requests().Failover(next);
   });
 }
 

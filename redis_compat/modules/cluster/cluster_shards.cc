@@ -50,7 +50,7 @@ Result<Weight> ReadWeight(std::string_view text) {
 Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply) {
   return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     TRY(const ShardId shard, ReadShard(args[2]));
-    return ctx.server.cluster->Abandon(shard);
+    return ctx.server.cluster->requests().Abandon(shard);
   });
 }
 
@@ -58,7 +58,7 @@ Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply) {
   return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     TRY(const ShardId shard, ReadShard(args[2]));
     TRY(const Weight weight, ReadWeight(args[3]));
-    return ctx.server.cluster->Reweigh(shard, weight);
+    return ctx.server.cluster->requests().Reweigh(shard, weight);
   });
 }
 
@@ -75,7 +75,7 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
       const std::string value = setting.max > 0    ? std::to_string(number)
                                 : args.Is(3, "NO") ? "no"
                                                    : "yes";
-      return ctx.server.cluster->Set(setting.name, value);
+      return ctx.server.cluster->requests().Set(setting.name, value);
     }
     return Fail(Code::kInvalid, "Unknown setting {}, must be REPLICAS, SHARDS or MOVES", args[2]);
   });

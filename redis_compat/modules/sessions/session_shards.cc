@@ -83,7 +83,7 @@ Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
 
 /// Has all nodes know that a namespace has sessions far from their users.
 Result<bool> OtherShards::AnnounceScattered(std::string_view ns) {
-  const auto begin = [&] { return cluster_->Set(ScatteredSetting(ns), "yes"); };
+  const auto begin = [&] { return cluster_->requests().Set(ScatteredSetting(ns), "yes"); };
   if (ctx_.client.in_exec) {
     TRY_VOID(begin());
     return true;

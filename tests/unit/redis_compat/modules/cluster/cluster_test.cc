@@ -237,7 +237,7 @@ TEST_F(ClusterFamilyTest, AChangeIsAnsweredWhenItIsDone) {
   topology.shards[0].replicas.pop_back();
   h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", three), "+OK\r\n");
-  EXPECT_THAT(cluster.requests, ElementsAre("remove " + std::to_string(kThree)));
+  EXPECT_THAT(cluster.asked, ElementsAre("remove " + std::to_string(kThree)));
   h.server.EndJobs(Fail(Code::kUnavailable, "no majority"));
   EXPECT_EQ(h.Run("CLUSTER", "CREATE"), "-ERR no majority\r\n");
 }
@@ -252,14 +252,14 @@ TEST_F(ClusterFamilyTest, ATransactionBeginsAChangeOnly) {
   h.Run("MULTI");
   h.Run("CLUSTER", "FORGET", three);
   EXPECT_EQ(h.Run("EXEC"), "*1\r\n+OK\r\n");
-  EXPECT_EQ(cluster.requests.size(), 1U);
+  EXPECT_EQ(cluster.asked.size(), 1U);
 }
 
 TEST_F(ClusterFamilyTest, MeetNamesTheAddressForOtherNodes) {
   h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "10.0.0.1", "6379"), "+OK\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "db.example", "6379", "7000"), "+OK\r\n");
-  EXPECT_THAT(cluster.requests, ElementsAre("join 10.0.0.1 16379", "join db.example 7000"));
+  EXPECT_THAT(cluster.asked, ElementsAre("join 10.0.0.1 16379", "join db.example 7000"));
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "10.0.0.1", "x"),
             "-ERR Invalid TCP base port specified: x\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "10.0.0.1", "1", "y"),
@@ -268,14 +268,14 @@ TEST_F(ClusterFamilyTest, MeetNamesTheAddressForOtherNodes) {
     EXPECT_EQ(h.Run("CLUSTER", "MEET", "10.0.0.1", port),
               "-ERR Invalid node address specified: 10.0.0.1:" + std::string(port) + "\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "MEET", "a b", "1"), "-ERR Invalid node address specified: a b:1\r\n");
-  EXPECT_EQ(cluster.requests.size(), 2U);
+  EXPECT_EQ(cluster.asked.size(), 2U);
 }
 
 TEST_F(ClusterFamilyTest, ForgetNeedsAnotherKnownNode) {
   ThreeNodes();
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", one), "-ERR I tried hard but I can't forget myself...\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", "nobody"), "-ERR Unknown node nobody\r\n");
-  EXPECT_THAT(cluster.requests, IsEmpty());
+  EXPECT_THAT(cluster.asked, IsEmpty());
 }
 
 TEST_F(ClusterFamilyTest, AReplicaTakesOver) {
@@ -283,16 +283,16 @@ TEST_F(ClusterFamilyTest, AReplicaTakesOver) {
   h.server.EndJobs();
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER"), "-ERR You should send CLUSTER FAILOVER to a replica\r\n");
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER", "TO", one), "-ERR Node " + one + " is not a replica\r\n");
-  EXPECT_THAT(cluster.requests, IsEmpty());
+  EXPECT_THAT(cluster.asked, IsEmpty());
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER", "to", three), "+OK\r\n");
   cluster.id = kTwo;
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER"), "+OK\r\n");
-  EXPECT_THAT(cluster.requests, ElementsAre("failover " + std::to_string(kThree),
-                                            "failover " + std::to_string(kTwo)));
+  EXPECT_THAT(cluster.asked, ElementsAre("failover " + std::to_string(kThree),
+                                         "failover " + std::to_string(kTwo)));
   for (const char* how : {"FORCE", "takeover"})
     EXPECT_THAT(h.Run("CLUSTER", "FAILOVER", how), HasSubstr("could lose confirmed writes")) << how;
   EXPECT_EQ(h.Run("CLUSTER", "FAILOVER", "NOW"), "-ERR syntax error\r\n");
-  EXPECT_EQ(cluster.requests.size(), 2U);
+  EXPECT_EQ(cluster.asked.size(), 2U);
 }
 
 // Scripts for a Redis Cluster must fail with a hint, and not seem to work.

@@ -1,4 +1,4 @@
-// What people ask of a cluster.
+#include "redis_compat/cluster/node_requests.h"
 
 #include <fmt/format.h>
 
@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/cluster_names.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/slots/slot_plan.h"
 #include "store/replication/diverged_states.h"
 
 namespace cloakroom {
@@ -34,7 +34,21 @@ ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
 
 }  // namespace
 
-Result<void> ClusterNode::CheckEmpty() const {
+NodeRequests::NodeRequests(const Parts& parts, bool is_witness)
+    : clock_(parts.clock),
+      node_(parts.node),
+      member_(parts.member),
+      links_(parts.links),
+      admission_(parts.admission),
+      started_us_(clock_.MonotonicUs()),
+      is_witness_(is_witness),
+      survey_(clock_, {.send =
+                           [this](NodeId to, std::string_view payload) {
+                             member_.Post(to, NodeMessageKind::kMemory, payload);
+                           },
+                       .measure = [this] { return MeasureMemory(); }}) {}
+
+Result<void> NodeRequests::CheckEmpty() const {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (!IsWorthKeeping(shard_->keys(), shard_->now())) return {};
   return Fail(
@@ -43,35 +57,36 @@ Result<void> ClusterNode::CheckEmpty() const {
       "an empty directory, or move the data away first");
 }
 
-JobId ClusterNode::Begin(ClusterJobs::Job job) {
-  member_->Consider();
+JobId NodeRequests::Begin(ClusterJobs::Job job) {
+  member_.Consider();
   return jobs_->Begin(std::move(job));
 }
 
-Result<JobId> ClusterNode::Create() {
+Result<JobId> NodeRequests::Create() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (is_witness_)
     return Fail(Code::kUnavailable,
                 "this node is a witness and keeps no data: found the cluster with another node");
-  if (member_->is_delayed())
+  if (member_.is_delayed())
     return Fail(Code::kUnavailable,
                 "this node has replica-apply-delay and cannot be a primary: found the cluster with "
                 "another node");
-  TRY_VOID(member_->Bootstrap());
+  TRY_VOID(member_.Bootstrap());
   return Begin({.change = nullptr, .outcome = [this](const Topology* newest) {
                   // Another node may have joined and taken over by now.
-                  const bool ready = serves() || (newest != nullptr && newest->nodes.size() > 1);
+                  const bool ready =
+                      node_.serves() || (newest != nullptr && newest->nodes.size() > 1);
                   return ready ? std::optional(Result<void>()) : std::nullopt;
                 }});
 }
 
-Result<JobId> ClusterNode::Join(const PeerAddress& member) {
-  if (member_->has_cluster())
+Result<JobId> NodeRequests::Join(const PeerAddress& member) {
+  if (member_.has_cluster())
     return Fail(Code::kUnavailable,
                 "this node belongs to a cluster already, or was removed from one. Start it with an "
                 "empty directory to have it join");
   TRY_VOID(CheckEmpty());
-  member_->Join({member});
+  member_.Join({member});
   admission_.Ask({member});
   return Begin({.change = nullptr,
                 .outcome =
@@ -80,7 +95,7 @@ Result<JobId> ClusterNode::Join(const PeerAddress& member) {
                       return joined ? std::optional(Result<void>()) : std::nullopt;
                     },
                 .trouble = [this, member]() -> std::string {
-                  const std::string reason = links_->TroubleWith(member);
+                  const std::string reason = links_.TroubleWith(member);
                   if (reason.empty()) return {};
                   return fmt::format(
                       "{}:{} cannot be reached ({}). Both nodes need the same "
@@ -90,12 +105,12 @@ Result<JobId> ClusterNode::Join(const PeerAddress& member) {
 }
 
 /// Refuses a change on which the voters cannot agree now.
-Result<void> ClusterNode::CheckVoters() const {
+Result<void> NodeRequests::CheckVoters() const {
   const Topology* const known = topology();
   if (known == nullptr) return Fail(Code::kUnavailable, "this node belongs to no cluster yet");
   const auto there = static_cast<size_t>(std::count_if(
       known->voters.begin(), known->voters.end(), [this](NodeId voter) { return IsThere(voter); }));
-  if (2 * there > known->voters.size() && member_->topology() != nullptr) return {};
+  if (2 * there > known->voters.size() && member_.topology() != nullptr) return {};
   return Fail(Code::kUnavailable,
               "only {} of {} voters can be heard, so nothing can change. Start the others. If they "
               "are gone for good, use {}",
@@ -105,12 +120,12 @@ Result<void> ClusterNode::CheckVoters() const {
 
 /// Whether a node was heard just now. One that was never heard counts until this process has
 /// waited for it.
-bool ClusterNode::IsThere(NodeId node) const {
-  const TimeMs up_ms = (env_.clock.MonotonicUs() - started_us_) / 1000;
-  return node == self() || member_->SilentMs(node).value_or(up_ms) < kAwayMs;
+bool NodeRequests::IsThere(NodeId node) const {
+  const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
+  return node == self() || member_.SilentMs(node).value_or(up_ms) < kAwayMs;
 }
 
-Result<JobId> ClusterNode::Remove(NodeId node) {
+Result<JobId> NodeRequests::Remove(NodeId node) {
   TRY_VOID(CheckVoters());
   const Topology* const newest = topology();
   if (newest->Find(node) == nullptr)
@@ -140,7 +155,7 @@ Result<JobId> ClusterNode::Remove(NodeId node) {
 }
 
 /// Why a node that leaves cannot hand its tasks over. Empty: nothing is known.
-std::string ClusterNode::TroubleOfRemoval(NodeId node) const {
+std::string NodeRequests::TroubleOfRemoval(NodeId node) const {
   if (const Result<void> voters = CheckVoters(); !voters) return voters.error().message;
   const Topology& newest = *topology();
   const bool moves_slots = std::ranges::any_of(newest.shards, &TopologyShard::leaves);
@@ -149,14 +164,14 @@ std::string ClusterNode::TroubleOfRemoval(NodeId node) const {
       return fmt::format("shard {} has no primary", shard.id);
   if (!moves_slots) return {};
   if (!MayMoveSlots(newest)) return "slots do not move until `cluster rebalance` is called";
-  const Moves all = moves();
+  const ClusterControl::Moves all = node_.moves();
   if (all.full.empty()) return {};
   return fmt::format("shard {} has no room for more slots, so the node keeps its copy",
                      *all.full.begin());
 }
 
 /// Refuses a change that needs a primary of a shard which cannot get one.
-Result<void> ClusterNode::CheckAlive(const TopologyShard& shard) const {
+Result<void> NodeRequests::CheckAlive(const TopologyShard& shard) const {
   const bool has_copy = std::ranges::any_of(shard.replicas, [this](const ShardReplica& copy) {
     return copy.in_step && IsThere(copy.node);
   });
@@ -173,11 +188,11 @@ Result<void> ClusterNode::CheckAlive(const TopologyShard& shard) const {
 /// Begins a job that may have shards give all their slots away. Then it changes nothing unless the
 /// other shards have memory for them.
 ///   awaits_slots  whether the job ends only when the slots have moved
-Result<JobId> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
+Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
   const Topology& now = *topology();
   Topology after = now;
   static_cast<void>(job.change(after));
-  while (ChooseLeavingShards(after, [this](NodeId id) { return member_->AbsentMs(id); })) {
+  while (ChooseLeavingShards(after, [this](NodeId id) { return member_.AbsentMs(id); })) {
   }
   const auto gives_all = [](const TopologyShard& each) { return each.leaves || each.weight == 0; };
   for (const TopologyShard& shard : now.shards) {
@@ -192,7 +207,7 @@ Result<JobId> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) 
                   shard.id);
     TRY_VOID(CheckAlive(shard));
     if (job.check) continue;
-    job.check = [this, after, since_us = env_.clock.MonotonicUs()] {
+    job.check = [this, after, since_us = clock_.MonotonicUs()] {
       const auto memory = survey_.Ask(*topology(), self(), since_us);
       return memory ? std::optional(CheckRoom(after, *memory)) : std::nullopt;
     };
@@ -201,22 +216,22 @@ Result<JobId> ClusterNode::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) 
 }
 
 /// What this node answers to a MemorySurvey.
-std::optional<NodeMemory> ClusterNode::MeasureMemory() {
+std::optional<NodeMemory> NodeRequests::MeasureMemory() {
   if (shard_ == nullptr) return std::nullopt;
   const MemoryBudget& budget = shard_->Measure();
   return NodeMemory{budget.Counted() - budget.outside(), budget.Counted()};
 }
 
 /// Refuses to give up a cluster that can go on.
-Result<void> ClusterNode::CheckLost() const {
-  const TimeMs up_ms = (env_.clock.MonotonicUs() - started_us_) / 1000;
+Result<void> NodeRequests::CheckLost() const {
+  const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
   if (up_ms < kAwayMs)
     return Fail(Code::kUnavailable,
                 "this node has just started: whether the cluster is lost will be known in {} ms",
                 kAwayMs - up_ms);
-  if (links_->namesakes().is_second())
+  if (links_.namesakes().is_second())
     return Fail(Code::kUnavailable, "the cluster is not lost: it keeps this process out");
-  const Topology* const newest = member_->newest_heard();
+  const Topology* const newest = member_.newest_heard();
   if (newest == nullptr || newest->Find(self()) == nullptr) return {};
   const TopologyShard* shard = newest->ShardWith(self());
   if (shard == nullptr) shard = &newest->shards.front();
@@ -233,29 +248,7 @@ Result<void> ClusterNode::CheckLost() const {
               voters.size(), newest->voters.size());
 }
 
-ClusterControl::Moves ClusterNode::moves() const {
-  const Topology* const newest = topology();
-  if (newest == nullptr) return {};
-  if (slots_to_move_.first != newest->version)
-    slots_to_move_ = {newest->version, SlotPlan::Left(*newest)};
-  Moves moves{.slots = slots_to_move_.second};
-  if (moves_ == nullptr || moves.slots == 0) return moves;
-  for (const SlotsReport& report : moves_->reports()) {
-    const TopologyShard* const from = newest->FindShard(report.from);
-    if (from == nullptr || from->transfer.to == kNoShard) continue;
-    moves.bytes += report.bytes_left;
-    if (report.is_full) {
-      moves.full.insert(report.to);
-      continue;
-    }
-    moves.bytes_per_second += report.bytes_per_second;
-    if (report.bytes_per_second > 0)
-      moves.seconds = std::max(moves.seconds, report.bytes_left / report.bytes_per_second + 1);
-  }
-  return moves;
-}
-
-Result<JobId> ClusterNode::Reweigh(ShardId shard, Weight weight) {
+Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
   TRY_VOID(CheckVoters());
   // Other changes may come before this one, so it is checked again each time.
   const auto check = [shard, weight](const Topology& now) -> Result<void> {
@@ -282,7 +275,7 @@ Result<JobId> ClusterNode::Reweigh(ShardId shard, Weight weight) {
   return BeginIfFits({.change = change, .outcome = outcome}, false);
 }
 
-Result<JobId> ClusterNode::Abandon(ShardId shard) {
+Result<JobId> NodeRequests::Abandon(ShardId shard) {
   TRY_VOID(CheckVoters());
   const Topology* const newest = topology();
   const TopologyShard* const found = newest->FindShard(shard);
@@ -312,7 +305,7 @@ Result<JobId> ClusterNode::Abandon(ShardId shard) {
   }));
 }
 
-Result<JobId> ClusterNode::Set(std::string_view name, std::string_view value) {
+Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
   const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
     return std::exchange(next.settings[name], value) != value;
@@ -320,7 +313,7 @@ Result<JobId> ClusterNode::Set(std::string_view name, std::string_view value) {
   return BeginIfFits(JobOf(change), false);
 }
 
-Result<JobId> ClusterNode::Exchange(std::vector<SettingChange> changes) {
+Result<JobId> NodeRequests::Exchange(std::vector<SettingChange> changes) {
   TRY_VOID(CheckVoters());
   const auto all = std::make_shared<const std::vector<SettingChange>>(std::move(changes));
   const auto has_all = [all](const Topology& topology, auto SettingChange::*side) {
@@ -343,30 +336,30 @@ Result<JobId> ClusterNode::Exchange(std::vector<SettingChange> changes) {
   return Begin({.change = change, .outcome = outcome});
 }
 
-Result<JobId> ClusterNode::Recover() {
+Result<JobId> NodeRequests::Recover() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
-  if (!member_->has_cluster())
+  if (!member_.has_cluster())
     return Fail(Code::kUnavailable, "this node belongs to no cluster: CLUSTER CREATE founds one");
   TRY_VOID(CheckLost());
-  if (member_->newest_heard() != nullptr && member_->newest_heard()->shards.size() > 1)
+  if (member_.newest_heard() != nullptr && member_.newest_heard()->shards.size() > 1)
     return Fail(
         Code::kUnavailable,
         "this cluster had {} shards, and this node has the data of only one. Stop all nodes, "
         "and start `cloakroom-server --recover-from` with their directories or backups",
-        member_->newest_heard()->shards.size());
+        member_.newest_heard()->shards.size());
   if (is_witness_)
     return Fail(Code::kUnavailable,
                 "this node is a witness and has no data: recover a node with data");
   if (!copy_->is_whole())
     return Fail(Code::kUnavailable,
                 "this node had begun to copy the data of its primary, and has only a part of it");
-  TRY_VOID(member_->Recover());
+  TRY_VOID(member_.Recover());
   return Begin({.change = nullptr, .outcome = [this](const Topology* /*newest*/) {
-                  return serves() ? std::optional(Result<void>()) : std::nullopt;
+                  return node_.serves() ? std::optional(Result<void>()) : std::nullopt;
                 }});
 }
 
-Result<JobId> ClusterNode::Failover(NodeId node) {
+Result<JobId> NodeRequests::Failover(NodeId node) {
   TRY_VOID(CheckVoters());
   const TopologyShard* const shard = topology()->ShardWith(node == kNoNode ? self() : node);
   if (shard == nullptr) return Fail(Code::kUnavailable, "the node has no copy of a shard");

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/cluster/admission.h"
+#include "redis_compat/cluster/cluster_jobs.h"
+#include "redis_compat/command/cluster_control.h"
+#include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/failover/memory_survey.h"
+#include "store/cluster/links/node_links.h"
+#include "store/replication/cluster_replica.h"
+
+namespace cloakroom {
+
+/// Checks what people ask of the cluster at this node, and keeps their jobs.
+class NodeRequests final : public ClusterRequests {
+ public:
+  /// The other parts of the node. They outlive this one.
+  struct Parts {
+    Clock& clock;
+    const ClusterControl& node;
+    ClusterMember& member;
+    NodeLinks& links;
+    Admission& admission;
+  };
+  NodeRequests(const Parts& parts, bool is_witness);
+
+  /// `table` gets the outcomes. Called before the first request.
+  void Attach(JobTable& table) { jobs_.emplace(clock_, table); }
+  /// The state is loaded.
+  void Loaded(Shard& shard, const ClusterReplica& copy) {
+    shard_ = &shard;
+    copy_ = &copy;
+  }
+  /// See ClusterJobs.
+  [[nodiscard]] bool Change(Topology& next) { return jobs_ && jobs_->Change(next); }
+  void Step() { jobs_->Step(member_.topology()); }
+  void OnMessage(const NodeMessage& message) {
+    if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
+  }
+
+  [[nodiscard]] Result<JobId> Create() override;
+  [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override;
+  [[nodiscard]] Result<JobId> Remove(NodeId node) override;
+  [[nodiscard]] Result<JobId> Failover(NodeId node) override;
+  [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override;
+  [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override;
+  [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
+  [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
+  [[nodiscard]] Result<JobId> Recover() override;
+
+ private:
+  [[nodiscard]] NodeId self() const { return member_.node(); }
+  [[nodiscard]] const Topology* topology() const { return node_.topology(); }
+  [[nodiscard]] JobId Begin(ClusterJobs::Job job);
+  [[nodiscard]] Result<JobId> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
+  [[nodiscard]] std::optional<NodeMemory> MeasureMemory();
+  [[nodiscard]] std::string TroubleOfRemoval(NodeId node) const;
+  [[nodiscard]] Result<void> CheckAlive(const TopologyShard& shard) const;
+  [[nodiscard]] Result<void> CheckEmpty() const;
+  [[nodiscard]] Result<void> CheckLost() const;
+  [[nodiscard]] Result<void> CheckVoters() const;
+  [[nodiscard]] bool IsThere(NodeId node) const;
+
+  Clock& clock_;
+  const ClusterControl& node_;
+  ClusterMember& member_;
+  NodeLinks& links_;
+  Admission& admission_;
+  const int64_t started_us_;
+  const bool is_witness_;
+  MemorySurvey survey_;
+  std::optional<ClusterJobs> jobs_;
+  Shard* shard_ = nullptr;  // nullptr: it is loading
+  const ClusterReplica* copy_ = nullptr;
+};
+
+}  // namespace cloakroom
