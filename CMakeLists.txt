@@ -108,8 +108,8 @@ endfunction()
 cloakroom_precompiled(cloakroom_headers)
 set(store_headers cloakroom_headers)
 set(server_headers cloakroom_headers)
-# Under the sanitizers the server's unit tests run for seconds, and optimizing it takes minutes.
-if(CLOAKROOM_SANITIZE AND NOT CLOAKROOM_FUZZ)
+# Under the sanitizers the server's code runs for seconds, and optimizing it takes minutes.
+if(CLOAKROOM_SANITIZE)
   set(server_options -O0)
   set(server_headers cloakroom_unoptimized_headers)
   cloakroom_precompiled(${server_headers})
