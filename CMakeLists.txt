@@ -68,7 +68,7 @@ find_package(nlohmann_json REQUIRED)
 find_package(spdlog REQUIRED)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LIBRARIES REQUIRED IMPORTED_TARGET
-                  libuv libxxhash libzstd liblzf libssl libcrypto)
+                  libuv libxxhash libzstd liblzf libutf8proc libssl libcrypto)
 # Lua's code is called many times a command: as a part of the program it costs less than from a
 # shared library.
 find_path(LUA_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 REQUIRED)
@@ -79,7 +79,8 @@ add_library(cloakroom_dependencies INTERFACE)
 target_include_directories(cloakroom_dependencies INTERFACE ${PROJECT_SOURCE_DIR})
 target_include_directories(cloakroom_dependencies SYSTEM INTERFACE ${LUA_INCLUDE})
 target_link_libraries(cloakroom_dependencies INTERFACE
-                      absl::btree absl::flat_hash_map Boost::context fmt::fmt PkgConfig::LIBRARIES
+                      absl::btree absl::flat_hash_map absl::strings
+                      Boost::context fmt::fmt PkgConfig::LIBRARIES
                       nlohmann_json::nlohmann_json ${LUA_CJSON} ${LUA_BITOP} ${LUA} m)
 add_library(cloakroom_malloc INTERFACE)  # is linked first, so that all that follows uses it
 if(NOT CLOAKROOM_SANITIZE)

@@ -31,8 +31,9 @@ const Permissions::Facts& Permissions::FactsOf(const Command& command) {
     return facts;
   const CommandSpec& spec = *command.spec;
   const std::vector<KeySpec> keys = KeySpecsOf(command);
-  if (spec.group == "session") {
-    const bool names_one = spec.syntax.starts_with("ns") || spec.syntax.starts_with("[ns");
+  if (IsOfNamespaces(spec)) {
+    const bool names_one = spec.syntax.starts_with("ns") || spec.syntax.starts_with("[ns") ||
+                           (spec.flags & kOfRows) != 0;
     facts.subject = names_one ? Subject::kNamespace : Subject::kSomeNamespaces;
   } else if ((spec.flags & kNamesChannel) != 0) {
     facts.subject = Subject::kChannel;

@@ -10,6 +10,7 @@
 #include "redis_compat/admin/metrics_page.h"
 #include "redis_compat/command/cluster_control.h"
 #include "store/keyspace/idle_compressor.h"
+#include "store/rows/row_counts.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -116,6 +117,8 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(kCounter, "key_lookups_total", "Lookups of keys by commands that read.");
   text.Add(lookups.hits, {{"result", "hit"}});
   text.Add(lookups.misses, {{"result", "miss"}});
+  for (const RowCount& each : CountRows(keys))
+    text.Gauge(fmt::format("table_{}", each.name), each.meaning, each.count);
 }
 
 void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {

@@ -30,7 +30,8 @@ void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
                                  ? INT64_MAX
                                  : dispatcher_.LastReadingUs() + int64_t{each.timeout_ms} * 1000;
     connection.output.HoldForReplicas({each.from, each.to, each.replicas, epoch, sequence,
-                                       each.timeout_ms, until_us, each.undelivered, "", 0});
+                                       each.timeout_ms, until_us, each.undelivered, "", 0,
+                                       each.delivery});
   }
   waits_ = true;
 }
@@ -50,7 +51,7 @@ void AckWaiter::CheckAcks() {
     Connection& connection = *replies_.flushing()[i];
     if (!connection.output.awaits_replicas()) continue;
     const bool waits = connection.output.CheckAcks([this](ReplicaHold& hold) {
-      std::optional<std::string> error = Check(hold);
+      std::optional<std::string> error = hold.delivery ? CheckDelivery(hold) : Check(hold);
       if (error && !error->empty()) dispatcher_.meter().CountError(*error);
       return error;
     });
@@ -109,6 +110,20 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
   // The error tells what was done about the token, so it must be as durable as any reply.
   if (!shard.HasReached(shard.durability().promised(), hold.undo_record)) return std::nullopt;
   return std::move(hold.error);
+}
+
+/// Decides about a reply that waits for other shards.
+std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
+  const Delivery& delivery = *hold.delivery;
+  if (delivery.pairs_left == 0 && dispatcher_.shard().HasReached(AckLevel::kSafe, delivery.record))
+    return "";
+  if (meter_.since_us() < hold.until_us) {
+    WakeAt(hold.until_us);
+    return std::nullopt;
+  }
+  return fmt::format("-PARTIAL Another shard has not answered within 5 seconds: {}\r\n",
+                     delivery.asks_homes ? "some rows may be left, so repeat the command"
+                                         : "the change is made, and will reach it by itself");
 }
 
 /// Whether a record can be made for a token that no client will get.

@@ -15,9 +15,9 @@
 
 namespace cloakroom {
 
-/// Holds replies until replicas have acknowledged their records (`ack replicas N` of a policy). If
-/// they do not in time, an error replaces the reply. A login whose token nobody gets then is
-/// undone, even if its client has gone.
+/// Holds replies until replicas have acknowledged their records (`ack replicas N` of a policy), or
+/// until other shards have the second rows of friendships. If they do not in time, an error
+/// replaces the reply. A login whose token nobody gets then is undone, even if its client has gone.
 class AckWaiter {
  public:
   AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& scheduler,
@@ -52,6 +52,7 @@ class AckWaiter {
 
  private:
   [[nodiscard]] std::optional<std::string> Check(ReplicaHold& hold);
+  [[nodiscard]] std::optional<std::string> CheckDelivery(const ReplicaHold& hold);
   [[nodiscard]] bool CanUndo() const;
   void UndoLogins();
   void WakeAt(int64_t until_us);

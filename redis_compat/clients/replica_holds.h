@@ -10,11 +10,12 @@
 #include "redis_compat/dispatch/undelivered_token.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
+#include "store/cluster/rows/delivery.h"
 
 namespace cloakroom {
 
-/// A reply that waits until enough replicas have applied a record. If they do not in time, an error
-/// replaces it.
+/// A reply that waits until enough replicas have applied a record, or other shards its change. If
+/// they do not in time, an error replaces it.
 struct ReplicaHold {
   size_t from = 0;  // begin and end of the reply in the output
   size_t to = 0;
@@ -27,6 +28,7 @@ struct ReplicaHold {
   // Set when the wait has failed.
   std::string error;
   uint64_t undo_record = 0;  // the record that undoes the login of `undelivered`; 0: none
+  DeliveryPtr delivery{};    // nullptr: it waits for replicas
 };
 
 /// The replies of one connection that wait for replicas, in order. It knows where they are in the

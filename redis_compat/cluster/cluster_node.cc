@@ -15,13 +15,15 @@
 #include "store/base/log.h"
 #include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/replication/diverged_states.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kMoveStepMs = 1;  // between turns while slots wait for another shard
+constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for another shard
+constexpr TimeMs kRowsSoonMs = 10;  // what is due later waits for any turn
 constexpr int64_t kLeaveMaxUs = 1'000'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr int64_t kGiveUpAgainUs = 10'000'000;
@@ -129,7 +131,8 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  const bool tells = logins_ != nullptr && logins_->Change(next);
                  return (requests_ && requests_->Change(next)) || moves || tells;
                },
-           .wind_down = [this] { return logins_->cross_shard().WindDown(); },
+           .wind_down =
+               [this] { return logins_->cross_shard().WindDown(!rows_->outbox().is_awaited()); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -159,6 +162,18 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
       NodeRequests::Parts{env_.clock, *this, *member_, *links_, admission_}, is_witness_);
   admission_.Ask(seeds_);
   return links_->Start();
+}
+
+void ClusterNode::Attach(JobTable& jobs, ShardRows& rows, Events events) {
+  requests_->Attach(jobs);
+  events_ = std::move(events);
+  rows_ = &rows;
+  rows.peers().post = std::bind_front(&ClusterMember::Post, member_.get());
+  rows.peers().primary_of = [this](uint32_t slot) {
+    const TopologyShard* const owner = member_->topology()->OwnerOf(slot);
+    return owner == nullptr ? kNoNode : owner->primary;
+  };
+  LearnSlots();
 }
 
 Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
@@ -262,14 +277,16 @@ void ClusterNode::TopologyChanged() {
 
 /// Called when the topology has changed, or the role of this node.
 void ClusterNode::LearnSlots() {
-  if (moves_ == nullptr || member_->topology() == nullptr) return;
+  if (rows_ == nullptr || member_->topology() == nullptr) return;
+  if (moves_ == nullptr) return rows_->OnTopologyChanged(*member_->topology());
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
   had_many_ = had_many_ || has_many_;
-  if (has_many_)
-    shard_->keys().SetOwnSlots(&moves_->own(), &moves_->held());
-  else
-    shard_->keys().SetOwnSlots(nullptr, nullptr);
+  RowPeers& peers = rows_->peers();
+  peers.own = has_many_ ? &moves_->own() : nullptr;
+  peers.held = held_slots();
+  shard_->keys().SetOwnSlots(peers.own, peers.held);
+  rows_->OnTopologyChanged(*member_->topology());
   logins_->OnTopologyChanged();
 }
 
@@ -279,6 +296,7 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
   logins_->OnMessage(message);
+  rows_->OnMessage(message);
   env_.scheduler.RequestTurn();
 }
 
@@ -337,7 +355,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);
   if (logins_->Step()) more = true;
-  const bool waits = moves_->any_under_way() || !logins_->idle();
+  const bool waits = moves_->any_under_way() || !logins_->idle() || rows_->IsDue(kRowsSoonMs);
   if (!more && waits) moves_timer_->StartRound(kMoveStepMs);
   return more || slots_are_free_;  // clients wait for that
 }

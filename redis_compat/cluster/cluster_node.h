@@ -37,6 +37,8 @@
 
 namespace cloakroom {
 
+class ShardRows;
+
 /// A server's part in a cluster. It ties together the member, which agrees with the other nodes,
 /// the connections between them, this server's copy of a shard, and the slots that move to other
 /// shards.
@@ -89,10 +91,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Result<void> SetSecrets(const std::vector<std::string>& secrets);
   /// Connects this node with its server, before the first turn. `jobs` gets the outcomes of
   /// requests.
-  void Attach(JobTable& jobs, Events events) {
-    requests_->Attach(jobs);
-    events_ = std::move(events);
-  }
+  void Attach(JobTable& jobs, ShardRows& rows, Events events);
   /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection to it
   /// now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
@@ -177,6 +176,7 @@ class ClusterNode final : public ClusterControl {
   const int64_t started_us_;
   const bool is_witness_;
   Events events_;
+  ShardRows* rows_ = nullptr;  // nullptr: Attach was not called yet
   TlsLayer tls_;
   std::unique_ptr<ClusterMember> member_;
   std::unique_ptr<NodeLinks> links_;

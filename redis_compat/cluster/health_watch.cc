@@ -74,7 +74,8 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
   health.has_quorum = facts.serves || 2 * health.voters_heard > topology.voters.size();
   health.copies_wanted = ShardRules::Of(topology).replication_factor();
   std::set<ShardId> with_slots;
-  for (const SlotRange& range : topology.slots) with_slots.insert(range.shard);
+  for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
+    for (const SlotRange& range : *ranges) with_slots.insert(range.shard);
   for (const TopologyShard& shard : topology.shards) {
     if (!with_slots.contains(shard.id)) continue;
     ClusterHealth::Shard& its = health.shards.emplace_back();

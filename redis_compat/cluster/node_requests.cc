@@ -13,6 +13,7 @@
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/slots/slot_plan.h"
 #include "store/replication/diverged_states.h"
 
@@ -30,6 +31,16 @@ ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
             Topology next = *now;
             return change(next) ? std::nullopt : std::optional(Result<void>());
           }};
+}
+
+/// Checks that another shard can take the slots of `shard`: its key slots, or any.
+Result<void> CheckOthersTake(const Topology& topology, ShardId shard, bool key_slots) {
+  if (std::ranges::any_of(topology.shards, [=](const TopologyShard& each) {
+        return each.id != shard && each.weight > 0 && !each.leaves &&
+               !(key_slots && each.dedicated);
+      }))
+    return {};
+  return Fail(Code::kUnavailable, "no other shard can take the slots of shard {}", shard);
 }
 
 }  // namespace
@@ -248,31 +259,56 @@ Result<void> NodeRequests::CheckLost() const {
               voters.size(), newest->voters.size());
 }
 
-Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
+/// Changes one shard. Other changes may come first, so `check` is asked again each time.
+Result<JobId> NodeRequests::ChangeShard(ShardId shard,
+                                        const std::function<Result<void>(const Topology&)>& check,
+                                        const std::function<bool(TopologyShard&)>& edit) {
   TRY_VOID(CheckVoters());
-  // Other changes may come before this one, so it is checked again each time.
-  const auto check = [shard, weight](const Topology& now) -> Result<void> {
-    if (now.FindShard(shard) == nullptr)
-      return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
-    const bool others = std::ranges::any_of(now.shards, [shard](const TopologyShard& each) {
-      return each.id != shard && each.weight > 0 && !each.leaves;
-    });
-    if (weight > 0 || others) return {};
-    return Fail(Code::kUnavailable, "no other shard can take the slots of shard {}", shard);
+  const auto allows = [shard, check](const Topology& now) -> Result<void> {
+    if (now.FindShard(shard) != nullptr) return check(now);
+    return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
   };
-  TRY_VOID(check(*topology()));
-  const auto change = [shard, weight, check](Topology& next) {
-    if (!check(next)) return false;
-    return std::exchange(std::ranges::find(next.shards, shard, &TopologyShard::id)->weight,
-                         weight) != weight;
+  TRY_VOID(allows(*topology()));
+  const auto change = [shard, allows, edit](Topology& next) {
+    if (!allows(next) || !edit(*ShardIn(next, shard))) return false;
+    if (next.FindShard(shard)->dedicated) SeparateFriendSlots(next);
+    return true;
   };
-  const auto outcome = [shard, weight, check](const Topology* now) -> std::optional<Result<void>> {
-    const TopologyShard* const found = now->FindShard(shard);
-    if (found != nullptr && found->weight == weight) return Result<void>();
-    const Result<void> checked = check(*now);
-    return checked ? std::nullopt : std::optional(checked);
+  const auto outcome = [shard, allows, edit](const Topology* now) -> std::optional<Result<void>> {
+    if (const TopologyShard* const found = now->FindShard(shard))
+      if (TopologyShard copy = *found; !edit(copy)) return Result<void>();
+    const Result<void> allowed = allows(*now);
+    return allowed ? std::nullopt : std::optional(allowed);
   };
   return BeginIfFits({.change = change, .outcome = outcome}, false);
+}
+
+Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
+  const auto check = [shard, weight](const Topology& now) {
+    return weight > 0 ? Result<void>() : CheckOthersTake(now, shard, false);
+  };
+  return ChangeShard(shard, check, [weight](TopologyShard& its) {
+    return std::exchange(its.weight, weight) != weight;
+  });
+}
+
+Result<JobId> NodeRequests::Dedicate(ShardId shard, bool dedicated) {
+  const auto check = [this, shard, dedicated](const Topology& now) -> Result<void> {
+    if (!dedicated) return {};
+    if (const TopologyNode* const old = NodeBefore(now, ShardRows::kFirstBuild))
+      return Fail(Code::kUnavailable,
+                  "dedicated shards need version 0.2.0 on all nodes: upgrade {}:{}", old->host,
+                  old->port);
+    const TopologyShard& its = *now.FindShard(shard);
+    if (its.leaves || its.weight == 0)
+      return Fail(Code::kUnavailable, "shard {} takes no slots: {}", shard,
+                  its.leaves ? "it is leaving" : "give it a weight first");
+    TRY_VOID(CheckOthersTake(now, shard, true));
+    return CheckAlive(its);
+  };
+  return ChangeShard(shard, check, [dedicated](TopologyShard& its) {
+    return std::exchange(its.dedicated, dedicated) != dedicated;
+  });
 }
 
 Result<JobId> NodeRequests::Abandon(ShardId shard) {
@@ -298,8 +334,9 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
       each.transfer.slots.clear();
     }
     std::vector<SlotSpan> slots;
-    for (const SlotRange& range : next.slots)
-      if (range.shard == shard) slots.push_back({range.first, range.last});
+    for (const auto* const ranges : {&next.slots, &next.friend_slots})
+      for (const SlotRange& range : *ranges)
+        if (range.shard == shard) slots.push_back({range.first, range.last});
     AssignSlots(next, slots, next.shards.front().id);  // which then shares them
     return true;
   }));

@@ -48,6 +48,7 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] Result<JobId> Remove(NodeId node) override;
   [[nodiscard]] Result<JobId> Failover(NodeId node) override;
   [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override;
+  [[nodiscard]] Result<JobId> Dedicate(ShardId shard, bool dedicated) override;
   [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override;
   [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
   [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
@@ -57,6 +58,10 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] NodeId self() const { return member_.node(); }
   [[nodiscard]] const Topology* topology() const { return node_.topology(); }
   [[nodiscard]] JobId Begin(ClusterJobs::Job job);
+  /// `edit` returns whether it has changed anything.
+  [[nodiscard]] Result<JobId> ChangeShard(ShardId shard,
+                                          const std::function<Result<void>(const Topology&)>& check,
+                                          const std::function<bool(TopologyShard&)>& edit);
   [[nodiscard]] Result<JobId> BeginIfFits(ClusterJobs::Job job, bool awaits_slots);
   [[nodiscard]] std::optional<NodeMemory> MeasureMemory();
   [[nodiscard]] std::string TroubleOfRemoval(NodeId node) const;

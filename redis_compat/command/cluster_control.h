@@ -45,6 +45,8 @@ class ClusterRequests {
   [[nodiscard]] virtual Result<JobId> Failover(NodeId node) = 0;
   /// Gives a shard another weight in the distribution of slots: see TopologyShard::weight.
   [[nodiscard]] virtual Result<JobId> Reweigh(ShardId shard, Weight weight) = 0;
+  /// Gives a shard to friendships alone, or undoes that: see TopologyShard::dedicated.
+  [[nodiscard]] virtual Result<JobId> Dedicate(ShardId shard, bool dedicated) = 0;
   /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
   [[nodiscard]] virtual Result<JobId> Set(std::string_view name, std::string_view value) = 0;
   /// Changes all of these settings at once, or none. The job fails with kVersionConflict if

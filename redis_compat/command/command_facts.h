@@ -32,7 +32,7 @@ struct KeySpec {
 /// The ACL categories without the @, in Redis's order.
 inline constexpr std::string_view kCategoryNames =
     "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
-    "fast slow blocking dangerous connection transaction scripting session";
+    "fast slow blocking dangerous connection transaction scripting session id user friend";
 
 /// Some categories are implied by flags, others come from the row.
 [[nodiscard]] bool IsInCategory(const Command& command, std::string_view category);

@@ -126,11 +126,10 @@ std::string_view ErrorWord(std::string_view reply) {
 
 std::span<const std::string_view> OwnErrorWords() {
   static constexpr std::string_view kWords[] = {
-      "BUSY",       "BUSYKEY",      "ERR",         "EXECABORT", "LOADING",
-      "MASTERDOWN", "MISCONF",      "NOAUTH",      "NOPROTO",   "NOREPLICAS",
-      "NOSCRIPT",   "NOSESSION",    "NOTBUSY",     "OOM",       "QUOTA",
-      "READONLY",   "REVOKED",      "SESSLIMIT",   "STALE",     "TOOBIG",
-      "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGPASS", "WRONGTYPE"};
+      "BUSY",    "BUSYKEY", "ERR",        "EXECABORT",    "EXISTS",      "LOADING",   "MASTERDOWN",
+      "MISCONF", "NOAUTH",  "NOPROTO",    "NOREPLICAS",   "NOSCRIPT",    "NOSESSION", "NOTBUSY",
+      "NOUSER",  "OOM",     "QUOTA",      "READONLY",     "REVOKED",     "SESSLIMIT", "STALE",
+      "TAKEN",   "TOOBIG",  "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGPASS", "WRONGTYPE"};
   return kWords;
 }
 

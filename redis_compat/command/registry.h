@@ -16,6 +16,7 @@
 namespace cloakroom {
 
 struct CommandContext;
+struct RowKey;
 
 /// Executes one command: reads the keyspace, fills ctx.batch and writes the reply. If it fails,
 /// nothing is committed.
@@ -81,6 +82,11 @@ enum CommandFlag : uint64_t {
   kAboveMaxClients = 1ULL << 48,  // a connection above maxclients may send it: replicas do
   kFloatIncrement = 1ULL << 49,   // COMMAND DOCS shows its argument "increment" as a double
   kReadsByPatterns = 1ULL << 50,  // reads keys that no word names
+  // Ids, users and friendships.
+  kOfRows = 1ULL << 51,       // is of these families; with kWrite, its reply waits until it is safe
+  kNeverMoved = 1ULL << 52,   // is forwarded also for a cluster-aware client
+  kAsksHome = 1ULL << 53,     // may ask another shard, which only a primary can
+  kFriendSlots = 1ULL << 54,  // its cursor is about friend slots; goes with kHasCursor
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
@@ -167,6 +173,9 @@ struct CommandSpec {
   /// The key of the session whose token is the command's first key, or nullptr if that is no token.
   /// For kSessionKeys. The turn computes it once, and prefetches the session.
   SessionKey (*token_key)(std::string_view token) = nullptr;
+  /// The key of the row that the command reads first, whose slot decides where it is executed. For
+  /// kOfRows with a key. The number of words fits the arity.
+  RowKey (*row_key)(Args args) = nullptr;
   /// Puts into ctx.batch what the command may write if earlier commands of a transaction change its
   /// keys. The handler has just filled the batch, and has succeeded if `done`. nullptr: no more
   /// than the handler has written.
@@ -192,6 +201,11 @@ struct CommandSpec {
 [[nodiscard]] inline bool NeedsPrimary(const CommandSpec& spec) {
   constexpr uint64_t kOfPrimary = kWrite | kReadonly | kMayReplicate | kRunsScripts | kPrimaryOnly;
   return (spec.flags & kOfPrimary) != 0;
+}
+
+/// Whether the command is about the sessions or rows of namespaces, and not about keys.
+[[nodiscard]] inline bool IsOfNamespaces(const CommandSpec& spec) {
+  return spec.group == "session" || ((spec.flags & kOfRows) != 0 && NeedsPrimary(spec));
 }
 
 /// Whether the command changes nothing and sends no message. To execute it twice does no harm.

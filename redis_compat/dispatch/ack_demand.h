@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "redis_compat/dispatch/undelivered_token.h"
+#include "store/cluster/rows/delivery.h"
 #include "store/op/session_policy.h"
 #include "store/shard/shard.h"
 
@@ -22,6 +23,7 @@ class AckDemand {
     size_t replicas = 0;
     TimeMs timeout_ms = 0;  // 0: no limit
     UndeliveredToken undelivered;
+    DeliveryPtr delivery{};  // if it waits for other shards instead
   };
 
   /// Forgets the demand of the last command.
@@ -39,7 +41,7 @@ class AckDemand {
     else
       unasked_ = true;
   }
-  void AskForReplicas() { asked_ = AckLevel::kReplicas; }
+  void AskFor(AckLevel level) { asked_ = level; }
   /// Whether anything is asked for. If not, the server's usual level holds, and nothing is awaited.
   [[nodiscard]] bool asks() const { return asked_.has_value(); }
   /// The level for the reply, if the server's usual one is `usual`.
@@ -53,6 +55,10 @@ class AckDemand {
   void SetNewToken(const UndeliveredToken& undelivered) { undelivered_ = undelivered; }
   /// Makes the reply that was just written wait for replicas, and for the server's `usual` level.
   void Await(const SessionPolicy& policy, AckLevel usual, size_t from, size_t to);
+  /// Makes the reply that was just written wait for other shards. Precondition: asks().
+  void Await(DeliveryPtr delivery, TimeMs timeout_ms, size_t from, size_t to) {
+    awaited_.push_back({from, to, 0, timeout_ms, {}, std::move(delivery)});
+  }
   /// Called when `bytes` were inserted into the output at `at`.
   void Shift(size_t at, size_t bytes);
   /// Joins all waiting replies but the first `before` into one, because a script's reply waits for

@@ -8,6 +8,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
+#include "store/cluster/rows/shard_rows.h"
 
 namespace cloakroom {
 
@@ -30,6 +31,8 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
   if (client.rights != nullptr && !client.in_exec) [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
+  if ((flags & kOfRows) != 0 && rows_.refusal()) [[unlikely]]
+    return rows_.refusal();
   if (shard_.durability().Refuses() && !client.queues_for_primary &&
       !TakesWrite(client, args, *command)) [[unlikely]]
     return shard_.durability().refusal();
@@ -76,13 +79,12 @@ Result<void> CommandGate::CheckSequences() const {
   constexpr uint32_t kFirstBuild = 5;  // see kNodeBuild
   const Topology* const topology =
       server_.cluster == nullptr ? nullptr : server_.cluster->topology();
-  if (topology == nullptr) return {};
-  for (const TopologyNode& node : topology->nodes)
-    if (node.build < kFirstBuild)
-      return Fail(Code::kUnavailable,
-                  "lists and sorted sets need version 0.2.0 on all nodes: upgrade {}:{}", node.host,
-                  node.port);
-  return {};
+  const TopologyNode* const old =
+      topology == nullptr ? nullptr : NodeBefore(*topology, kFirstBuild);
+  if (old == nullptr) return {};
+  return Fail(Code::kUnavailable,
+              "lists and sorted sets need version 0.2.0 on all nodes: upgrade {}:{}", old->host,
+              old->port);
 }
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {

@@ -16,6 +16,8 @@
 
 namespace cloakroom {
 
+class ShardRows;
+
 /// About how much a record holds beside the words of a command: for each word, and for the command.
 inline constexpr uint64_t kLoggedBesidesWord = 32;
 inline constexpr uint64_t kLoggedBesidesCommand = 128;
@@ -30,8 +32,9 @@ inline constexpr uint64_t kLoggedBesidesCommand = 128;
 /// the rights of its client, or for the role of the shard. Clients and scripts pass the same gate.
 class CommandGate {
  public:
-  CommandGate(const Registry& registry, const Shard& shard, ServerControl& server)
-      : registry_(registry), shard_(shard), server_(server) {}
+  CommandGate(const Registry& registry, const Shard& shard, const ShardRows& rows,
+              ServerControl& server)
+      : registry_(registry), shard_(shard), rows_(rows), server_(server) {}
 
   /// Has the next commands answer `error`, because they do not belong to this node, or to any one
   /// shard. Empty: they are executed.
@@ -66,6 +69,7 @@ class CommandGate {
  private:
   const Registry& registry_;
   const Shard& shard_;
+  const ShardRows& rows_;
   ServerControl& server_;
   RoleLimits role_limits_;
   std::string misroute_;  // see SetMisroute

@@ -25,6 +25,7 @@
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
+#include "store/cluster/rows/shard_rows.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -84,6 +85,7 @@ struct Dispatcher::Impl {
   PubSub pubsub;
   KeyEvents key_events;
   WriteBatch batch;
+  ShardRows rows;
   CommandGate gate;
   std::string dropped;  // the reply to a command of a primary, which gets none
   LookupCounters lookups;
@@ -127,6 +129,7 @@ struct Dispatcher::Impl {
             std::string& out);
   void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
                int64_t duration_us);
+  void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
   static void SetClock(const CommandContext& ctx, std::string_view key);
   size_t Place(std::string& out, size_t at);
 };
@@ -143,7 +146,8 @@ Dispatcher::Impl::Impl(Dispatcher& owner, const Registry& commands, Shard& its_s
       watches(its_shard),
       pubsub(its_server, its_shard.keys()),
       key_events(pubsub, its_shard),
-      gate(commands, its_shard, its_server),
+      rows(its_clock, its_shard),
+      gate(commands, its_shard, rows, its_server),
       meter(its_clock) {}
 
 void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error error,
@@ -178,6 +182,22 @@ bool Dispatcher::Impl::Postpones(const ClientState& client, Args args,
 void Dispatcher::Impl::SetClock(const CommandContext& ctx, std::string_view key) {
   if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(key)))
     entry->set_clock(*ctx.restored_clock);
+}
+
+/// Has a reply wait until no failover can bring an ended session back, or lose a row. That holds
+/// for a command without effect, too: it may repeat one whose reply was lost.
+void Dispatcher::Impl::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
+  const uint64_t flags = ctx.command.spec->flags;
+  if ((flags & kWrite) == 0) return;
+  if ((flags & kOfRows) != 0) {
+    acks.AskFor(AckLevel::kSafe);
+    shard.HurryToSafe(shard.last_change());
+    if (DeliveryPtr delivery = rows.outbox().TakeDelivery())
+      acks.Await(std::move(delivery), kOtherShardMs, from, to);
+  } else if (!ctx.ack && shard.replica_acks().commit_index()) {
+    acks.AskFor(AckLevel::kReplicas);
+    shard.replica_acks().set_awaited(shard.last_change());
+  }
 }
 
 /// Inserts the messages that are kept for the running command's client into `out`, at `at`. Returns
@@ -236,6 +256,7 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     batch.Clear();
     out.resize(start);
     if (client.awaits_room()) {
+      static_cast<void>(rows.outbox().TakeDelivery());
       key_events.pending().Clear();
       last_reading_us = clock.MonotonicUs();
       return;
@@ -250,12 +271,8 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     if (ctx.restored_clock) [[unlikely]]
       SetClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
   }
-  if ((command.spec->flags & kEndsSessions) != 0 && done && !ctx.ack &&
-      shard.replica_acks().commit_index()) [[unlikely]] {
-    // No failover may bring an ended session back.
-    acks.AskForReplicas();
-    shard.replica_acks().set_awaited(shard.last_change());
-  }
+  if ((command.spec->flags & (kEndsSessions | kOfRows)) != 0 && done) [[unlikely]]
+    AskForSafety(ctx, start, out.size());
   if (ctx.awaited != nullptr && done) [[unlikely]]
     acks.Await(*ctx.awaited, shard.durability().promised(), start, out.size());
   // A handler can succeed with an error reply. Its batch is committed then.
@@ -299,7 +316,15 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) c
     prepared.first_key = keys.Ref(first);
     return prepared;
   }
-  if (spec.token_key != nullptr) {
+  if (spec.row_key != nullptr) {
+    if (!ArityFits(spec.arity, args.size())) return prepared;
+    const RowKey row = spec.row_key(args);
+    Position position = keys.Ref(row.bytes).position;
+    // A table looks only at the bits of the key slot, so the row is found by its friend slot, too.
+    position.slot = static_cast<uint16_t>(SlotIn(row.db, position.slot));
+    prepared.first_key = {first, position};
+    prepared.db = row.db;
+  } else if (spec.token_key != nullptr) {
     prepared.first_token = spec.token_key(first);
     prepared.has_token = true;
     prepared.first_key = {first, prepared.first_token.position()};
@@ -392,6 +417,7 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   if (client.awaits_room()) [[unlikely]]
     return {.waits_for_room = true};
   client.EndWait();
+  if (command != nullptr && (command->spec->flags & kOfRows) != 0) rows.EndCommand(client.id);
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
     acks.ForgetAwaited();
@@ -420,6 +446,7 @@ std::string_view Dispatcher::login_key() const { return impl_->login_key; }
 void Dispatcher::Leave(ClientState& client) {
   Forget(client);
   impl_->pubsub.Forget(client);
+  impl_->rows.EndCommand(client.id);
 }
 
 CommandGate& Dispatcher::gate() { return impl_->gate; }
@@ -438,6 +465,7 @@ int64_t Dispatcher::LastReadingUs() const { return impl_->last_reading_us; }
 int64_t Dispatcher::WallUs() const { return impl_->clock.WallUs(); }
 const Registry& Dispatcher::registry() const { return impl_->registry; }
 Shard& Dispatcher::shard() { return impl_->shard; }
+ShardRows& Dispatcher::rows() { return impl_->rows; }
 LookupCounters& Dispatcher::lookups() { return impl_->lookups; }
 
 // Logins that wait for replicas

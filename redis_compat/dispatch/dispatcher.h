@@ -24,6 +24,7 @@ namespace cloakroom {
 class CommandGate;
 class RemoteListeners;
 class ScriptEngine;
+class ShardRows;
 struct ScriptCall;
 
 /// Executes commands. It finds the command, checks arity, authentication, MULTI and pause, and
@@ -68,7 +69,7 @@ class Dispatcher {
     bool of_user = false;              // whether the command concerns a user's sessions
     uint32_t db = 0;
 
-    /// Whether the first key is a key of a database.
+    /// Whether the first key is a key of a database, or stands for a row.
     [[nodiscard]] bool OfDatabase() const {
       return !has_token && !of_user && first_key.bytes.data() != nullptr;
     }
@@ -183,6 +184,7 @@ class Dispatcher {
 
   [[nodiscard]] const Registry& registry() const;
   [[nodiscard]] Shard& shard();
+  [[nodiscard]] ShardRows& rows();
   [[nodiscard]] LookupCounters& lookups();
 
  private:

@@ -9,6 +9,7 @@
 #include "redis_compat/dispatch/redirection.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/rows/shard_rows.h"
 
 namespace cloakroom {
 namespace {
@@ -73,7 +74,7 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
 void Forwarding::TellTurn() {
   const ClusterControl* const cluster = control_.cluster;
   held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
-  for (uint32_t slot = 0; held_ != nullptr && slot < kSlotCount; ++slot)
+  for (uint32_t slot = 0; held_ != nullptr && slot < kAllSlotCount; ++slot)
     owned_[slot] = router_.OwnerOf(slot) == router_.own();
   if (!is_here() || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
 }
@@ -184,6 +185,12 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   }
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
+  const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
+  if (of_rows && (client.in_multi || dispatcher_.rows().refusal())) [[unlikely]]
+    return RunHere(connection, command, false);  // the dispatcher refuses it
+  if (InjectBug(Bug::kClaimSurvivesMove) && is_here() &&
+      dispatcher_.rows().claims().IsClaiming(client.id))
+    return Verdict::kHere;
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
@@ -244,14 +251,15 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 }
 
 /// Whether a cluster-aware client has sent something that its library cannot know where to send:
-/// messages and commands for all sessions, which concern all shards, and a new visitor's session,
-/// which any shard with slots can make.
+/// messages and commands for all sessions, which concern all shards; a new visitor's session, which
+/// any shard with slots can make; and rows whose slot no word tells.
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
   if (command == nullptr || client.in_multi) return false;
   const CommandSpec& spec = *command->spec;
+  if ((spec.flags & kNeverMoved) != 0) return true;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
-  if ((spec.flags & kPubsub) == 0 && spec.group != "session") return false;
+  if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
   const Kind kind = router_.Find(spec, words, {}).kind;
   if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
   return kind == Kind::kAll || kind == Kind::kHome;
@@ -308,6 +316,7 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 /// the reads: a key that this node shows may have changed there before it was watched.
 bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec) const {
   if ((spec.flags & kReadonly) == 0) return false;
+  if ((spec.flags & kAsksHome) != 0 && router_.has_many()) return false;
   if (!connection.client.reads_here && !settings_.replica_reads) return false;
   if (!control_.cluster->has_fresh_copy()) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "store/base/hash.h"
+#include "store/cluster/slots/slot_plan.h"
 
 namespace cloakroom {
 namespace {
@@ -21,7 +22,8 @@ uint32_t SlotOfCursor(const CommandSpec& spec, Args words) {
   for (size_t i = 2; (spec.flags & kCursorFirst) == 0 && i + 1 < words.size(); ++i)
     if (words.Is(i, "CURSOR")) (void)ParseInteger(words[i + 1], cursor);
   const uint64_t slot = static_cast<uint64_t>(cursor) >> kSlotOfCursorShift;
-  return slot < kSlotCount ? static_cast<uint32_t>(slot) : 0;
+  const uint32_t first = (spec.flags & kFriendSlots) != 0 ? kSlotCount : 0;
+  return first + (slot < kSlotCount ? static_cast<uint32_t>(slot) : 0);
 }
 
 }  // namespace
@@ -40,12 +42,11 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
     if (name.starts_with(kScatteredSetting))
       scattered_.insert(name.substr(kScatteredSetting.size()));
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
-  if (owners_number_ == before) return false;
+  if (owners_number_ == before && friend_slots_ == newest.friend_slots) return false;
   ++moves_;
-  owners_ = SlotMap();
-  for (const SlotRange& range : newest.slots)
-    for (uint32_t slot = range.first; slot <= range.last; ++slot)
-      owners_.Assign(static_cast<uint16_t>(slot), range.shard);
+  friend_slots_ = newest.friend_slots;
+  owners_[0] = OwnersOf(newest.slots);
+  owners_[1] = friend_slots_.empty() ? owners_[0] : OwnersOf(friend_slots_);
   return true;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -28,7 +29,7 @@ class SlotRouter {
   [[nodiscard]] bool Has(ShardId shard) const {
     return std::find(shards_.begin(), shards_.end(), shard) != shards_.end();
   }
-  /// Whether the shard owns any slots.
+  /// Whether the shard owns any key slots.
   [[nodiscard]] bool HasSlots(ShardId shard) const { return with_slots_.contains(shard); }
   [[nodiscard]] bool HasAllSlots(ShardId shard) const {
     return with_slots_.size() == 1 && HasSlots(shard);
@@ -42,7 +43,7 @@ class SlotRouter {
   [[nodiscard]] ShardId keyless() const { return keyless_; }
   /// kNoShard: the slot has no owner.
   [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {
-    return owners_.OwnerOf(static_cast<uint16_t>(slot));
+    return owners_[slot / kSlotCount].OwnerOf(static_cast<uint16_t>(slot % kSlotCount));
   }
   /// See OwnersNumber.
   [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
@@ -74,7 +75,8 @@ class SlotRouter {
   [[nodiscard]] static std::vector<Part> Split(const CommandSpec& spec, Args words);
 
  private:
-  SlotMap owners_;
+  std::array<SlotMap, 2> owners_;  // of key slots, and of friend slots
+  std::vector<SlotRange> friend_slots_;
   std::vector<ShardId> shards_ = {0};
   std::set<ShardId> with_slots_ = {0};
   ShardId own_ = kNoShard;

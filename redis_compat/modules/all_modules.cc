@@ -38,6 +38,9 @@ void RegisterAllModules(Registry& registry) {
   RegisterSortedAlgebra(registry);
   RegisterSort(registry);
   RegisterSession(registry);
+  RegisterIds(registry);
+  RegisterUsers(registry);
+  RegisterFriends(registry);
   RegisterScripting(registry);
 }
 

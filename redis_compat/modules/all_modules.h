@@ -39,6 +39,9 @@ void RegisterSortedRanges(Registry& registry);
 void RegisterSortedAlgebra(Registry& registry);
 void RegisterSort(Registry& registry);
 void RegisterSession(Registry& registry);
+void RegisterIds(Registry& registry);
+void RegisterUsers(Registry& registry);
+void RegisterFriends(Registry& registry);
 void RegisterScripting(Registry& registry);
 
 /// Registers all families.

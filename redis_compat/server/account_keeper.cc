@@ -7,10 +7,12 @@
 #include <vector>
 
 #include "redis_compat/acl/account_file.h"
+#include "redis_compat/command/command_facts.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_text.h"
 #include "store/base/coding.h"
 #include "store/base/log.h"
+#include "store/cluster/rows/shard_rows.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -40,6 +42,18 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
   return Fail(Code::kOutOfRange,
               "the names and rules of all users would have {} bytes, and a cluster takes {}", after,
               kUsersBytesMax);
+}
+
+/// Whether rules name a command or a category of rows. An older node would lock their user out.
+bool NamesRows(std::string_view rules) {
+  bool found = false;
+  ForEachWord(rules, [&found](std::string_view rule) {
+    const size_t name = rule.find_first_not_of("(+-@");
+    if (name == rule.npos || rule.find_first_of("+-") > name) return;
+    rule.remove_prefix(name);
+    found = found || HasWord("id user friend", rule.substr(0, rule.find_first_of(".)")));
+  });
+  return found;
 }
 
 }  // namespace
@@ -105,6 +119,8 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     if (const auto at = topology.settings.find(change.name); at != topology.settings.end())
       change.from = at->second;
     if (user != nullptr) change.to = user->Rules();
+    const std::optional<Error>& refusal = dispatcher_.rows().refusal();
+    if (refusal && NamesRows(change.to)) return tl::unexpected(*refusal);
   }
   TRY_VOID(CheckUsersFit(topology, settings));
   return cluster_->requests().Exchange(std::move(settings));

@@ -35,6 +35,7 @@
 #include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
+#include "store/cluster/rows/shard_rows.h"
 #include "store/env/process_id.h"
 #include "store/persistence/persistence.h"
 #include "store/replication/replication.h"
@@ -85,6 +86,7 @@ class ServerImpl final : public Server {
   bool RunTurn();
   bool RunBusyTurn();
   bool RunUpkeep();
+  bool StepRows();
   void Sweep(bool served);
   void Housekeep();
   void TopologyChanged();
@@ -212,7 +214,7 @@ void ServerImpl::WireCluster() {
   dispatcher_.SetRemoteListeners(&cluster_->remote_listeners());
   turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
   cluster_->Attach(
-      jobs_,
+      jobs_, dispatcher_.rows(),
       {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
        .other_primary_changed =
            [this](ShardId shard) {
@@ -372,8 +374,9 @@ bool ServerImpl::RunTurn() {
 /// is more to do at once.
 bool ServerImpl::RunUpkeep() {
   const bool served = turn_.executed() > 0;
+  bool more = StepRows();
   Sweep(served);
-  bool more = sweeper_.more();
+  if (sweeper_.more()) more = true;
   if (persistence_ != nullptr && upkeep_.Run(served, [this] { return persistence_->Step(); }))
     more = true;
   if (saves_.Step(upkeep_, served)) more = true;
@@ -388,6 +391,18 @@ bool ServerImpl::RunUpkeep() {
   shard_.EndTurn();  // what came before may have logged something
   if (role_.Step()) more = true;
   return more;
+}
+
+/// Exchanges requests about rows with other shards, and resumes the clients that have waited for
+/// them. Returns whether there is more to do at once.
+bool ServerImpl::StepRows() {
+  ShardRows& rows = dispatcher_.rows();
+  if (cluster_ == nullptr) rows.SetServing(!shard_.following() && !shard_.loading());
+  if (!rows.Step(clients_.paused() == PauseMode::kOff)) [[likely]]
+    return false;
+  if (const std::set<uint64_t> woken = rows.TakeWoken(); !woken.empty())
+    turn_.ResumeIf([&woken](const ClientState& client) { return woken.contains(client.id); });
+  return true;
 }
 
 /// Sweeps, unless nothing may change: while clients are paused, and during a full sync, when the
@@ -472,6 +487,7 @@ void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
 
 void ServerImpl::PrimaryChanged(bool is_here) {
   turn_.SetIsPrimary(is_here);
+  dispatcher_.rows().SetServing(is_here);
   if (!is_here) {
     turn_.replies().CloseUnanswered();
     clients_.EndForwarded();

@@ -93,6 +93,15 @@ enum class Bug : uint8_t {
   kWaitsForLostWrite,      // WAIT counts replicas for a write that a failover has lost
   kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login that is under way is lost with the primary's role
+  // Rows that concern several shards.
+  kSendsBeforeSafe,     // a request leaves while a failover could lose the records before it
+  kAnswersBeforeSafe,   // so does an answer
+  kIgnoresNumbers,      // a request is taken after a later one of the same sender
+  kIgnoresVersions,     // a request of an older topology is taken
+  kTakesOldAnswer,      // the answer to a request counts for the one that has replaced it
+  kFreesWhileClaiming,  // the outbox frees a unique value that a command is claiming
+  kClaimSurvivesMove,   // a command goes on with its claims although its slot has moved
+  kAskerFrees,          // who hears that a row lacks a value frees the index entry itself
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

@@ -18,6 +18,7 @@ namespace {
 constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
+  if (keys.HasRows()) return 5;
   if (keys.HadSequences()) return 4;
   if (!origin.empty()) return 3;
   return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;

@@ -24,7 +24,7 @@ struct ImageHeader {
 };
 
 /// The newest format. An image has the oldest one that can hold it, so that older builds read it.
-inline constexpr uint32_t kImageVersion = 4;
+inline constexpr uint32_t kImageVersion = 5;
 inline constexpr size_t kImageHeaderBytes = 96;
 
 [[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header, uint32_t format = 1);

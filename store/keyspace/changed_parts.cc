@@ -68,9 +68,10 @@ ChangedParts::ChangedParts(Keyspace& keys, uint64_t hash_seed, size_t bytes_max,
 ChangedParts::~ChangedParts() { keys_.RemoveChangeObserver(*this); }
 
 bool ChangedParts::Concerns(const StatePart& part) const {
+  if (slots_ == nullptr) return !IsRowDb(part.db);
   if (part.kind == Kind::kPolicy) return true;
   if (part.kind == Kind::kSession) return (*slots_)[SessionKey::FromBytes(part.key).slot()];
-  return (*slots_)[SlotOf(part.key)];
+  return (*slots_)[SlotIn(part.db, SlotOf(part.key))];
 }
 
 void ChangedParts::Add(std::string name) {

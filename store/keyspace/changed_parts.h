@@ -50,7 +50,7 @@ class ChangedParts final : public ChangeObserver {
   /// `bytes_max` limits the memory for names. When more has changed, the list is dropped: see
   /// overrun().
   ///   slots  only changes in these slots are listed. Revocations and policies are listed as well.
-  ///          nullptr: all changes of keys and sessions
+  ///          nullptr: all changes of keys and sessions, but none of rows
   ChangedParts(Keyspace& keys, uint64_t hash_seed, size_t bytes_max,
                const SlotSet* slots = nullptr);
   ~ChangedParts() override;
@@ -58,7 +58,7 @@ class ChangedParts final : public ChangeObserver {
   ChangedParts& operator=(const ChangedParts&) = delete;
 
   void Add(const StatePart& part) {
-    if (slots_ == nullptr || Concerns(part)) Add(part.Name());
+    if (Concerns(part)) Add(part.Name());
   }
   void Add(std::string name);
   /// Removes any part from the list. No part waits forever. Returns false if the list is empty.

@@ -24,7 +24,8 @@ Position LocateWithSeed(const void* hash_seed, std::string_view key) {
 
 Databases::Databases(uint32_t count, uint64_t hash_seed, CompressedValues& compressed)
     : hash_seed_(hash_seed),
-      databases_(count),
+      count_(count),
+      databases_(kRowDatabases + count),
       table_options_{.count_slots = true,
                      .compacts = true,
                      .locate = LocateWithSeed,
@@ -187,8 +188,8 @@ Entry* Databases::MakeTarget(const Op& op, const KeyRef& key, const KeyRef& key2
 void Databases::Rename(const Op& op, const KeyRef& key, const KeyRef& key2) {
   Entry* const made = MakeTarget(op, key, key2);
   if (made == nullptr) return;
-  Database& from = databases_[op.db];
-  Database& to = databases_[op.db2];
+  Database& from = At(op.db);
+  Database& to = At(op.db2);
   const Entry* const source = from.table()->Find(key);
   to.table()->CopyValue(*source, *made);
   made->set_clock(source->clock());
@@ -203,8 +204,8 @@ void Databases::Rename(const Op& op, const KeyRef& key, const KeyRef& key2) {
 void Databases::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
   Entry* const made = MakeTarget(op, key, key2);
   if (made == nullptr) return;
-  Database& to = databases_[op.db2];
-  const Entry* const source = databases_[op.db].table()->Find(key);
+  Database& to = At(op.db2);
+  const Entry* const source = At(op.db).table()->Find(key);
   if (source->encoding() == Encoding::kTable)
     GiveCollection(*made, CollectionOf(*source)->Copy());
   else
@@ -217,15 +218,15 @@ void Databases::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
 
 void Databases::FlushDb(uint32_t db) {
   if (settings_.observer != nullptr) settings_.observer->DatabaseFlushed(db);
-  if (databases_[db].table() == nullptr) return;
-  databases_[db].Flush(detached_);
+  if (At(db).table() == nullptr) return;
+  At(db).Flush(detached_);
   used_.erase(std::find(used_.begin(), used_.end(), db));
 }
 
 void Databases::SwapDb(uint32_t db, uint32_t db2) {
   if (db == db2) return;
   if (settings_.observer != nullptr) settings_.observer->DatabasesSwapped(db, db2);
-  std::swap(databases_[db], databases_[db2]);
+  std::swap(At(db), At(db2));
   for (uint32_t& number : used_) number = number == db ? db2 : number == db2 ? db : number;
 }
 
@@ -242,7 +243,7 @@ void Databases::Load(uint32_t db, const KeyRef& key, TimeMs deadline,
 // Steps of several ops
 
 Database& Databases::Writable(uint32_t db) {
-  Database& database = databases_[db];
+  Database& database = At(db);
   if (database.table() == nullptr) [[unlikely]] {
     database.Open(table_options_);
     used_.push_back(db);
@@ -287,7 +288,7 @@ void Databases::ReportExpiredFields(const Database& database, std::string_view k
 
 size_t Databases::FireDue(TimeMs now, size_t budget, bool& done) {
   for (size_t i = 0; i < used_.size() && budget > 0; ++i) {
-    Database& database = databases_[used_[(sweep_first_ + i) % used_.size()]];
+    Database& database = At(used_[(sweep_first_ + i) % used_.size()]);
     const size_t slice = std::min(budget, kSlice);
     size_t work = FireKeys(database, now, slice, done);
     if (database.field_timers() != nullptr) work += FireFields(database, now, slice, done);
@@ -343,7 +344,7 @@ size_t Databases::Compact(size_t budget, bool& done) {
     done = true;
     for (size_t i = 0; i < used_.size() && budget > 0; ++i) {
       const size_t slice = std::min(budget, kSlice);
-      const bool compact = databases_[used_[(sweep_first_ + i) % used_.size()]].Compact(slice);
+      const bool compact = At(used_[(sweep_first_ + i) % used_.size()]).Compact(slice);
       budget -= compact ? 1 : slice;
       done = done && compact;
     }
@@ -352,7 +353,7 @@ size_t Databases::Compact(size_t budget, bool& done) {
 }
 
 void Databases::MarkStablePages() {
-  for (const uint32_t db : used_) databases_[db].MarkStablePages();
+  for (const uint32_t db : used_) At(db).MarkStablePages();
 }
 
 }  // namespace cloakroom

@@ -13,6 +13,7 @@
 #include "store/keyspace/detached.h"
 #include "store/keyspace/key_observer.h"
 #include "store/keyspace/key_positions.h"
+#include "store/op/op_databases.h"
 #include "store/op/op_reader.h"
 #include "store/sessions/event_observer.h"
 #include "store/table/access_clock.h"
@@ -20,8 +21,8 @@
 
 namespace cloakroom {
 
-/// All keys of a Keyspace: its numbered databases, and what they have set aside. Applies the ops
-/// of keys, and frees the keys and fields that are dead.
+/// All keys of a Keyspace: its numbered databases, those of rows, and what they have set aside.
+/// Applies the ops of keys, and frees the keys and fields that are dead.
 class Databases {
  public:
   /// `compressed` must outlive this.
@@ -39,12 +40,13 @@ class Databases {
   };
   [[nodiscard]] Settings& settings() { return settings_; }
 
-  [[nodiscard]] uint32_t size() const { return static_cast<uint32_t>(databases_.size()); }
+  /// How many numbered databases there are.
+  [[nodiscard]] uint32_t size() const { return count_; }
   [[nodiscard]] uint64_t hash_seed() const { return hash_seed_; }
   [[nodiscard]] KeyRef Ref(std::string_view key) const { return {key, LocateKey(key, hash_seed_)}; }
   [[nodiscard]] const Database& operator[](uint32_t db) const {
-    CHECK(db < databases_.size());
-    return databases_[db];
+    CHECK(HasDatabase(db, count_));
+    return databases_[IndexOf(db)];
   }
   /// The numbers of the databases that have a table.
   [[nodiscard]] std::span<const uint32_t> used() const { return used_; }
@@ -118,9 +120,14 @@ class Databases {
   void ReportExpired(const Database& database, const Entry& entry, TimeMs now);
   void ReportExpiredFields(const Database& database, std::string_view key, size_t count,
                            bool key_ends);
+  /// Precondition: it is a numbered database. Nothing expires in the others.
   [[nodiscard]] uint32_t NumberOf(const Database& database) const {
-    return static_cast<uint32_t>(&database - databases_.data());
+    return static_cast<uint32_t>(&database - databases_.data()) - kRowDatabases;
   }
+  [[nodiscard]] static size_t IndexOf(uint32_t db) {
+    return db < kUsersDb ? db + kRowDatabases : db - kUsersDb;
+  }
+  [[nodiscard]] Database& At(uint32_t db) { return databases_[IndexOf(db)]; }
 
   // Each of these returns how much work it has done.
   size_t FireKeys(Database& database, TimeMs now, size_t slice, bool& done);
@@ -128,7 +135,8 @@ class Databases {
   size_t FreeDeadFields(Database& database, const KeyRef& key, TimeMs now, size_t budget);
 
   const uint64_t hash_seed_;
-  std::vector<Database> databases_;
+  const uint32_t count_;
+  std::vector<Database> databases_;  // those of rows, then the numbered ones
   TimeMs time_ = 0;
   Settings settings_;
   const Table::Options table_options_;

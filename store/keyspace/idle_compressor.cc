@@ -54,7 +54,12 @@ void IdleCompressor::set_options(const CompressOptions& options) {
 
 // Entries
 
-uint32_t IdleCompressor::sessions_table() const { return databases_.size(); }
+// A pass walks the numbered databases, the users and the sessions. Other rows are too short.
+uint32_t IdleCompressor::sessions_table() const { return kUsersDb + 1; }
+
+uint32_t IdleCompressor::TableAfter(uint32_t number) const {
+  return number + 1 == databases_.size() ? kUsersDb : number + 1;
+}
 
 Table* IdleCompressor::TableAt(uint32_t number) const {
   return number == sessions_table() ? &sessions_.table() : databases_[number].table();
@@ -89,7 +94,8 @@ std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, T
     needed_ = std::min(needed_.value_or(now + left), now + left);
     return std::nullopt;
   }
-  if (entry.type() != ValueType::kSession) idle.kind_name = KeyPrefix(entry.key());
+  if (entry.type() != ValueType::kSession)
+    idle.kind_name = table_ == kUsersDb ? "USER" : KeyPrefix(entry.key());
   return idle;
 }
 
@@ -222,12 +228,13 @@ size_t IdleCompressor::Walk(TimeMs now) {
   queue_.clear();
   queued_keys_.clear();
   queue_next_ = 0;
-  if (std::exchange(table_is_walked_, false) && table_++ == sessions_table()) {
+  if (std::exchange(table_is_walked_, false) &&
+      std::exchange(table_, TableAfter(table_)) == sessions_table()) {
     EndPass(now);
     return 1;
   }
   while (TableAt(table_) == nullptr) {
-    ++table_;
+    table_ = TableAfter(table_);
     cursor_ = 0;
   }
   size_t visits = 0;

@@ -85,6 +85,7 @@ class IdleCompressor {
 
   /// Tables have the numbers of their databases. That of the sessions comes last.
   [[nodiscard]] uint32_t sessions_table() const;
+  [[nodiscard]] uint32_t TableAfter(uint32_t number) const;
   [[nodiscard]] Table* TableAt(uint32_t number) const;
   [[nodiscard]] KeyRef RefIn(uint32_t number, std::string_view key) const;
   [[nodiscard]] size_t KeptOf(const Entry& entry) const;

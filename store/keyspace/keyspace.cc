@@ -17,6 +17,12 @@ namespace {
 constexpr int kPickTries = 100;
 constexpr unsigned kCursorBits = 53;
 
+/// Calls `use` with `slots` as the table of `db` knows them.
+template <typename Use>
+uint64_t WithSlotsOf(uint32_t db, const SlotSet& slots, const Use& use) {
+  return SlotIn(db, 0) == 0 ? use(slots) : use(FriendSlotsOf(slots));
+}
+
 }  // namespace
 
 struct Keyspace::Impl {
@@ -126,10 +132,22 @@ TimeMs Keyspace::MeanDeadline(uint32_t db) const {
   return table == nullptr ? kNoDeadline : table->MeanDeadline();
 }
 
+bool Keyspace::HasRows() const {
+  return std::ranges::any_of(impl_->databases.used(),
+                             [this](uint32_t db) { return IsRowDb(db) && Size(db) > 0; });
+}
+
 uint32_t Keyspace::SlotSize(uint32_t db, uint32_t slot) const {
-  CHECK(slot < kSlotCount);
+  CHECK(slot < kAllSlotCount);
   const Table* const table = impl_->TableAt(db);
-  return table == nullptr ? 0 : table->SlotSize(slot);
+  const uint32_t key_slot = slot % kSlotCount;
+  return table == nullptr || SlotIn(db, key_slot) != slot ? 0 : table->SlotSize(key_slot);
+}
+
+uint64_t Keyspace::EntriesIn(uint32_t slot) const {
+  uint64_t entries = slot < kSlotCount ? impl_->sessions.SlotSize(slot) : 0;
+  for (const uint32_t db : impl_->databases.used()) entries += SlotSize(db, slot);
+  return entries;
 }
 
 uint64_t Keyspace::Scan(uint32_t db, uint64_t cursor, TimeMs now,
@@ -146,8 +164,10 @@ uint64_t Keyspace::ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor,
                              FunctionRef<void(const Entry&)> visit) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr) return 0;
-  return table->ScanSlots(slots, false, hash_seed(), cursor, [&](Entry& entry) {
-    if (KeyLives(entry, now)) visit(entry);
+  return WithSlotsOf(db, slots, [&](const SlotSet& its) {
+    return table->ScanSlots(its, false, hash_seed(), cursor, [&](Entry& entry) {
+      if (KeyLives(entry, now)) visit(entry);
+    });
   });
 }
 
@@ -155,9 +175,11 @@ uint64_t Keyspace::ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
                               FunctionRef<void(const Entry&)> visit) const {
   if (impl_->own_slots == nullptr) return Scan(db, cursor, now, visit);
   const Table* const table = impl_->TableAt(db);
-  if (table == nullptr) return impl_->sessions.AfterOwnRun(cursor);
-  return table->ScanSlots(*impl_->own_slots, true, hash_seed(), cursor, [&](Entry& entry) {
-    if (KeyLives(entry, now)) visit(entry);
+  return WithSlotsOf(db, *impl_->own_slots, [&](const SlotSet& own) {
+    if (table == nullptr) return Table::CursorAfterRun(own, cursor);
+    return table->ScanSlots(own, true, hash_seed(), cursor, [&](Entry& entry) {
+      if (KeyLives(entry, now)) visit(entry);
+    });
   });
 }
 
@@ -170,7 +192,7 @@ void Keyspace::SetOwnSlots(const SlotSet* own, const SlotSet* held) {
 size_t Keyspace::OwnSize(uint32_t db) const {
   size_t size = Size(db);
   if (impl_->own_slots == nullptr || size == 0) return size;
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot)
+  for (uint32_t slot = SlotIn(db, 0); slot < SlotIn(db, kSlotCount); ++slot)
     if (!(*impl_->own_slots)[slot]) size -= SlotSize(db, slot);
   return size;
 }
@@ -222,6 +244,11 @@ const Entry* Keyspace::FindStored(uint32_t db, const KeyRef& key) const {
 }
 
 void Keyspace::ForEachDatabase(FunctionRef<void(uint32_t db)> visit) const {
+  for (const uint32_t db : impl_->databases.used())
+    if (!IsRowDb(db)) visit(db);
+}
+
+void Keyspace::ForEachStored(FunctionRef<void(uint32_t db)> visit) const {
   for (const uint32_t db : impl_->databases.used()) visit(db);
 }
 
@@ -246,7 +273,7 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
   KeyPositions known(dbs.hash_seed(), positions);
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
-    CHECK(op.db < dbs.size() && op.db2 < dbs.size());
+    CHECK(HasDatabase(op.db, dbs.size()) && op.db2 < dbs.size());
     if (impl.change_observer != nullptr) [[unlikely]]
       impl.change_observer->WillApply(op);
     if (op.ForSessions()) {

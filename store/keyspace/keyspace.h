@@ -14,6 +14,7 @@
 #include "store/collections/packed_limits.h"
 #include "store/keyspace/key_observer.h"
 #include "store/op/op.h"
+#include "store/op/op_databases.h"
 #include "store/op/write_batch.h"
 #include "store/table/access_clock.h"
 #include "store/table/entry.h"
@@ -68,8 +69,13 @@ class Keyspace {
   [[nodiscard]] bool HadSequences() const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
-  /// How many keys of `slot` the database has.
+  /// Whether any database of rows has an entry.
+  [[nodiscard]] bool HasRows() const;
+  /// How many keys of `slot` the database has. Slots are counted as by SlotIn, here and in the sets
+  /// below.
   [[nodiscard]] uint32_t SlotSize(uint32_t db, uint32_t slot) const;
+  /// How many keys, rows and sessions `slot` has.
+  [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   /// The slots that belong to this shard. What others have in memory here is on its way, and the
   /// functions below that visit many keys leave it out. nullptr: all slots belong to it.
   ///   held  those of them that nobody may use now, because they are on their way elsewhere
@@ -94,8 +100,10 @@ class Keyspace {
   [[nodiscard]] const Entry* Sample(uint32_t db, bool expiring, DrawBits draw);
   /// The entry of `key`, dead or alive.
   [[nodiscard]] const Entry* FindStored(uint32_t db, const KeyRef& key) const;
-  /// Visits the databases that have held a key since they were last flushed.
+  /// Visits the numbered databases that have held a key since they were last flushed.
   void ForEachDatabase(FunctionRef<void(uint32_t db)> visit) const;
+  /// As ForEachDatabase, but visits the databases of rows, too.
+  void ForEachStored(FunctionRef<void(uint32_t db)> visit) const;
   void PrefetchBucket(uint32_t db, const Position& position) const;
   void PrefetchEntry(uint32_t db, const Position& position) const;
 

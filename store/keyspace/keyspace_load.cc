@@ -35,7 +35,7 @@ KeyspaceLoader::KeyspaceLoader(Keyspace& keys, TimeMs time)
 }
 
 Result<void> KeyspaceLoader::CheckNew(uint64_t db, std::string_view key, TimeMs deadline) const {
-  if (db >= keys_.databases())
+  if (!HasDatabase(db, keys_.databases()))
     return Fail(Code::kUnavailable, "it has a database {}, but there are only {}", db,
                 keys_.databases());
   if (deadline != kNoDeadline && (deadline <= time_ || deadline > kDeadlineMax))

@@ -45,7 +45,9 @@ void LiveCopier::WalkAll() {
   found_.clear();
   large_.clear();
   taken_ = total_ = 0;
-  keys_.ForEachDatabase([this](uint32_t db) { walks_.push_back({.db = db}); });
+  keys_.ForEachStored([this](uint32_t db) {
+    if (options_.slots != nullptr || !IsRowDb(db)) walks_.push_back({.db = db});
+  });
   walks_.push_back({.of = Walk::Of::kSessions});
   if (options_.slots == nullptr) {
     total_ = keys_.sessions().CountsOf(nullptr, 0).live;
@@ -53,11 +55,8 @@ void LiveCopier::WalkAll() {
     return;
   }
   walks_.push_back({.of = Walk::Of::kRevocations});
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-    if (!(*options_.slots)[slot]) continue;
-    total_ += keys_.sessions().SlotSize(slot);
-    keys_.ForEachDatabase([&](uint32_t db) { total_ += keys_.SlotSize(db, slot); });
-  }
+  for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
+    if ((*options_.slots)[slot]) total_ += keys_.EntriesIn(slot);
 }
 
 void LiveCopier::WalkAgain(const Walk& walk) {

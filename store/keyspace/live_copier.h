@@ -28,7 +28,7 @@ class LiveCopier {
   struct Options {
     uint64_t hash_seed = 0;
     size_t changes_bytes_max = size_t{64} << 20;  // see ChangedParts
-    /// The slots to copy, with their tombstones and revocations. They outlive the copier.
+    /// The slots to copy, with their rows, tombstones and revocations. They outlive the copier.
     /// nullptr: all keys and live sessions of the shard.
     const SlotSet* slots = nullptr;
     /// Whether a value that is sent in pieces gets no deadline. False: the first piece has it.

@@ -78,7 +78,8 @@ Claim ClaimOf(const MergeSource& source, const Topology* newest) {
   // has everything.
   if (source.origin == nullptr && claim.part.currency != Currency::kCurrent) return claim;
   for (const TopologyShard& sender : view->topology.shards)
-    if (sender.transfer.to == shard) claim.whole |= SlotsOf(sender.transfer) & owned_last;
+    if (sender.transfer.to == shard)
+      claim.whole |= SlotsOf(view->topology, sender.transfer) & owned_last;
   return claim;
 }
 
@@ -116,7 +117,7 @@ Claim* BestClaim(std::vector<Claim>& claims, uint32_t slot) {
 void ChooseSlots(std::vector<Claim>& claims, MergePlan& plan) {
   std::set<ShardId> present;
   for (const Claim& claim : claims) present.insert(claim.part.shard);
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
+  for (uint32_t slot = 0; slot < kAllSlotCount; ++slot) {
     const TopologyShard* const owning = plan.newest->OwnerOf(slot);
     const ShardId owner = owning == nullptr ? kNoShard : owning->id;
     Claim* const best = BestClaim(claims, slot);

@@ -10,7 +10,7 @@ namespace cloakroom {
 namespace {
 
 /// "5 slots (0-3, 9)". A shard has hundreds of ranges, so only the first ones are named.
-std::string SlotsText(const SlotSet& slots) {
+std::string KeySlotsText(const SlotSet& slots) {
   constexpr size_t kRangesMax = 8;
   std::vector<std::string> ranges;
   for (size_t slot = 0; slot < kSlotCount; ++slot) {
@@ -25,6 +25,17 @@ std::string SlotsText(const SlotSet& slots) {
   }
   return fmt::format("{} slots ({})", slots.count(), fmt::join(ranges, ", "));
 }
+
+/// Describes a set by `text`, which is for key slots. Friend slots are named if they differ.
+std::string SlotsText(const SlotSet& slots, std::string (*text)(const SlotSet&) = KeySlotsText) {
+  const SlotSet keys = KeySlotsOf(slots);
+  const SlotSet friends = FriendSlotsOf(slots);
+  if (friends == keys || friends.none()) return text(keys);
+  return fmt::format("{}the friendships of {}", keys.any() ? text(keys) + " and " : "",
+                     text(friends));
+}
+
+std::string CountText(const SlotSet& slots) { return fmt::format("{} slots", slots.count()); }
 
 std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots) {
   const TopologyShard* const shard = newest.FindShard(id);
@@ -42,7 +53,7 @@ void ReportPart(const MergePart& part, bool knows_slots, MergeReport& report) {
   const MergeSource& source = *part.source;
   report.facts.push_back(fmt::format(
       "shard {}: {} from {}, as of record {} of {:%F %T} UTC", part.shard,
-      knows_slots ? fmt::format("{} slots", part.slots.count()) : "all entries", source.path,
+      knows_slots ? SlotsText(part.slots, CountText) : "all entries", source.path,
       source.end.sequence, fmt::gmtime(static_cast<std::time_t>(source.wall_ms() / 1000))));
   const auto warn = [&](std::string_view what) {
     report.warnings.push_back(fmt::format("{} {}", source.path, what));

@@ -133,17 +133,19 @@ class MergedState {
     Topology origin = *plan_.newest;
     for (TopologyShard& shard : origin.shards) {
       shard.transfer = {};
+      shard.dedicated = false;
       if (ShardOfEpoch(shard.epoch) != shard.id) shard.epoch = FirstEpochOf(shard.id);
     }
     if (origin.FindShard(shard_) == nullptr) {  // it has left the cluster since
       origin.shards.push_back({.id = shard_, .epoch = header_.epoch});
       std::ranges::sort(origin.shards, {}, &TopologyShard::id);
     }
-    std::erase_if(origin.slots, [this](const SlotRange& range) { return range.shard == shard_; });
     std::vector<SlotSpan> copied;
     for (const MergePart& part : plan_.parts)
-      for (uint16_t slot = 0; slot < kSlotCount; ++slot)
+      for (uint16_t slot = 0; slot < kAllSlotCount; ++slot)
         if (part.slots[slot]) copied.push_back({slot, slot});
+    for (auto* const ranges : {&origin.slots, &origin.friend_slots})
+      std::erase_if(*ranges, [this](const SlotRange& range) { return range.shard == shard_; });
     AssignSlots(origin, copied, shard_);
     return origin;
   }

@@ -10,6 +10,7 @@ enum class AckLevel : uint8_t {
   kOs,        // handed to the kernel, and so survives the end of the process
   kDisk,      // synced, and so survives a power cut
   kReplicas,  // on all copies in step, in a cluster
+  kSafe,      // on all copies in step, and synced here if there is a log on disk
 };
 
 }  // namespace cloakroom

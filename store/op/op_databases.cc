@@ -9,10 +9,10 @@ namespace cloakroom {
 Result<void> FitsDatabases(std::string_view ops, uint32_t databases) {
   OpReader reader(ops);
   for (Op op; reader.Next(op);)
-    if (const uint32_t db = std::max(op.db, op.db2); db >= databases)
+    if (!HasDatabase(op.db, databases) || op.db2 >= databases)
       return Fail(Code::kUnavailable,
-                  "a record changes database {}, but there are only {} here (option databases)", db,
-                  databases);
+                  "a record changes database {}, but there are only {} here (option databases)",
+                  std::max(op.db, op.db2), databases);
   return {};
 }
 

@@ -59,7 +59,7 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
   if (!options.is_export) AppendAux(head, kDumpMakerField, kCloakroomVersion);
   capture_ =
       std::make_unique<KeyspaceCapture>(keys, header.time_ms, static_cast<CaptureSink&>(*this));
-  if (!has_sessions_ || options.is_export) image_.reset();
+  if ((!has_sessions_ && !keys.HasRows()) || options.is_export) image_.reset();
   AddImage();  // its header stands before the first key
 }
 
@@ -193,7 +193,7 @@ std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, std::string_view ke
 
 void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
   if (image_ != nullptr) image_->OnEntry(db, entry);
-  if (IsTaken(db, entry.key())) return;
+  if (IsRowDb(db) || IsTaken(db, entry.key())) return;
   largest_ = std::max<size_t>(largest_, entry.value_size());
   const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
   AppendRdbValue(BeginWhole(db, type, entry.key(), entry.deadline()), entry,
@@ -202,7 +202,7 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
   if (image_ != nullptr) image_->OnLarge(entry);
-  if (IsTaken(entry.db, entry.key)) return;
+  if (IsRowDb(entry.db) || IsTaken(entry.db, entry.key)) return;
   Large& large = large_[entry.number];
   large.left = entry.size;
   std::string& head = large.bytes.Tail();
@@ -228,7 +228,7 @@ void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
 void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
   if (image_ != nullptr) image_->OnElement(number, type, element);
   const auto large = large_.find(number);
-  if (large == large_.end()) return;  // its name is taken
+  if (large == large_.end()) return;  // only the image has it
   part_.clear();
   large->second.elements->Append(part_, element);
   AddPart(number, 1, part_);
@@ -238,7 +238,7 @@ void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element
 /// the output. The others, which changes have begun, wait in memory.
 void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
   const auto found = large_.find(number);
-  if (found == large_.end()) return;  // its name is taken
+  if (found == large_.end()) return;  // only the image has it
   Large& large = found->second;
   if (!open_ && stepping_) {
     open_ = number;

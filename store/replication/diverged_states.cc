@@ -31,7 +31,7 @@ bool HasFiles(const Result<std::vector<std::string>>& names) {
 
 bool IsWorthKeeping(const Keyspace& keys, TimeMs now) {
   size_t entries = keys.sessions().CountsOf(nullptr, now).live;
-  keys.ForEachDatabase([&](uint32_t db) { entries += keys.Size(db); });
+  keys.ForEachStored([&](uint32_t db) { entries += keys.Size(db); });
   if (entries > 0) return true;
   const auto namespaces = keys.sessions().CountByName(now, SIZE_MAX);
   return std::any_of(namespaces.begin(), namespaces.end(), [](const auto& counted) {

@@ -80,7 +80,7 @@ void QuotaLedger::NoteSlots() const {
   noted_slots_.reset();
   if (own_slots == nullptr) return;
   noted_slots_ = std::make_unique<SlotSet>(*own_slots);
-  noted_slot_count_ = own_slots->count();
+  noted_slot_count_ = KeySlotsOf(*own_slots).count();
   sessions_.ForEachForeign([&](const Entry& entry, const SessionView& view) {
     if (!sessions_.Covered(view))
       sessions_.NamespaceOf(view).quota_notes.foreign += sessions_.CountsOfOne(entry, view);

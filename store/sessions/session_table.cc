@@ -170,10 +170,7 @@ uint64_t SessionTable::ScanOwnRun(uint64_t cursor, TimeMs now, VisitSession visi
 }
 
 uint64_t SessionTable::AfterOwnRun(uint64_t cursor) const {
-  if (own_slots_ == nullptr) return 0;
-  uint64_t slot = cursor >> Table::kSlotOfCursorShift;
-  while (slot < kSlotCount && (*own_slots_)[slot]) ++slot;
-  return slot >= kSlotCount ? 0 : slot << Table::kSlotOfCursorShift;
+  return own_slots_ == nullptr ? 0 : Table::CursorAfterRun(*own_slots_, cursor);
 }
 
 uint64_t SessionTable::ScanSlots(const SlotSet& slots, uint64_t cursor,

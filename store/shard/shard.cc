@@ -247,11 +247,17 @@ bool Shard::HasLogRoom(uint64_t bytes) const {
 
 uint64_t Shard::Reached(AckLevel level) const {
   if (level == AckLevel::kMemory) return log_.last();
-  if (level != AckLevel::kReplicas) return durability_.Reached(level);
+  if (level < AckLevel::kReplicas) return durability_.Reached(level);
   // The reply keeps the server's own promise, too.
-  const AckLevel promised = durability_.promised();
+  const bool syncs = level == AckLevel::kSafe && durability_.has_journal();
+  const AckLevel promised = syncs ? AckLevel::kDisk : durability_.promised();
   const uint64_t here = promised == AckLevel::kReplicas ? log_.last() : Reached(promised);
   return std::min(here, replica_acks_.commit_index().value_or(here));
+}
+
+void Shard::HurryToSafe(uint64_t sequence) {
+  durability_.NeedDisk(sequence);
+  replica_acks_.Await(sequence);
 }
 
 bool Shard::HasReached(AckLevel level, uint64_t sequence) const {

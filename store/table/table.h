@@ -121,6 +121,8 @@ class Table {
   ///   hash_seed  tells apart tables whose keys have different positions
   uint64_t ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                      FunctionRef<void(Entry&)> visit) const;
+  /// The cursor of the first slot from `cursor` on that is not among `slots`. 0: there is none.
+  [[nodiscard]] static uint64_t CursorAfterRun(const SlotSet& slots, uint64_t cursor);
 
   /// A random entry, or nullptr if the table is empty. Each entry is nearly as likely as any other.
   [[nodiscard]] Entry* Pick(DrawBits draw) const;

@@ -144,6 +144,12 @@ uint64_t Table::ScanSlot(uint32_t slot, uint64_t cursor, FunctionRef<void(Entry&
       .Step(cursor, visit);
 }
 
+uint64_t Table::CursorAfterRun(const SlotSet& slots, uint64_t cursor) {
+  auto slot = static_cast<uint32_t>(cursor >> kSlotOfCursorShift);
+  while (slot < kSlotCount && slots[slot]) ++slot;
+  return CursorAt(slot);
+}
+
 uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                           FunctionRef<void(Entry&)> visit) const {
   const bool counts = impl_->options.count_slots;

@@ -1,14 +1,9 @@
-// The SHA256_* calls are deprecated, but not wrong. A hash of one block takes half as long again
-// through EVP, which finds and allocates the same things each time.
-#define OPENSSL_SUPPRESS_DEPRECATED
-
 #include "store/types/token.h"
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/params.h>
-#include <openssl/sha.h>
 
 #include <array>
 #include <cstring>
@@ -17,6 +12,7 @@
 #include "store/base/base64url.h"
 #include "store/base/check.h"
 #include "store/base/hash.h"
+#include "store/base/sha256.h"
 
 namespace cloakroom {
 namespace {
@@ -25,16 +21,7 @@ constexpr size_t kHashBytes = 32;
 constexpr size_t kSuffixChars = 3;
 constexpr uint32_t kSlotMask = kSlotCount - 1;
 
-using Hash = std::array<unsigned char, kHashBytes>;
-
-Hash Sha256(std::string_view bytes) {
-  SHA256_CTX context;
-  Hash hash;
-  CHECK(SHA256_Init(&context) == 1);
-  CHECK(SHA256_Update(&context, bytes.data(), bytes.size()) == 1);
-  CHECK(SHA256_Final(hash.data(), &context) == 1);  // also wipes the context
-  return hash;
-}
+using Hash = Sha256Hash;
 
 // Fetching an algorithm and making a context costs several times the hash itself. So one of each is
 // kept. The store runs on one thread.

@@ -76,6 +76,7 @@ uint64_t GroupCommit::Reached(AckLevel level) const {
     case AckLevel::kDisk:
       return InjectBug(Bug::kCountsUnsyncedAsSynced) ? appended_ : synced_;
     case AckLevel::kReplicas:
+    case AckLevel::kSafe:
       break;
   }
   return 0;

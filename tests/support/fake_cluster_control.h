@@ -45,6 +45,9 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override {
     return Begin("reweigh " + std::to_string(shard) + " " + std::to_string(weight));
   }
+  [[nodiscard]] Result<JobId> Dedicate(ShardId shard, bool dedicated) override {
+    return Begin("dedicate " + std::to_string(shard) + (dedicated ? " friends" : " none"));
+  }
   [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override {
     return Begin("set " + std::string(name) + " " + std::string(value));
   }

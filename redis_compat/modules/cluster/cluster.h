@@ -50,6 +50,8 @@ Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER REWEIGH shard weight changes how many slots a shard gets; in cluster_shards.cc.
 Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER DEDICATE shard FRIENDS|NONE gives a shard to friendships alone; in cluster_shards.cc.
+Result<void> ClusterDedicate(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER SET setting value changes the rules for all shards; in cluster_shards.cc.
 Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply);
 

@@ -1,4 +1,4 @@
-// CLUSTER ABANDON, REWEIGH and SET: how the slots are shared between shards.
+// CLUSTER ABANDON, REWEIGH, DEDICATE and SET: how the slots are shared between shards.
 
 #include <charconv>
 #include <cmath>
@@ -59,6 +59,15 @@ Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply) {
     TRY(const ShardId shard, ReadShard(args[2]));
     TRY(const Weight weight, ReadWeight(args[3]));
     return ctx.server.cluster->requests().Reweigh(shard, weight);
+  });
+}
+
+Result<void> ClusterDedicate(CommandContext& ctx, Args args, Reply& reply) {
+  return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
+    TRY(const ShardId shard, ReadShard(args[2]));
+    if (!args.Is(3, "FRIENDS") && !args.Is(3, "NONE"))
+      return Fail(Code::kInvalid, "Invalid table {}, must be FRIENDS or NONE", args[3]);
+    return ctx.server.cluster->requests().Dedicate(shard, args.Is(3, "FRIENDS"));
   });
 }
 

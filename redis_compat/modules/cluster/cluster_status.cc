@@ -92,14 +92,14 @@ Json NodeJson(const ClusterView& view, const TopologyNode& node) {
 }
 
 Json ShardJson(const Topology& topology, const TopologyShard& shard) {
-  uint32_t slots = 0;
-  for (const SlotRange& range : topology.slots)
-    if (range.shard == shard.id) slots += range.last - range.first + 1U;
+  const SlotSet slots = SlotsOwnedBy(topology, shard.id);
   const bool is_whole = shard.weight % kWeightOne == 0;  // it is shown as 1, not as 1.0
   return {{"id", shard.id},
           {"epoch", EpochNumber(shard.epoch)},
           {"primary", JsonId(shard.primary)},
-          {"slots", slots},
+          {"slots", KeySlotsOf(slots).count()},
+          {"friend_slots", FriendSlotsOf(slots).count()},
+          {"dedicated", shard.dedicated ? Json("friends") : Json()},
           {"weight", is_whole ? Json(shard.weight / kWeightOne)
                               : Json(static_cast<double>(shard.weight) / kWeightOne)},
           {"leaves", shard.leaves},

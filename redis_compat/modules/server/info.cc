@@ -34,6 +34,7 @@ constexpr Section kSections[] = {
     {"cluster", true, InfoCluster},
     {"keyspace", true, InfoKeyspace},
     {"sessions", true, InfoSessions},
+    {"tables", true, InfoTables},
 };
 
 }  // namespace

@@ -61,5 +61,6 @@ void InfoLatencyStats(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoCluster(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoKeyspace(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoSessions(CommandContext& ctx, const Facts& facts, InfoText& info);
+void InfoTables(CommandContext& ctx, const Facts& facts, InfoText& info);
 
 }  // namespace cloakroom

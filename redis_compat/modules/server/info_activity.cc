@@ -8,6 +8,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/info.h"
+#include "store/rows/row_counts.h"
 
 namespace cloakroom {
 namespace {
@@ -152,6 +153,11 @@ void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
       line += fmt::format(",subexpiry={}", hashes);
     info.Field(fmt::format("db{}", db), line);
   }
+}
+
+void InfoTables(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+  info.Section("Tables");
+  for (const RowCount& each : CountRows(ctx.keys)) info.Field(each.name, each.count);
 }
 
 }  // namespace cloakroom

@@ -9,9 +9,9 @@ namespace cloakroom {
 MemoryFigures MeasureMemory(CommandContext& ctx) {
   MemoryFigures figures;
   figures.process = ctx.server.process.Memory();
-  ctx.keys.ForEachDatabase([&](uint32_t db) {
+  ctx.keys.ForEachStored([&](uint32_t db) {
     figures.databases += ctx.keys.memory(db);
-    figures.keys += ctx.keys.Size(db);
+    if (!IsRowDb(db)) figures.keys += ctx.keys.Size(db);
   });
   const SessionSpace& sessions = ctx.keys.sessions();
   figures.sessions = sessions.MemoryParts();

@@ -7,6 +7,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
 #include "store/types/token.h"
 
@@ -61,6 +62,8 @@ constexpr std::array kRows = {
     NumberRow("IFVER", kOptIfVer, 0, kAny, "", 1, &O::if_version),
     NumberRow("SINCE", kOptSince, 0, kAny, "", 1, &O::since),
     NumberRow("IFNEWER", kOptIfNewer, 0, kAny, "", 1, &O::if_newer),
+    NumberRow("ABOVE", kOptAbove, 0, kIdMax, "", 1, &O::above),
+    NumberRow("SINCE", kOptSinceTime, 0, kDeadlineMax, " unix milliseconds", 1, &O::since),
     OptionRow{"MAX", kOptMax, Form::kCap},
     OptionRow{"COUNT", kOptCount, Form::kNumber, 1, kAny},
     WordsRow("META", kOptMeta, Form::kPairs, &O::meta),
@@ -74,6 +77,8 @@ constexpr std::array kRows = {
     TextRow("CURRENT", kOptCurrent, &O::token),
     TextRow("EXCEPT", kOptExcept, &O::token),
     TextRow("NS", kOptNs, &O::ns),
+    TextRow("STATE", kOptState, &O::state),
+    OptionRow{"ASK", kOptAsk, Form::kFlag},
     OptionRow{"NX", kOptNx, Form::kFlag},
     OptionRow{"XX", kOptXx, Form::kFlag},
     OptionRow{"NODATA", kOptNoData, Form::kFlag},
@@ -324,7 +329,11 @@ void RedactSession(std::span<std::string> words) {
   if (!shown.has_secrets)
     for (std::string& word : rest) Redact(word, true);
   else
-    while (!rest.empty()) rest = rest.subspan(RedactOption(rest, shown.options));
+    RedactOptions(rest, shown.options);
+}
+
+void RedactOptions(std::span<std::string> words, uint32_t shown) {
+  while (!words.empty()) words = words.subspan(RedactOption(words, shown));
 }
 
 Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply) {

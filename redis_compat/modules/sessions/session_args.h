@@ -15,7 +15,8 @@
 
 namespace cloakroom {
 
-/// The options of the SESSION.* commands, as bits. Each command names the options that it takes.
+/// The options of the commands on sessions and rows, as bits. Each command names the options that
+/// it takes.
 enum SessionOption : uint32_t {
   kOptIdle = 1 << 0,         // IDLE seconds
   kOptAbs = 1 << 1,          // ABS seconds
@@ -44,6 +45,10 @@ enum SessionOption : uint32_t {
   kOptExcept = 1 << 24,      // EXCEPT token
   kOptAll = 1 << 25,         // ALL
   kOptNs = 1 << 26,          // NS name
+  kOptAbove = 1 << 27,       // ABOVE id
+  kOptAsk = 1 << 28,         // ASK
+  kOptSinceTime = 1 << 29,   // SINCE unix milliseconds
+  kOptState = 1 << 30,       // STATE name
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
@@ -63,6 +68,8 @@ struct SessionOptions {
   int64_t if_version = 0;
   int64_t since = 0;
   int64_t if_newer = 0;
+  int64_t above = 0;
+  std::string_view state;
   std::string_view user;
   std::string_view cursor = "0";
   size_t count = kCountDefault;
@@ -122,6 +129,13 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 /// and meta, and every other word that is long enough to be a token. Namespaces, users, handles,
 /// names of fields and numbers stay.
 void RedactSession(std::span<std::string> words);
+/// Does so for the options of a command. Only those in `shown` are taken for options with words.
+void RedactOptions(std::span<std::string> words, uint32_t shown);
+
+/// Checks that there is memory for the mark that ends all sessions of a user. A known user needs
+/// none, but users can have any number of names.
+[[nodiscard]] Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns,
+                                             std::string_view user);
 
 /// Returns an error. If the command has ended the session of a reused token, replies with the error
 /// instead, so that the batch is committed.

@@ -29,10 +29,9 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
   constexpr uint32_t kFirstBuild = 3;  // see kNodeBuild
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return {};
-  for (const TopologyNode& node : cluster->topology()->nodes)
-    if (node.build < kFirstBuild)
-      return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
-                  node.host);
+  if (const TopologyNode* const old = NodeBefore(*cluster->topology(), kFirstBuild))
+    return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
+                old->host);
   return {};
 }
 
@@ -54,6 +53,13 @@ void WriteListed(const CommandContext& ctx, const SessionView& session, const Se
 }
 
 }  // namespace
+
+Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns,
+                               std::string_view user) {
+  if (MemoryIsFull(ctx) && !IsKnownUser(ctx.keys.sessions(), ns, user, ctx.now))
+    return Fail(Code::kNoMemory, "");
+  return {};
+}
 
 /// SESSION.LIST ns user [CURSOR c] [COUNT n] [CURRENT token] -> cursor, sessions.
 Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
@@ -131,10 +137,8 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   if (!options.has(kOptAll) && !options.has(kOptHandle))
     return Fail(Code::kInvalid, "ALL or HANDLE is needed");
   const SessionSpace& space = ctx.keys.sessions();
-  // The command frees memory by ending sessions, so its row has no kDenyOom. But to revoke an
-  // unknown user only adds a mark, and users can have any number of names.
-  if (options.has(kOptAll) && MemoryIsFull(ctx) && !IsKnownUser(space, args[1], args[2], ctx.now))
-    return Fail(Code::kNoMemory, "");
+  // The command frees memory by ending sessions, so its row has no kDenyOom.
+  if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1], args[2]));
   NamedSession except;
   if (options.has(kOptExcept))
     except = FindNamedSession(space, args[1], args[2], options.token, true, ctx.now, ctx.batch);

@@ -26,10 +26,7 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
 }
 
 /// Whether a node could not read a topology with several shards.
-bool HasOldNode(const Topology& topology) {
-  return std::any_of(topology.nodes.begin(), topology.nodes.end(),
-                     [](const TopologyNode& node) { return node.build < 1; });
-}
+bool HasOldNode(const Topology& topology) { return NodeBefore(topology, 1) != nullptr; }
 
 size_t Staying(const Topology& topology) {
   return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
@@ -190,7 +187,7 @@ std::map<std::string, std::string> ShardRules::SettingsOf(size_t replicas, size_
 }
 
 bool HasSlots(const Topology& topology, ShardId shard) {
-  return std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
+  return CountSlots(topology.slots, shard) > 0 || CountSlots(topology.friend_slots, shard) > 0;
 }
 
 bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms) {

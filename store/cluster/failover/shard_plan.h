@@ -35,6 +35,7 @@ struct ShardRules {
   }
 };
 
+/// Whether a shard owns any key slot or friend slot.
 [[nodiscard]] bool HasSlots(const Topology& topology, ShardId shard);
 
 /// Has shards leave if there are too few nodes for all, or more shards than the rules allow. Lets

@@ -42,8 +42,11 @@ enum Flaw : uint8_t {
 };
 using Flaws = std::array<size_t, kFlaws>;
 
-/// Whether people may stop all nodes of the shard, or soon will.
-bool IsDrained(const TopologyShard& shard) { return shard.weight == 0 || shard.leaves; }
+/// Whether logins must go on without any node of the shard: people may stop them all, or soon will,
+/// or the shard has friendships alone.
+bool IsDrained(const TopologyShard& shard) {
+  return shard.weight == 0 || shard.leaves || shard.dedicated;
+}
 
 class VoterChoice {
  public:

@@ -44,12 +44,12 @@ void CrossShardLogins::Stop() {
   if (any) events_.settled();
 }
 
-bool CrossShardLogins::WindDown() {
+bool CrossShardLogins::WindDown(bool others_are_done) {
   if (epoch_ == 0 || InjectBug(Bug::kLosesLoginAtHandOver)) return true;
   const int64_t now_us = clock_.MonotonicUs();
   if (!winding_) winding_ = {.since_us = now_us};
   winding_->asked_us = now_us;
-  return winding_->is_done || now_us - winding_->since_us > kWindDownUs;
+  return (winding_->is_done && others_are_done) || now_us - winding_->since_us > kWindDownUs;
 }
 
 /// Called after the commands of a turn, in which clients have fetched the outcomes of the last one.

@@ -62,7 +62,8 @@ class CrossShardLogins {
   /// Has new logins wait for a moment, because this node is about to hand over its role. No other
   /// node can tell a client the token of a job. Called again and again.
   ///   returns  whether all clients have their outcomes, or have had time enough
-  [[nodiscard]] bool WindDown();
+  ///   others_are_done  whether no other command waits for another shard
+  [[nodiscard]] bool WindDown(bool others_are_done);
   /// Whether no job may be started now. The event `settled` tells when that has ended.
   [[nodiscard]] bool winds_down() const { return winding_.has_value(); }
 

@@ -22,11 +22,7 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
                     .settled = settled,
                     .wound_down = [this] { member_.Consider(); },
                     .all_know_namespaces =
-                        [this] {
-                          return std::ranges::all_of(
-                              member_.topology()->nodes,
-                              [](const TopologyNode& node) { return node.build >= 4; });
-                        }}),
+                        [this] { return NodeBefore(*member_.topology(), 4) == nullptr; }}),
       arrivals_(
           shard,
           [this](NodeId to, std::string_view payload) {
@@ -61,11 +57,10 @@ void ShardLogins::OnTopologyChanged() {
   const bool is_new = std::exchange(epoch_, member_.led_epoch()) != member_.led_epoch();
   if (is_new) searched_.reset();
   const SlotSet before = std::exchange(searched_, moves_.own());
-  const SlotSet gained = moves_.own() & ~before;
+  const SlotSet gained = KeySlotsOf(moves_.own() & ~before);
   if (is_new || gained.any()) cross_shard_.Begin(member_.shard(), epoch_, gained);
   cross_shard_.SendAgain();
-  all_answer_ = std::all_of(newest->nodes.begin(), newest->nodes.end(),
-                            [](const TopologyNode& node) { return node.build >= 2; });
+  all_answer_ = NodeBefore(*newest, 2) == nullptr;
   checks_.OnTopologyChanged(epoch_);
   answers_.OnTopologyChanged(member_.shard(), OwnersNumber(*newest));
 }

@@ -15,16 +15,15 @@ constexpr uint32_t kFirstBuildWithOrigin = 4;
 
 /// Whether all nodes know the op, and a recovery needs more than the data.
 bool NeedsOrigin(const Topology& topology) {
-  const auto knows = [](const TopologyNode& node) { return node.build >= kFirstBuildWithOrigin; };
   const auto is_user = [](const auto& setting) { return setting.first.starts_with(kUserSetting); };
-  return std::ranges::all_of(topology.nodes, knows) &&
+  return NodeBefore(topology, kFirstBuildWithOrigin) == nullptr &&
          (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, is_user));
 }
 
 /// What a recovery takes from the origin of shard `self`.
 auto FactsOfOrigin(const Topology& origin, ShardId self) {
   SlotSet arrived;
-  for (const TopologyShard& shard : origin.shards) arrived |= SlotsOf(shard.transfer);
+  for (const TopologyShard& shard : origin.shards) arrived |= SlotsOf(origin, shard.transfer);
   return std::tuple(origin.cluster, SlotsOwnedBy(origin, self), arrived, origin.settings);
 }
 

@@ -36,6 +36,7 @@ void SlotImports::OnTopologyChanged(const Topology& topology, ShardId shard, uin
   has_slots_ = std::ranges::find(topology.slots, shard, &SlotRange::shard) != topology.slots.end();
   topology_.shards.clear();
   if (epoch != 0) topology_.shards = topology.shards;
+  topology_.friend_slots = topology.friend_slots;
   std::erase_if(imports_, [this](const auto& each) {
     const TopologyShard* const from = topology_.FindShard(each.first);
     const bool has_ended = from == nullptr || each.second.attempt.to_epoch != epoch_ ||
@@ -88,7 +89,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
     SetWhole(import, false);
     import = Import();
     import.attempt = attempt;
-    import.slots = SlotsOf(sender->transfer);
+    import.slots = SlotsOf(topology_, sender->transfer);
     CountSlots();
     sweeper_.Add(import.slots);
   }
@@ -243,7 +244,8 @@ void SlotImports::WillApply(const Op& op) {
     return SpoilAll();
   if (op.key.empty()) return;
   const bool of_token = op.ForSessions() && op.key.size() == SessionKey::kBytes;
-  const uint32_t slot = of_token ? SessionKey::FromBytes(op.key).slot() : SlotOf(op.key);
+  const uint32_t slot =
+      of_token ? SessionKey::FromBytes(op.key).slot() : SlotIn(op.db, SlotOf(op.key));
   if (slots_[slot]) Spoil(slot);
 }
 

@@ -83,7 +83,7 @@ void SlotMoves::Release() {
 }
 
 void SlotMoves::SetHeld(const SlotSet& held) {
-  const size_t before = held_.count();
+  const size_t before = CountSlotNumbers(held_);
   held_ = held;
   const int64_t now_us = clock_.MonotonicUs();
   if (held_.any()) {
@@ -118,7 +118,7 @@ bool SlotMoves::Change(Topology& next) {
   const bool may_end = !export_ || !export_->committed();
   const bool is_unwanted = to != nullptr && may_end &&
                            (to->leaves || to->weight == 0 || !MayMoveSlots(next) ||
-                            SlotsOf(transfer).count() > slots_max_);
+                            CountSlotNumbers(SlotsOf(next, transfer)) > slots_max_);
   if (transfer.to != kNoShard && is_unwanted) {
     transfer.to = kNoShard;
     transfer.slots.clear();
@@ -132,7 +132,8 @@ bool SlotMoves::Change(Topology& next) {
   const uint64_t bytes_max =
       options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1);
   // With clients, a transfer also has only that part of the slots, and so of their changes.
-  const uint64_t least = pace_.has_clients() ? options_.transfer_bytes / (own_.count() + 1) : 0;
+  const uint64_t least =
+      pace_.has_clients() ? options_.transfer_bytes / (CountSlotNumbers(own_) + 1) : 0;
   std::optional<SlotTransfer> following = plan_.Next(
       next, own->id, [&](uint32_t slot) { return std::max(each * EntriesIn(slot), least); },
       bytes_max, slots_max_);
@@ -143,18 +144,18 @@ bool SlotMoves::Change(Topology& next) {
   return true;
 }
 
+/// How many entries move with a slot of the topology.
 uint64_t SlotMoves::EntriesIn(uint32_t slot) const {
   const Keyspace& keys = std::as_const(shard_).keys();
-  uint64_t entries = keys.sessions().SlotSize(slot);
-  keys.ForEachDatabase([&](uint32_t db) { entries += keys.SlotSize(db, slot); });
-  return entries;
+  const bool has_follower = slot < kSlotCount && member_.topology()->friend_slots.empty();
+  return keys.EntriesIn(slot) + (has_follower ? keys.EntriesIn(kSlotCount + slot) : 0);
 }
 
 /// About how many bytes one entry takes.
 uint64_t SlotMoves::EntryBytes() const {
   const Keyspace& keys = std::as_const(shard_).keys();
   uint64_t entries = keys.sessions().CountsOf(nullptr, 0).live;
-  keys.ForEachDatabase([&](uint32_t db) { entries += keys.Size(db); });
+  keys.ForEachStored([&](uint32_t db) { entries += keys.Size(db); });
   return keys.Use().used / (entries + 1);
 }
 
@@ -214,10 +215,10 @@ bool SlotMoves::Sweep(int64_t until_us) {
 void SlotMoves::Report() {
   const Topology& newest = *member_.topology();
   const SlotTransfer& transfer = newest.FindShard(member_.shard())->transfer;
-  const SlotSet moving = SlotsOf(transfer);
+  const SlotSet moving = SlotsOf(newest, transfer);
   uint64_t entries = 0;
-  for (size_t slot = 0; slot < kSlotCount; ++slot)
-    if (moving[slot]) entries += EntriesIn(static_cast<uint32_t>(slot));
+  for (const SlotSpan& span : transfer.slots)
+    for (uint32_t slot = span.first; slot <= span.last; ++slot) entries += EntriesIn(slot);
   const uint64_t each = EntryBytes();
   uint64_t bytes_left = entries * each;
   if (export_) bytes_left -= std::min(bytes_left, export_->sent_bytes());
@@ -244,15 +245,16 @@ void SlotMoves::BeginExport() {
   if (own->epoch != member_.led_epoch() || to->primary == kNoNode) return;
   to_ = to->id;
   receiver_ = to->primary;
-  const bool is_new = std::none_of(newest.slots.begin(), newest.slots.end(),
-                                   [to](const SlotRange& range) { return range.shard == to->id; });
+  // A shard without key slots gets no policies from clients, so its own may be outdated.
+  const bool with_policies =
+      CountSlots(newest.slots, to->id) == 0 && own->transfer.slots.front().first < kSlotCount;
   const SlotExport::Options options{.attempt = {.from = own->id,
                                                 .epoch = own->epoch,
                                                 .to_epoch = to->epoch,
                                                 .number = own->transfer.number,
                                                 .attempt = ++attempts_},
-                                    .slots = SlotsOf(own->transfer),
-                                    .with_policies = is_new,
+                                    .slots = SlotsOf(newest, own->transfer),
+                                    .with_policies = with_policies,
                                     .hash_seed = options_.hash_seed};
   export_ = std::make_unique<SlotExport>(clock_, shard_, options, [this](std::string_view payload) {
     sent_bytes_ += payload.size();
@@ -264,7 +266,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
   const int64_t now_us = clock_.MonotonicUs();
   if (export_->has_failed() && !export_->committed()) {
     begins_from_us_ = now_us + kAgainUs;
-    slots_max_ = std::max<size_t>(export_->slots().count() / kSmallerAfterFailure, 1);
+    slots_max_ = std::max<size_t>(CountSlotNumbers(export_->slots()) / kSmallerAfterFailure, 1);
     Release();
     return false;
   }

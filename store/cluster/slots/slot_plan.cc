@@ -39,52 +39,73 @@ bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_sl
 }
 
 /// The moves that level the cluster. There are none if no shard gets slots.
-std::vector<SlotMove> MovesOf(const SlotMap& owners, const ShardShares& shares) {
-  return RebalancePlan(owners, shares.rounded, kVirtualNodes, shares.exact)
-      .value_or(std::vector<SlotMove>());
+std::vector<SlotMove> MovesOf(const Topology& topology) {
+  const auto plan = [&topology](std::span<const SlotRange> ranges, bool of_friends) {
+    const ShardShares shares = SharesOf(topology, of_friends);
+    return RebalancePlan(OwnersOf(ranges), shares.rounded, kVirtualNodes, shares.exact)
+        .value_or(std::vector<SlotMove>());
+  };
+  std::vector<SlotMove> moves = plan(topology.slots, false);
+  if (topology.friend_slots.empty()) return moves;
+  for (const SlotMove& move : plan(topology.friend_slots, true))
+    moves.push_back({static_cast<uint16_t>(kSlotCount + move.slot), move.from, move.to});
+  return moves;
+}
+
+/// Gives `shard` those of `slots` that are among the kSlotCount from `first` on.
+void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first,
+                  const std::vector<SlotSpan>& slots, ShardId shard) {
+  SlotMap owners = OwnersOf(ranges);
+  for (const SlotSpan& span : slots)
+    for (uint32_t slot = span.first; slot <= span.last; ++slot)
+      if (slot - first < kSlotCount) owners.Assign(static_cast<uint16_t>(slot - first), shard);
+  ranges.clear();
+  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
+    const auto at = static_cast<uint16_t>(first + slot);
+    const ShardId owner = owners.OwnerOf(static_cast<uint16_t>(slot));
+    if (owner == kNoShard) continue;
+    if (!ranges.empty() && ranges.back().shard == owner && ranges.back().last + 1U == at)
+      ranges.back().last = at;
+    else
+      ranges.push_back({at, at, owner});
+  }
 }
 
 }  // namespace
 
-SlotMap OwnersOf(const Topology& topology) {
+SlotMap OwnersOf(std::span<const SlotRange> ranges) {
   SlotMap owners;
-  for (const SlotRange& range : topology.slots)
+  for (const SlotRange& range : ranges)
     for (uint32_t slot = range.first; slot <= range.last; ++slot)
-      owners.Assign(static_cast<uint16_t>(slot), range.shard);
+      owners.Assign(static_cast<uint16_t>(slot % kSlotCount), range.shard);
   return owners;
 }
 
 void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard) {
-  SlotMap owners = OwnersOf(topology);
-  for (const SlotSpan& span : slots)
-    for (uint32_t slot = span.first; slot <= span.last; ++slot)
-      owners.Assign(static_cast<uint16_t>(slot), shard);
-  topology.slots.clear();
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-    const auto at = static_cast<uint16_t>(slot);
-    const ShardId owner = owners.OwnerOf(at);
-    if (owner == kNoShard) continue;
-    const bool goes_on = !topology.slots.empty() && topology.slots.back().shard == owner &&
-                         topology.slots.back().last + 1U == slot;
-    if (goes_on)
-      topology.slots.back().last = at;
-    else
-      topology.slots.push_back({at, at, owner});
-  }
+  AssignRanges(topology.slots, 0, slots, shard);
+  if (!topology.friend_slots.empty()) AssignRanges(topology.friend_slots, kSlotCount, slots, shard);
 }
 
-ShardShares SharesOf(const Topology& topology) {
+ShardShares SharesOf(const Topology& topology, bool of_friends) {
   bool knows_memory = true;
   for (const TopologyShard& shard : topology.shards)
     if (MemoryOf(topology, shard) == 0) knows_memory = false;
   std::set<ShardId> with_slots;
-  for (const SlotRange& range : topology.slots) with_slots.insert(range.shard);
+  for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
+    for (const SlotRange& range : *ranges) with_slots.insert(range.shard);
+  const auto can_take = [&](const TopologyShard& shard) {
+    return GetsSlots(topology, shard, with_slots.contains(shard.id));
+  };
+  const auto is_meant = [&](const TopologyShard& shard) {
+    return shard.dedicated == of_friends && can_take(shard);
+  };
+  const bool any_is_meant = std::ranges::any_of(topology.shards, is_meant);
   std::vector<uint64_t> worths;
   uint64_t sum = 0;
   uint64_t count = 0;
   for (const TopologyShard& shard : topology.shards) {
     const uint64_t memory = knows_memory ? Rounded(MemoryOf(topology, shard)) : 1;
-    const bool gets_slots = GetsSlots(topology, shard, with_slots.contains(shard.id));
+    const bool gets_slots = any_is_meant ? is_meant(shard) : can_take(shard);
     worths.push_back(gets_slots ? memory * std::min(shard.weight, kWeightMax) : 0);
     sum += worths.back();
     count += worths.back() > 0 ? 1 : 0;
@@ -106,9 +127,10 @@ Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMem
     return found == memory.end() ? NodeMemory() : found->second;
   };
   std::map<ShardId, uint32_t> slots;
-  for (const SlotRange& range : topology.slots) slots[range.shard] += range.last - range.first + 1U;
+  for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
+    for (const SlotRange& range : *ranges) slots[range.shard] += range.last - range.first + 1U;
   std::map<ShardId, double> gains_mib;
-  for (const SlotMove& move : MovesOf(OwnersOf(topology), SharesOf(topology))) {
+  for (const SlotMove& move : MovesOf(topology)) {
     if (move.from == kNoShard) continue;
     gains_mib[move.to] +=
         static_cast<double>(memory_of(move.from).data_bytes) / kMib / slots[move.from];
@@ -130,17 +152,17 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
                                            FunctionRef<uint64_t(uint32_t slot)> size_of,
                                            uint64_t size_max, size_t slots_max) {
   if (topology.shards.size() < 2) return std::nullopt;
-  ShardShares shares = SharesOf(topology);
-  if (moves_.empty() && shares == shares_ && topology.slots == owners_) return std::nullopt;
-  const SlotMap owners = OwnersOf(topology);
-  const auto is_done = [&](const SlotMove& move) {
-    return move.from != from || owners.OwnerOf(move.slot) != from;
-  };
+  std::pair shares(SharesOf(topology),
+                   topology.friend_slots.empty() ? ShardShares() : SharesOf(topology, true));
+  std::pair owners(topology.slots, topology.friend_slots);
+  if (moves_.empty() && shares == shares_ && owners == owners_) return std::nullopt;
+  const SlotSet own = SlotsOwnedBy(topology, from);
+  const auto is_done = [&](const SlotMove& move) { return move.from != from || !own[move.slot]; };
   std::erase_if(moves_, is_done);
   if (shares != shares_ || moves_.empty()) {
     shares_ = std::move(shares);
-    owners_ = topology.slots;
-    moves_ = MovesOf(owners, shares_);
+    owners_ = std::move(owners);
+    moves_ = MovesOf(topology);
     std::erase_if(moves_, is_done);
   }
   if (moves_.empty()) return std::nullopt;
@@ -160,7 +182,7 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
 
 uint32_t SlotPlan::Left(const Topology& topology) {
   if (topology.shards.size() < 2) return 0;
-  return static_cast<uint32_t>(MovesOf(OwnersOf(topology), SharesOf(topology)).size());
+  return static_cast<uint32_t>(MovesOf(topology).size());
 }
 
 }  // namespace cloakroom

@@ -13,9 +13,10 @@
 
 namespace cloakroom {
 
-/// The owners of all slots.
-[[nodiscard]] SlotMap OwnersOf(const Topology& topology);
-/// Gives slots to `shard`, which has none of them yet.
+/// The owners of all key slots, or of all friend slots by the numbers of their key slots.
+[[nodiscard]] SlotMap OwnersOf(std::span<const SlotRange> ranges);
+/// Gives slots to `shard`, which has none of them yet. Ignores friend slots while they go with
+/// their key slots.
 void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard);
 
 /// What each shard is to get of the slots.
@@ -25,8 +26,10 @@ struct ShardShares {
   friend bool operator==(const ShardShares&, const ShardShares&) = default;
 };
 /// A shard gets as much as the memory of its smallest node is worth, times its weight. One that
-/// leaves gets nothing, and neither does a new one that lacks replicas.
-[[nodiscard]] ShardShares SharesOf(const Topology& topology);
+/// leaves gets nothing, and neither does a new one that lacks replicas. Friend slots
+/// go to the dedicated shards, and key slots to the others. If none of these can take them, they go
+/// to all.
+[[nodiscard]] ShardShares SharesOf(const Topology& topology, bool of_friends = false);
 
 /// This part of a shard's memory stays free of slots that move in. Otherwise the shard would evict,
 /// or refuse its own clients.
@@ -54,8 +57,8 @@ class SlotPlan {
 
  private:
   // For which shares and owners moves_ was made.
-  ShardShares shares_;
-  std::vector<SlotRange> owners_;
+  std::pair<ShardShares, ShardShares> shares_;  // of key slots, and of friend slots
+  std::pair<std::vector<SlotRange>, std::vector<SlotRange>> owners_;
   std::vector<SlotMove> moves_;
 };
 

@@ -36,7 +36,7 @@ void SlotSweeper::BeginPass() {
   has_found_ = false;
   stage_ = cursor_ = 0;
   databases_.clear();
-  shard_.keys().ForEachDatabase([this](uint32_t db) { databases_.push_back(db); });
+  shard_.keys().ForEachStored([this](uint32_t db) { databases_.push_back(db); });
 }
 
 void SlotSweeper::SweepKeys(uint32_t db) {

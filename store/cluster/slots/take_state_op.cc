@@ -50,7 +50,8 @@ bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const O
                  WriteBatch& out) {
   if (op.ForSessions()) return TakeSessionOp(slots, op, shift, out);
   const KeyRef key = keys.Ref(op.key);
-  if (op.db >= keys.databases() || !slots[key.position.slot]) return false;
+  if (!HasDatabase(op.db, keys.databases()) || !slots[SlotIn(op.db, key.position.slot)])
+    return false;
   const Entry* const entry = keys.Find(op.db, key, now);
   const auto fits = [entry](ValueType type) { return entry == nullptr || entry->type() == type; };
   if (const std::optional<CollectionOp> what = CollectionOpOf(op.kind)) {

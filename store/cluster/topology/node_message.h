@@ -51,6 +51,9 @@ enum class NodeMessageKind : uint8_t {
   kUserAnswer = 22,
   // How much memory a node uses: see store/cluster/failover/memory_survey.h.
   kMemory = 28,
+  // Rows that concern several shards: see store/cluster/rows/row_message.h.
+  kRowRequests = 29,
+  kRowAnswers = 30,
 };
 
 struct NodeMessage {

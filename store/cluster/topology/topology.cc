@@ -54,19 +54,15 @@ Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard)
   if (transfer.to == shard.id || topology.FindShard(transfer.to) == nullptr)
     return Fail(Code::kInvalid, "shard {} hands over slots to shard {}, which cannot be", shard.id,
                 transfer.to);
+  const SlotSet own = SlotsOwnedBy(topology, shard.id);
+  const uint32_t end = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;
   uint32_t next = 0;
-  auto range = topology.slots.begin();
   for (const SlotSpan& span : transfer.slots) {
-    bool owned = span.first >= next && span.last >= span.first;
-    for (next = span.first; owned && next <= span.last; next = range->last + 1U) {
-      while (range != topology.slots.end() && range->last < next) ++range;
-      owned = range != topology.slots.end() && range->first <= next && range->shard == shard.id;
-      if (!owned) break;
-    }
+    bool owned = span.first >= next && span.last >= span.first && span.last < end;
+    for (next = span.first; owned && next <= span.last; ++next) owned = own[next];
     if (!owned)
       return Fail(Code::kInvalid, "shard {} hands over slots {} to {}, which are not its own",
                   shard.id, span.first, span.last);
-    next = span.last + 1U;
   }
   return {};
 }
@@ -89,13 +85,16 @@ Result<void> CheckShard(const Topology& topology, const TopologyShard& shard) {
   if ((shard.primary == kNoNode) != (shard.run == 0))
     return Fail(Code::kInvalid, "shard {} names a primary without its run, or a run alone",
                 shard.id);
+  if (shard.dedicated && topology.friend_slots.empty())
+    return Fail(Code::kInvalid, "shard {} is dedicated, and there are no friend slots", shard.id);
   return CheckTransfer(topology, shard);
 }
 
-Result<void> CheckSlots(const Topology& topology) {
-  uint32_t next = 0;
-  for (const SlotRange& range : topology.slots) {
-    if (range.first < next || range.last < range.first || range.last >= kSlotCount)
+Result<void> CheckSlots(const Topology& topology, std::span<const SlotRange> ranges,
+                        uint32_t first) {
+  uint32_t next = first;
+  for (const SlotRange& range : ranges) {
+    if (range.first < next || range.last < range.first || range.last >= first + kSlotCount)
       return Fail(Code::kInvalid, "slots {} to {} overlap others, or are none", range.first,
                   range.last);
     next = range.last + 1U;
@@ -104,6 +103,26 @@ Result<void> CheckSlots(const Topology& topology) {
                   range.first, range.last, range.shard);
   }
   return {};
+}
+
+void AddSpan(SlotSet& slots, uint32_t first, uint32_t last) {
+  for (uint32_t slot = first; slot <= last; ++slot) slots.set(slot);
+}
+
+/// `slots`, and the friend slots that go with them.
+SlotSet WithFollowers(const Topology& topology, const SlotSet& slots) {
+  return topology.friend_slots.empty() ? slots | slots << kSlotCount : slots;
+}
+
+/// Appends the friend slots of the key slots in `from` to `to`, which may be the same.
+template <typename Span>
+void AppendFriendSpans(const std::vector<Span>& from, std::vector<Span>& to) {
+  for (size_t i = 0, count = from.size(); i < count; ++i) {
+    Span span = from[i];
+    span.first = static_cast<uint16_t>(span.first + kSlotCount);
+    span.last = static_cast<uint16_t>(span.last + kSlotCount);
+    to.push_back(span);
+  }
 }
 
 }  // namespace
@@ -130,10 +149,10 @@ const TopologyShard* Topology::ShardWith(NodeId node) const {
 }
 
 const TopologyShard* Topology::OwnerOf(uint32_t slot) const {
-  const auto after = std::upper_bound(
-      slots.begin(), slots.end(), slot,
-      [](uint32_t wanted, const SlotRange& range) { return wanted < range.first; });
-  if (after == slots.begin() || std::prev(after)->last < slot) return nullptr;
+  if (friend_slots.empty()) slot %= kSlotCount;
+  const std::vector<SlotRange>& ranges = slot < kSlotCount ? slots : friend_slots;
+  const auto after = std::ranges::upper_bound(ranges, slot, {}, &SlotRange::first);
+  if (after == ranges.begin() || std::prev(after)->last < slot) return nullptr;
   return FindShard(std::prev(after)->shard);
 }
 
@@ -142,19 +161,38 @@ bool MayMoveSlots(const Topology& topology) {
   return found == topology.settings.end() || found->second != "no";
 }
 
-SlotSet SlotsOf(const SlotTransfer& transfer) {
+SlotSet SlotsOf(const Topology& topology, const SlotTransfer& transfer) {
   SlotSet slots;
-  for (const SlotSpan& span : transfer.slots)
-    for (size_t slot = span.first; slot <= span.last; ++slot) slots.set(slot);
-  return slots;
+  for (const SlotSpan& span : transfer.slots) AddSpan(slots, span.first, span.last);
+  return WithFollowers(topology, slots);
 }
 
 SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard) {
   SlotSet slots;
-  for (const SlotRange& range : topology.slots)
-    if (range.shard == shard)
-      for (size_t slot = range.first; slot <= range.last; ++slot) slots.set(slot);
-  return slots;
+  for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
+    for (const SlotRange& range : *ranges)
+      if (range.shard == shard) AddSpan(slots, range.first, range.last);
+  return WithFollowers(topology, slots);
+}
+
+uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard) {
+  uint32_t count = 0;
+  for (const SlotRange& range : ranges)
+    if (range.shard == shard) count += range.last - range.first + 1U;
+  return count;
+}
+
+void SeparateFriendSlots(Topology& topology) {
+  if (!topology.friend_slots.empty()) return;
+  AppendFriendSpans(topology.slots, topology.friend_slots);
+  for (TopologyShard& shard : topology.shards)
+    AppendFriendSpans(shard.transfer.slots, shard.transfer.slots);
+}
+
+const TopologyNode* NodeBefore(const Topology& topology, uint32_t build) {
+  const auto found = std::ranges::find_if(
+      topology.nodes, [build](const TopologyNode& node) { return node.build < build; });
+  return found == topology.nodes.end() ? nullptr : &*found;
 }
 
 uint64_t OwnersNumber(const Topology& topology) {
@@ -175,8 +213,9 @@ Result<void> CheckTopology(const Topology& topology) {
   TRY_VOID(CheckVoters(topology, topology.voters_before, "former voters"));
   if (!Ascends(topology.shards, [](const TopologyShard& shard) { return shard.id; }))
     return Fail(Code::kInvalid, "the ids of the shards do not ascend");
+  TRY_VOID(CheckSlots(topology, topology.slots, 0));
+  TRY_VOID(CheckSlots(topology, topology.friend_slots, kSlotCount));
   for (const TopologyShard& shard : topology.shards) TRY_VOID(CheckShard(topology, shard));
-  TRY_VOID(CheckSlots(topology));
   for (const auto& [name, value] : topology.settings)
     if (name.empty() || name.size() > kSettingNameMax)
       return Fail(Code::kInvalid, "the name of a setting has {} bytes, must be 1 to {}",

@@ -28,7 +28,8 @@ inline constexpr ClusterId kNoCluster = 0;
 ///   3  policies with quotas
 ///   4  zones, addresses for other nodes, and nodes that avoid the primary's role
 ///   5  lists and sorted sets
-inline constexpr uint32_t kNodeBuild = 5;
+///   6  ids, users and friendships; shards that are dedicated to friendships
+inline constexpr uint32_t kNodeBuild = 6;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.
@@ -113,6 +114,7 @@ struct TopologyShard {
   std::vector<ShardReplica> replicas{};
   Weight weight = kWeightOne;  // multiplies the share that its memory gives it; 0: it gets no slots
   bool leaves = false;         // it is to be removed once others have its slots
+  bool dedicated = false;      // it is to have friend slots alone
   SlotTransfer transfer{};
   std::string later{};
   friend bool operator==(const TopologyShard&, const TopologyShard&) = default;
@@ -137,7 +139,10 @@ struct Topology {
   std::vector<NodeId> voters_before{};  // those of the version before
   std::vector<TopologyNode> nodes{};
   std::vector<TopologyShard> shards{};
-  std::vector<SlotRange> slots{};  // slots in no range have no owner
+  std::vector<SlotRange> slots{};  // the key slots; those in no range have no owner
+  /// Empty until a shard is dedicated: each friend slot belongs to the owner of its key slot, and
+  /// moves with it.
+  std::vector<SlotRange> friend_slots{};
   std::map<std::string, std::string> settings{};
   std::string later{};
   friend bool operator==(const Topology&, const Topology&) = default;
@@ -146,7 +151,7 @@ struct Topology {
   [[nodiscard]] const TopologyNode* Find(NodeId id) const;
   /// The shard with this id, or nullptr.
   [[nodiscard]] const TopologyShard* FindShard(ShardId id) const;
-  /// The shard that owns a slot, or nullptr.
+  /// The shard that owns a key slot or friend slot, or nullptr.
   [[nodiscard]] const TopologyShard* OwnerOf(uint32_t slot) const;
   /// The shard of which the node has a replica, or nullptr. A node has at most one.
   [[nodiscard]] const TopologyShard* ShardWith(NodeId node) const;
@@ -168,13 +173,19 @@ inline constexpr std::string_view kUserSetting = "user:";
 inline constexpr std::string_view kMovesSetting = "slots-move";
 [[nodiscard]] bool MayMoveSlots(const Topology& topology);
 
-/// The slots of a transfer.
-[[nodiscard]] SlotSet SlotsOf(const SlotTransfer& transfer);
+/// The key slots and friend slots of a transfer in `topology`.
+[[nodiscard]] SlotSet SlotsOf(const Topology& topology, const SlotTransfer& transfer);
 
 [[nodiscard]] SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard);
 
-/// A number that names the owners of all slots. Nodes that know the same owners have the same. It
-/// is never 0.
+/// How many slots of `ranges` belong to `shard`.
+[[nodiscard]] uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard);
+/// Fills Topology::friend_slots, if it is empty. No slot changes its owner or its transfer.
+void SeparateFriendSlots(Topology& topology);
+/// A node whose build is before `build`, or nullptr.
+[[nodiscard]] const TopologyNode* NodeBefore(const Topology& topology, uint32_t build);
+/// A number that names the owners of all key slots. Nodes that know the same owners have the same.
+/// It is never 0.
 [[nodiscard]] uint64_t OwnersNumber(const Topology& topology);
 
 /// Checks that a document can be proposed.

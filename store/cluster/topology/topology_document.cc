@@ -17,11 +17,13 @@ constexpr uint64_t kNoFailover = 1;
 
 // Flags of a shard.
 constexpr uint64_t kShardLeaves = 1;
+constexpr uint64_t kShardDedicated = 2;
 
 /// The oldest format in which all of `topology` can be said. Builds that know format 1 only know a
 /// single shard.
 uint32_t FormatFor(const Topology& topology) {
-  return topology.shards.size() > 1 ? kTopologyFormat : 1;
+  if (!topology.friend_slots.empty()) return 3;
+  return topology.shards.size() > 1 ? 2 : 1;
 }
 
 // Writing
@@ -102,11 +104,11 @@ void AppendShard(std::string& out, const TopologyShard& shard) {
   AppendInt(out, shard.run);
   AppendInt(out, shard.wanted);
   AppendParts(out, shard.replicas, AppendReplica);
-  const bool is_plain =
-      shard.weight == kWeightOne && !shard.leaves && shard.transfer == SlotTransfer();
+  const bool is_plain = shard.weight == kWeightOne && !shard.leaves && !shard.dedicated &&
+                        shard.transfer == SlotTransfer();
   if (is_plain && shard.later.empty()) return;
   AppendVarint(out, shard.weight);
-  AppendVarint(out, shard.leaves ? kShardLeaves : 0);
+  AppendVarint(out, (shard.leaves ? kShardLeaves : 0) | (shard.dedicated ? kShardDedicated : 0));
   AppendShardOrNone(out, shard.transfer.to);
   AppendVarint(out, shard.transfer.number);
   AppendSpans(out, shard.transfer.slots, [](const SlotSpan& /*span*/) {});
@@ -206,7 +208,9 @@ TopologyShard ReadShard(ByteReader& in) {
   shard.replicas = ReadParts<ShardReplica>(in, ReadReplica);
   if (in.left() == 0) return shard;
   shard.weight = SmallVarint<Weight>(in);
-  shard.leaves = (in.Varint() & kShardLeaves) != 0;
+  const uint64_t flags = in.Varint();
+  shard.leaves = (flags & kShardLeaves) != 0;
+  shard.dedicated = (flags & kShardDedicated) != 0;
   shard.transfer.to = ReadShardOrNone(in);
   shard.transfer.number = in.Varint();
   shard.transfer.slots = ReadSpans<SlotSpan>(in, [](SlotSpan& /*span*/) {});
@@ -227,8 +231,9 @@ Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
   AppendIds(out, topology.voters_before);
   AppendParts(out, topology.nodes, AppendNode);
   AppendParts(out, topology.shards, AppendShard);
-  AppendSpans(out, topology.slots,
-              [&out](const SlotRange& range) { AppendVarint(out, range.shard); });
+  const auto append_owner = [&out](const SlotRange& range) { AppendVarint(out, range.shard); };
+  AppendSpans(out, topology.slots, append_owner);
+  if (!topology.friend_slots.empty()) AppendSpans(out, topology.friend_slots, append_owner);
   AppendVarint(out, topology.settings.size());
   for (const auto& [name, value] : topology.settings) {
     AppendSized(out, name);
@@ -258,8 +263,9 @@ Result<TopologyDocumentPtr> DecodeTopology(std::string bytes) {
   topology.voters_before = ReadIds(in);
   topology.nodes = ReadParts<TopologyNode>(in, ReadNode);
   topology.shards = ReadParts<TopologyShard>(in, ReadShard);
-  topology.slots =
-      ReadSpans<SlotRange>(in, [&in](SlotRange& range) { range.shard = SmallVarint<ShardId>(in); });
+  const auto read_owner = [&in](SlotRange& range) { range.shard = SmallVarint<ShardId>(in); };
+  topology.slots = ReadSpans<SlotRange>(in, read_owner);
+  if (format >= 3) topology.friend_slots = ReadSpans<SlotRange>(in, read_owner);
   for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left) {
     std::string name(in.Sized());
     if (!topology.settings.emplace(std::move(name), in.Sized()).second) in.Fail();

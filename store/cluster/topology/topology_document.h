@@ -25,7 +25,7 @@ struct TopologyDocument {
 using TopologyDocumentPtr = std::shared_ptr<const TopologyDocument>;
 
 /// The newest format. A document that an older build can read has an older one.
-inline constexpr uint32_t kTopologyFormat = 2;
+inline constexpr uint32_t kTopologyFormat = 3;
 /// About ten times what the largest clusters need.
 inline constexpr size_t kTopologyBytesMax = size_t{1} << 20;
 

@@ -109,7 +109,7 @@ class LargeClusterTest : public testing::TestWithParam<uint32_t> {
   [[nodiscard]] std::vector<size_t> Planners() {
     const ShardShares shares = SharesOf(topology);
     const auto moves =
-        RebalancePlan(OwnersOf(topology), shares.rounded, kVirtualNodes, shares.exact);
+        RebalancePlan(OwnersOf(topology.slots), shares.rounded, kVirtualNodes, shares.exact);
     std::set<ShardId> givers;
     for (const SlotMove& move : *moves) givers.insert(move.from);
     std::vector<size_t> planners;

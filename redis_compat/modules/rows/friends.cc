@@ -1,0 +1,203 @@
+#include <algorithm>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/rows/row_command.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "store/cluster/logins/cross_shard_logins.h"
+#include "store/cluster/rows/shard_rows.h"
+#include "store/rows/friendship.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kClearedMax = 1000;
+
+// Reading
+
+/// FRIEND.CHECK ns a b [b ...] -> what a is to each b.
+Result<void> FriendCheck(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, args.size() - 2));
+  reply.Array(args.size() - 3);
+  for (const std::string_view other : args.From(3))
+    reply.Bulk(FriendStateName(FindFriendRow(ctx.keys, {args[1], args[2], other}).state));
+  return {};
+}
+
+Result<FriendState> ListedState(const SessionOptions& options) {
+  if (!options.has(kOptState)) return FriendState::kFriends;
+  for (const FriendState state : kFriendLists)
+    if (EqualsIgnoreCase(options.state, FriendStateName(state))) return state;
+  return Fail(Code::kInvalid, "unknown STATE '{}', must be friends, sent or received",
+              Shown(options.state));
+}
+
+/// FRIEND.LIST ns a [STATE state] [CURSOR c] [COUNT n] -> cursor, pairs of user and since.
+Result<void> FriendList(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 3, kOptState | kOptCursor | kOptCount));
+  TRY(const FriendState state, ListedState(options));
+  TRY(const FriendPage page,
+      ListFriends(ctx.keys, FriendListKey(args[1], args[2], state), options.cursor, options.count));
+  reply.Array(2);
+  reply.Bulk(page.cursor);
+  reply.Array(page.users.size());
+  for (const Scored& each : page.users) {
+    reply.Array(2);
+    reply.Bulk(each.member);
+    reply.Integer(static_cast<TimeMs>(each.score));
+  }
+  return {};
+}
+
+/// FRIEND.COUNT ns a -> friends, sent, received.
+Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  reply.Map(std::size(kFriendLists));
+  for (const FriendState state : kFriendLists) {
+    reply.Bulk(FriendStateName(state));
+    reply.Integer(
+        static_cast<int64_t>(CountFriends(ctx.keys, FriendListKey(args[1], args[2], state))));
+  }
+  return {};
+}
+
+/// FRIEND.SCAN ns [CURSOR c] [COUNT n] -> cursor, users.
+Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
+  return ScanRows(ctx, kFriendsDb, args[1], options.cursor, options.count, reply,
+                  [&reply](const Entry& entry) { reply.Bulk(RowName::Of(entry.key()).user); });
+}
+
+// Writing
+
+/// Whether this primary is about to hand over, and only finishes the replies that wait for other
+/// shards. The next primary executes the command.
+bool WindsDown(const CommandContext& ctx) {
+  const CrossShardLogins* const logins =
+      ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
+  return logins != nullptr && logins->winds_down();
+}
+
+Result<FriendPair> PairOf(Args args) {
+  TRY_VOID(CheckRowNames(args, 2));
+  if (args[2] == args[3]) return Fail(Code::kInvalid, "the two users must differ");
+  return FriendPair{args[1], args[2], args[3]};
+}
+
+/// The row of a pair, as its home has it.
+FriendRow DecidingRow(const CommandContext& ctx, const FriendPair& pair) {
+  const FriendRow row = FindFriendRow(ctx.keys, pair.AtHome());
+  return pair.IsAtHome() ? row : row.Mirrored();
+}
+
+/// Gives a pair `row`, unless that has no value. The reply waits until both rows agree.
+void WritePair(CommandContext& ctx, const FriendPair& pair, const std::optional<FriendRow>& row) {
+  Outbox& outbox = ctx.dispatcher.rows().outbox();
+  if (row) outbox.PutPair(pair.AtHome(), pair.IsAtHome() ? *row : row->Mirrored(), ctx.batch);
+  outbox.Await(pair.AtHome());
+}
+
+/// FRIEND.ADD ns a b [ASK] [NX] [SINCE ms] -> the new state, or nil.
+Result<void> FriendAdd(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const FriendPair pair, PairOf(args));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptAsk | kOptNx | kOptSinceTime));
+  if (WindsDown(ctx)) return AwaitRows(ctx);
+  const FriendState old = DecidingRow(ctx, pair).state;
+  const bool only_asks =
+      options.has(kOptAsk) && (old == FriendState::kNone || old == FriendState::kSent);
+  const FriendRow row{only_asks ? FriendState::kSent : FriendState::kFriends,
+                      options.get(kOptSinceTime, options.since).value_or(ctx.ToWall(ctx.now))};
+  const bool changes = options.has(kOptNx) ? old == FriendState::kNone : old != row.state;
+  WritePair(ctx, pair, changes ? std::optional(row) : std::nullopt);
+  return changes ? reply.Bulk(FriendStateName(row.state)) : reply.Null();
+}
+
+/// FRIEND.REMOVE ns a b -> the state that has ended, or nil.
+Result<void> FriendRemove(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const FriendPair pair, PairOf(args));
+  if (WindsDown(ctx)) return AwaitRows(ctx);
+  const FriendState old = DecidingRow(ctx, pair).state;
+  const bool changes = old != FriendState::kNone;
+  WritePair(ctx, pair, changes ? std::optional(FriendRow()) : std::nullopt);
+  return changes ? reply.Bulk(FriendStateName(old)) : reply.Null();
+}
+
+/// FRIEND.REPAIR ns a b -> OK.
+Result<void> FriendRepair(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const FriendPair pair, PairOf(args));
+  if (WindsDown(ctx)) return AwaitRows(ctx);
+  WritePair(ctx, pair, DecidingRow(ctx, pair));
+  return reply.Ok();
+}
+
+/// FRIEND.CLEAR ns a -> how many rows are left.
+Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  if (WindsDown(ctx)) return AwaitRows(ctx);
+  ShardRows& rows = ctx.dispatcher.rows();
+  size_t all = 0;
+  size_t cleared = 0;
+  for (const FriendState state : kFriendLists) {
+    const RowKey list = FriendListKey(args[1], args[2], state);
+    all += CountFriends(ctx.keys, list);
+    if (cleared == kClearedMax) continue;
+    TRY(const FriendPage page, ListFriends(ctx.keys, list, "0", kClearedMax - cleared));
+    cleared += page.users.size();
+    for (const Scored& each : page.users) {
+      const FriendPair pair = FriendPair{args[1], args[2], each.member}.AtHome();
+      if (rows.context().Serves(pair.slot()))
+        WritePair(ctx, pair, FriendRow());
+      else
+        rows.outbox().RemoveAtHome(pair);
+    }
+  }
+  return reply.Integer(static_cast<int64_t>(all - cleared));
+}
+
+// The table
+
+RowKey FriendsOf(Args args) { return FriendListKey(args[1], args[2], FriendState::kFriends); }
+
+RowKey FriendsAtHomeOf(Args args) {
+  const FriendPair pair = FriendPair{args[1], args[2], args[3]}.AtHome();
+  return FriendListKey(pair.ns, pair.user, FriendState::kFriends);
+}
+
+constexpr uint64_t kReadsFriends = kReadonly | kNeverMoved;
+constexpr uint64_t kWritesFriends = kWrite | kNeverMoved;
+
+constexpr CommandSpec kFriends[] = {
+    RowCommand("friend.add", -4, kWritesFriends | kDenyOom | kFast, "friend", 2, FriendsAtHomeOf,
+               "Makes two users friends, or has one ask the other",
+               "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd),
+    RowCommand("friend.remove", 4, kWritesFriends | kFast, "friend", 2, FriendsAtHomeOf,
+               "Ends a friendship or a request", "ns user other", FriendRemove),
+    RowCommand("friend.check", -4, kReadsFriends | kFast, "friend", 2, FriendsOf,
+               "Tells what a user is to others", "ns user other [other ...]", FriendCheck),
+    RowCommand("friend.list", -3, kReadsFriends, "friend", 2, FriendsOf,
+               "Lists a user's friends or requests, newest first",
+               "ns user [STATE <FRIENDS | SENT | RECEIVED>] [CURSOR cursor] [COUNT count]",
+               FriendList),
+    RowCommand("friend.count", 3, kReadsFriends | kFast, "friend", 2, FriendsOf,
+               "Counts a user's friends and requests", "ns user", FriendCount),
+    RowCommand("friend.clear", 3, kWritesFriends, "friend", 2, FriendsOf,
+               "Ends up to 1000 friendships and requests of a user, and counts the rest", "ns user",
+               FriendClear),
+    RowCommand("friend.scan", -2, kReadsFriends | kHasCursor | kFriendSlots, "friend dangerous", 0,
+               nullptr, "Lists the users who have friends or requests, some at each call",
+               "ns [CURSOR cursor] [COUNT count]", FriendScan),
+    RowCommand("friend.repair", 4, kWritesFriends | kMayGrow, "friend dangerous", 2,
+               FriendsAtHomeOf, "Makes the second row of a pair equal to that of its home",
+               "ns user other", FriendRepair),
+};
+
+}  // namespace
+
+void RegisterFriends(Registry& registry) { registry.Add(kFriends); }
+
+}  // namespace cloakroom

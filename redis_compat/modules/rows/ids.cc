@@ -1,0 +1,74 @@
+#include "store/rows/ids.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/rows/row_command.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "store/cluster/rows/shard_rows.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kIdBlockMax = 1'000'000;
+
+Result<void> CheckSequenceName(std::string_view name) {
+  Result<void> checked = CheckNamespace(name);
+  if (!checked) checked.error().message.replace(0, 2, "seq");  // for "ns"
+  return checked;
+}
+
+/// ID.NEXT seq [ABOVE id] -> the next value.
+Result<void> IdNext(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckSequenceName(args[1]));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptAbove));
+  TRY(const int64_t id, TakeIds(ctx.keys, args[1], 1, options.above, ctx.batch));
+  return reply.Integer(id);
+}
+
+/// ID.BLOCK seq n -> first, last.
+Result<void> IdBlock(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckSequenceName(args[1]));
+  TRY(const int64_t count, args.Integer(2, "n is not an integer, must be 1 to 1000000"));
+  if (count < 1 || count > kIdBlockMax)
+    return Fail(Code::kOutOfRange, "n {}, must be 1 to {}", count, kIdBlockMax);
+  TRY(const int64_t first, TakeIds(ctx.keys, args[1], count, 0, ctx.batch));
+  reply.Array(2);
+  reply.Integer(first);
+  return reply.Integer(first + count - 1);
+}
+
+/// ID.UUID [COUNT n] -> a UUID, or an array of them.
+Result<void> IdUuid(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const SessionOptions options, ParseSessionOptions(args, 1, kOptCount));
+  size_t count = 1;
+  if (options.has(kOptCount)) {
+    // A page may be shorter than COUNT asks for, but not this reply.
+    if (args.Integer(2).value_or(0) > int64_t{SessionOptions::kCountMax})
+      return Fail(Code::kOutOfRange, "COUNT {}, must be 1 to {}", args[2],
+                  SessionOptions::kCountMax);
+    count = options.count;
+    reply.Array(count);
+  }
+  UuidMaker& uuids = ctx.dispatcher.rows().uuids();
+  for (; count > 0; --count) reply.Bulk(uuids.Next(ctx.dispatcher.shard().wall(), ctx.random));
+  return {};
+}
+
+RowKey SequenceOf(Args args) { return SequenceKey(args[1]); }
+
+constexpr uint64_t kTakesIds = kWrite | kDenyOom | kFast;
+
+constexpr CommandSpec kIds[] = {
+    RowCommand("id.next", -2, kTakesIds, "id", 1, SequenceOf,
+               "Hands out the next value of a sequence", "seq [ABOVE id]", IdNext),
+    RowCommand("id.block", 3, kTakesIds, "id", 1, SequenceOf,
+               "Hands out the next values of a sequence, and returns the first and the last",
+               "seq count", IdBlock),
+    RowCommand("id.uuid", -1, kAnytime | kFast, "id", 0, nullptr, "Makes UUIDs of version 7",
+               "[COUNT count]", IdUuid),
+};
+
+}  // namespace
+
+void RegisterIds(Registry& registry) { registry.Add(kIds); }
+
+}  // namespace cloakroom

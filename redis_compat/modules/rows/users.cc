@@ -1,0 +1,269 @@
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/rows/row_command.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "store/cluster/rows/shard_rows.h"
+#include "store/rows/unique_value.h"
+#include "store/rows/user_row.h"
+#include "store/types/user.h"
+
+namespace cloakroom {
+namespace {
+
+// Reading
+
+/// The option FIELDS of a command that reads.
+class WantedFields {
+ public:
+  explicit WantedFields(const SessionOptions& options)
+      : all_(!options.has(kOptNames)), names_(options.fields.begin(), options.fields.end()) {
+    std::ranges::sort(names_);
+  }
+
+  /// Writes a user as the map id, version, fields; and at, if it is given.
+  void Write(std::string_view id, const UserRow& row, std::optional<TimeMs> at,
+             Reply& reply) const {
+    reply.Map(at ? 4 : 3);
+    reply.Pair("id", id);
+    reply.NamedInteger("version", row.version());
+    reply.Bulk("fields");
+    size_t count = all_ ? row.size() : 0;
+    if (!all_) row.ForEach([&](auto name, auto /*value*/) { count += Has(name) ? 1 : 0; });
+    reply.Map(count);
+    row.ForEach([&](std::string_view name, std::string_view value) {
+      if (Has(name)) reply.Pair(name, value);
+    });
+    if (at) reply.NamedInteger("at", *at);
+  }
+
+ private:
+  [[nodiscard]] bool Has(std::string_view name) const {
+    return all_ || std::ranges::binary_search(names_, name);
+  }
+
+  const bool all_;
+  std::vector<std::string_view> names_;
+};
+
+/// The row at `key`. Counts as a use, so that it is not packed.
+UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
+  const Entry* const entry = ctx.Touched(key.Find(ctx.keys));
+  if (entry == nullptr) return {};
+  if (entry->compressed() && !ctx.client.no_touch) ctx.keys.NoteRead(kUsersDb, *entry);
+  return UserRow(ctx.keys.Plain(*entry).value());
+}
+
+/// USER.GET ns id [FIELDS n f ...] -> nil, or id, version, fields, at.
+Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptNames));
+  const UserRow row = ReadUser(ctx, UserKey(args[1], args[2]));
+  if (!row.exists()) return reply.Null();
+  WantedFields(options).Write(args[2], row, ctx.dispatcher.rows().context().ReadAt(), reply);
+  return {};
+}
+
+/// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
+Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptNames));
+  TRY(const std::optional<RowKey> index, IndexKey(args[1], args[2], args[3]));
+  if (!index) return reply.Null();
+  const RowName name{args[1], HolderOf(ctx.keys, *index), index->bytes};
+  if (name.user.empty()) return reply.Null();
+  ShardRows& rows = ctx.dispatcher.rows();
+  const RowKey key = UserKey(name.ns, name.user);
+  if (rows.context().Serves(key.slot())) {
+    const UserRow row = ReadUser(ctx, key);
+    if (row.ValueOf(args[2]) != args[3] && !row.Has(name.ns, name.rest)) return reply.Null();
+    WantedFields(options).Write(name.user, row, rows.context().ReadAt(), reply);
+    return {};
+  }
+  if (ctx.dispatcher.shard().following())
+    return Fail(Code::kVerbatim, "TRYAGAIN The cluster has just got another shard");
+  const RowAnswer* const answer = rows.lookups().Find(ctx.client.id, name);
+  if (answer == nullptr) return AwaitRows(ctx);
+  if (answer->verdict == RowAnswer::Verdict::kSilent) return OtherShardIsSilent();
+  if (answer->verdict != RowAnswer::Verdict::kDone) return reply.Null();
+  WantedFields(options).Write(name.user, UserRow(answer->text), answer->wall, reply);
+  return {};
+}
+
+/// USER.SCAN ns [CURSOR c] [COUNT n] [FIELDS n f ...] -> cursor, users.
+Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames));
+  const WantedFields wanted(options);
+  return ScanRows(ctx, kUsersDb, args[1], options.cursor, options.count, reply,
+                  [&](const Entry& entry) {
+                    wanted.Write(RowName::Of(entry.key()).user,
+                                 UserRow(ctx.keys.Plain(entry).value()), std::nullopt, reply);
+                  });
+}
+
+// Writing
+
+tl::unexpected<Error> NoUser() { return Fail(Code::kVerbatim, "NOUSER no such user"); }
+
+/// Whether the client must wait, because another one is claiming values for the user.
+bool IsLocked(const CommandContext& ctx, const RowKey& user) {
+  return !ctx.dispatcher.rows().claims().MayWrite(ctx.client.id, user);
+}
+
+/// Those of `values` that are not among `others`.
+std::vector<UniqueValue> ValuesBesides(std::vector<UniqueValue> values,
+                                       const std::vector<UniqueValue>& others) {
+  std::erase_if(values, [&others](const UniqueValue& value) {
+    return std::ranges::find(others, value.index, &UniqueValue::index) != others.end();
+  });
+  return values;
+}
+
+/// Replaces the row `old`, once the index has the new unique values, and frees the old ones.
+///   next     a row that does not exist deletes the user
+///   returns  false: the client must wait
+Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& old,
+                         const UserRow& next) {
+  ShardRows& rows = ctx.dispatcher.rows();
+  const RowName name = key.name();
+  TRY(const std::vector<UniqueValue> had, old.UniqueValues(name.ns));
+  TRY(const std::vector<UniqueValue> has, next.UniqueValues(name.ns));
+  TRY(const bool may, rows.claims().Claim(ctx.client.id, key, ValuesBesides(has, had), ctx.batch));
+  if (!may) return false;
+  for (const UniqueValue& value : ValuesBesides(had, has))
+    rows.outbox().Release({name.ns, name.user, value.index.bytes}, ctx.batch);
+  if (next.exists())
+    key.Put(ctx.keys, next.bytes(), ctx.batch);
+  else
+    key.Delete(ctx.keys, ctx.batch);
+  return true;
+}
+
+/// USER.CREATE ns id FIELDS n f v ... -> OK.
+Result<void> UserCreate(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptFields));
+  TRY(const std::string next, UserRow().Next({}, options.fields));
+  const RowKey key = UserKey(args[1], args[2]);
+  if (IsLocked(ctx, key)) return AwaitRows(ctx);
+  if (const UserRow old = UserRow::At(ctx.keys, key); old.exists()) {
+    if (old.bytes() == next) return reply.Ok();
+    return Fail(Code::kVerbatim, "EXISTS there is another user with this id");
+  }
+  TRY(const bool is_done, ReplaceUser(ctx, key, {}, UserRow(next)));
+  return is_done ? reply.Ok() : AwaitRows(ctx);
+}
+
+/// USER.SET ns id [IFVER v] [DEL n f ...] [FIELDS n f v ...] -> the version.
+Result<void> UserSet(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptIfVer | kOptDel | kOptFields));
+  const RowKey key = UserKey(args[1], args[2]);
+  if (IsLocked(ctx, key)) return AwaitRows(ctx);
+  const UserRow old = ReadUser(ctx, key);
+  if (!old.exists()) return NoUser();
+  if (options.has(kOptIfVer) && options.if_version != old.version())
+    return Fail(Code::kVersionConflict, "{}", old.version());
+  TRY(const std::string bytes, old.Next(options.deleted, options.fields));
+  const UserRow next(bytes);
+  if (options.fields.empty() && next.size() == old.size()) return reply.Integer(old.version());
+  TRY(const bool is_done, ReplaceUser(ctx, key, old, next));
+  return is_done ? reply.Integer(next.version()) : AwaitRows(ctx);
+}
+
+/// USER.DELETE ns id -> 1, or 0 without a row. If the user may have sessions in other shards, each
+/// shard executes it.
+Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  const RowKey key = UserKey(args[1], args[2]);
+  if (IsLocked(ctx, key)) return AwaitRows(ctx);
+  const bool is_home = ctx.dispatcher.rows().context().Owns(key.slot());
+  const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
+  if (old.exists())
+    TRY_VOID(ReplaceUser(ctx, key, old, {}));
+  else
+    TRY_VOID(CheckRoomToRevoke(ctx, args[1], args[2]));
+  WaitAsPolicySays(ctx, args[1]);
+  RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch);
+  return reply.Integer(old.exists() ? 1 : 0);
+}
+
+/// USER.REPAIR ns id -> OK.
+Result<void> UserRepair(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 1));
+  const RowKey key = UserKey(args[1], args[2]);
+  if (IsLocked(ctx, key)) return AwaitRows(ctx);
+  const UserRow row = UserRow::At(ctx.keys, key);
+  if (!row.exists()) return NoUser();
+  TRY(const std::vector<UniqueValue> values, row.UniqueValues(args[1]));
+  TRY(const bool is_done,
+      ctx.dispatcher.rows().claims().Claim(ctx.client.id, key, values, ctx.batch));
+  return is_done ? reply.Ok() : AwaitRows(ctx);
+}
+
+// The table
+
+RowKey UserOf(Args args) { return UserKey(args[1], args[2]); }
+
+/// A value without an index entry leads to any slot, whose shard refuses it or answers nil.
+RowKey IndexEntryOf(Args args) {
+  return IndexKey(args[1], args[2], args[3]).value_or(std::nullopt).value_or(UserOf(args));
+}
+
+/// Hides all words but the first `kShown`. The options begin at word `kOptions`.
+template <size_t kShown, size_t kOptions>
+void RedactUser(std::span<std::string> words) {
+  for (size_t i = kShown; i < std::min(kOptions, words.size()); ++i) words[i] = kRedacted;
+  RedactOptions(words.subspan(std::min(kOptions, words.size())),
+                (kOptions == 3 ? kOptFields : kOptNames) | kOptDel | kOptCursor);
+}
+
+constexpr CommandSpec WithSecrets(CommandSpec spec,
+                                  void (*redact)(std::span<std::string>) = RedactUser<3, 3>) {
+  spec.redact = redact;
+  return spec;
+}
+
+constexpr CommandSpec UserDeleteCommand() {
+  CommandSpec spec =
+      RowCommand("user.delete", 3, kWrite | kFast | kOfUserAnywhere, "user", 2, UserOf,
+                 "Deletes a user, and ends all of the user's sessions", "ns user-id", UserDelete);
+  spec.merge = ReplyMerge::kSumOfAttempts;
+  return spec;
+}
+
+constexpr CommandSpec kUsers[] = {
+    WithSecrets(RowCommand("user.create", -5, kWrite | kDenyOom | kFast, "user", 2, UserOf,
+                           "Creates a user", "ns user-id FIELDS n field value [field value ...]",
+                           UserCreate)),
+    RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user",
+               "ns user-id [FIELDS n field [field ...]]", UserGet),
+    WithSecrets(RowCommand("user.find", -4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
+                           IndexEntryOf, "Reads the user who has a unique value",
+                           "ns field value [FIELDS n field [field ...]]", UserFind),
+                RedactUser<3, 4>),
+    WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
+                           "Deletes and sets fields of a user",
+                           "ns user-id [IFVER version] [DEL n field [field ...]] "
+                           "[FIELDS n field value [field value ...]]",
+                           UserSet)),
+    UserDeleteCommand(),
+    RowCommand("user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
+               "Lists the users of a namespace, some at each call",
+               "ns [CURSOR cursor] [COUNT count] [FIELDS n field [field ...]]", UserScan),
+    RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
+               "Writes the index entries of a user's unique values again", "ns user-id",
+               UserRepair),
+};
+
+}  // namespace
+
+void RegisterUsers(Registry& registry) { registry.Add(kUsers); }
+
+}  // namespace cloakroom

@@ -1,0 +1,196 @@
+#include "store/cluster/rows/outbox.h"
+
+#include "store/base/inject_bug.h"
+#include "store/rows/unique_value.h"
+#include "store/rows/user_row.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kEntriesAStep = 1024;
+
+/// The name of the call that delivers an entry.
+std::string DeliveryCallOf(const RowKey& key) {
+  return (key.db == kFriendOutboxDb ? 'p' : 'u') + key.bytes;
+}
+
+}  // namespace
+
+// Changes
+
+void Outbox::PutPair(const FriendPair& pair, const FriendRow& row, WriteBatch& batch) {
+  const Keyspace& keys = context_.keys();
+  PutFriendRow(keys, pair, row, batch);
+  RowKey key = KeyOf(pair);
+  if (!context_.Serves(pair.Mirrored().slot())) {
+    key.Put(keys, {}, batch);
+    return Note(std::move(key));
+  }
+  PutFriendRow(keys, pair.Mirrored(), row.Mirrored(), batch);
+  if (key.Find(keys) == nullptr) return;
+  key.Delete(keys, batch);
+  Note(std::move(key));
+}
+
+void Outbox::Release(const RowName& name, WriteBatch& batch) {
+  const RowKey index{kUniqueDb, std::string(name.rest)};
+  if (!context_.Serves(index.slot())) return ReleaseUnlessUsed(name, batch);
+  if (HolderOf(context_.keys(), index) == name.user) index.Delete(context_.keys(), batch);
+}
+
+void Outbox::ReleaseUnlessUsed(const RowName& name, WriteBatch& batch) {
+  RowKey key = RowKey::Of(kUserOutboxDb, name);
+  key.Put(context_.keys(), {}, batch);
+  Note(std::move(key));
+}
+
+void Outbox::Note(RowKey key) {
+  calls_.Cancel(DeliveryCallOf(key));
+  noted_.push_back(std::move(key));
+}
+
+// Replies that wait
+
+Delivery& Outbox::CurrentDelivery() {
+  if (delivery_ == nullptr) delivery_ = std::make_shared<Delivery>();
+  return *delivery_;
+}
+
+void Outbox::Await(const FriendPair& pair) {
+  RowKey key = KeyOf(pair);
+  const bool is_noted = !noted_.empty() && noted_.back() == key;  // its batch may be open
+  if (!is_noted && key.Find(context_.keys()) == nullptr) return;
+  ++CurrentDelivery().pairs_left;
+  AddWaiter(std::move(key), delivery_);
+}
+
+void Outbox::AddWaiter(RowKey key, std::weak_ptr<Delivery> delivery) {
+  // While a shard is away, the oldest replies of a pair have ended without it.
+  auto oldest = waiters_.lower_bound(key.bytes);
+  while (oldest != waiters_.end() && oldest->first == key.bytes && oldest->second.expired())
+    oldest = waiters_.erase(oldest);
+  waiters_.emplace(std::move(key.bytes), std::move(delivery));
+}
+
+void Outbox::RemoveAtHome(const FriendPair& pair) {
+  Delivery& delivery = CurrentDelivery();
+  ++delivery.pairs_left;
+  delivery.asks_homes = true;
+  ++removals_;
+  const auto answered = [this, key = KeyOf(pair),
+                         waiter = std::weak_ptr(delivery_)](const RowAnswer& answer) {
+    --removals_;
+    if (answer.verdict != RowAnswer::Verdict::kDone) return;
+    AddWaiter(key, waiter);
+    Note(key);
+  };
+  calls_.Begin(
+      fmt::format("r{}", ++last_removal_),
+      {.request = RowRequest::Of(RowRequest::Verb::kRemovePair, {pair.ns, pair.user, pair.other}),
+       .answered = answered,
+       .until_us = context_.DeadlineUs()});
+}
+
+void Outbox::Settle(const RowKey& key, bool by_own_record) {
+  if (key.db != kFriendOutboxDb) return;
+  const auto [first, end] = waiters_.equal_range(key.bytes);
+  for (auto each = first; each != end; ++each) {
+    const DeliveryPtr delivery = each->second.lock();
+    if (delivery == nullptr) continue;
+    has_settled_ = --delivery->pairs_left == 0 || has_settled_;
+    if (!by_own_record) continue;
+    delivery->record = context_.shard.last_change();
+    context_.shard.HurryToSafe(delivery->record);
+  }
+  waiters_.erase(first, end);
+}
+
+/// Asks the owner of an entry's slot when the entry is gone, if a reply waits for that here.
+void Outbox::AskHome(const RowKey& key) {
+  if (key.db != kFriendOutboxDb || !waiters_.contains(key.bytes)) return;
+  const auto answered = [this, key](const RowAnswer& answer) {
+    if (answer.verdict == RowAnswer::Verdict::kDone) Settle(key, context_.Owns(key.slot()));
+    waiters_.erase(key.bytes);
+  };
+  calls_.Begin(DeliveryCallOf(key),
+               {.request = RowRequest::Of(RowRequest::Verb::kIsDelivered, key.name()),
+                .answered = answered,
+                .until_us = context_.DeadlineUs()});
+}
+
+// Delivering
+
+void Outbox::Rescan() {
+  std::erase_if(waiters_, [](const auto& each) { return each.second.expired(); });
+  for (const auto& [key, delivery] : waiters_) Note({kFriendOutboxDb, key});
+  for (const uint32_t db : {kUserOutboxDb, kFriendOutboxDb})
+    if (context_.keys().Size(db) > 0) scans_[db] = 0;
+}
+
+void Outbox::Stop() {
+  noted_.clear();
+  scans_.clear();
+  removals_ = 0;
+}
+
+bool Outbox::Step() {
+  if (!scans_.empty() && noted_.size() < kEntriesAStep) {
+    const auto scan = scans_.begin();
+    scan->second = context_.keys().Scan(scan->first, scan->second, 0, [&](const Entry& entry) {
+      Note({scan->first, std::string(entry.key())});
+    });
+    if (scan->second == 0) scans_.erase(scan);
+  }
+  bool any_done = noted_.empty();
+  for (size_t left = std::min(noted_.size(), kEntriesAStep); left > 0; --left) {
+    RowKey key = std::move(noted_.front());
+    noted_.pop_front();
+    if (Deliver(key))
+      any_done = true;
+    else
+      noted_.push_back(std::move(key));
+  }
+  return std::exchange(has_settled_, false) || (any_done && !idle());
+}
+
+/// Does what an entry needs as things are. False: that is not possible now.
+bool Outbox::Deliver(const RowKey& key) {
+  const Keyspace& keys = context_.keys();
+  const uint32_t home = key.slot();
+  if (!context_.Owns(home)) {
+    AskHome(key);
+    return true;
+  }
+  if (!context_.Serves(home)) return false;
+  if (key.Find(keys) == nullptr) {
+    Settle(key, true);
+    return true;
+  }
+  const RowName name = key.name();
+  RowRequest request = RowRequest::Of(RowRequest::Verb::kRelease, name);
+  if (key.db == kFriendOutboxDb) {
+    request = RowRequest::Of(RowRequest::Verb::kPutRow, {name.ns, name.rest, name.user});
+    request.row = FindFriendRow(keys, {name.ns, name.user, name.rest}).Mirrored();
+  } else if (is_claimed_(name) && !InjectBug(Bug::kFreesWhileClaiming)) {
+    return true;  // the claim notes the entry when it ends
+  } else if (UserRow::At(keys, UserKey(name.ns, name.user)).Has(name.ns, name.rest)) {
+    if (!context_.MayLog()) return false;
+    Erase(key);
+    return true;
+  }
+  const auto answered = [this, key, far = request.slot()](const RowAnswer& /*done*/) {
+    Erase(key);
+    Settle(key, context_.Owns(far));
+  };
+  calls_.Begin(DeliveryCallOf(key),
+               {.request = std::move(request), .answered = answered, .home = home});
+  return true;
+}
+
+void Outbox::Erase(const RowKey& key) {
+  WriteBatch batch;
+  key.Delete(context_.keys(), batch);
+  context_.shard.Commit(batch);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string_view>
+
+#include "store/base/slot_set.h"
+#include "store/cluster/topology/node_message.h"
+#include "store/env/clock.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// How long a command waits for another shard.
+inline constexpr TimeMs kOtherShardMs = 5000;
+
+/// How a shard finds the others. As it is constructed, the shard has all slots.
+struct RowPeers {
+  const SlotSet* own = nullptr;   // see SlotMoves::own
+  const SlotSet* held = nullptr;  // see SlotMoves::held
+  /// The primary of the shard that owns a slot. kNoNode: there is none.
+  std::function<NodeId(uint32_t slot)> primary_of{};
+  /// Sends a message. It may be lost, late or doubled.
+  std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)> post{};
+};
+
+/// What the parts of ShardRows share.
+struct RowContext {
+  Clock& clock;
+  Shard& shard;
+  RowPeers peers{};
+  uint64_t version = 0;   // of the newest topology
+  bool may_write = true;  // false: clients are paused
+  /// The clients whose commands can go on, by their ids.
+  std::set<uint64_t> woken{};
+
+  [[nodiscard]] const Keyspace& keys() const { return shard.keys(); }
+  [[nodiscard]] bool Owns(uint32_t slot) const {
+    return peers.own == nullptr || (*peers.own)[slot];
+  }
+  /// Whether the entries of a slot may be read and changed here now.
+  [[nodiscard]] bool Serves(uint32_t slot) const {
+    return peers.own == nullptr || ((*peers.own)[slot] && !(*peers.held)[slot]);
+  }
+  /// Whether the record of one request or answer can be made now.
+  [[nodiscard]] bool MayLog() const {
+    constexpr uint64_t kRecordBytesMax = 32 << 10;
+    return may_write && shard.durability().CanAccept(kRecordBytesMax) &&
+           (shard.HasLogRoom(kRecordBytesMax) ||
+            shard.durability().MakeLogRoom(kRecordBytesMax) == LogRoom::kYes);
+  }
+  /// The `at` of a user who is read now. A replica knows of no revocation after its newest record.
+  [[nodiscard]] TimeMs ReadAt() const {
+    return ToWall(shard.following() ? shard.newest().time_ms : shard.now(), shard.wall_offset_ms());
+  }
+  /// When a command that begins to wait now gives up.
+  [[nodiscard]] int64_t DeadlineUs() const { return clock.MonotonicUs() + kOtherShardMs * 1000; }
+};
+
+/// The error of a command that has waited in vain, and changed nothing.
+[[nodiscard]] inline tl::unexpected<Error> OtherShardIsSilent() {
+  return Fail(Code::kVerbatim,
+              "TRYAGAIN Another shard has not answered within 5 seconds: nothing was changed");
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,97 @@
+#include "store/cluster/rows/row_inbox.h"
+
+#include <algorithm>
+#include <string>
+
+#include "store/base/inject_bug.h"
+#include "store/rows/unique_value.h"
+#include "store/rows/user_row.h"
+
+namespace cloakroom {
+
+void RowInbox::OnRequests(NodeId from, std::vector<RowRequest> requests) {
+  constexpr size_t kMessagesMax = 4096;  // the senders ask again
+  if (queue_.size() < kMessagesMax) queue_.emplace_back(from, std::move(requests));
+}
+
+void RowInbox::Step() {
+  for (const auto& [from, requests] : std::exchange(queue_, {})) {
+    for (const RowRequest& request : requests) {
+      if (!request.only_asks() && !PassesFence(from, request.stamp)) continue;
+      RowAnswer answer = Execute(request);
+      answer.stamp = request.stamp;
+      const bool promises =
+          request.verb != RowRequest::Verb::kLookUp && answer.verdict == RowAnswer::Verdict::kDone;
+      mail_.Send(from, NodeMessageKind::kRowAnswers, Encode(answer),
+                 promises && !InjectBug(Bug::kAnswersBeforeSafe));
+    }
+  }
+}
+
+bool RowInbox::PassesFence(NodeId from, const RowStamp& stamp) {
+  if (stamp.version < std::max(seen_version_, context_.version) &&
+      !InjectBug(Bug::kIgnoresVersions))
+    return false;
+  if (std::exchange(seen_version_, stamp.version) != stamp.version) taken_.clear();
+  uint64_t& taken = taken_[from];
+  if (stamp.number <= taken && !InjectBug(Bug::kIgnoresNumbers)) return false;
+  taken = stamp.number;
+  return true;
+}
+
+RowAnswer RowInbox::Execute(const RowRequest& request) {
+  if (!context_.Serves(request.slot())) return {RowAnswer::Verdict::kLater};
+  if (!request.only_asks() && !context_.MayLog()) return {RowAnswer::Verdict::kLater};
+  RowAnswer answer = Fill(request);
+  context_.shard.Commit(batch_);
+  return answer;
+}
+
+bool RowInbox::IsFull() const {
+  return context_.shard.budget().limited() && !context_.shard.MakeRoom();
+}
+
+RowAnswer RowInbox::Fill(const RowRequest& request) {
+  using Verdict = RowAnswer::Verdict;
+  const Keyspace& keys = context_.keys();
+  const FriendPair pair{request.ns, request.user, request.other};
+  switch (request.verb) {
+    case RowRequest::Verb::kClaim: {
+      const RowKey index{kUniqueDb, request.other};
+      const std::string_view holder = HolderOf(keys, index);
+      if (holder == request.user) break;
+      if (!holder.empty()) return {Verdict::kTaken, std::string(holder)};
+      if (IsFull()) return {Verdict::kFull};
+      index.Put(keys, request.user, batch_);
+      break;
+    }
+    case RowRequest::Verb::kRelease:
+      outbox_.Release(request.name(), batch_);
+      break;
+    case RowRequest::Verb::kLookUp:
+      return LookUp(request.name());
+    case RowRequest::Verb::kPutRow:
+      if (request.row.state != FriendState::kNone && IsFull()) return {Verdict::kFull};
+      PutFriendRow(keys, pair, request.row, batch_);
+      break;
+    case RowRequest::Verb::kRemovePair:
+      outbox_.PutPair(pair, {}, batch_);
+      break;
+    case RowRequest::Verb::kIsDelivered:
+      if (Outbox::KeyOf(pair).Find(keys) != nullptr) return {Verdict::kLater};
+      break;
+  }
+  return {Verdict::kDone};
+}
+
+RowAnswer RowInbox::LookUp(const RowName& name) {
+  const Keyspace& keys = context_.keys();
+  const UserRow row = UserRow::At(keys, UserKey(name.ns, name.user));
+  if (row.Has(name.ns, name.rest))
+    return {RowAnswer::Verdict::kDone, std::string(row.bytes()), context_.ReadAt()};
+  if (RowKey::Of(kUserOutboxDb, name).Find(keys) == nullptr && context_.MayLog())
+    outbox_.ReleaseUnlessUsed(name, batch_);
+  return {RowAnswer::Verdict::kLacks};
+}
+
+}  // namespace cloakroom

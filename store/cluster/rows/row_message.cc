@@ -1,0 +1,75 @@
+#include "store/cluster/rows/row_message.h"
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+namespace {
+
+/// Reads a varint from `min` to `max`.
+template <typename T>
+T ReadBetween(ByteReader& in, T min, T max) {
+  const uint64_t number = in.Varint();
+  if (number < static_cast<uint64_t>(min) || number > static_cast<uint64_t>(max)) in.Fail();
+  return in.ok() ? static_cast<T>(number) : min;
+}
+
+std::string BeginRowItem(const RowStamp& stamp, uint8_t kind, TimeMs time) {
+  std::string out;
+  for (const uint64_t number :
+       {stamp.version, stamp.number, uint64_t{kind}, static_cast<uint64_t>(time)})
+    AppendVarint(out, number);
+  return out;
+}
+
+}  // namespace
+
+uint32_t RowRequest::slot() const {
+  if (verb == Verb::kClaim || verb == Verb::kRelease) return SlotOf(other);
+  return SlotIn(verb == Verb::kLookUp ? kUsersDb : kFriendsDb, SlotOf(user));
+}
+
+std::string Encode(const RowRequest& request) {
+  std::string out =
+      BeginRowItem(request.stamp, static_cast<uint8_t>(request.verb), request.row.since);
+  AppendVarint(out, static_cast<uint64_t>(request.row.state));
+  for (const std::string* const text : {&request.ns, &request.user, &request.other})
+    AppendSized(out, *text);
+  return out;
+}
+
+std::string Encode(const RowAnswer& answer) {
+  std::string out = BeginRowItem(answer.stamp, static_cast<uint8_t>(answer.verdict), answer.wall);
+  AppendSized(out, answer.text);
+  return out;
+}
+
+Result<std::vector<RowRequest>> DecodeRowRequests(std::string_view bytes) {
+  std::vector<RowRequest> requests;
+  for (ByteReader in(bytes); in.left() > 0;) {
+    RowRequest& request = requests.emplace_back();
+    request.stamp = {in.Varint(), in.Varint()};
+    request.verb = ReadBetween(in, RowRequest::Verb::kClaim, RowRequest::Verb::kIsDelivered);
+    request.row.since = ReadBetween<TimeMs>(in, 0, kDeadlineMax);
+    request.row.state = ReadBetween(in, FriendState::kNone, FriendState::kReceived);
+    for (std::string* const text : {&request.ns, &request.user, &request.other}) {
+      *text = in.Sized();
+      if (text->empty()) return Fail(Code::kDamaged, "a malformed request about rows");
+    }
+  }
+  return requests;
+}
+
+Result<std::vector<RowAnswer>> DecodeRowAnswers(std::string_view bytes) {
+  std::vector<RowAnswer> answers;
+  for (ByteReader in(bytes); in.left() > 0;) {
+    RowAnswer& answer = answers.emplace_back();
+    answer.stamp = {in.Varint(), in.Varint()};
+    answer.verdict = ReadBetween(in, RowAnswer::Verdict::kDone, RowAnswer::Verdict::kLacks);
+    answer.wall = ReadBetween<TimeMs>(in, 0, kDeadlineMax);
+    answer.text = in.Sized();
+    if (!in.ok()) return Fail(Code::kDamaged, "a malformed answer about rows");
+  }
+  return answers;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/base/result.h"
+#include "store/rows/friendship.h"
+#include "store/rows/row_key.h"
+
+namespace cloakroom {
+
+// What shards say to each other about rows. PROTOCOL.md has the rules and the bytes.
+
+/// Names a request among those of its sender.
+struct RowStamp {
+  uint64_t version = 0;  // of the sender's topology
+  uint64_t number = 0;   // rises as long as the sender's process runs
+
+  friend bool operator==(const RowStamp&, const RowStamp&) = default;
+};
+
+struct RowRequest {
+  enum class Verb : uint8_t {
+    // `other` is the key of an index entry.
+    kClaim = 1,    // have it name the user, unless it names another one
+    kRelease = 2,  // delete it if it names the user
+    kLookUp = 3,   // tell the user's row if that has the value, or else free the entry
+    // `other` is a user.
+    kPutRow = 4,       // set the user's row of the pair, whose home is that of the other
+    kRemovePair = 5,   // end the pair, whose home is that of the user
+    kIsDelivered = 6,  // tell when that pair has no outbox entry
+  };
+
+  Verb verb{};
+  std::string ns{};
+  std::string user{};
+  std::string other{};
+  FriendRow row{};  // kPutRow
+  RowStamp stamp{};
+
+  [[nodiscard]] static RowRequest Of(Verb verb, const RowName& name) {
+    return {verb, std::string(name.ns), std::string(name.user), std::string(name.rest)};
+  }
+  [[nodiscard]] RowName name() const { return {ns, user, other}; }
+  /// The slot whose owner executes the request.
+  [[nodiscard]] uint32_t slot() const;
+  /// Whether it may be executed in any order, and however late.
+  [[nodiscard]] bool only_asks() const {
+    return verb == Verb::kLookUp || verb == Verb::kIsDelivered;
+  }
+
+  friend bool operator==(const RowRequest&, const RowRequest&) = default;
+};
+
+struct RowAnswer {
+  enum class Verdict : uint8_t {
+    kDone = 0,    // for kLookUp, `text` is the row
+    kLater = 1,   // ask again soon
+    kFull = 2,    // the shard has no memory for it
+    kTaken = 3,   // kClaim: the entry names the user `text`
+    kLacks = 4,   // kLookUp: the user does not have the value
+    kSilent = 5,  // is never sent: no answer has come in time
+  };
+
+  Verdict verdict{};
+  std::string text{};
+  TimeMs wall = 0;   // kLookUp: when the row was read
+  RowStamp stamp{};  // that of the request
+
+  friend bool operator==(const RowAnswer&, const RowAnswer&) = default;
+};
+
+/// A message is any number of encoded requests, or of answers.
+[[nodiscard]] std::string Encode(const RowRequest& request);
+[[nodiscard]] std::string Encode(const RowAnswer& answer);
+///   errors  kDamaged  the bytes are malformed
+[[nodiscard]] Result<std::vector<RowRequest>> DecodeRowRequests(std::string_view bytes);
+[[nodiscard]] Result<std::vector<RowAnswer>> DecodeRowAnswers(std::string_view bytes);
+
+}  // namespace cloakroom

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+
+#include "store/cluster/rows/outbox.h"
+#include "store/cluster/rows/row_calls.h"
+#include "store/cluster/rows/row_context.h"
+#include "store/cluster/rows/row_inbox.h"
+#include "store/cluster/rows/row_mail.h"
+#include "store/cluster/rows/unique_claims.h"
+#include "store/cluster/rows/user_lookups.h"
+#include "store/cluster/topology/topology.h"
+#include "store/rows/ids.h"
+
+namespace cloakroom {
+
+/// What a shard needs besides its state to serve ids, users and friendships. A server without a
+/// cluster has one, too: its state may come from a cluster, with entries in the outboxes.
+class ShardRows {
+ public:
+  /// See kNodeBuild.
+  static constexpr uint32_t kFirstBuild = 6;
+
+  ShardRows(Clock& clock, Shard& shard);
+  ShardRows(const ShardRows&) = delete;
+  ShardRows& operator=(const ShardRows&) = delete;
+
+  // For commands.
+
+  /// Why no command may use rows, if that is so: a node of the cluster does not know them.
+  [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
+  [[nodiscard]] const RowContext& context() const { return context_; }
+  [[nodiscard]] Outbox& outbox() { return outbox_; }
+  [[nodiscard]] UniqueClaims& claims() { return claims_; }
+  [[nodiscard]] UserLookups& lookups() { return lookups_; }
+  [[nodiscard]] UuidMaker& uuids() { return uuids_; }
+  /// Called when a client's command has ended in any way, or the client has gone.
+  void EndCommand(uint64_t client);
+
+  // For the server.
+
+  [[nodiscard]] RowPeers& peers() { return context_.peers; }
+  /// Called when peers() tell the slots of `newest`.
+  void OnTopologyChanged(const Topology& newest);
+  /// Says whether this node is a primary that may change the state.
+  void SetServing(bool serves);
+  /// Takes a message of the kinds kRowRequests and kRowAnswers. Others are ignored.
+  void OnMessage(const NodeMessage& message);
+
+  /// Does what is due. Called in each turn, between commands.
+  ///   may_write  false: clients are paused, and only lookups go on
+  ///   returns    whether the next turn should begin at once
+  bool Step(bool may_write);
+  /// Whether something will be due within `span_ms` that no message or disk announces.
+  [[nodiscard]] bool IsDue(TimeMs span_ms) const {
+    return !outbox_.idle() || !claims_.idle() || calls_.IsDue(span_ms * 1000);
+  }
+  /// The ids of the clients whose commands can go on.
+  [[nodiscard]] std::set<uint64_t> TakeWoken() { return std::exchange(context_.woken, {}); }
+
+ private:
+  RowContext context_;
+  RowMail mail_{context_};
+  RowCalls calls_;
+  Outbox outbox_;
+  RowInbox inbox_{context_, mail_, outbox_};
+  UniqueClaims claims_{context_, calls_, outbox_};
+  UserLookups lookups_{context_, calls_};
+  UuidMaker uuids_;
+  std::optional<Error> refusal_;
+  bool serves_ = false;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,177 @@
+#include "store/cluster/rows/unique_claims.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/rows/unique_value.h"
+
+namespace cloakroom {
+namespace {
+
+std::string ClaimCallOf(const RowKey& user) { return 'c' + user.bytes; }
+
+tl::unexpected<Error> Taken(const UniqueValue& value, std::string_view holder) {
+  return Fail(Code::kVerbatim, "TAKEN {} {}", value.field, holder);
+}
+
+}  // namespace
+
+bool UniqueClaims::MayWrite(uint64_t client, const RowKey& user) {
+  const auto lock = locks_.find(user.bytes);
+  if (lock == locks_.end() || lock->second.client == client) return true;
+  std::vector<uint64_t>& waiting = lock->second.waiting;
+  if (std::ranges::find(waiting, client) == waiting.end()) waiting.push_back(client);
+  return false;
+}
+
+Result<bool> UniqueClaims::Claim(uint64_t client, const RowKey& user,
+                                 std::span<const UniqueValue> values, WriteBatch& batch) {
+  if (const auto found = locks_.find(user.bytes); found != locks_.end()) {
+    const std::optional<Result<void>>& outcome = found->second.outcome;
+    if (outcome) TRY_VOID(*outcome);
+    return outcome.has_value();
+  }
+  TRY(const bool is_done, ClaimHere(user, values, batch));
+  if (is_done) return true;
+  users_[client] = user.bytes;
+  Lock& lock = locks_[user.bytes] = {.user = user,
+                                     .client = client,
+                                     .values = {values.begin(), values.end()},
+                                     .until_us = context_.DeadlineUs()};
+  ClaimNext(lock);
+  return false;
+}
+
+/// False: another shard must be asked, or another command is claiming a value.
+Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueValue> values,
+                                     WriteBatch& batch) const {
+  const Keyspace& keys = context_.keys();
+  const RowName name = user.name();
+  for (const UniqueValue& value : values) {
+    if (!context_.Serves(value.index.slot())) return false;
+    const RowName other{name.ns, HolderOf(keys, value.index), value.index.bytes};
+    if (other.user.empty() || other.user == name.user) continue;
+    const RowKey holder = UserKey(other.ns, other.user);
+    if (!context_.Serves(holder.slot()) || IsClaimed(other)) return false;
+    if (UserRow::At(keys, holder).Has(other.ns, other.rest)) return Taken(value, other.user);
+  }
+  for (const UniqueValue& value : values) {
+    if (HolderOf(keys, value.index) != name.user) value.index.Put(keys, name.user, batch);
+    if (keys.Size(kUserOutboxDb) > 0)  // the value may have been given up a moment ago
+      outbox_.Note(RowKey::Of(kUserOutboxDb, {name.ns, name.user, value.index.bytes}));
+  }
+  return true;
+}
+
+void UniqueClaims::ClaimNext(Lock& lock) {
+  if (lock.asked == lock.values.size()) return End(lock, {});
+  const RowName name = lock.NameOf(lock.asked++);
+  outbox_.Note(RowKey::Of(kUserOutboxDb, name));
+  Ask(lock, RowRequest::Of(RowRequest::Verb::kClaim, name));
+}
+
+void UniqueClaims::Ask(Lock& lock, RowRequest request, bool pauses_first) {
+  auto answered = [this, &lock, request](const RowAnswer& answer) {
+    OnAnswer(lock, request, answer);
+  };
+  calls_.Begin(
+      ClaimCallOf(lock.user),
+      {.request = std::move(request),
+       .answered = std::move(answered),
+       .home = InjectBug(Bug::kClaimSurvivesMove) ? std::nullopt : std::optional(lock.user.slot()),
+       .until_us = lock.until_us,
+       .pauses_first = pauses_first});
+}
+
+void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnswer& answer) {
+  using Verb = RowRequest::Verb;
+  const RowName name = lock.NameOf(lock.asked - 1);
+  switch (answer.verdict) {
+    case RowAnswer::Verdict::kDone:
+      if (request.verb == Verb::kClaim) return ClaimNext(lock);
+      return End(lock, Taken(lock.values[lock.asked - 1], request.user));
+    case RowAnswer::Verdict::kTaken:
+      return Ask(lock, RowRequest::Of(Verb::kLookUp, {name.ns, answer.text, name.rest}));
+    case RowAnswer::Verdict::kLacks:  // the holder's home frees the entry
+      if (InjectBug(Bug::kAskerFrees))
+        calls_.Begin("a" + request.other,
+                     {RowRequest::Of(Verb::kRelease, request.name()), [](const RowAnswer&) {}});
+      return Ask(lock, RowRequest::Of(Verb::kClaim, name), true);
+    case RowAnswer::Verdict::kFull:
+      return End(lock, Fail(Code::kNoMemory, ""));
+    case RowAnswer::Verdict::kLater:
+    case RowAnswer::Verdict::kSilent:
+      return End(lock, OtherShardIsSilent());
+  }
+}
+
+void UniqueClaims::End(Lock& lock, Result<void> outcome) {
+  lock.outcome = std::move(outcome);
+  context_.woken.insert(lock.client);
+}
+
+void UniqueClaims::EndCommand(uint64_t client) {
+  auto user = users_.extract(client);
+  if (user.empty()) return;
+  Lock& lock = locks_.at(user.mapped());
+  lock.client = 0;
+  calls_.Cancel(ClaimCallOf(lock.user));
+  ended_.push_back(std::move(user.mapped()));
+}
+
+bool UniqueClaims::IsClaimed(const RowName& name) const {
+  if (locks_.empty()) return false;
+  const auto lock = locks_.find(UserKey(name.ns, name.user).bytes);
+  return lock != locks_.end() &&
+         std::ranges::any_of(
+             std::span(lock->second.values).first(lock->second.asked),
+             [&](const UniqueValue& each) { return each.index.bytes == name.rest; });
+}
+
+void UniqueClaims::Step() {
+  std::erase_if(ended_, [this](const std::string& user) {
+    const auto lock = locks_.find(user);
+    const uint32_t home = lock->second.user.slot();
+    if (context_.Owns(home) != context_.Serves(home)) return false;
+    if (context_.Owns(home)) Unlock(lock->second);
+    locks_.erase(lock);
+    return true;
+  });
+}
+
+/// Hands the claimed values that the row does not have to the outbox. If the log is full, their
+/// index entries stay until somebody else wants them.
+void UniqueClaims::Unlock(Lock& lock) {
+  const UserRow row = UserRow::At(context_.keys(), lock.user);
+  WriteBatch batch;
+  for (size_t i = 0; i < lock.asked; ++i) {
+    const RowName name = lock.NameOf(i);
+    if (!row.Has(name.ns, name.rest) && context_.MayLog())
+      outbox_.ReleaseUnlessUsed(name, batch);
+    else
+      outbox_.Note(RowKey::Of(kUserOutboxDb, name));
+  }
+  context_.shard.Commit(batch);
+  context_.woken.insert(lock.waiting.begin(), lock.waiting.end());
+}
+
+void UniqueClaims::OnTopologyChanged() {
+  if (InjectBug(Bug::kClaimSurvivesMove)) return;
+  std::erase_if(locks_, [this](const auto& each) {
+    const Lock& lock = each.second;
+    if (context_.Owns(lock.user.slot())) return false;
+    calls_.Cancel(ClaimCallOf(lock.user));
+    users_.erase(lock.client);
+    std::erase(ended_, each.first);
+    return true;
+  });
+}
+
+void UniqueClaims::Clear() {
+  locks_.clear();
+  users_.clear();
+  ended_.clear();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "store/cluster/rows/outbox.h"
+#include "store/cluster/rows/row_calls.h"
+#include "store/cluster/rows/row_context.h"
+#include "store/rows/user_row.h"
+
+namespace cloakroom {
+
+/// Has the index name a user before the user's row gets a unique value. While a command waits for
+/// other shards, it has a lock on the user, which is only in memory. Clients are named by their
+/// ids.
+class UniqueClaims {
+ public:
+  UniqueClaims(RowContext& context, RowCalls& calls, Outbox& outbox)
+      : context_(context), calls_(calls), outbox_(outbox) {}
+
+  /// Whether a command may change a user. If not, it is woken when the lock is free.
+  [[nodiscard]] bool MayWrite(uint64_t client, const RowKey& user);
+
+  /// Claims values for a user. If this shard can decide alone, `batch` gets the index entries.
+  /// Otherwise the client is woken when there is an outcome, and calls this again.
+  ///   precondition  MayWrite
+  ///   values        ascending by field, so that no two commands wait for each other
+  ///   returns       whether the row may be written, in `batch`
+  ///   errors        TAKEN, TRYAGAIN, kNoMemory
+  [[nodiscard]] Result<bool> Claim(uint64_t client, const RowKey& user,
+                                   std::span<const UniqueValue> values, WriteBatch& batch);
+  /// Called when a client's command has ended in any way. What it has claimed in vain is freed.
+  void EndCommand(uint64_t client);
+
+  /// Whether a command has claimed the index entry `name.rest` for the user, or is claiming it.
+  [[nodiscard]] bool IsClaimed(const RowName& name) const;
+  [[nodiscard]] bool IsClaiming(uint64_t client) const { return users_.contains(client); }
+
+  /// Voids the claims for slots that this shard has lost. Their commands go to the new owner.
+  void OnTopologyChanged();
+  void Clear();
+  /// Frees the locks of commands that have ended.
+  void Step();
+  [[nodiscard]] bool idle() const { return ended_.empty(); }
+
+ private:
+  struct Lock {
+    RowKey user;
+    uint64_t client = 0;  // 0: the command has ended
+    std::vector<UniqueValue> values{};
+    size_t asked = 0;  // for so many of them a request was made
+    int64_t until_us = 0;
+    std::optional<Result<void>> outcome{};
+    std::vector<uint64_t> waiting{};  // other clients
+
+    [[nodiscard]] RowName NameOf(size_t value) const {
+      return {user.name().ns, user.name().user, values[value].index.bytes};
+    }
+  };
+
+  [[nodiscard]] Result<bool> ClaimHere(const RowKey& user, std::span<const UniqueValue> values,
+                                       WriteBatch& batch) const;
+  void ClaimNext(Lock& lock);
+  void Ask(Lock& lock, RowRequest request, bool pauses_first = false);
+  void OnAnswer(Lock& lock, const RowRequest& request, const RowAnswer& answer);
+  void End(Lock& lock, Result<void> outcome);
+  void Unlock(Lock& lock);
+
+  RowContext& context_;
+  RowCalls& calls_;
+  Outbox& outbox_;
+  std::map<std::string, Lock> locks_;      // by the key of the user
+  std::map<uint64_t, std::string> users_;  // that key, by the client of the lock
+  std::vector<std::string> ended_;         // the keys of the locks without a client
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,39 @@
+#include "store/rows/ids.h"
+
+#include <algorithm>
+#include <array>
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+
+Result<int64_t> TakeIds(const Keyspace& keys, std::string_view sequence, int64_t count,
+                        int64_t above, WriteBatch& batch) {
+  const RowKey key = SequenceKey(sequence);
+  const Entry* const entry = key.Find(keys);
+  const int64_t stored = entry == nullptr ? 0 : ByteReader(entry->value()).Int<int64_t>();
+  const int64_t last = std::max(stored, above);
+  if (last > kIdMax - count)
+    return Fail(Code::kOutOfRange, "the sequence ends at {}, and has {} values left", kIdMax,
+                kIdMax - last);
+  std::string value;
+  AppendInt(value, last + count);
+  key.Put(keys, value, batch);
+  return last + 1;
+}
+
+std::string UuidMaker::Next(TimeMs wall, Random& random) {
+  constexpr unsigned kCounterBits = 42;
+  constexpr unsigned kLowBits = 30;
+  std::array<uint64_t, 2> drawn{};
+  random.Fill(drawn.data(), sizeof drawn);
+  if (wall > wall_ || ++counter_ >> kCounterBits != 0) {
+    wall_ = std::max(wall, wall_ + 1);
+    counter_ = drawn[0] >> (64 - kCounterBits + 1);  // the highest bit leaves room to count
+  }
+  const uint64_t low = counter_ & ((uint64_t{1} << kLowBits) - 1);
+  return fmt::format("{:08x}-{:04x}-7{:03x}-{:04x}-{:04x}{:08x}", wall_ >> 16, wall_ & 0xffff,
+                     counter_ >> kLowBits, 0x8000 | low >> 16, low & 0xffff, drawn[1] >> 32);
+}
+
+}  // namespace cloakroom

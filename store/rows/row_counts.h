@@ -1,0 +1,27 @@
+#pragma once
+
+#include <array>
+#include <string_view>
+
+#include "store/keyspace/keyspace.h"
+
+namespace cloakroom {
+
+/// A figure of INFO and of the metrics.
+struct RowCount {
+  std::string_view name;
+  std::string_view meaning;
+  size_t count = 0;
+};
+
+/// How many entries of each kind the slots of this shard have.
+[[nodiscard]] inline std::array<RowCount, 5> CountRows(const Keyspace& keys) {
+  return {{{"users", "Users.", keys.OwnSize(kUsersDb)},
+           {"unique_index_entries", "Unique values of users.", keys.OwnSize(kUniqueDb)},
+           {"friend_lists", "Lists of friends or of requests.", keys.OwnSize(kFriendsDb)},
+           {"outbox_entries", "Changes of rows that another shard has yet to confirm.",
+            keys.OwnSize(kUserOutboxDb) + keys.OwnSize(kFriendOutboxDb)},
+           {"sequences", "Sequences of ids.", keys.OwnSize(kSequencesDb)}}};
+}
+
+}  // namespace cloakroom

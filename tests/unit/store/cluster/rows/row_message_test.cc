@@ -1,0 +1,30 @@
+#include <gtest/gtest.h>
+
+#include "store/cluster/rows/row_message.h"
+
+namespace cloakroom {
+namespace {
+
+TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
+  const RowRequest request{RowRequest::Verb::kPutRow,  "web",  "12", "7",
+                           {FriendState::kSent, 1000}, {3, 42}};
+  const std::string bytes = Encode(request);
+  EXPECT_EQ(bytes,
+            "\x03\x2a\x04\xe8\x07\x02\x03web\x02"
+            "12\x01"
+            "7");
+  EXPECT_EQ(*DecodeRowRequests(bytes + bytes), std::vector(2, request));
+  for (size_t size = 1; size < bytes.size(); ++size)
+    EXPECT_FALSE(DecodeRowRequests(bytes.substr(0, size))) << size;
+}
+
+TEST(RowMessageTest, AnswersHaveTheirBytesAndNoneIsSilent) {
+  const RowAnswer answer{RowAnswer::Verdict::kTaken, "x", 5, {3, 42}};
+  EXPECT_EQ(Encode(answer), "\x03\x2a\x03\x05\x01x");
+  EXPECT_EQ(DecodeRowAnswers(Encode(answer))->at(0), answer);
+  EXPECT_FALSE(DecodeRowAnswers(Encode(RowAnswer{RowAnswer::Verdict::kSilent})));
+}
+
+}  // namespace
+
+}  // namespace cloakroom

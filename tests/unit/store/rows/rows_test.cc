@@ -1,0 +1,110 @@
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "store/rows/friendship.h"
+#include "store/rows/ids.h"
+#include "store/rows/unique_value.h"
+#include "store/rows/user_row.h"
+#include "tests/support/seeded_random.h"
+
+namespace cloakroom {
+namespace {
+
+class RowsTest : public testing::Test {
+ protected:
+  void Commit() {
+    keys_.Apply({++sequence_, 1, 1000}, batch_.bytes());
+    batch_.Clear();
+  }
+  [[nodiscard]] static std::string IndexOf(std::string_view field, std::string_view value) {
+    const Result<std::optional<RowKey>> key = IndexKey("web", field, value);
+    return key ? key->value_or(RowKey()).bytes : key.error().message;
+  }
+
+  Keyspace keys_{16, 1};
+  WriteBatch batch_;
+  uint64_t sequence_ = 0;
+};
+
+// Names may have braces, which SlotOf would follow.
+TEST_F(RowsTest, AKeyLeadsToItsSlotWhateverFollows) {
+  for (uint32_t slot = 0; slot < kSlotCount; ++slot)
+    ASSERT_EQ(RowKey::In(kUsersDb, slot, "}{x}").slot(), slot);
+  EXPECT_EQ(UserKey("{a}", "x{7}").slot(), SlotOf("7"));
+  EXPECT_EQ(FriendListKey("web", "7", FriendState::kSent).slot(), kSlotCount + SlotOf("7"));
+}
+
+// These bytes are on disk.
+TEST_F(RowsTest, KeysAndRowsHaveTheirFormat) {
+  EXPECT_EQ(UserKey("web", "7").bytes.substr(3),
+            "}\3web\1"
+            "7");
+  EXPECT_EQ(RowKey::In(kUsersDb, 0).bytes, std::string("{\0\0}", 4));
+  EXPECT_EQ(IndexOf("email", "Ana@example.org").substr(4),
+            "\xc9\xc9\x32\x52\x7e\x69\xe2\x12\x44\xf9\xf5\x32\x7f\x10\x02\x00");
+  const std::vector<std::string_view> fields = {"y", "old", "x", "", "y", "z"};
+  EXPECT_EQ(*UserRow().Next({}, fields), std::string("\1\2\1x\0\1y\1z", 9));
+}
+
+TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
+  EXPECT_EQ(IndexOf("email", " JÖRG\t"), IndexOf("email", "jo\u0308rg"));
+  EXPECT_EQ(IndexOf("username", "ＳＴＲＡßE\u00a0"), IndexOf("username", "Stra\u00adsse"));
+  EXPECT_NE(IndexOf("email", "ana"), IndexOf("username", "ana"));
+  EXPECT_NE(IndexOf("unique:x", "Ana"), IndexOf("unique:x", "ana"));
+  EXPECT_EQ(IndexOf("email", "  "), "");
+  EXPECT_EQ(IndexOf("email", "\xff"), "email is not valid UTF-8");
+  EXPECT_EQ(IndexOf("email", "\u0378"), "email has a character that Unicode has not assigned");
+  EXPECT_EQ(IndexKey("web", "unique:x", std::string(1025, 'x')).error().code, Code::kOutOfRange);
+}
+
+TEST_F(RowsTest, ASequenceEndsWithoutGivingAValueTwice) {
+  EXPECT_EQ(*TakeIds(keys_, "web", 2, kIdMax - 3, batch_), kIdMax - 2);
+  Commit();
+  EXPECT_FALSE(TakeIds(keys_, "web", 2, 0, batch_));
+  EXPECT_EQ(*TakeIds(keys_, "web", 1, 5, batch_), kIdMax);
+  Commit();
+  EXPECT_FALSE(TakeIds(keys_, "web", 1, 0, batch_));
+}
+
+TEST_F(RowsTest, UuidsRiseWhenTheClockIsSetBack) {
+  SeededRandom random(1);
+  UuidMaker maker;
+  std::string last = maker.Next(0x017f22e279b0, random);
+  EXPECT_EQ(last.substr(0, 15), "017f22e2-79b0-7");
+  for (const TimeMs wall : {0x017f22e279b0, 0x017f22e279b0, 0x017f22e00000, 0x017f22e279b1}) {
+    const std::string next = maker.Next(wall, random);
+    EXPECT_EQ(next.size(), 36U);
+    EXPECT_NE(std::string_view("89ab").find(next[19]), std::string_view::npos) << next;
+    EXPECT_GT(next, std::exchange(last, next));
+  }
+}
+
+// Many rows have the same time, and the row at the cursor goes between two pages.
+TEST_F(RowsTest, PagesListEachRowThatStaysOnce) {
+  for (int i = 0; i < 300; ++i) {
+    PutFriendRow(keys_, {"web", "a", fmt::format("-{}", i)}, {FriendState::kFriends, i / 50},
+                 batch_);
+    Commit();
+  }
+  const RowKey list = FriendListKey("web", "a", FriendState::kFriends);
+  std::vector<std::pair<double, std::string>> listed;
+  std::string cursor = "0";
+  do {
+    const FriendPage page = *ListFriends(keys_, list, cursor, 7);
+    for (const Scored& each : page.users) listed.emplace_back(each.score, each.member);
+    cursor = page.cursor;
+    PutFriendRow(keys_, {"web", "a", listed.back().second}, {}, batch_);
+    Commit();
+  } while (cursor != "0");
+  EXPECT_EQ(std::set(listed.begin(), listed.end()).size(), 300U);
+  EXPECT_EQ(listed.size(), 300U);
+  EXPECT_TRUE(std::ranges::is_sorted(listed, std::greater()));
+}
+
+}  // namespace
+
+}  // namespace cloakroom
