@@ -7,9 +7,11 @@
 #include "store/cluster/failover/memory_survey.h"
 #include "store/cluster/logins/login_message.h"
 #include "store/cluster/logins/user_message.h"
+#include "store/cluster/rows/row_message.h"
 #include "store/cluster/slots/slot_message.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_place_op.h"
+#include "store/rows/user_row.h"
 
 // Decodes any bytes as messages between shards, and as the ops in them. What was decoded must be
 // the same after it is encoded and decoded again. The first byte chooses the form.
@@ -17,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;
   if (size == 0) return 0;
   const std::string_view input(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 8) {
+  switch (data[0] % 10) {
     case 0:
       if (const auto message = DecodeSlotsMessage(input)) {
         const std::string again = Encode(*message);
@@ -50,6 +52,18 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       if (const auto report = DecodeSlotsReport(input))
         CHECK(*DecodeSlotsReport(Encode(*report)) == *report);
       static_cast<void>(DecodeNodeMemory(input));
+      break;
+    case 8:
+      if (const auto requests = DecodeRowRequests(input))
+        for (const RowRequest& each : *requests)
+          CHECK(DecodeRowRequests(Encode(each))->front() == each && each.slot() < kAllSlotCount);
+      break;
+    case 9:
+      if (const auto answers = DecodeRowAnswers(input))
+        for (const RowAnswer& each : *answers) {
+          CHECK(DecodeRowAnswers(Encode(each))->front() == each);
+          static_cast<void>(UserRow(each.text).Has("web", ""));
+        }
       break;
     default: {
       OpReader reader(input);

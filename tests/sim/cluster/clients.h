@@ -38,4 +38,10 @@ void UseSessions(World& world, size_t number, bool is_aware);
 /// way.
 void RushLogins(World& world);
 
+/// Several clients use ids, users and friendships, while shards are dedicated and messages about
+/// rows are disturbed. No id is given twice, no answered write is lost, and no deleted user keeps a
+/// session. At the end all outboxes are empty, both rows of each pair agree, and each unique value
+/// of a row is found.
+void UseRows(World& world);
+
 }  // namespace cloakroom

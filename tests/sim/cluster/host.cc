@@ -40,6 +40,7 @@ Result<void> Host::Start(const std::vector<Words>& options) {
   id = server().control().cluster->self();
   server().OnFailed([this](const Error& error) { failure = error.message; });
   server().OnStopped([this] { has_stopped_ = true; });
+  started();
   return server().Start();
 }
 

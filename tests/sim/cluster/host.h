@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -56,6 +57,7 @@ class Host {
   std::string failure;         // why that one has given up; empty: it has not
   int64_t starts_ms = kNever;  // when a server is started, if none runs
   int64_t hangs_until_ms = 0;
+  std::function<void()> started = [] {};  // called before a new server does anything
   int drift = 0;  // its clock gains a millisecond in so many, or loses one if this is negative
 
  private:

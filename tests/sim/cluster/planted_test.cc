@@ -28,8 +28,11 @@ std::string_view FaultFor(Bug bug) {
       return "mute";
     case Bug::kMovesBeforeCopiesHaveIt:
     case Bug::kMovesLoginTooEarly:
+    case Bug::kSendsBeforeSafe:
+    case Bug::kAnswersBeforeSafe:
       return "doom";
     case Bug::kLosesLoginAtHandOver:
+    case Bug::kClaimSurvivesMove:
       return ClusterOptions::kNoFault;
     default:
       return {};
@@ -71,13 +74,42 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kMovesLoginTooEarly, "MovesLoginTooEarly")),
     kName);
 
+using RowPlantedTest = PlantSearch;
+
+// A seed counts only if it passes without the bug.
+TEST_P(RowPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) {
+    const ClusterOptions options{.fault = FaultFor(injected_bug),
+                                 .clients = ClusterOptions::Clients::kOnlyRows};
+    const std::string problem = SimulateCluster(seed, options).problem;
+    if (problem.empty()) return problem;
+    const Bug bug = std::exchange(injected_bug, Bug::kNone);
+    const bool is_its_fault = SimulateCluster(seed, options).problem.empty();
+    injected_bug = bug;
+    return is_its_fault ? problem : std::string();
+  });
+  EXPECT_NE(problem(), "") << "an invariant has stopped the search";
+}
+
+INSTANTIATE_TEST_SUITE_P(Rows, RowPlantedTest,
+                         testing::Values(std::pair(Bug::kSendsBeforeSafe, "SendsBeforeSafe"),
+                                         std::pair(Bug::kAnswersBeforeSafe, "AnswersBeforeSafe"),
+                                         std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers"),
+                                         std::pair(Bug::kIgnoresVersions, "IgnoresVersions"),
+                                         std::pair(Bug::kTakesOldAnswer, "TakesOldAnswer"),
+                                         std::pair(Bug::kFreesWhileClaiming, "FreesWhileClaiming"),
+                                         std::pair(Bug::kClaimSurvivesMove, "ClaimSurvivesMove"),
+                                         std::pair(Bug::kAskerFrees, "AskerFrees")),
+                         kName);
+
 using HistoryPlantedTest = PlantSearch;
 
 // The histories of the shared keys suffice to show that a move has lost a write.
 TEST_P(HistoryPlantedTest, IsNotLinearizable) {
   ExpectFound([](uint64_t seed) {
     const std::string problem =
-        SimulateCluster(seed, {.fault = ClusterOptions::kNoFault, .only_shared_keys = true})
+        SimulateCluster(seed, {.fault = ClusterOptions::kNoFault,
+                               .clients = ClusterOptions::Clients::kOnlySharedKeys})
             .problem;
     return problem.find("is not linearizable") == std::string::npos ? "" : problem;
   });

@@ -30,7 +30,11 @@ constexpr const char* kExpected[] = {
     // The cluster and its clients.
     "failover", "shard made", "shard gone", "slots moved", "MOVED", "WAIT confirms", "logouts",
     "REVOKE", "REVOKEALL", "logins of visitors", "logins in doubt", "replies of all shards",
-    "large values", "blocking pops", "histories"};
+    "large values", "blocking pops", "histories",
+    // Rows.
+    "ids", "friendships", "changes of users", "TAKEN", "deleted users", "scans of users",
+    "dedication", "dedication undone", "row messages lost", "row messages doubled",
+    "row messages late"};
 
 /// Runs every second seed below `end`, and writes a line "count what" for all that they met.
 bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {
@@ -73,6 +77,15 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   std::string text;
   for (const auto& [what, count] : counts) text += fmt::format(", {} {}", what, count);
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
+}
+
+// Without other clients a run is short, so rows meet more faults for the time.
+TEST(ClusterSimTest, RowsHoldWhateverHappens) {
+  const std::optional<uint64_t> one = OneSeed();
+  const ClusterOptions options{.trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr,
+                               .clients = ClusterOptions::Clients::kOnlyRows};
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(20)); ++seed)
+    EXPECT_EQ(SimulateCluster(seed, options).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {

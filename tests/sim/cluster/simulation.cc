@@ -88,11 +88,15 @@ void CheckCopies(World& world) {
     world.Problem("the copies of a shard differ");
 }
 
-void Direct(World& world, const ClusterOptions& options) {
+void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
+  using Clients = ClusterOptions::Clients;
   Bootstrap(world);
   if (!world.good()) return;
-  if (!options.only_shared_keys) SpawnClients(world);
-  if (world.weather != World::Weather::kFaults) UseSharedKeys(world);
+  const bool by_seed = options.clients == Clients::kBySeed;
+  if (by_seed) SpawnClients(world);
+  if (options.clients == Clients::kOnlyRows || (by_seed && seed % 5 == 3)) UseRows(world);
+  if (options.clients != Clients::kOnlyRows && world.weather != World::Weather::kFaults)
+    UseSharedKeys(world);
   world.Spawn([&world] { Operate(world); });
   world.Spawn([&world] { TidyNodes(world); });
   const auto does_harm = std::make_shared<bool>(true);
@@ -118,7 +122,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, const ClusterOptions& options) 
   if (options.fault.empty() && seed % 4 == 1)
     weather = seed % 8 == 1 ? Weather::kCalm : Weather::kRestarts;
   World world(seed, weather, options.trace);
-  return world.Run([&] { Direct(world, options); });
+  return world.Run([&] { Direct(world, seed, options); });
 }
 
 }  // namespace cloakroom

@@ -20,7 +20,8 @@ struct ClusterOptions {
   bool trace = false;
   /// The only kind of fault, by its name in nemesis.cc, or kNoFault. Empty: the seed decides.
   std::string_view fault{};
-  bool only_shared_keys = false;  // there are no other clients
+  enum class Clients : uint8_t { kBySeed, kOnlySharedKeys, kOnlyRows };
+  Clients clients = Clients::kBySeed;
 };
 
 /// Runs a cluster of whole servers, which are made by the same code as those of the program.

@@ -42,6 +42,11 @@ class World : public SimRun {
   [[nodiscard]] size_t actors() const { return actors_.size(); }
   /// Pauses the actor that calls it. After a problem, no time passes any more.
   void Sleep(int64_t span_ms);
+  /// Lets the other actors run, also after a problem.
+  void Yield() {
+    actor_->wakes_ms = now_ms_ + 1;
+    actor_->fiber.Pause();
+  }
   void SleepUpTo(uint64_t span_ms) { Sleep(1 + static_cast<int64_t>(random_.Below(span_ms))); }
   /// Sleeps until `holds`, and returns whether that was within `span_ms`.
   bool Await(int64_t span_ms, const std::function<bool()>& holds);
