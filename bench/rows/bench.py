@@ -16,6 +16,8 @@ import cluster_rows
 import collection_rows
 import durability_rows
 import figures
+import friend_rows
+import id_rows
 import memory_rows
 import neighbour_rows
 import pack_rows
@@ -28,12 +30,13 @@ import script_rows
 import shard_rows
 import throughput_rows
 import tls_rows
+import user_rows
 from context import Context
 
 # A file of rows for each kind of question, in the order of the table.
 ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
              neighbour_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
-             shard_rows]
+             shard_rows, id_rows, user_rows, friend_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 7
 REPORT = peers.ROOT / "docs" / "performance.md"
@@ -164,7 +167,8 @@ def print_row(row, measured, seconds):
         kind = "ratio" if goal.kind == "ratio" else "ours"
         print(f"  {goal.label} ({kind}): {figures.spread_text(values)}, at most {goal.limit:g}: "
               f"{results.verdict(goal, measured)}")
-    print("\n" + results.details_table(row, measured), flush=True)
+    table = row.table(measured) if row.table else results.details_table(row, measured)
+    print("\n" + table, flush=True)
 
 
 def main(arguments):
@@ -194,7 +198,8 @@ def main(arguments):
                 continue
             print_row(row, measured, time.monotonic() - began)
             stored = results.save(options.raw, row, measured, curves,
-                                  {"command": command_of(options, row), **conditions})
+                                  {**conditions, "command": command_of(options, row),
+                                   "versions": conditions["versions"] | row.tools()})
             page.write(options.out, row, ROWS, stored)
     finally:
         context.close()

@@ -3,19 +3,17 @@
 import contextlib
 import random
 import resource
-import subprocess
 import typing
 
 # This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
-from peers import LOAD_CORE, NOTHING_KEPT, Peer, Running  # type: ignore[attr-defined]
+from peers import NOTHING_KEPT, Peer  # type: ignore[attr-defined]
 from context import Context
 from holdings import call_all
 from on_disk import wait_for
+from redis_tools import PIPELINE, cpu_us
 from row import Goal, Row
-from sites import cpu_s
 from throughput_rows import CLIENTS
 
-PIPELINE = 16
 ELEMENT = "item__rand_int__"  # redis-benchmark fills in 12 digits
 COMMANDS = {"lpush": "LPUSH", "lpop": "LPOP", "lrange": "LRANGE of the first 100",
             "zadd": "ZADD of a new score", "zrange": "ZRANGE of 20 in the middle",
@@ -37,24 +35,6 @@ def additions(verb: str, key: str, numbers: range, draw: random.Random,
         for number in numbers[at:at + 200]:
             words += [draw.choice(scores)] * (verb == "ZADD") + [f"item{number:012}"]
         yield verb, key, *words
-
-
-def benchmark_s(server: Running, requests: int, *words: str | int) -> float:
-    """The server's time for a run of redis-benchmark. `words` are options and a command."""
-    pin = [] if LOAD_CORE is None else ["taskset", "-c", LOAD_CORE]
-    command = [*pin, "redis-benchmark", "-q", "-p", server.port, "-c", CLIENTS, "-n", requests,
-               *words]
-    before = cpu_s([server])
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise RuntimeError(f"redis-benchmark {words}: {done.stderr}")
-    return cpu_s([server]) - before
-
-
-def cpu_us(server: Running, requests: int, *words: str | int) -> float:
-    """The server's time for a command, without that for opening and closing the connections."""
-    overhead_s = benchmark_s(server, CLIENTS, "PING")
-    return (benchmark_s(server, requests, *words) - overhead_s) * 1e6 / requests
 
 
 def times_of(peer: Peer, size: int, requests: int, rounds: int) -> Figures:

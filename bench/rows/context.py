@@ -15,6 +15,9 @@ class Context:
         self._known = {}
         self._began = time.monotonic()
 
+    def peer(self, name):
+        return next(peer for peer in self.peers if peer.name == name)
+
     def count(self, full, least=100):
         """`full`, as --scale divides it."""
         return max(int(full * self.scale), min(least, full))

@@ -38,11 +38,14 @@ def figure_line(row: Row, metric: str, peer: str, stored: Stored) -> str:
     return "| | " + " | ".join(cells) + " |\n"
 
 
-def lines_of(row: Row, stored: Stored, setup: int) -> str:
-    runs = f"{stored['runs']} run{'s' * (stored['runs'] != 1)}"
+def runs_of(stored: Stored) -> str:
     scale = "" if stored["scale"] == 1 else f" at scale {stored['scale']:g}"
+    return f"{stored['runs']} run{'s' * (stored['runs'] != 1)}{scale}"
+
+
+def lines_of(row: Row, stored: Stored, setup: int) -> str:
     method = " ".join(filter(None, [f"{row.title}.", row.note,
-                                    f"({runs}{scale}, {stored['commit']}, setup {setup})"]))
+                                    f"({runs_of(stored)}, {stored['commit']}, setup {setup})"]))
     shown = {*row.shown, *(goal.metric for goal in row.goals)}
     others = [REDIS, *(name for name in stored["measured"] if name not in (OURS, REDIS))]
     return f"| **{row.name}** | {method} | | | | |\n" + "".join(
@@ -60,14 +63,37 @@ def place_of(text: str, row: Row, rows: list[Row]) -> tuple[int, int]:
     return first, first
 
 
+def setup_of(stored: Stored) -> str:
+    """The row names the commit, so the version of Cloakroom is no part of the setup."""
+    return "; ".join(f"{what}: {version}" for what, version in sorted(stored["versions"].items())
+                     if what != OURS)
+
+
+def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
+    """Enters a row's own table between its marks, in `page` or a page beside it. Without marks it
+    goes to the end of `page`."""
+    begin, end = f"<!-- bench {row.name} -->\n", "<!-- end -->\n"
+    marked = [each for each in [page, *sorted(page.parent.glob("*.md"))]
+              if each.exists() and begin in each.read_text("utf-8", "replace")]
+    if marked:
+        page, text = marked[0], marked[0].read_text("utf-8")
+    else:
+        text = f"{page.read_text('utf-8') if page.exists() else EMPTY}\n{begin}{end}"
+    head, _, rest = text.partition(begin)
+    page.write_text(f"{head}{begin}{table}\n`{stored['command']}`: {row.title}. {row.note} "
+                    f"({runs_of(stored)}, {stored['commit']}; {setup_of(stored)})\n"
+                    f"{rest[rest.index(end):]}", "utf-8")
+
+
 def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None:
     """Enters `row`, which is one of `rows`, and its setup. Draws its plot if the page shows it."""
+    if row.table:
+        write_table(page, row, row.table(stored["measured"]), stored)
+        return
     text = page.read_text("utf-8") if page.exists() else EMPTY
     listed = re.findall(r"^- Setup (\d+): (.*)$", text, re.MULTILINE)
     setups = {words: int(number) for number, words in listed}
-    # The row names the commit, so the version of Cloakroom is no part of the setup.
-    setup = "; ".join(f"{what}: {version}" for what, version in sorted(stored["versions"].items())
-                      if what != OURS)
+    setup = setup_of(stored)
     setups.setdefault(setup, max(setups.values(), default=0) + 1)
     begin, end = place_of(text, row, rows)
     text = text[:begin] + lines_of(row, stored, setups[setup]) + text[end:]

@@ -8,7 +8,7 @@ import figures
 from peers import OURS, REDIS
 
 # What a run of rows writes itself: rows measured one after another need no commit in between.
-OWN_FILES = (":!docs/performance.md", ":!docs/plots")
+OWN_FILES = (":!docs/*.md", ":!docs/plots")
 
 
 def git(root, *words):

@@ -20,7 +20,8 @@ class Row:
     """One named line of the table. run(context) returns ({peer: {metric: [value of each run]}},
     {peer: latency curve, or nothing}); `metrics` are the figures it has, with what they are called,
     and `note` what a reader of its goals must know besides. docs/performance.md has the metrics
-    with a goal, and those of `shown`.
+    with a goal, and those of `shown`. A row with a `table` lays out its figures itself, for the
+    page that has a place for them. `tools` tells the versions of what else it measures.
     """
     name: str
     title: str
@@ -29,3 +30,5 @@ class Row:
     goals: list
     note: str = ""
     shown: tuple = ()
+    table: typing.Callable[[dict], str] | None = None
+    tools: typing.Callable[[], dict[str, str]] = dict

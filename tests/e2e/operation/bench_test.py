@@ -4,6 +4,7 @@ neither rots. What they measure here means nothing; that the counts add up does.
 
 import contextlib
 import dataclasses
+import io
 import json
 import os
 import pathlib
@@ -28,11 +29,16 @@ sys.path.insert(0, str(LOAD))
 import bench  # noqa: E402
 import curves  # noqa: E402
 import figures  # noqa: E402
+import one_row_or_two  # noqa: E402
 import page  # noqa: E402
 import peers  # noqa: E402
+import postgres  # noqa: E402
 import results  # noqa: E402
+import sqlite_forms  # noqa: E402
 import throughput_rows  # noqa: E402
 import turn_samples  # noqa: E402
+import user_import  # noqa: E402
+from context import Context  # noqa: E402
 
 BENCH = servers.BUILD / "cloakroom-bench"
 
@@ -347,7 +353,8 @@ class Page(unittest.TestCase):
         measured = {"cloakroom": {"cpu_us": [7]}, "redis": {"cpu_us": [10]}, **others}
         page.write(self.page, row, rows, results.save(
             self.folder / "raw", row, measured, {"cloakroom": [[1, 5.0]]},
-            {"commit": "c0ffee", "versions": {"kernel": kernel}, "runs": 1, "scale": 1}))
+            {"commit": "c0ffee", "versions": {"kernel": kernel}, "runs": 1, "scale": 1,
+             "command": "run it"}))
         return self.page.read_text("utf-8")
 
     def test_the_page_has_only_rows_that_exist_and_each_once(self):
@@ -377,6 +384,20 @@ class Page(unittest.TestCase):
         self.write("get-p1")
         self.write("set-p1")
         self.assertEqual(os.listdir(self.folder / "plots"), ["get-p1.svg"])
+
+    def test_a_table_of_its_own_goes_between_its_marks_in_any_page(self):
+        other = self.folder / "other.md"
+        other.write_text("a\n<!-- bench get-p1 -->\nold\n<!-- end -->\nz\n", "utf-8")
+        before = self.page.read_text("utf-8")
+        row = dataclasses.replace(self.rows["get-p1"], table=lambda _: "new\n")
+        self.assertEqual(self.write("get-p1", [row]), before)
+        self.assertRegex(other.read_text("utf-8"), r"^a\n<!-- bench get-p1 -->\nnew\n\n"
+                         r"`run it`: .*\(1 run, c0ffee; kernel: k\)\n<!-- end -->\nz\n$")
+
+    def test_each_table_of_its_own_has_one_place_in_the_docs(self):
+        docs = "".join(each.read_text("utf-8") for each in bench.REPORT.parent.glob("*.md"))
+        self.assertCountEqual(re.findall(r"^<!-- bench (.*) -->$", docs, re.MULTILINE),
+                              [row.name for row in bench.ROWS if row.table])
 
     # A goal that was set for one form of a flow stands beside other forms of it too.
     def test_a_row_says_which_form_its_goal_is_meant_for(self):
@@ -433,6 +454,36 @@ class Orchestrator(unittest.TestCase):
             for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
                              f"(1 run at scale 0.001, {stored['commit']}, setup 1)"):
                 self.assertIn(expected, text)
+
+    def test_the_rows_of_tables_have_all_their_figures(self):
+        rows = [row for row in bench.ROWS if re.match("ids|users|friend|rss-friend", row.name)]
+        with tempfile.TemporaryDirectory() as folder:
+            report = pathlib.Path(folder, "figures.md")
+            done = self.run_bench(*(row.name for row in rows), "--runs", 1, "--scale", 0.0001,
+                                  "--out", report)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            for row in rows:
+                stored = json.loads((report.parent / f"{row.name}.json").read_text("utf-8"))
+                self.assertLessEqual(row.metrics.keys(),
+                                     next(iter(stored["measured"].values())).keys())
+            text = report.read_text("utf-8")
+        self.assertRegex(text, r"3 shards \| one row, full pass .* \| 1,000 \| 3 \|")
+        self.assertRegex(text, r"3 shards \| two rows.* \| 20 \| 1 \|")
+        self.assertIn("MULTI-INDEX OR", text)
+        self.assertEqual("against postgresql" in text, postgres.programs() is not None)
+
+    def test_an_import_is_measured_without_postgresql_too(self):
+        context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.0001)
+        with unittest.mock.patch.object(postgres, "programs", lambda: None), \
+                contextlib.redirect_stderr(io.StringIO()) as said:
+            self.assertEqual(list(user_import.run(context)[0]), [peers.OURS])
+        self.assertIn("PostgreSQL is not installed", said.getvalue())
+
+    def test_a_form_of_friendships_that_answers_wrongly_fails(self):
+        half = sqlite_forms.Layout((sqlite_forms.TABLE,), (sqlite_forms.BY_A,))
+        form = sqlite_forms.SqliteForm(half, ":memory:")
+        with contextlib.closing(form.database), self.assertRaisesRegex(RuntimeError, "must be"):
+            one_row_or_two.Trial("half", form, 2, [(0, 1, 5)]).list(1)
 
     # What the page says was measured must be found again later: by a commit that stays.
     def test_only_commits_of_main_are_fit_to_be_named(self):

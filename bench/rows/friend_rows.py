@@ -1,0 +1,71 @@
+"""Rows of FRIEND.*: a page of friends, bytes a friendship, and one row against two."""
+
+import functools
+import random
+import sqlite3
+import typing
+
+from peers import OURS, Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
+import one_row_or_two
+from context import Context
+from made_up_tables import FIRST_SINCE_MS, NS, friendships
+from redis_tools import PIPELINE, RANDOM, pipe, pipelined_cpu_us
+from row import Goal, Row
+from throughput_rows import CLIENTS
+from turns import in_turns
+
+PAGE = 20
+LISTS, LIST_SIZE = 1000, 200
+SHAPES = {"100,000 users with 20 friends": (100_000, 20),
+          "10,000 users with 200 friends": (10_000, 200)}
+
+
+def befriend(server: Running, rows: typing.Iterable[tuple[int | str, int, int]]) -> None:
+    """Peers get a sorted set for each user."""
+    pipe(server.port, (f"FRIEND.ADD {NS} {user} {other} SINCE {since}" if server.peer.name == OURS
+                       else f"ZADD f:{user} {since} {other}\r\nZADD f:{other} {since} {user}"
+                       for user, other, since in rows))
+
+
+def run_list(context: Context) -> tuple[dict, dict]:
+    lists, requests, draw = context.count(LISTS, 2), context.count(40_000), random.Random(1)
+    rows = [(f"{user:012}", other, FIRST_SINCE_MS + draw.randrange(10**11))
+            for user in range(lists) for other in draw.sample(range(1_000_000), LIST_SIZE)]
+    ours = ("FRIEND.LIST", NS, RANDOM, "COUNT", PAGE)
+    plain = ("ZREVRANGE", f"f:{RANDOM}", 0, PAGE - 1, "WITHSCORES")
+    running = context.filled("friend lists", lambda server: befriend(server, rows))
+    return in_turns(context, 7, {
+        name: {"cpu_us": functools.partial(pipelined_cpu_us, server, requests, lists,
+                                           *(ours if name == OURS else plain))}
+        for name, server in running.items()}), {}
+
+
+def run_memory(context: Context) -> tuple[dict, dict]:
+    def friendship_bytes(peer: Peer, users: int, friends: int) -> float:
+        users = context.count(users, friends + 1)
+        with peer.start() as server:
+            before = server.rss()
+            befriend(server, friendships(users, friends))
+            # A quick look need not wait for the allocator.
+            after = server.settled_rss(within=10 * context.scale)
+            return float(after - before) / (users * friends // 2)
+
+    return context.each(lambda peer: {name: friendship_bytes(peer, *shape)
+                                      for name, shape in SHAPES.items()}), {}
+
+
+ROWS = [
+    Row("friend-list", f"FRIEND.LIST against ZREVRANGE WITHSCORES: the newest {PAGE} of "
+        f"{LIST_SIZE} friends, of one of {LISTS:,} users; redis-benchmark with {CLIENTS} clients, "
+        f"pipeline {PIPELINE}", run_list, {"cpu_us": "server CPU, us a command"},
+        [Goal("cpu_us", "ratio", 0.8, "server CPU, to Valkey", "valkey")]),
+    Row("rss-friendships", "RSS beyond that of the empty server, with numbers as ids: both rows "
+        "of FRIEND.ADD against an element in each of two sorted sets", run_memory,
+        {name: f"{name}, B a friendship" for name in SHAPES},
+        [Goal(name, "ratio", 0.95, f"{name}, to Valkey", "valkey") for name in SHAPES]),
+    Row("friendships", f"one client, {one_row_or_two.USERS:,} users with "
+        f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
+        one_row_or_two.run, one_row_or_two.COLUMNS, [],
+        "A time is the median of the runs, with the least and the most in brackets.",
+        table=one_row_or_two.table, tools=lambda: {"sqlite": sqlite3.sqlite_version}),
+]

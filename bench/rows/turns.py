@@ -1,0 +1,78 @@
+"""Measuring in short turns, so that a machine whose speed drifts slows all sides alike."""
+
+import socket
+import statistics
+import time
+import typing
+
+import peers  # noqa: F401  (makes the modules of tests/e2e known)
+from context import Context
+from resp import Connection, ReplyError, encode
+
+Probe = typing.Callable[[], float]
+Measured = dict[str, dict[str, list[float]]]  # side -> metric -> the value of each run
+
+
+def in_turns(context: Context, turns: int, sides: dict[str, dict[str, Probe]]) -> Measured:
+    """Calls each probe `turns` times a run, those of one metric right after one another. A run's
+    value is their median."""
+    metrics = dict.fromkeys(metric for probes in sides.values() for metric in probes)
+    measured: Measured = {side: {metric: [] for metric in sides[side]} for side in sides}
+    for run in range(context.runs):
+        for metric in metrics:
+            values: dict[str, list[float]] = {side: [] for side in sides if metric in sides[side]}
+            for turn in range(context.count(turns, 1)):
+                for side in reversed(values) if (run + turn) % 2 else values:
+                    values[side].append(sides[side][metric]())
+            for side, its in values.items():
+                measured[side][metric].append(statistics.median(its))
+        context.say(f"run {run + 1} of {context.runs}")
+    return measured
+
+
+def median_of(count: int, probe: Probe) -> Probe:
+    return lambda: statistics.median(probe() for _ in range(count))
+
+
+def arrival_s(client: Connection) -> float:
+    client.socket.recv(1, socket.MSG_PEEK)
+    return time.perf_counter()
+
+
+class Stopwatch:
+    """Adds up how long a client waits for servers, without Python's time to encode and decode."""
+
+    def __init__(self) -> None:
+        self.us = 0.0
+
+    def ask(self, requests: dict[Connection, list[tuple]]) -> list[typing.Any]:
+        """Sends each connection its commands in one write, and returns the replies. The watch stops
+        when the last of them begins to arrive."""
+        texts = {client: b"".join(map(encode, its)) for client, its in requests.items()}
+        begin_s = time.perf_counter()
+        for client, text in texts.items():
+            client.send_bytes(text)
+        end_s = max(map(arrival_s, texts))
+        replies: list[typing.Any] = []
+        for client, its in requests.items():
+            replies.append(client.read())
+            for _ in its[1:]:
+                if client.at == len(client.buffer):  # such as an EXEC that waits for the disk
+                    end_s = arrival_s(client)
+                replies.append(client.read())
+        self.us += (end_s - begin_s) * 1e6
+        for reply in replies:
+            if isinstance(reply, ReplyError):
+                raise RuntimeError(f"{list(requests.values())}: {reply}")
+        return replies
+
+    def call(self, client: Connection, *words: str | bytes | int) -> typing.Any:
+        return self.ask({client: [words]})[0]
+
+    def probe(self, action: typing.Callable[[], object]) -> Probe:
+        """What tells the microseconds that `action` has waited."""
+        def waited_us() -> float:
+            self.us = 0.0
+            action()
+            return self.us
+        return waited_us

@@ -1,0 +1,89 @@
+"""What one client waits for logins and for USER.*, at one server and at a node of three shards."""
+
+import contextlib
+import functools
+import itertools
+import random
+import typing
+
+from peers import LOG, OURS  # type: ignore[attr-defined]  # see tls_rows.py
+from context import Context
+from holdings import named
+from made_up_tables import NS, user_of
+from redis_tools import pipe
+from resp import Connection
+from shard_sites import Shards
+from turns import Probe, Stopwatch, in_turns, median_of
+
+USERS = 100_000
+TURNS = 15
+# The names of four fields, by how many of them are unique.
+NAMES = [("mail", "nick", "name", "pw"), ("email", "nick", "name", "pw"),
+         ("email", "username", "name", "pw")]
+
+
+def creation(user: int, unique: int) -> tuple:
+    return ("USER.CREATE", NS, user, "FIELDS", 4,
+            *itertools.chain(*zip(NAMES[unique], user_of(user))))
+
+
+class Site:
+    """A site's program with one connection. The users below `count` exist."""
+
+    def __init__(self, client: Connection, count: int) -> None:
+        self.watch = Stopwatch()
+        self.call = functools.partial(self.watch.call, client)
+        self.any_user = functools.partial(random.Random(1).randrange, count)
+        self.new_users = itertools.count(count)
+
+    def get(self) -> None:
+        if self.call("USER.GET", NS, self.any_user()) is None:
+            raise RuntimeError("USER.GET misses a user")
+
+    def find(self) -> dict[bytes, typing.Any]:
+        found = self.call("USER.FIND", NS, "email", user_of(self.any_user())[0])
+        if found is None:
+            raise RuntimeError("USER.FIND misses a user")
+        return named(found)
+
+    def login(self) -> None:
+        user = self.find()
+        self.call("SESSION.CREATE", NS, user[b"id"], "AUTHAT", user[b"at"])
+
+    def scan(self) -> None:
+        """Looks for an email that nobody has, as each sign-up would without the index."""
+        cursor = None
+        while cursor != b"0":
+            cursor, _ = self.call("USER.SCAN", NS, "CURSOR", cursor or 0, "COUNT", 1000, "FIELDS",
+                                  1, "email")
+
+    def create(self, unique: int) -> None:
+        self.call(*creation(next(self.new_users), unique))
+
+    def probes(self) -> dict[str, Probe]:
+        actions: dict[str, tuple[int, typing.Callable[[], object]]] = {
+            "login": (200, self.login), "get": (100, self.get), "find": (100, self.find),
+            **{f"create_{unique}": (20, functools.partial(self.create, unique))
+               for unique in range(len(NAMES))}}
+        return {name: median_of(count, self.watch.probe(action))
+                for name, (count, action) in actions.items()}
+
+
+def measure(context: Context) -> dict[str, list[float]]:
+    count = context.count(USERS)
+    with contextlib.ExitStack() as stack:
+        alone = stack.enter_context(context.peer(OURS).start(*LOG, core=None))
+        shards = Shards(3)
+        stack.callback(shards.stop)
+        sites = {}
+        for side, server in (("one", alone), ("three", shards.server(0))):
+            # A claim of a unique value in another shard holds up its connection.
+            pipe(server.port, (" ".join(map(str, creation(user, 2))) for user in range(count)),
+                 context.count(100, 1))
+            sites[side] = Site(stack.enter_context(contextlib.closing(server.connect())), count)
+        # First, while both tables have `count` users.
+        scans = in_turns(context, 1, {side: {"scan": site.watch.probe(site.scan)}
+                                      for side, site in sites.items()})
+        rest = in_turns(context, TURNS, {side: site.probes() for side, site in sites.items()})
+    return {f"{metric}_{side}": values for side in sites
+            for metric, values in (rest[side] | scans[side]).items()}
