@@ -8,7 +8,8 @@ endif()
 if(NOT TARGET tl::expected)
   find_package(tl-expected REQUIRED)
 endif()
-add_library(cloakroom_client STATIC link.cc session_client.cc session_reply.cc tls_socket.cc)
+add_library(cloakroom_client STATIC
+            link.cc row_client.cc session_client.cc session_reply.cc tls_socket.cc)
 add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
@@ -24,7 +25,8 @@ target_link_libraries(cloakroom_client PUBLIC PkgConfig::HIREDIS tl::expected
 if(CLOAKROOM_INSTALL)
   set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME client)
   install(TARGETS cloakroom_client EXPORT Cloakroom)
-  foreach(header client/link.h client/session_client.h store/base/result_type.h store/base/time.h)
+  foreach(header client/link.h client/row_client.h client/session_client.h
+                 store/base/result_type.h store/base/time.h)
     get_filename_component(folder ${header} DIRECTORY)
     install(FILES ${PROJECT_SOURCE_DIR}/${header}
             DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/cloakroom/${folder})

@@ -2,8 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <type_traits>
-
+#include "client/request_words.h"
 #include "client/session_reply.h"
 #include "store/base/result.h"
 
@@ -11,27 +10,8 @@ namespace cloakroom {
 inline namespace client_library {
 namespace {
 
-using Words = std::vector<std::string>;
-
-template <typename... Parts>
-void Append(Words& words, const Parts&... parts) {
-  const auto append = [&](const auto& part) {
-    if constexpr (std::is_integral_v<std::decay_t<decltype(part)>>) {
-      words.push_back(std::to_string(part));
-    } else {
-      words.emplace_back(part);
-    }
-  };
-  (append(parts), ...);
-}
-
 void AppendSeconds(Words& words, const char* option, const std::optional<Seconds>& span) {
   if (span) Append(words, option, span->count());
-}
-
-template <typename T>
-void AppendNumber(Words& words, const char* option, const std::optional<T>& number) {
-  if (number) Append(words, option, *number);
 }
 
 template <typename Text>
@@ -41,18 +21,6 @@ void AppendNamespace(Words& words, const std::optional<Text>& ns) {
 
 void AppendMax(Words& words, const std::optional<uint32_t>& max, OnLimit on_limit) {
   if (max) Append(words, "MAX", *max, on_limit == OnLimit::kEvict ? "EVICT" : "REJECT");
-}
-
-void AppendPairs(Words& words, const char* option, const NamedValues& pairs) {
-  if (pairs.empty()) return;
-  Append(words, option, pairs.size());
-  for (const auto& [name, value] : pairs) Append(words, name, value);
-}
-
-void AppendList(Words& words, const char* option, std::span<const std::string> names) {
-  if (names.empty()) return;
-  Append(words, option, names.size());
-  words.insert(words.end(), names.begin(), names.end());
 }
 
 Words Begin(std::string_view command, std::string_view first) {
@@ -182,11 +150,7 @@ Result<int64_t> SessionClient::Revoke(std::string_view ns, std::string_view user
   return CallForInteger(words);
 }
 
-Result<ReplyPtr> SessionClient::Call(const Words& words) {
-  TRY(ReplyPtr reply, link_.Call(words));
-  if (reply->type == REDIS_REPLY_ERROR) return tl::unexpected<Error>(ReadError(*reply));
-  return reply;
-}
+Result<ReplyPtr> SessionClient::Call(const Words& words) { return CallForValue(link_, words); }
 
 Result<int64_t> SessionClient::CallForInteger(const Words& words) {
   TRY(const ReplyPtr reply, Call(words));

@@ -122,6 +122,9 @@ class SessionClient {
   explicit SessionClient(Link link) : link_(std::move(link)) {}
   [[nodiscard]] static Result<SessionClient> Connect(const Endpoint& endpoint);
 
+  /// The connection, which the clients of row_client.h can share.
+  [[nodiscard]] Link& link() { return link_; }
+
   /// Creates a session for `user`, who has logged in.
   [[nodiscard]] Result<MintedSession> Create(std::string_view ns, std::string_view user,
                                              const CreateOptions& options = {});

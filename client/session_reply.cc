@@ -3,58 +3,20 @@
 #include <algorithm>
 #include <charconv>
 
-#include "store/base/function_ref.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
 inline namespace client_library {
 namespace {
 
-using NameAndValue = FunctionRef<Result<void>(std::string_view, const redisReply&)>;
-
 std::string_view StringOf(const redisReply& reply) {
   return reply.str == nullptr ? std::string_view() : std::string_view(reply.str, reply.len);
-}
-
-Result<void> ReadNumber(const redisReply& reply, int64_t& out) {
-  TRY(out, ReadInteger(reply));
-  return {};
-}
-
-Result<void> ReadVersion(const redisReply& reply, uint64_t& out) {
-  TRY(const int64_t version, ReadInteger(reply));
-  out = static_cast<uint64_t>(version);
-  return {};
 }
 
 Result<void> ReadFlag(const redisReply& reply, bool& out) {
   TRY(const int64_t value, ReadInteger(reply));
   out = value != 0;
   return {};
-}
-
-Result<void> ReadText(const redisReply& reply, std::string& out) {
-  if (reply.type == REDIS_REPLY_ARRAY || reply.type == REDIS_REPLY_INTEGER)
-    return Fail(Code::kVerbatim, "the server's reply has no text where one should be");
-  out = StringOf(reply);
-  return {};
-}
-
-// Visits the pairs of a flat array of names and values.
-Result<void> EachPair(const redisReply& reply, NameAndValue visit) {
-  if (reply.type != REDIS_REPLY_ARRAY || reply.elements % 2 != 0)
-    return Fail(Code::kVerbatim, "the server's reply is no array of names and values");
-  for (size_t i = 0; i < reply.elements; i += 2)
-    TRY_VOID(visit(StringOf(*reply.element[i]), *reply.element[i + 1]));
-  return {};
-}
-
-Result<void> ReadNamedValues(const redisReply& reply, NamedValues& out) {
-  if (reply.type == REDIS_REPLY_NIL) return {};
-  return EachPair(reply, [&](std::string_view name, const redisReply& value) -> Result<void> {
-    out.emplace_back(name, StringOf(value));
-    return {};
-  });
 }
 
 // Reads a value that SessionView and ListedSession have in common. Returns false if `name` is
@@ -94,6 +56,40 @@ Result<ListedSession> ReadRow(const redisReply& reply) {
 }
 
 }  // namespace
+
+Result<void> ReadNumber(const redisReply& reply, int64_t& out) {
+  TRY(out, ReadInteger(reply));
+  return {};
+}
+
+Result<void> ReadVersion(const redisReply& reply, uint64_t& out) {
+  TRY(const int64_t version, ReadInteger(reply));
+  out = static_cast<uint64_t>(version);
+  return {};
+}
+
+Result<void> ReadText(const redisReply& reply, std::string& out) {
+  if (reply.type == REDIS_REPLY_ARRAY || reply.type == REDIS_REPLY_INTEGER)
+    return Fail(Code::kVerbatim, "the server's reply has no text where one should be");
+  out = StringOf(reply);
+  return {};
+}
+
+Result<void> EachPair(const redisReply& reply, NameAndValue visit) {
+  if (reply.type != REDIS_REPLY_ARRAY || reply.elements % 2 != 0)
+    return Fail(Code::kVerbatim, "the server's reply is no array of names and values");
+  for (size_t i = 0; i < reply.elements; i += 2)
+    TRY_VOID(visit(StringOf(*reply.element[i]), *reply.element[i + 1]));
+  return {};
+}
+
+Result<void> ReadNamedValues(const redisReply& reply, NamedValues& out) {
+  if (reply.type == REDIS_REPLY_NIL) return {};
+  return EachPair(reply, [&](std::string_view name, const redisReply& value) -> Result<void> {
+    out.emplace_back(name, StringOf(value));
+    return {};
+  });
+}
 
 Result<int64_t> ReadInteger(const redisReply& reply) {
   if (reply.type == REDIS_REPLY_INTEGER) return int64_t{reply.integer};
@@ -174,6 +170,12 @@ Error ReadError(const redisReply& reply) {
   // people.
   if (known->code == Code::kTooBig) message = message.substr(0, message.find(' '));
   return {known->code, std::string(message)};
+}
+
+Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> words) {
+  TRY(ReplyPtr reply, link.Call(words));
+  if (reply->type == REDIS_REPLY_ERROR) return tl::unexpected<Error>(ReadError(*reply));
+  return reply;
 }
 
 }  // namespace client_library
