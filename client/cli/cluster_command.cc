@@ -32,6 +32,7 @@ struct ClusterArguments {
   std::string name;
   std::string shard;
   std::string weight;
+  std::string table;
   std::string replicas;
   std::string shards;
   bool stops = false;
@@ -180,6 +181,13 @@ std::string Secret() {
   return ClusterSecretText(bytes) + "\n";
 }
 
+/// Adds a subcommand whose first argument is a shard.
+CLI::App* AddShardCommand(CLI::App& app, const char* name, const char* help, std::string& shard) {
+  CLI::App* const command = app.add_subcommand(name, help);
+  command->add_option("SHARD", shard, "The number of the shard, or one of its nodes")->required();
+  return command;
+}
+
 CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
   CLI::App* const local =
       app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
@@ -202,9 +210,9 @@ CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
 }  // namespace
 
 bool ManagesCluster(const std::vector<std::string>& words) {
-  constexpr std::string_view kCommands[] = {"create",  "status",    "add",    "remove", "failover",
-                                            "forget",  "recover",   "secret", "local",  "drain",
-                                            "reweigh", "rebalance", "set",    "backup", "abandon"};
+  constexpr std::string_view kCommands[] = {
+      "create", "status", "add",     "remove",    "failover", "forget", "recover", "secret",
+      "local",  "drain",  "reweigh", "rebalance", "set",      "backup", "abandon", "dedicate"};
   return words.front() == "cluster" &&
          (words.size() == 1 || words[1].starts_with('-') ||
           std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
@@ -234,17 +242,18 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   failover->add_option("NODE", arguments.node, "The replica; default: one that has all data");
   CLI::App* const recover = app.add_subcommand(
       "recover", "Found a new cluster with this node and its data, after most nodes were lost");
-  CLI::App* const drain = app.add_subcommand("drain", "Give the slots of a shard to the others");
-  drain->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
-      ->required();
-  CLI::App* const abandon =
-      app.add_subcommand("abandon", "Give up a shard whose nodes are all gone for good");
-  abandon->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
-      ->required();
+  CLI::App* const drain =
+      AddShardCommand(app, "drain", "Give the slots of a shard to the others", arguments.shard);
+  CLI::App* const abandon = AddShardCommand(
+      app, "abandon", "Give up a shard whose nodes are all gone for good", arguments.shard);
+  CLI::App* const dedicate = AddShardCommand(
+      app, "dedicate", "Give a shard to friendships alone, or undo that", arguments.shard);
+  dedicate->add_option("TABLE", arguments.table, "friends: only these; none: as any other shard")
+      ->required()
+      ->check(CLI::IsMember({"friends", "none"}, CLI::ignore_case));
   CLI::App* const reweigh =
-      app.add_subcommand("reweigh", "Give a shard more or fewer slots than its memory would get");
-  reweigh->add_option("SHARD", arguments.shard, "The number of the shard, or one of its nodes")
-      ->required();
+      AddShardCommand(app, "reweigh", "Give a shard more or fewer slots than its memory would get",
+                      arguments.shard);
   reweigh->add_option("WEIGHT", arguments.weight, "1: as much as its memory gets; 0: no slots")
       ->required()
       ->check(CLI::Range(0.0, 1000.0));
@@ -288,6 +297,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   if (drain->parsed()) text = Reweigh(endpoint, arguments.shard, "0");
   if (abandon->parsed()) text = Abandon(endpoint, arguments.shard);
   if (reweigh->parsed()) text = Reweigh(endpoint, arguments.shard, arguments.weight);
+  if (dedicate->parsed()) text = Dedicate(endpoint, arguments.shard, arguments.table);
   if (rebalance->parsed()) text = Rebalance(endpoint, arguments.stops);
   if (backup->parsed()) text = BackUp(endpoint, arguments.name);
   if (set->parsed()) text = SetRules(endpoint, arguments.replicas, arguments.shards);

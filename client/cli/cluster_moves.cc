@@ -46,16 +46,29 @@ Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
   return {};
 }
 
-Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
-                            const std::string& weight) {
+/// Sends CLUSTER `command` SHARD `value`, waits for the slots, and tells which the shard has then.
+Result<std::string> ChangeShare(const Endpoint& endpoint, const char* command,
+                                const std::string& name, const std::string& value) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "REWEIGH", std::to_string(shard.id), weight}));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", command, std::to_string(shard.id), value}));
   TRY_VOID(AwaitMoves(endpoint));
   TRY(const ClusterReport after, AskReport(link));
   TRY(const ClusterReport::Shard now, ShardNamed(after, std::to_string(shard.id)));
-  return fmt::format("shard {} has {} slots\n", now.id, now.slots);
+  if (!after.SeparatesFriends()) return fmt::format("shard {} has {} slots\n", now.id, now.slots);
+  return fmt::format("shard {} has {} slots and {} friend slots\n", now.id, now.slots,
+                     now.friend_slots);
+}
+
+Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
+                            const std::string& weight) {
+  return ChangeShare(endpoint, "REWEIGH", name, weight);
+}
+
+Result<std::string> Dedicate(const Endpoint& endpoint, const std::string& name,
+                             const std::string& table) {
+  return ChangeShare(endpoint, "DEDICATE", name, table);
 }
 
 Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name) {

@@ -16,6 +16,9 @@ namespace cloakroom {
 /// Gives the shard that `name` means another weight, and waits for its slots. 0: it gets none.
 [[nodiscard]] Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
                                           const std::string& weight);
+/// Gives a shard to the `table` "friends" alone, or with "none" undoes that. Waits for the slots.
+[[nodiscard]] Result<std::string> Dedicate(const Endpoint& endpoint, const std::string& name,
+                                           const std::string& table);
 /// Removes a shard whose nodes are gone for good, with its data.
 [[nodiscard]] Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name);
 /// Has slots move until each shard has its share, or stops all moves.

@@ -65,6 +65,9 @@ ClusterReport::Shard ReadShard(const json& object) {
   shard.epoch = Number(object, "epoch");
   shard.primary = Text(object, "primary");
   shard.slots = Number(object, "slots");
+  shard.friend_slots =
+      object.contains("friend_slots") ? Number(object, "friend_slots") : shard.slots;
+  shard.dedicated = !Text(object, "dedicated").empty();
   if (const json weight = Member(object, "weight"); weight.is_number())
     shard.weight = weight.get<double>();
   shard.leaves = Flag(object, "leaves");
@@ -103,12 +106,41 @@ std::string Silence(const ClusterReport& report, const ClusterReport::Node& node
   return fmt::format("{} s", *node.silent_ms / 1000);
 }
 
+std::string HoldingsOf(const ClusterReport::Shard& shard) {
+  std::string text = shard.slots > 0 ? "keys, sessions, users" : "";
+  if (shard.friend_slots > 0) text += text.empty() ? "friends" : ", friends";
+  if (text.empty()) text = "nothing";
+  return shard.dedicated ? text + " (dedicated)" : text;
+}
+
+std::string ShardTable(const ClusterReport& report) {
+  const bool shows_friends = report.SeparatesFriends();
+  std::vector<Row> rows = {{"shard", "epoch", "primary", "slots", "weight"}};
+  if (shows_friends) rows.back().insert(rows.back().end(), {"friend slots", "holds"});
+  for (const ClusterReport::Shard& shard : report.shards) {
+    const ClusterReport::Node* const primary = report.Find(shard.primary);
+    rows.push_back({std::to_string(shard.id), std::to_string(shard.epoch),
+                    primary == nullptr ? "none" : NameOf(*primary), std::to_string(shard.slots),
+                    shard.leaves ? "leaves" : fmt::format("{}", shard.weight)});
+    if (shows_friends)
+      rows.back().insert(rows.back().end(),
+                         {std::to_string(shard.friend_slots), HoldingsOf(shard)});
+  }
+  return Table(rows);
+}
+
 }  // namespace
 
 const ClusterReport::Node* ClusterReport::Find(std::string_view id) const {
   const auto found =
       std::find_if(nodes.begin(), nodes.end(), [id](const Node& node) { return node.id == id; });
   return found == nodes.end() ? nullptr : &*found;
+}
+
+bool ClusterReport::SeparatesFriends() const {
+  return std::any_of(shards.begin(), shards.end(), [](const Shard& shard) {
+    return shard.dedicated || shard.friend_slots != shard.slots;
+  });
 }
 
 Result<ClusterReport> ReadClusterReport(std::string_view text) {
@@ -165,14 +197,7 @@ std::string ClusterTables(const ClusterReport& report) {
                       has_data && node.newest ? std::to_string(*node.newest) : "-"});
     }
     text += Table(rows);
-    rows = {{"shard", "epoch", "primary", "slots", "weight"}};
-    for (const ClusterReport::Shard& shard : report.shards) {
-      const ClusterReport::Node* const primary = report.Find(shard.primary);
-      rows.push_back({std::to_string(shard.id), std::to_string(shard.epoch),
-                      primary == nullptr ? "none" : NameOf(*primary), std::to_string(shard.slots),
-                      shard.leaves ? "leaves" : fmt::format("{}", shard.weight)});
-    }
-    if (rows.size() > 1) text += "\n" + Table(rows);
+    if (!report.shards.empty()) text += "\n" + ShardTable(report);
   }
   if (report.slots_to_move > 0)
     text += fmt::format("\nslots move to other shards: {}\n", MovesText(report));

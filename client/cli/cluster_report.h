@@ -31,7 +31,9 @@ struct ClusterReport {
     uint64_t id = 0;
     uint64_t epoch = 0;
     std::string primary;  // empty: there is none at the moment
-    uint64_t slots = 0;
+    uint64_t slots = 0;   // of keys, sessions, users and sequences
+    uint64_t friend_slots = 0;
+    bool dedicated = false;  // it is to have friend slots alone
     double weight = 1;
     bool moves = false;   // hands some slots over at this moment
     bool leaves = false;  // its slots go to others, and then it is removed
@@ -51,6 +53,8 @@ struct ClusterReport {
 
   /// The node with this id, or nullptr.
   [[nodiscard]] const Node* Find(std::string_view id) const;
+  /// Whether a shard is dedicated, or has not as many friend slots as other slots.
+  [[nodiscard]] bool SeparatesFriends() const;
 };
 
 /// Reads the reply of CLUSTER STATUS. What a server leaves out has the value that it has in a new

@@ -41,6 +41,23 @@ TEST(ClusterReportTest, TablesAreForPeople) {
             "warning: Node db:6379 has been silent for 61 s\n");
 }
 
+TEST(ClusterReportTest, HoldingsAreShownOnceFriendsAreSeparate) {
+  const auto tables = [](const std::string& shards) {
+    return ClusterTables(
+        ReadClusterReport(R"({"cluster": "c", "shards": [)" + shards + "]}").value());
+  };
+  const std::string of_old_server = tables(R"({"id": 0, "slots": 16384})");
+  EXPECT_THAT(of_old_server, testing::EndsWith("slots  weight\n0      0      none     16384  1\n"));
+  EXPECT_EQ(tables(R"({"id": 0, "slots": 16384, "friend_slots": 16384, "dedicated": null})"),
+            of_old_server);
+  EXPECT_THAT(tables(R"({"id": 0, "slots": 16384, "friend_slots": 0, "dedicated": null},
+                        {"id": 1, "slots": 0, "friend_slots": 16384, "dedicated": "friends"})"),
+              testing::EndsWith(
+                  "shard  epoch  primary  slots  weight  friend slots  holds\n"
+                  "0      0      none     16384  1       0             keys, sessions, users\n"
+                  "1      0      none     0      1       16384         friends (dedicated)\n"));
+}
+
 TEST(ClusterReportTest, ANodeWithoutAClusterHasOnlyWarnings) {
   const auto report = ReadClusterReport(R"({"cluster": null, "warnings": ["found one"]})");
   EXPECT_TRUE(report->cluster.empty());
