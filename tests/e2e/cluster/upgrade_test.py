@@ -83,6 +83,41 @@ class UpgradeTest(ShardsCase):
             last.call(*words)
         self.assertEqual(last.call("DBSIZE"), 2 + len(writes))
 
+    def test_tables_wait_for_the_last_old_node(self) -> None:
+        """It could read neither their rows, nor friend slots, nor rules that name them."""
+        nodes = self.form_old(3)
+        last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
+        for node in others:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_whole(last, 3))
+        wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
+                 and primary_of(nodes) is not last)
+        last.insist("SET", "key", 1)
+        commands = [("ID.NEXT", "web"), ("USER.CREATE", "web", 1, "FIELDS", 1, "email", "a@b"),
+                    ("USER.FIND", "web", "email", "a@b"), ("FRIEND.ADD", "web", 1, 2),
+                    ("FRIEND.LIST", "web", 1), ("ACL", "SETUSER", "ana", "+@friend"),
+                    ("ACL", "SETUSER", "ben", "+@all", "-user.scan")]
+        for is_stopped in (False, True):  # it could come back as it is
+            if is_stopped:
+                last.server.stop()
+            for node, words in itertools.product(
+                    others, [*commands, ("CLUSTER", "DEDICATE", 0, "FRIENDS")]):
+                with self.assertRaisesRegex(ReplyError, f"upgrade .*:{last.port}", msg=words):
+                    node.call(*words)
+        last.start()
+        wait_for(lambda: all(self.connect(node).raw("ID.NEXT", "first").startswith(b":")
+                             for node in nodes))
+        for words in commands:
+            last.call(*words)
+
+        nodes.append(self.join_one(last))
+        last.call("CLUSTER", "SET", "SHARDS", 0)
+        wait_for(lambda: is_level(last, 2))
+        self.assertIn("0 slots and 16384 friend slots", last.manage("dedicate", 0, "friends"))
+        self.assertEqual(nodes[3].call("FRIEND.CHECK", "web", 2, 1), [b"friends"])
+        self.assertEqual(nodes[3].call("USER.FIND", "web", "email", "a@b")[1], b"1")
+
     def test_a_cluster_with_an_old_node_grows(self) -> None:
         nodes = self.form_old(3)
         for node in nodes[:2]:
