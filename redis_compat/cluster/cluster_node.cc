@@ -23,7 +23,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for another shard
-constexpr TimeMs kRowsSoonMs = 10;  // what is due later waits for any turn
+constexpr TimeMs kRowsSoonMs = 20;  // what is due later waits for any turn
 constexpr int64_t kLeaveMaxUs = 1'000'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr int64_t kGiveUpAgainUs = 10'000'000;

@@ -285,7 +285,8 @@ Result<JobId> NodeRequests::ChangeShard(ShardId shard,
 
 Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
   const auto check = [shard, weight](const Topology& now) {
-    return weight > 0 ? Result<void>() : CheckOthersTake(now, shard, false);
+    if (weight > 0) return Result<void>();
+    return CheckOthersTake(now, shard, !now.FindShard(shard)->dedicated);
   };
   return ChangeShard(shard, check, [weight](TopologyShard& its) {
     return std::exchange(its.weight, weight) != weight;

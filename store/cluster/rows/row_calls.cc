@@ -9,7 +9,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kCallSoonUs = 2000;
+// A held slot is free again in a moment, but a full disk may stay so. So the pause doubles.
+constexpr int64_t kPauseFirstUs = 2000;
+constexpr int64_t kPauseMaxUs = 250'000;
 // Only the answer to the newest request counts. So the wait doubles, until a slow disk fits in.
 constexpr int64_t kPatienceFirstUs = 250'000;
 constexpr int64_t kPatienceMaxUs = 8'000'000;
@@ -19,7 +21,7 @@ constexpr size_t kRequestsAStep = 1024;
 
 void RowCalls::Begin(const std::string& name, Call call) {
   Cancel(name);
-  const int64_t delay_us = call.pauses_first ? kCallSoonUs : 0;
+  const int64_t delay_us = call.pauses_first ? kPauseFirstUs : 0;
   Schedule(calls_.emplace(name, Open{std::move(call), due_.end(), kPatienceFirstUs}).first,
            delay_us);
 }
@@ -45,6 +47,12 @@ void RowCalls::Schedule(Calls::iterator open, int64_t delay_us) {
   its.due = due_.emplace(std::min(due_us, its.call.until_us.value_or(due_us)), &open->first);
 }
 
+void RowCalls::Pause(Calls::iterator open) {
+  int64_t& pause_us = open->second.pause_us;
+  pause_us = std::clamp(2 * pause_us, kPauseFirstUs, kPauseMaxUs);
+  Schedule(open, pause_us);
+}
+
 void RowCalls::OnAnswers(std::vector<RowAnswer> answers) {
   std::ranges::move(answers, std::back_inserter(answers_));
 }
@@ -55,6 +63,7 @@ void RowCalls::OnTopologyChanged() {
     const auto open = next++;
     const std::optional<uint32_t> home = open->second.call.home;
     open->second.patience_us = kPatienceFirstUs;
+    open->second.pause_us = 0;
     if (home && !context_.Owns(*home))
       Erase(open);
     else
@@ -88,7 +97,7 @@ void RowCalls::Take(Calls::iterator open, const RowAnswer& answer) {
   const Call& call = open->second.call;
   if (answer.verdict == RowAnswer::Verdict::kLater || !MayAct(call)) {
     open->second.patience_us = std::max(open->second.patience_us / 2, kPatienceFirstUs);
-    Schedule(open, kCallSoonUs);
+    Pause(open);
   } else if (answer.verdict != RowAnswer::Verdict::kFull || call.until_us) {
     Erase(open).answered(answer);
   }
@@ -106,8 +115,7 @@ void RowCalls::Make(Calls::iterator open) {
     return Erase(open).answered({RowAnswer::Verdict::kSilent});
   const uint32_t slot = request.slot();
   // A request for a held slot is not made yet: in a queue, a later command could overtake it.
-  if (!MayAct(its.call) || context_.Owns(slot) != context_.Serves(slot))
-    return Schedule(open, kCallSoonUs);
+  if (!MayAct(its.call) || context_.Owns(slot) != context_.Serves(slot)) return Pause(open);
   Schedule(open, its.patience_us);
   its.patience_us = std::min(2 * its.patience_us, kPatienceMaxUs);
   ForgetRequest(its);

@@ -61,11 +61,13 @@ class RowCalls {
     Call call;
     Due::iterator due{};
     int64_t patience_us = 0;  // for how long the next request waits for its answer
+    int64_t pause_us = 0;     // the last one, after kLater or while the call could not go on
   };
   using Calls = std::map<std::string, Open>;
 
   [[nodiscard]] bool MayAct(const Call& call) const;
   void Schedule(Calls::iterator open, int64_t delay_us);
+  void Pause(Calls::iterator open);
   void Make(Calls::iterator open);
   void Take(Calls::iterator open, const RowAnswer& answer);
   void ForgetRequest(Open& open);

@@ -24,6 +24,8 @@ class RowInbox {
   void Step();
   /// Drops them, because this node has ceased to serve. What was taken stays fenced off.
   void Clear() { queue_.clear(); }
+  /// Called when this node has founded another cluster, whose versions begin anew.
+  void ForgetFence() { seen_version_ = 0; }
   [[nodiscard]] bool idle() const { return queue_.empty(); }
 
   /// Executes a request, and commits its change.

@@ -19,6 +19,7 @@ void ShardRows::EndCommand(uint64_t client) {
 }
 
 void ShardRows::OnTopologyChanged(const Topology& newest) {
+  if (std::exchange(cluster_, newest.cluster) != newest.cluster) inbox_.ForgetFence();
   refusal_.reset();
   if (const TopologyNode* const old = NodeBefore(newest, kFirstBuild))
     refusal_ = Fail(Code::kUnavailable,

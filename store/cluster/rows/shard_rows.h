@@ -70,6 +70,7 @@ class ShardRows {
   UserLookups lookups_{context_, calls_};
   UuidMaker uuids_;
   std::optional<Error> refusal_;
+  ClusterId cluster_ = kNoCluster;
   bool serves_ = false;
 };
 
