@@ -48,9 +48,16 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-# The tool mostly waits for servers, so it is not optimized. CLI11 throws.
+# The work of `cloakroom-cli table`, which goes through millions of rows.
+find_library(CSV csv REQUIRED)
+file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc)
+add_library(cloakroom_tables STATIC ${tables})
+target_compile_options(cloakroom_tables PRIVATE ${cold})
+target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_store ${CSV})
+
+# The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
-                                            CLI11::CLI11)
+                                            cloakroom_tables CLI11::CLI11)

@@ -22,14 +22,18 @@ double Done(uint64_t left, uint64_t most) {
   return most == 0 ? 1 : 1 - static_cast<double>(left) / static_cast<double>(most);
 }
 
+std::string Bar(double done, const std::string& text) {
+  std::string bar(static_cast<size_t>(done * kBarChars), '#');
+  bar.resize(kBarChars, '.');
+  return fmt::format("[{}] {:3.0f} %  {}", bar, done * 100, text);
+}
+
 /// `most_slots` and `most_bytes` are the most that were left so far.
 std::string Bar(const ClusterReport& report, uint64_t most_slots, uint64_t most_bytes) {
   // Many slots change their owner at once, so bytes tell it better.
   const double done = report.move_bytes_left > 0 ? Done(report.move_bytes_left, most_bytes)
                                                  : Done(report.slots_to_move, most_slots);
-  std::string bar(static_cast<size_t>(done * kBarChars), '#');
-  bar.resize(kBarChars, '.');
-  return fmt::format("[{}] {:3.0f} %  {}", bar, done * 100, MovesText(report));
+  return Bar(done, MovesText(report));
 }
 
 }  // namespace
@@ -43,15 +47,33 @@ Progress::~Progress() {
   if (has_bar_) std::fputs("\n", stderr);
 }
 
-void Progress::Say(const std::string& line) {
-  fmt::print(stderr, "{}{}\n", has_bar_ ? "\r\x1b[K" : "", line);
+void Progress::EraseBar() {
+  if (std::exchange(has_bar_, false)) std::fputs("\r\x1b[K", stderr);
+}
+
+void Progress::Say(const std::string& line, std::FILE* out) {
+  EraseBar();
+  fmt::print(out, "{}\n", line);
+}
+
+bool Progress::IsLineDue() {
+  return ++looks_ >= quiet_looks_ && (looks_ - quiet_looks_) % kLooksPerLine == 0;
+}
+
+void Progress::Show(std::optional<double> done, const std::string& text) {
+  const std::string line = done ? Bar(*done, text) : text;
+  has_bar_ = is_terminal_;
+  // A line that wraps could not be overwritten, so wrapping is off while it is printed.
+  if (has_bar_)
+    fmt::print(stderr, "\r\x1b[K\x1b[?7l{}\x1b[?7h", line);
+  else if (IsLineDue())
+    Say(line);
 }
 
 void Progress::Show(const ClusterReport& report) {
   most_slots_ = std::max(most_slots_, report.slots_to_move);
   most_bytes_ = std::max(most_bytes_, report.move_bytes_left);
-  const bool is_due = ++looks_ >= quiet_looks_ && (looks_ - quiet_looks_) % kLooksPerLine == 0;
-  if (is_due && !(has_bar_ && report.slots_to_move > 0))
+  if (IsLineDue() && !(has_bar_ && report.slots_to_move > 0))
     Say(fmt::format("waiting for {}{}", awaited_,
                     report.slots_to_move > 0 ? ": " + MovesText(report) : ""));
   // The command may wait for ever for what a warning names. Its figures change, so it is told once.

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdio>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,9 +27,16 @@ class Progress {
 
   /// Is called each kLookEachMs, with the newest report.
   void Show(const ClusterReport& report);
+  /// Is called each kLookEachMs by a command that does the work itself. `done` is from 0 to 1;
+  /// without it, only the text is shown.
+  void Show(std::optional<double> done, const std::string& text);
+  /// Prints a line in place of the bar, which the next Show draws again.
+  void Say(const std::string& line, std::FILE* out = stderr);
+  void EraseBar();
 
  private:
-  void Say(const std::string& line);
+  /// Counts a look, and returns whether a line is to be printed at it.
+  bool IsLineDue();
 
   const std::string awaited_;
   const int quiet_looks_;

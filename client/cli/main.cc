@@ -1,6 +1,6 @@
 // cloakroom-cli sends a command and prints its reply. `cluster ...` manages a cluster. `copy-out`
 // has the server copy itself into a Redis. `ready` asks admin-port. `ring ...` simulates and draws
-// the ring.
+// the ring. `table ...` imports, exports, checks and drops users and friendships.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -18,6 +18,7 @@
 #include "client/cli/ready_command.h"
 #include "client/cli/reply_text.h"
 #include "client/cli/ring_command.h"
+#include "client/cli/table_command.h"
 #include "client/link.h"
 #include "store/base/version.h"
 
@@ -111,6 +112,7 @@ int RunCommand(int argc, char** argv) {
       "and prints the reply.\n"
       "  cloakroom-cli cluster --help         founds, shows and changes a cluster\n"
       "  cloakroom-cli copy-out --help        keeps a copy of all data in a Redis\n"
+      "  cloakroom-cli table --help           imports and exports users and friendships\n"
       "  cloakroom-cli -p ADMIN-PORT ready    whether the server serves clients; needs no "
       "password\n"
       "  cloakroom-cli ring simulate --help   keys that move when shards join or leave\n"
@@ -154,6 +156,7 @@ int RunCommand(int argc, char** argv) {
   if (words.front() == "ready" && words.size() == 1) return RunReadyCommand(endpoint);
   if (ManagesCluster(words)) return RunClusterCommand(endpoint, words);
   if (words.front() == "copy-out") return RunCopyCommand(endpoint, words);
+  if (words.front() == "table") return RunTableCommand(endpoint, words);
   return SendCommand(endpoint, words, raw);
 }
 

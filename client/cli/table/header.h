@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/cli/table/columns.h"
+#include "client/cli/table/options.h"
+#include "client/cli/table/splitter.h"
+#include "client/cli/table/text_file.h"
+
+namespace cloakroom::tables {
+
+/// Where and how a file has its rows.
+struct Layout {
+  bool is_json = false;  // then each line names its own columns
+  Dialect dialect;
+  Columns columns;
+  uint64_t header_line = 0;  // 0: there is no header
+  uint64_t first_line = 1;   // rows begin here or later
+  bool has_quoted_header = false;
+  bool has_crlf = false;
+  bool has_only_cr = false;
+  std::vector<std::string> notes;  // what was assumed, for the user to know
+};
+
+/// Finds the separator and the header among the first records. Leaves quotes, escapes and the word
+/// for null to SettleDialect.
+///   errors  kInvalid  there is no header, or it cannot be used
+[[nodiscard]] Result<Layout> FindHeader(TextFile& file, const FileOptions& options);
+
+}  // namespace cloakroom::tables

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/cli/table/splitter.h"
+#include "store/base/result.h"
+
+namespace cloakroom::tables {
+
+using Field = std::pair<std::string_view, std::string_view>;
+
+/// One line of JSON, as a header and a row.
+///
+///   {"id": 7, "email": "ana@example.org"}                      flat
+///   {"id": "7", "fields": {"email": "ana@example.org"}}        as an export writes it
+///   {"id": "7", "fields": [[{"base64": "/w=="}, "a value"]]}   with a name that is not UTF-8
+///
+/// {"base64": ...} may stand for any string.
+struct JsonRow {
+  std::vector<std::string> names;
+  std::vector<Cell> cells;
+  bool is_exported = false;  // then the id comes first, and the other names are exact
+};
+
+///   errors  kInvalid  the line is not a JSON object
+[[nodiscard]] Result<JsonRow> ParseJsonLine(std::string_view line);
+
+/// Appends a user as a line that ParseJsonLine reads back byte for byte.
+void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);
+/// Appends a flat line. The names must be UTF-8.
+void AppendJsonLine(std::string& out, std::span<const Field> fields);
+
+}  // namespace cloakroom::tables

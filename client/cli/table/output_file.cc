@@ -1,0 +1,53 @@
+#include "client/cli/table/output_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+namespace cloakroom::tables {
+
+OutputFile::~OutputFile() {
+  if (!partial_path_.empty()) unlink(partial_path_.c_str());
+}
+
+tl::unexpected<Error> OutputFile::Failed() const {
+  return Fail(Code::kIo, "cannot write {}: {}", path_ == "-" ? "the output" : path_,
+              std::strerror(errno));
+}
+
+Result<void> OutputFile::Open() {
+  struct stat facts {};
+  int fd = -1;
+  if (path_ == "-") {
+    fd = dup(STDOUT_FILENO);
+  } else if (lstat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
+    fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
+  } else {
+    partial_path_ = path_ + ".partial";
+    unlink(partial_path_.c_str());  // of a run that was killed
+    fd = open(partial_path_.c_str(), O_WRONLY | O_CREAT | O_EXCL, 0600);
+  }
+  if (fd >= 0) file_.reset(fdopen(fd, "w"));
+  if (file_ == nullptr) return Failed();
+  return {};
+}
+
+Result<void> OutputFile::Write(std::string_view bytes) {
+  if (std::fwrite(bytes.data(), 1, bytes.size(), file_.get()) != bytes.size()) return Failed();
+  return {};
+}
+
+Result<void> OutputFile::Close() {
+  if (std::fflush(file_.get()) != 0) return Failed();
+  if (!partial_path_.empty() &&
+      (fsync(fileno(file_.get())) != 0 || std::rename(partial_path_.c_str(), path_.c_str()) != 0))
+    return Failed();
+  partial_path_.clear();
+  file_.reset();
+  return {};
+}
+
+}  // namespace cloakroom::tables

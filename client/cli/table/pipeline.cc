@@ -1,0 +1,146 @@
+#include "client/cli/table/pipeline.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "store/base/hash.h"
+
+namespace cloakroom::tables {
+namespace {
+
+// Of all connections together.
+constexpr size_t kBatchJobs = 2048;
+constexpr size_t kBatchBytes = size_t{1} << 20;
+
+constexpr size_t kBatchesInFlight = 4;  // on each connection
+constexpr TimeMs kPauseMs = 100;
+
+bool PassesByItself(const redisReply& reply) {
+  constexpr std::array<std::string_view, 8> kWords = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
+                                                      "PARTIAL",    "LOADING",   "BUSY",
+                                                      "MASTERDOWN", "NOREPLICAS"};
+  if (reply.type != REDIS_REPLY_ERROR) return false;
+  const std::string_view text = TextIn(reply);
+  return std::ranges::find(kWords, text.substr(0, text.find(' '))) != kWords.end();
+}
+
+size_t BytesOf(const Job& job) { return job.request.size() + job.text.size() + job.memo.size(); }
+
+}  // namespace
+
+Pipeline::Pipeline(Target target, size_t connections, Handler handler)
+    : target_(std::move(target)),
+      handler_(std::move(handler)),
+      lanes_(connections),
+      batch_jobs_(std::max<size_t>(kBatchJobs / connections, 16)),
+      batch_bytes_(kBatchBytes / connections) {}
+
+void Pipeline::Queue(Lane& lane, Job job) {
+  lane.waiting_bytes += BytesOf(job);
+  lane.waiting.push_back(std::move(job));
+}
+
+Result<void> Pipeline::Add(std::string_view key, Job job) {
+  Lane& lane = lanes_[lanes_.size() == 1 ? 0 : HashBytes(key, 0) % lanes_.size()];
+  Queue(lane, std::move(job));
+  while (lane.waiting.size() >= batch_jobs_ || lane.waiting_bytes >= batch_bytes_)
+    TRY_VOID(lane.sent.size() < kBatchesInFlight ? SendBatch(lane) : ReceiveBatch(lane));
+  return {};
+}
+
+Result<void> Pipeline::Finish() {
+  const auto is_busy = [](const Lane& lane) { return !lane.waiting.empty() || !lane.sent.empty(); };
+  while (std::ranges::any_of(lanes_, is_busy)) {
+    for (Lane& lane : lanes_)
+      if (!lane.waiting.empty()) TRY_VOID(SendBatch(lane));
+    for (Lane& lane : lanes_)
+      if (!lane.sent.empty()) TRY_VOID(ReceiveBatch(lane));
+  }
+  return {};
+}
+
+Result<void> Pipeline::SendBatch(Lane& lane) {
+  if (const TimeMs pause = lane.not_before - Now(); pause > 0) UvClock::Sleep(pause);
+  if (lane.link == nullptr) {
+    Result<std::unique_ptr<BatchLink>> link = BatchLink::Open(target_.endpoint);
+    if (!link && (!has_connected_ || link.error().code != Code::kUnavailable))
+      return tl::unexpected(link.error());
+    if (!link) return NoteFailure(lane, lane.waiting.front(), link.error().message);
+    lane.link = *std::move(link);
+    has_connected_ = true;
+  }
+  Batch& batch = lane.sent.emplace_back();
+  batch.jobs.reserve(std::min(lane.waiting.size(), batch_jobs_));
+  requests_.clear();
+  while (!lane.waiting.empty() && batch.jobs.size() < batch_jobs_ && batch.bytes < batch_bytes_) {
+    requests_ += lane.waiting.front().request;
+    batch.bytes += BytesOf(lane.waiting.front());
+    batch.jobs.push_back(std::move(lane.waiting.front()));
+    lane.waiting.pop_front();
+  }
+  lane.waiting_bytes -= batch.bytes;
+  const Result<void> sent = lane.link->Send(requests_);
+  return sent ? sent : Lose(lane, 0, sent.error());
+}
+
+Result<void> Pipeline::ReceiveBatch(Lane& lane) {
+  std::vector<Job>& jobs = lane.sent.front().jobs;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    const Result<ReplyPtr> reply = lane.link->Next();
+    if (!reply) return Lose(lane, i, reply.error());
+    if (PassesByItself(**reply)) {
+      TRY_VOID(NoteFailure(lane, jobs[i], TextIn(**reply)));
+    } else {
+      jobs[i].failing_since = 0;
+      TRY(const Then then, handler_(jobs[i], **reply));
+      if (then == Then::kDone) continue;
+    }
+    Queue(lane, std::move(jobs[i]));
+  }
+  lane.sent.pop_front();
+  return {};
+}
+
+Result<void> Pipeline::Lose(Lane& lane, size_t done, const Error& error) {
+  if (error.code != Code::kUnavailable) return tl::unexpected(error);
+  lane.link.reset();
+  std::deque<Job> later = std::exchange(lane.waiting, {});
+  lane.waiting_bytes = 0;
+  for (Batch& batch : std::exchange(lane.sent, {}))
+    for (Job& job : std::span(batch.jobs).subspan(std::exchange(done, 0)))
+      Queue(lane, std::move(job));
+  for (Job& job : later) Queue(lane, std::move(job));
+  return NoteFailure(lane, lane.waiting.front(), error.message);
+}
+
+Result<void> Pipeline::NoteFailure(Lane& lane, Job& job, std::string_view reason) {
+  const TimeMs now = Now();
+  if (job.failing_since == 0) job.failing_since = now;
+  lane.not_before = now + kPauseMs;
+  if (now - job.failing_since < target_.patience_ms) return {};
+  return Fail(Code::kUnavailable, "gave up after {} s: {}", target_.patience_ms / 1000, reason);
+}
+
+tl::unexpected<Error> ServerRefuses(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_ERROR)
+    return Fail(Code::kUnavailable, "the server's reply does not have the expected form");
+  if (TextIn(reply).starts_with("MOVED"))
+    return Fail(Code::kUnavailable, "this is a cluster-client-port; use the main port of the node");
+  return Fail(Code::kVerbatim, "{}", TextIn(reply));
+}
+
+Result<void> RaiseSequence(const Target& target, int64_t id) {
+  if (id == 0) return {};
+  Pipeline pipeline(target, 1, [](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
+    // A sequence that has ended is as high as it can be.
+    if (reply.type == REDIS_REPLY_INTEGER || TextIn(reply).starts_with("ERR the sequence ends"))
+      return Pipeline::Then::kDone;
+    return ServerRefuses(reply);
+  });
+  // The command uses up one value, which is to be `id` itself.
+  TRY_VOID(pipeline.Add("", {Request({"ID.NEXT", target.ns, "ABOVE", std::to_string(id - 1)})}));
+  return pipeline.Finish();
+}
+
+}  // namespace cloakroom::tables

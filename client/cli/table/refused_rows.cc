@@ -1,0 +1,69 @@
+#include "client/cli/table/refused_rows.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <utility>
+
+#include "store/base/utf8.h"
+
+namespace cloakroom::tables {
+namespace {
+
+constexpr uint64_t kToldRowsMax = 20;
+
+/// Whether an import has written the file.
+bool HasRefusedRows(const std::string& path) {
+  struct stat facts {};
+  if (lstat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode)) return false;
+  const FilePtr file(std::fopen(path.c_str(), "r"));
+  std::string head(kReasonColumn.size(), '\0');
+  return file != nullptr && std::fread(head.data(), head.size(), 1, file.get()) == 1 &&
+         head == kReasonColumn;
+}
+
+}  // namespace
+
+RefusedRows::RefusedRows(std::string source, std::string path, const Layout& layout,
+                         const Meter& meter)
+    : source_(std::move(source)),
+      layout_(layout),
+      meter_(meter),
+      splitter_(layout.dialect),
+      file_(std::move(path)) {}
+
+Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
+  std::string printable;
+  AppendPrintable(printable, reason);
+  if (++count_ <= kToldRowsMax) meter_.Say(fmt::format("{}: {}", source_, printable));
+  if (!file_.is_open()) {
+    if (const Result<void> opened = file_.Open(); !opened)
+      return Fail(Code::kIo, "{}; --refused names another file", opened.error().message);
+  }
+  if (layout_.is_json)
+    return file_.Write(fmt::format("{} {}\n{}\n", kReasonColumn, printable, text));
+
+  // The new reason replaces that of an earlier import.
+  const std::vector<std::string>& names = layout_.columns.names;
+  const size_t first = names.front() == kReasonColumn ? 1 : 0;
+  std::string out;
+  if (count_ == 1) {
+    out = kReasonColumn;
+    for (size_t i = first; i < names.size(); ++i) AppendCsvCell(out += ',', names[i]);
+    out += '\n';
+  }
+  AppendCsvCell(out, printable);
+  Record record;
+  (void)splitter_.Split(text, /*is_all=*/true, record);
+  for (size_t i = first; i < record.cells.size(); ++i)
+    AppendCsvCell(out += ',', record.cells[i].text);
+  return file_.Write(out += '\n');
+}
+
+Result<void> RefusedRows::Close() {
+  if (file_.is_open()) return file_.Close();
+  if (HasRefusedRows(path())) unlink(path().c_str());
+  return {};
+}
+
+}  // namespace cloakroom::tables

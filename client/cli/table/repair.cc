@@ -1,0 +1,71 @@
+#include <algorithm>
+
+#include "client/cli/table/commands.h"
+#include "client/cli/table/scans.h"
+#include "store/base/utf8.h"
+
+namespace cloakroom::tables {
+namespace {
+
+Result<Outcome> RepairUsers(const Target& target, int64_t& largest_id, Meter& meter) {
+  uint64_t users = 0;
+  uint64_t sharing = 0;
+  const auto take_reply = [&](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
+    meter.Count();
+    const std::string_view text = TextIn(reply);
+    if (text.starts_with("NOUSER")) return Pipeline::Then::kDone;  // deleted meanwhile
+    ++users;
+    if (reply.type != REDIS_REPLY_ERROR) return Pipeline::Then::kDone;
+    if (!text.starts_with("TAKEN ")) return ServerRefuses(reply);
+    ++sharing;
+    const std::string_view rest = text.substr(text.find(' ') + 1);  // field, id
+    const size_t space = std::min(rest.find(' '), rest.size() - 1);
+    std::string line;
+    AppendPrintable(line, fmt::format("user {} has the same {} as user {}", job.text,
+                                      rest.substr(0, space), rest.substr(space + 1)));
+    meter.Print(line);
+    return Pipeline::Then::kDone;
+  };
+  Pipeline repairs(target, target.connections, take_reply);
+  TRY_VOID(ScanUsers(target, false, [&](std::string_view id, auto /*fields*/) {
+    largest_id = std::max(largest_id, SequenceValueOf(id));
+    return repairs.Add(
+        id, {.request = Request({"USER.REPAIR", target.ns, id}), .text = std::string(id)});
+  }));
+  TRY_VOID(repairs.Finish());
+  std::string summary = "checked " + Counted(users, "user");
+  if (sharing > 0) summary += fmt::format(", {} with a value of another user", sharing);
+  return Outcome{summary, sharing == 0};
+}
+
+// Both rows of a pair are repaired, because either may be the only one that is left.
+Result<Outcome> RepairFriends(const Target& target, int64_t& largest_id, Meter& meter) {
+  uint64_t pairs = 0;
+  Pipeline repairs(target, target.connections,
+                   [&](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
+                     if (reply.type == REDIS_REPLY_ERROR) return ServerRefuses(reply);
+                     meter.Count();
+                     return Pipeline::Then::kDone;
+                   });
+  TRY_VOID(ScanFriendRows(target, [&](const ListedRow& row) {
+    pairs += row.IsAtHome() ? 1 : 0;
+    largest_id = std::max({largest_id, SequenceValueOf(row.user), SequenceValueOf(row.other)});
+    return repairs.Add(row.other, {Request({"FRIEND.REPAIR", target.ns, row.user, row.other})});
+  }));
+  TRY_VOID(repairs.Finish());
+  return Outcome{"checked " + Counted(pairs, "friendship")};
+}
+
+}  // namespace
+
+Result<Outcome> Repair(const Target& target, Kind kind, Meter& meter) {
+  meter.Begin("checking");
+  int64_t largest_id = 0;
+  TRY(Outcome outcome, kind == Kind::kUsers ? RepairUsers(target, largest_id, meter)
+                                            : RepairFriends(target, largest_id, meter));
+  TRY_VOID(RaiseSequence(target, largest_id));
+  if (largest_id > 0) outcome.summary += fmt::format("; new ids are above {}", largest_id);
+  return outcome;
+}
+
+}  // namespace cloakroom::tables

@@ -1,0 +1,151 @@
+#include "client/cli/table/row_jobs.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+namespace cloakroom::tables {
+namespace {
+
+using What = Verdict::What;
+
+// What a job has sent. Before kReading, its memo has the fields that the row leaves empty. From
+// then on it has two words: that memo, and the request of kCreating.
+enum ImportStep : int { kCreating, kReading, kUpdating, kAdding, kChecking };
+
+// USER.CREATE ns id FIELDS n name value ...
+constexpr size_t kIdWord = 2;
+constexpr size_t kFirstNameWord = 5;
+// FRIEND.ADD ns a b NX [ASK] [SINCE ms]
+constexpr size_t kAskWord = 5;
+
+/// Begins anew, because somebody has deleted the user meanwhile.
+Verdict CreateAgain(Job& job) {
+  const std::string memo = std::move(job.memo);
+  const Words kept = WordsOf(memo);
+  job.memo = kept[0];
+  job.request = kept[1];
+  job.step = kCreating;
+  return {};
+}
+
+}  // namespace
+
+Job RowJobs::Begin(const Row& row) {
+  Job job{{}, kind_ == Kind::kUsers ? kCreating : kAdding, row.line, std::string(row.text)};
+  std::string number;
+  if (kind_ == Kind::kUsers) {
+    number = std::to_string(row.fields.size());
+    words_ = {"USER.CREATE", ns_, row.id, "FIELDS", number};
+    for (const auto& [name, value] : row.fields) {
+      words_.push_back(name);
+      words_.push_back(value);
+    }
+    if (updates_) job.memo = Request(row.absent);
+  } else {
+    // Without NX, the two rows of one request would accept each other.
+    words_ = {"FRIEND.ADD", ns_, row.id, row.other, "NX"};
+    if (row.state == State::kReceived) std::swap(words_[kIdWord], words_[kIdWord + 1]);
+    if (row.state != State::kFriends) words_.emplace_back("ASK");
+    if (row.since) {
+      number = std::to_string(*row.since);
+      words_.emplace_back("SINCE");
+      words_.emplace_back(number);
+    }
+  }
+  job.request = Request(words_);
+  return job;
+}
+
+Result<Verdict> RowJobs::Continue(Job& job, const redisReply& reply) const {
+  if (reply.type == REDIS_REPLY_ERROR) return TakeError(job, reply);
+  if (job.step == kCreating) return Verdict{What::kWritten};
+  if (job.step == kUpdating) return Verdict{What::kUpdated};
+  if (job.step == kReading) {
+    if (reply.type == REDIS_REPLY_NIL) return CreateAgain(job);
+    if (reply.elements < 6) return ServerRefuses(reply);
+    return CompareUser(job, reply);
+  }
+  if (job.step == kAdding && reply.type != REDIS_REPLY_NIL) return Verdict{What::kWritten};
+  const Words words = WordsOf(job.request);
+  if (job.step == kAdding) {
+    const bool asks = words.size() > kAskWord && words[kAskWord] == "ASK";
+    job.memo = NameOf(asks ? State::kSent : State::kFriends);
+    job.request = Request({"FRIEND.CHECK", ns_, words[kIdWord], words[kIdWord + 1]});
+    job.step = kChecking;
+    return Verdict();
+  }
+  if (reply.elements != 1) return ServerRefuses(reply);
+  const std::string_view state = TextIn(*reply.element[0]);
+  if (state == job.memo) return Verdict{What::kWasThere};
+  const size_t column = layout_.columns.state;
+  return Refuse(job,
+                layout_.is_json || column == Columns::kNone ? "" : layout_.columns.names[column],
+                fmt::format("the state of {} to {} is {} already, not {}", Quoted(words[kIdWord]),
+                            Quoted(words[kIdWord + 1]), state, job.memo));
+}
+
+Result<Verdict> RowJobs::TakeError(Job& job, const redisReply& reply) const {
+  const std::string_view text = TextIn(reply);
+  if (text.starts_with("EXISTS") && job.step == kCreating) {
+    job.memo = Request({job.memo, job.request});
+    job.request = Request({"USER.GET", ns_, WordsOf(job.request)[kIdWord]});
+    job.step = kReading;
+    return Verdict();
+  }
+  if (text.starts_with("NOUSER") && job.step == kUpdating) return CreateAgain(job);
+  if (constexpr std::string_view kTaken = "TAKEN "; text.starts_with(kTaken)) {
+    const std::string_view rest = text.substr(kTaken.size());
+    return Refuse(job, rest.substr(0, rest.find(' ')),
+                  fmt::format("another user has this value: {}", text));
+  }
+  if (text.starts_with("TOOBIG") ||
+      (text.starts_with("ERR ") && !text.starts_with("ERR unknown command")))
+    return Refuse(job, "", text);
+  return ServerRefuses(reply);
+}
+
+Verdict RowJobs::CompareUser(Job& job, const redisReply& reply) const {
+  std::map<std::string_view, std::string_view> stored;
+  const auto fields = PartsOf(*reply.element[5]);
+  for (size_t i = 0; i + 1 < fields.size(); i += 2)
+    stored.emplace(TextIn(*fields[i]), TextIn(*fields[i + 1]));
+  const Words kept = WordsOf(job.memo);
+  const Words created = WordsOf(kept[1]);
+  Words changed;
+  for (size_t i = kFirstNameWord; i + 1 < created.size(); i += 2)
+    if (const auto old = stored.find(created[i]);
+        old == stored.end() || old->second != created[i + 1])
+      changed.insert(changed.end(), {created[i], created[i + 1]});
+  if (!updates_) {
+    if (changed.empty() && 2 * stored.size() == created.size() - kFirstNameWord)
+      return {What::kWasThere};
+    return Refuse(job, "id",
+                  fmt::format("EXISTS user {} has other fields, from the table or an earlier line",
+                              Quoted(created[kIdWord])));
+  }
+  Words deleted = WordsOf(kept[0]);
+  std::erase_if(deleted, [&](std::string_view name) { return !stored.contains(name); });
+  if (changed.empty() && deleted.empty()) return {What::kWasThere};
+  const std::string deleted_count = std::to_string(deleted.size());
+  const std::string changed_count = std::to_string(changed.size() / 2);
+  Words words = {"USER.SET", ns_, created[kIdWord], "DEL", deleted_count};
+  words.insert(words.end(), deleted.begin(), deleted.end());
+  words.insert(words.end(), {"FIELDS", changed_count});
+  words.insert(words.end(), changed.begin(), changed.end());
+  job.request = Request(words);
+  job.step = kUpdating;
+  return {};
+}
+
+Verdict RowJobs::Refuse(const Job& job, std::string_view name, std::string_view why) const {
+  const std::vector<std::string>& names = layout_.columns.names;
+  const auto column = static_cast<size_t>(std::ranges::find(names, name) - names.begin());
+  // The columns of JSON lines are those of the line that was read last.
+  if (layout_.is_json || name.empty() || column == names.size())
+    return {What::kRefused, fmt::format("line {}: {}", job.line, why)};
+  return {What::kRefused,
+          fmt::format("line {}, {}: {}", job.line, layout_.columns.Describe(column), why)};
+}
+
+}  // namespace cloakroom::tables

@@ -1,0 +1,74 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/cli/table/dates.h"
+#include "client/cli/table/header.h"
+#include "client/cli/table/json_lines.h"
+#include "client/cli/table/values.h"
+#include "store/base/function_ref.h"
+
+namespace cloakroom::tables {
+
+/// A user or a friendship from a file.
+struct Row {
+  uint64_t line = 0;
+  std::string_view text;  // as in the file
+  /// Why the row is refused, beginning with its line. If there is a fault, the rest is not set.
+  std::string fault;
+
+  std::string_view id;
+  std::vector<Field> fields;
+  std::vector<std::string_view> absent;  // the fields for which the row has no value
+
+  std::string_view other;
+  State state = State::kFriends;
+  std::optional<TimeMs> since;
+};
+
+/// A file of users or friendships in any of the forms that the tool reads. Messages begin with line
+/// and column where these are known, and do not name the file.
+class TableFile {
+ public:
+  using Take = FunctionRef<Result<void>(const Row& row)>;
+
+  ///   errors  those of FindHeader and SettleDialect
+  [[nodiscard]] static Result<TableFile> Open(TextFile text, FileOptions options);
+
+  /// The first pass. It decides the order of day and month, so its rows may have a wrong `since`.
+  ///   errors  kInvalid  the dates do not show that order
+  [[nodiscard]] Result<void> Check(Take take);
+  /// A later pass. A row is valid during its call of `take`.
+  [[nodiscard]] Result<void> Read(Take take);
+
+  [[nodiscard]] const Layout& layout() const { return layout_; }
+
+ private:
+  TableFile(TextFile text, FileOptions options, Layout layout);
+  // The errors of these are the faults of rows, and begin with a column or a colon.
+  [[nodiscard]] Result<void> ReadJsonRow(Record& record, Row& row);
+  [[nodiscard]] Result<void> CheckCells(const Record& record) const;
+  [[nodiscard]] Result<void> ReadRow(const Record& record, Row& row);
+  [[nodiscard]] Result<void> ReadPair(const Record& record, Row& row);
+  [[nodiscard]] Result<std::string_view> ReadId(const Record& record, size_t column);
+  [[nodiscard]] tl::unexpected<Error> Fault(size_t column, std::string_view what) const;
+  [[nodiscard]] bool RepeatsHeader(const Record& record) const;
+  [[nodiscard]] Result<void> SettleDateOrder();
+
+  TextFile text_;
+  FileOptions options_;
+  Layout layout_;
+  std::vector<std::string> json_names_;  // from which `layout_.columns` were made
+  // What this pass has met.
+  std::array<std::string, 5> first_dates_;  // place and text, by OrderShown
+  uint64_t numbers_ = 0;                    // among the ids
+  uint64_t words_ = 0;
+  std::string first_word_;  // place and text
+};
+
+}  // namespace cloakroom::tables

@@ -1,0 +1,200 @@
+#include "client/cli/table_command.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <cstdlib>
+#include <ctime>
+#include <iostream>
+#include <optional>
+
+#include "client/cli/cluster_link.h"
+#include "client/cli/cluster_progress.h"
+#include "client/cli/table/columns.h"
+#include "client/cli/table/commands.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kTableFailed = 1, kTableMisused = 2;
+
+/// The words of the command. Empty ones were not given.
+struct TableArguments {
+  std::string kind;
+  tables::Target target;
+  int patience_s = 60;
+  size_t connections = 0;
+  tables::ImportOptions in;
+  std::string separator, quotes, escapes, dates, time_unit, zone;
+  tables::ExportOptions out;
+  bool is_confirmed = false;
+};
+
+CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, TableArguments& a) {
+  CLI::App* const command = app.add_subcommand(name, help);
+  command->add_option("TABLE", a.kind, "Which table")
+      ->required()
+      ->check(CLI::IsMember({"users", "friends"}));
+  command->add_option("NS", a.target.ns, "Its namespace")->required();
+  command->add_option("--connections", a.connections, "For writes; default: by the shards")
+      ->check(CLI::Range(1, 512));
+  command->add_option("--patience", a.patience_s, "Seconds to try again while a server is away")
+      ->check(CLI::Range(0, 86'400))
+      ->capture_default_str();
+  return command;
+}
+
+void AddImportOptions(CLI::App& command, TableArguments& a) {
+  tables::FileOptions& file = a.in.file;
+  command.add_option("FILE", a.in.path, "CSV, a dump with tabs, or JSON lines; -: standard input")
+      ->required();
+  command.add_flag("--update", a.in.updates, "Also change users who exist");
+  command.add_flag("--dry-run", a.in.only_checks, "Only read the file");
+  command.add_option("--refused", a.in.refused_path, "For refused rows; default: FILE.refused");
+  const auto add = [&command](const char* name, auto& value, const char* help) {
+    return command.add_option(name, value, help)->group("What the file may not show");
+  };
+  add("--columns", file.columns, "Names of the columns, such as id,email,-,name; - leaves one out")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  add("--header-line", file.header_line, "The line of the header")->check(CLI::PositiveNumber);
+  add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2");
+  add("--separator", a.separator, "One character, or `tab`");
+  add("--quotes", a.quotes, "Whether quotes enclose cells")->check(CLI::IsMember({"yes", "no"}));
+  add("--escapes", a.escapes, "Whether backslashes escape")->check(CLI::IsMember({"yes", "no"}));
+  command
+      .add_option_function<std::string>(
+          "--null", [&file](const std::string& word) { file.null_word = word; },
+          "The word for no value, besides \\N; '': none")
+      ->group("What the file may not show");
+  add("--dates", a.dates, "What 01/02/2024 means")
+      ->check(CLI::IsMember({"day-first", "month-first"}));
+  add("--time-unit", a.time_unit, "What a number in `since` counts; days: as in a spreadsheet")
+      ->check(CLI::IsMember({"s", "ms", "days"}));
+  add("--zone", a.zone, "Of times without an offset, such as Europe/Berlin; default: UTC");
+  command.add_flag("--any-ids", file.any_ids, "Take ids such as 1.2E+15 as they are");
+  command.add_flag("--keep-case", file.keeps_case, "Do not put the names of fields in lower case");
+}
+
+/// Sets the options that the user gives as words.
+Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
+  tables::FileOptions& file = a.in.file;
+  file.kind = kind;
+  if (a.in.updates && kind == tables::Kind::kFriends)
+    return Fail(Code::kInvalid, "--update is only for users");
+  if (a.separator == "tab" || a.separator == "\\t") a.separator = "\t";
+  if (a.separator.size() > 1 || a.separator.find_first_of("\"\\\r\n") == 0)
+    return Fail(
+        Code::kInvalid,
+        "--separator must be `tab` or one ASCII character, not a quote, a backslash or a line end");
+  if (!a.separator.empty()) file.separator = a.separator.front();
+  if (!a.quotes.empty()) file.quotes = a.quotes == "yes";
+  if (!a.escapes.empty()) file.escapes = a.escapes == "yes";
+  if (a.dates == "day-first") file.times.order = tables::DateOrder::kDayFirst;
+  if (a.dates == "month-first") file.times.order = tables::DateOrder::kMonthFirst;
+  if (a.time_unit == "s") file.times.unit = tables::TimeUnit::kSeconds;
+  if (a.time_unit == "ms") file.times.unit = tables::TimeUnit::kMilliseconds;
+  if (a.time_unit == "days") file.times.unit = tables::TimeUnit::kDays;
+  if (a.zone.empty() || a.zone == "UTC") return {};
+  // The C library takes a zone that it does not know for UTC.
+  const char* const folder = std::getenv("TZDIR");
+  const std::string path = fmt::format("{}/{}", folder ? folder : "/usr/share/zoneinfo", a.zone);
+  if (!CLI::ExistingFile(path).empty())
+    return Fail(Code::kInvalid, "--zone {} is unknown: there is no file {}", a.zone, path);
+  setenv("TZ", a.zone.c_str(), 1);
+  tzset();
+  file.times.is_local = true;
+  return {};
+}
+
+/// One connection keeps the order of the file. But a user whose unique value is in another shard
+/// holds up the connection, so several shards need many.
+Result<size_t> ConnectionsFor(const Endpoint& endpoint, tables::Kind kind) {
+  TRY(Link link, Link::Open(endpoint));
+  const Result<ClusterReport> report = AskReport(link);
+  if (!report || report->shards.size() <= 1) return 1;
+  return kind == tables::Kind::kUsers ? 96 : 8;
+}
+
+bool UserConfirmsDrop(const TableArguments& a) {
+  fmt::print(stderr, "Delete all {} of the namespace {}? [y/N] ",
+             a.kind == "users" ? "users, and their sessions," : "friendships",
+             tables::Quoted(a.target.ns));
+  std::string answer;
+  std::getline(std::cin, answer);
+  if (isatty(STDIN_FILENO) == 0) std::fputs("\n", stderr);
+  return tables::Folded(answer) == "y" || tables::Folded(answer) == "yes";
+}
+
+Result<tables::Outcome> RunOnTable(const std::string& command, tables::Kind kind,
+                                   TableArguments& a) {
+  a.target.patience_ms = a.patience_s * TimeMs{1000};
+  if (!a.in.only_checks) {
+    TRY(const size_t fitting, ConnectionsFor(a.target.endpoint, kind));
+    a.target.connections = a.connections == 0 ? fitting : a.connections;
+  }
+  if (command == "drop" && !a.is_confirmed && !UserConfirmsDrop(a))
+    return Fail(Code::kInvalid, "nothing was deleted; --yes deletes without asking");
+  Progress progress("");
+  // A bar would stand among the rows.
+  const bool is_quiet = command == "export" && a.out.path == "-" && isatty(STDOUT_FILENO) != 0;
+  tables::Meter meter({Progress::kLookEachMs,
+                       [&](std::optional<double> done, const std::string& text) {
+                         if (!is_quiet) progress.Show(done, text);
+                       },
+                       [&](const std::string& line) { progress.Say(line); },
+                       [&](const std::string& line) { progress.Say(line, stdout); }});
+  Result<tables::Outcome> outcome = command == "import"   ? Import(a.target, a.in, meter)
+                                    : command == "export" ? Export(a.target, kind, a.out, meter)
+                                    : command == "check"  ? Repair(a.target, kind, meter)
+                                                          : Drop(a.target, kind, meter);
+  progress.EraseBar();
+  return outcome;
+}
+
+}  // namespace
+
+int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+  TableArguments a;
+  a.target.endpoint = endpoint;
+  CLI::App app("Works on all users or friendships of a namespace, on one server or in a cluster.",
+               "cloakroom-cli [OPTIONS] table");
+  app.set_help_flag("--help", "Print this and exit");
+  app.require_subcommand(1);
+  AddImportOptions(*AddTableCommand(app, "import", "Read a file; can be run again", a), a);
+  CLI::App* const out = AddTableCommand(app, "export", "Write JSON lines, or CSV", a);
+  out->add_option("FILE", a.out.path, "Default: standard output");
+  out->add_flag("--csv", a.out.as_csv, "For spreadsheets; text that may be a formula gets a '");
+  out->add_option("--rows", a.out.rows, "Rows for each friendship")
+      ->check(CLI::Range(1, 2))
+      ->capture_default_str();
+  AddTableCommand(app, "check", "After lost data: repair the table, and raise its sequence", a);
+  AddTableCommand(app, "drop", "Delete all rows", a)
+      ->add_flag("-y,--yes", a.is_confirmed, "Do not ask");
+  try {
+    app.parse(
+        std::vector<std::string>(words.rbegin(), words.rend() - 1));  // CLI11 wants them reversed
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kTableMisused;
+  }
+  const tables::Kind kind = a.kind == "users" ? tables::Kind::kUsers : tables::Kind::kFriends;
+  Result<void> read = ReadFileWords(a, kind);
+  if (a.target.ns.empty() || a.target.ns.size() > 255)
+    read = Fail(Code::kInvalid, "NS has {} bytes, must have 1 to 255", a.target.ns.size());
+  if (!read) {
+    fmt::print(stderr, "cloakroom-cli: {}\n", read.error().message);
+    return kTableMisused;
+  }
+  const Result<tables::Outcome> outcome =
+      RunOnTable(app.get_subcommands().front()->get_name(), kind, a);
+  if (!outcome) {
+    fmt::print(stderr, "cloakroom-cli: {}\n", outcome.error().message);
+    return kTableFailed;
+  }
+  fmt::print(out->parsed() ? stderr : stdout, "{}\n", outcome->summary);
+  return outcome->is_clean ? 0 : kTableFailed;
+}
+
+}  // namespace cloakroom

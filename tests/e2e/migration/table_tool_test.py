@@ -1,0 +1,258 @@
+#!/usr/bin/env python3
+"""`cloakroom-cli table` imports, exports, repairs and drops users and friendships, on one server
+and over shards."""
+
+import csv
+import io
+import json
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import certificates
+import servers
+from clusters import ShardsCase, shard_of
+from on_disk import kill, wait_for
+from resp import Connection
+
+ID_MAX = 2**53 - 1
+
+
+def users_csv(count: int) -> str:
+    return "id,email,username\n" + "".join(f"{i},u{i}@example.org,user{i}\n"
+                                           for i in range(1, count + 1))
+
+
+class TableCase(unittest.TestCase):
+    """`options` lead the tool to the server of `client`."""
+    options: list[str]
+    client: Connection
+
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def command(self, *words: str) -> list[str]:
+        return [str(servers.BUILD / "cloakroom-cli"), *self.options, "table", *words]
+
+    def table(self, *words: str, code: int = 0, typed: str = "") -> str:
+        """Runs the tool, and returns all that it has printed."""
+        done = subprocess.run(self.command(*words), cwd=self.folder, input=typed, timeout=300,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8")
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def load(self, kind: str, text: str, *words: str, code: int = 0, ns: str = "web") -> str:
+        (self.folder / "in.csv").write_text(text, encoding="utf-8")
+        return self.table("import", kind, ns, "in.csv", *words, code=code)
+
+    def exported(self, kind: str, *words: str, ns: str = "web") -> list[str]:
+        self.table("export", kind, ns, "out", *words)
+        return sorted((self.folder / "out").read_text(encoding="utf-8").split("\n")[:-1])
+
+    def user(self, user: int | str) -> dict[str, str] | None:
+        reply = self.client.call("USER.GET", "web", user)
+        return reply and {name.decode(): value.decode()
+                          for name, value in zip(reply[5][::2], reply[5][1::2])}
+
+    def begin_import(self, count: int, *words: str) -> subprocess.Popen:
+        """Returns when the first users are there."""
+        (self.folder / "in.csv").write_text(users_csv(count), encoding="utf-8")
+        tool = subprocess.Popen(self.command("import", "users", "web", "in.csv", *words),
+                                cwd=self.folder, stdout=subprocess.DEVNULL)
+        self.addCleanup(tool.wait)
+        self.addCleanup(tool.kill)
+        while self.user(1) is None:
+            self.assertIn(tool.poll(), (None, 0))
+        return tool
+
+    def check_killed_import(self, count: int) -> None:
+        tool = self.begin_import(count)
+        tool.kill()
+        tool.wait()
+        self.assertIn(f"imported {count} users", self.table("import", "users", "web", "in.csv"))
+        self.assertEqual(len(self.exported("users")), count)
+        self.assertEqual(self.client.call("USER.FIND", "web", "username", f"user{count}")[1],
+                         str(count).encode())
+        self.assertGreater(self.client.call("ID.NEXT", "web"), count)
+
+    def check_round_trip_and_drop(self) -> None:
+        odd = b"\xff\x00\"\\\r\n"
+        self.client.call("USER.CREATE", "web", odd, "FIELDS", 3, "id", "", odd, odd, "Up", "é")
+        self.client.call("USER.CREATE", "web", "1.2E+15", "FIELDS", 0)
+        self.client.call("FRIEND.ADD", "web", odd, 1, "ASK", "SINCE", 5)
+        self.load("friends", "a,b\n" + "".join(f"1,{i}\n" for i in range(2, 2500)))
+        for kind, words in (("users", ()), ("friends", ()), ("friends", ("--rows", "2"))):
+            rows = self.exported(kind, *words)
+            self.assertEqual(len(rows), len(set(rows)))
+            self.table("import", kind, "copy", "out")
+            self.assertEqual(self.exported(kind, *words, ns="copy"), rows)
+            self.table("drop", kind, "copy", code=1, typed="n\n")
+            self.assertEqual(self.exported(kind, *words, ns="copy"), rows)
+            self.table("drop", kind, "copy", typed="y\n")
+            self.assertEqual(self.exported(kind, ns="copy"), [])
+        self.assertEqual(len(self.exported("friends")), 2499)
+        self.table("import", "users", "copy", "-", typed="\n".join(self.exported("users")))
+        self.assertEqual(self.client.call("USER.GET", "copy", odd)[5],
+                         [b"Up", "é".encode(), b"id", b"", odd, odd])
+
+
+class OneServer(TableCase):
+    def setUp(self) -> None:
+        super().setUp()
+        (self.folder / "data").mkdir()
+        self.start()
+
+    def start(self, port: int | None = None) -> None:
+        self.server = servers.cloakroom(folder=str(self.folder / "data"), port=port)
+        self.addCleanup(self.server.stop)
+        self.client = self.server.connect()
+        self.addCleanup(self.client.close)
+        self.options = ["-p", str(self.server.port)]
+
+    def test_a_killed_import_can_be_run_again(self) -> None:
+        self.check_killed_import(100_000)
+
+    def test_an_import_outlasts_a_restart_of_the_server(self) -> None:
+        tool = self.begin_import(100_000)
+        kill(self.server)
+        self.start(self.server.port)
+        self.assertEqual(tool.wait(), 0)
+        self.assertEqual(len(self.exported("users")), 100_000)
+
+    def test_an_export_comes_back_unchanged(self) -> None:
+        self.check_round_trip_and_drop()
+
+    def test_refused_rows_can_be_mended_and_imported(self) -> None:
+        said = self.load("users", 'ID;Email;Bio\n1;a@x.org;\n2;A@x.org;"two\nlines"\n'
+                         "1,2E+15;c@x.org;C:\\new\n1;d@x.org;\n", code=1)
+        for place in ("line 3, column 2 (email)", "line 5, column 1 (id)", "line 6, column 1 (id)"):
+            self.assertIn(f"in.csv: {place}", said)
+        refused = (self.folder / "in.csv.refused").read_text(encoding="utf-8")
+        self.load("users", refused.replace("A@", "b@").replace(',"1,2E+15"', ",3")
+                  .replace(",1,d@", ",4,d@"))
+        self.assertEqual([self.user(i) for i in (2, 3, 4)],
+                         [{"email": "b@x.org", "bio": "two\nlines"},
+                          {"email": "c@x.org", "bio": "C:\\new"}, {"email": "d@x.org"}])
+        self.assertFalse((self.folder / "in.csv.refused").exists())
+
+    def test_an_update_changes_only_the_columns_of_its_file(self) -> None:
+        self.load("users", "id,a,b,c\n1,x,y,z\n")
+        for _ in range(2):
+            said = self.load("users", "id,a,b\n1,new,\n2,p,q\n1,last,\n2,p,q\n", "--update", code=1)
+            self.assertRegex(said, "line 4, column 1 .* an earlier line(.|\n)*refused 1 row")
+            self.assertEqual(self.user(1), {"a": "new", "c": "z"})
+            self.assertEqual(self.client.call("USER.GET", "web", 1)[3], 2)
+
+    def test_large_rows_in_both_directions_do_not_block_each_other(self) -> None:
+        for letter in "ab":
+            self.load("users", "id,v\n" + "".join(f"{i},{letter * 60_000}\n" for i in range(600)),
+                      "--update", "--patience", "0")
+
+    def test_the_sequence_follows_numeric_ids(self) -> None:
+        self.load("users", f"id\nana\n007\n{ID_MAX + 1}\n")
+        self.assertEqual(self.client.call("ID.NEXT", "web"), 1)
+        self.load("users", "id\n41\n")
+        self.assertEqual(self.client.call("ID.NEXT", "web"), 42)
+        for _ in range(2):
+            self.load("users", f"id\n{ID_MAX}\n")
+
+    def test_two_rows_of_a_request_do_not_make_friends(self) -> None:
+        said = self.load("friends", "a,b,state\n1,2,sent\n2,1,received\n1,3,pending\n3,1,pending\n"
+                         "1,4,friends\n4,1,friends\n", code=1)
+        self.assertRegex(said, "line 5, column 3(.|\n)*refused 1 row")
+        self.assertEqual(self.client.call("FRIEND.CHECK", "web", 1, 2, 3, 4),
+                         [b"sent", b"sent", b"friends"])
+
+    def test_an_ambiguous_date_stops_the_import_before_it_writes(self) -> None:
+        text = "a,b,since\n1,2,2024-01-01\n1,3,07/01/2024\n"
+        self.assertIn("in.csv: line 3, column 3 (since)", self.load("friends", text, code=1))
+        self.assertEqual(self.exported("friends"), [])
+        self.load("friends", text, "--dates", "month-first")
+        self.assertEqual(json.loads(self.exported("friends")[1])["since"][:10], "2024-07-01")
+
+    def test_csv_has_no_formulas(self) -> None:
+        self.client.call("USER.CREATE", "web", "@1", "FIELDS", 3, "=a", "=1+1", "b", "-5",
+                         "c", "x;=2")
+        self.table("export", "users", "web", "out", "--csv")
+        text = (self.folder / "out").read_text(encoding="utf-8-sig")
+        self.assertEqual(list(csv.reader(io.StringIO(text))),
+                         [["id", "'=a", "b", "c"], ["'@1", "'=1+1", "-5", "x;=2"]])
+
+    @unittest.skipUnless(shutil.which("sqlite3"), "needs sqlite3")
+    def test_files_of_sqlite_give_the_same_rows(self) -> None:
+        query = """select 1 as ID, 'a@x.org' as Email, '"Jö" C:\\new, x' as name
+                   union all select 2, null, ' Bo '"""
+        for mode in (["-csv"], ["-tabs"], ["-json"], []):
+            with self.subTest(mode):
+                self.load("users", subprocess.check_output(
+                    ["sqlite3", "-header", *mode, ":memory:", query], encoding="utf-8"))
+                self.assertEqual([self.user(1), self.user(2)],
+                                 [{"email": "a@x.org", "name": '"Jö" C:\\new, x'},
+                                  {"name": " Bo "}])
+                self.table("drop", "users", "web", "--yes")
+
+    def test_the_options_of_the_connection_apply(self) -> None:
+        authority = certificates.Authority(self.folder / "tls")
+        port = servers.free_port()
+        self.enterContext(servers.cloakroom("--tls-port", port, *authority.server_options(),
+                                            "--tls-auth-clients", "no", "--requirepass", "secret"))
+        self.options = ["-p", str(port), *authority.cli_options()]
+        self.assertIn("NOAUTH", self.load("users", users_csv(1), code=1))
+        self.options += ["-a", "secret"]
+        self.load("users", users_csv(10_000))
+        self.assertEqual(len(self.exported("users")), 10_000)
+
+
+class Shards(TableCase, ShardsCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.nodes = self.grow(3, 0)
+        self.client = self.connect(self.nodes[0])
+        self.options = ["-p", str(self.nodes[0].port)]
+
+    def test_import_export_and_drop(self) -> None:
+        self.check_killed_import(5000)
+        self.check_round_trip_and_drop()
+
+    def test_an_import_outlasts_a_restart_of_a_shard(self) -> None:
+        tool = self.begin_import(5000)
+        self.nodes[2].kill()
+        self.nodes[2].start()
+        self.assertEqual(tool.wait(), 0)
+        self.assertEqual(len(self.exported("users")), 5000)
+
+    def finds(self, user: str) -> bool:
+        return self.client.call("USER.FIND", "web", "email", f"u{user}@example.org") is not None
+
+    def test_check_repairs_what_a_lost_shard_has_left(self) -> None:
+        self.load("users", users_csv(200))
+        self.load("friends", "a,b\n" + "".join(f"{i},{i + 1}\n" for i in range(1, 200)))
+        lost = shard_of(self.nodes[2])
+        self.nodes[2].kill()
+        wait_for(lambda: subprocess.run(self.nodes[0].cli("abandon", lost), check=False,
+                                        capture_output=True).returncode == 0)
+        wait_for(lambda: self.nodes[0].status()["slots_to_move"] == 0)
+        left = [json.loads(line)["id"] for line in self.exported("users")]
+        hidden = [user for user in left if not self.finds(user)]
+        self.assertTrue(hidden)
+        self.client.call("USER.CREATE", "web", "new", "FIELDS", 1,
+                         "email", f"u{hidden[0]}@example.org")
+
+        self.assertIn(f"user {hidden[0]} has the same email as user new",
+                      self.table("check", "users", "web", code=1))
+        self.assertTrue(all(map(self.finds, left)))
+        self.assertGreater(self.client.call("ID.NEXT", "web"), max(map(int, left)))
+
+        def one_sided() -> set[tuple[str, str]]:
+            rows = {(row["user_id"], row["friend_id"])
+                    for row in map(json.loads, self.exported("friends", "--rows", "2"))}
+            return rows - {(b, a) for a, b in rows}
+        self.assertTrue(one_sided())
+        self.table("check", "friends", "web")
+        self.assertEqual(one_sided(), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
