@@ -67,5 +67,6 @@ ROWS = [
         f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
         one_row_or_two.run, one_row_or_two.COLUMNS, [],
         "A time is the median of the runs, with the least and the most in brackets.",
-        table=one_row_or_two.table, tools=lambda: {"sqlite": sqlite3.sqlite_version}),
+        table=one_row_or_two.table,
+        tools=lambda: {"sqlite": sqlite3.sqlite_version, "pinning": "none"}),
 ]
