@@ -105,7 +105,9 @@ MAY_INCLUDE = {
                             "store/cluster/rows", "store/shard", "store/env"],
     "redis_compat": ["redis_compat/config/settings.h"],
     "client": [],
-    "client/cli": ["client", "store/cluster/ring", "redis_compat/resp", "store/uv/uv_random.h"],
+    "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
+                   "store/uv/uv_random.h"],
+    "client/cli/table": ["client", "store/uv/uv_clock.h"],
 }
 # The one place where uv and the server meet.
 ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",
@@ -117,10 +119,10 @@ ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat
 LIBRARY_HOME = {
     r"uv\.h|uv/.*": ["store/uv"],
     r"openssl/ssl\.h": ["store/tls", "client"],
-    r"hiredis/.*": ["client", "client/cli"],
+    r"hiredis/.*": ["client", "client/cli", "client/cli/table"],
     r"boost/(?:asio|beast)/.*": ["redis_compat/admin"],
     r"CLI/.*": ["client/cli"],
-    r"nlohmann/.*": ["client/cli", "redis_compat/modules/cluster"],
+    r"nlohmann/.*": ["client/cli", "client/cli/table", "redis_compat/modules/cluster"],
     r"spdlog/.*": ["redis_compat"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],
@@ -154,6 +156,8 @@ LINES_MAX = {"class": 900, "function": 100}
 LARGER_CLASSES = {"ReplicationSimulator": 1130}
 FOLDER_FILES_MAX = 50
 README_LINES_MAX = 60
+# These are manuals, which are read without the pages of docs/.
+MANUALS = ("README.md", *(f"client/{each}/README.md" for each in ("node", "php", "python", "ruby")))
 COLUMNS_MAX = 100
 # The list of sources that no linter sees. It may only get shorter.
 UNLINTED = "tests/tidy/unlinted.txt"
@@ -249,7 +253,7 @@ def check_shape(path, text):
     lines = text.split("\n")
     count = len(lines) - (1 if lines[-1] == "" else 0)
     name = pathlib.PurePosixPath(path).name
-    if name == "README.md" and path != "README.md" and count > README_LINES_MAX:
+    if name == "README.md" and path not in MANUALS and count > README_LINES_MAX:
         yield count, f"{count} lines, a README has at most {README_LINES_MAX}"
     if path.endswith(".h") and "#pragma once" not in text:
         yield 1, "a header needs #pragma once"
