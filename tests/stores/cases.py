@@ -1,0 +1,406 @@
+"""What a session store must do. docs/clients.md has a row for each case. A plain-key library is
+spared the parts that need a call or a policy of Cloakroom."""
+
+import contextlib
+import itertools
+import pathlib
+import threading
+import time
+import typing
+import unittest
+from collections.abc import Iterator
+
+from apps import NAMESPACE, PATIENCE, App, Browser, NotOffered
+from on_disk import wait_for
+from places import Place
+
+DAY = 86400
+SLACK = 120  # seconds by which the ends of a cookie and of its session may differ
+CART = "3 × pão \"de\" queijo|a:1;\n🧀"
+POLICY = {"strict-login": "no", "max": 0, "on-limit": "evict", "tombstone": 60, "preset": "none",
+          "idle": 1800, "abs": 30 * DAY, "history": 0}
+
+
+def named(flat: list[typing.Any]) -> dict[str, typing.Any]:
+    return {name.decode(): value for name, value in zip(flat[::2], flat[1::2])}
+
+
+class Cases(unittest.TestCase):
+    folder: pathlib.Path
+    client: str
+    mode: str
+    place_type: type[Place]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.ours = cls.mode != "plain"
+        cls.place = cls.enterClassContext(cls.place_type())
+        cls.app = cls.enterClassContext(App(cls.folder, cls.place.port, cls.mode, cls.client))
+
+    def setUp(self) -> None:
+        self.place.mend()
+        self.place.call("SESSION.REVOKEALL", NAMESPACE)
+        self.policy(POLICY)
+        self.name = self.place.new_user()
+
+    def policy(self, values: dict[str, typing.Any]) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *itertools.chain(*values.items()))
+
+    def login(self, name: str = "", agent: str = "Phone", app: App | None = None) -> Browser:
+        browser = Browser(app or self.app, agent)
+        browser.get("/login", user=name or self.name)
+        return browser
+
+    def visitor(self, app: App | None = None) -> Browser:
+        browser = Browser(app or self.app)
+        browser.get("/set", key="cart", value=CART)
+        return browser
+
+    def listed(self, name: str = "") -> list[dict[str, typing.Any]]:
+        """The sessions of the user, as the server has them."""
+        return list(map(named, self.place.call("SESSION.LIST", NAMESPACE, name or self.name)[1]))
+
+    def stored(self) -> dict[bytes, float]:
+        """When each session ends if nobody uses it."""
+        if not self.ours:
+            return {key: self.place.call("EXPIRETIME", key) for key in self.place.call("KEYS", "*")}
+        ends, cursor = {}, b"0"
+        while True:
+            cursor, page = self.place.call("SESSION.SCAN", NAMESPACE, "CURSOR", cursor)
+            ends |= {each["handle"]: each["deadline"] / 1000 for each in map(named, page)}
+            if cursor == b"0":
+                return ends
+
+    def log_out(self, browser: Browser, way: str) -> None:
+        """By a path of the browser itself, or of another device of its user."""
+        (self.login(agent="Tablet") if way == "/end-all" else browser).get(way)
+
+    def ways_out(self) -> tuple[str, ...]:
+        return ("/logout", "/leave", "/end-all") if self.ours else ("/logout", "/leave")
+
+    def assert_out(self, way: str, *browsers: Browser) -> None:
+        for browser in browsers:
+            self.assertIsNone(browser.user, f"logged in again after {way}")
+        self.assertEqual(self.listed(), [], way)
+
+    def test_01_a_visitor_with_a_cart_logs_in(self) -> None:
+        for strict in ("no", "yes"):
+            self.policy({"strict-login": strict})
+            browser = self.visitor()
+            old = browser.copy()
+            browser.get("/login", user=self.name)
+            if strict == "yes":
+                self.place.trouble(self.name)
+            self.assertEqual(browser.sees("cart"), (self.name, CART))
+            self.assertEqual(old.copy().sees("cart"), (None, None), "the old id is dead")
+            old.get("/set", key="cart", value="other")
+            self.assertEqual(old.sees("cart"), (None, "other"), "who has a dead id starts anew")
+            self.assertEqual(browser.sees("cart"), (self.name, CART))
+        old, other = browser.copy(), self.place.new_user()
+        browser.get("/login", user=other)
+        self.assertEqual((browser.user, old.user), (other, None), "a login as somebody else")
+        if self.ours:
+            self.assertEqual((len(self.listed()), len(self.listed(other))), (1, 1))
+
+    def test_02_two_requests_change_different_keys(self) -> None:
+        left = self.login()
+        left.get("/leave")
+        for browser, user in ((self.visitor(), None), (left, None), (self.login(), self.name)):
+            with browser.slow("/set", key="cart", value="4"):
+                browser.get("/set", key="lang", value="pt")
+                if user:
+                    self.place.trouble(user)
+            self.assertEqual(browser.sees("cart", "lang"), (user, "4", "pt"))
+            with browser.slow("/set", key="cart", value="5"):
+                browser.get("/unset", key="lang")
+            self.assertEqual(browser.sees("cart", "lang"), (user, "5", None))
+        if self.ours:
+            with browser.slow("/incr"):
+                browser.get("/incr")
+                browser.get("/incr")
+            self.assertEqual(int(browser.get("/me")["count"]), 3)
+
+    def test_03_a_slow_request_saves_after_the_logout(self) -> None:
+        for tombstone, way in itertools.product((60, 0), self.ways_out()):
+            self.policy({"tombstone": tombstone})
+            browser = self.login()
+            old = browser.copy()
+            with browser.slow("/set", key="cart", value="4"):
+                self.log_out(browser, way)
+                if (tombstone, way) == (60, "/logout"):
+                    self.place.trouble(self.name)
+            self.assert_out(way, browser, old)
+
+    def test_04_a_slow_request_renews_its_id_after_the_logout(self) -> None:
+        for way in self.ways_out():
+            browser = self.login()
+            old = browser.copy()
+            with browser.slow("/renew"):
+                self.log_out(browser, way)
+                if way == "/end-all":
+                    self.place.trouble(self.name)
+            self.assert_out(way, browser, old)
+        browser = self.login()
+        with browser.copy().slow("/logout"):
+            browser.get("/renew")
+        self.assert_out("a logout that a renewal has overtaken", browser)
+
+    def test_05_a_logout_only_removes_the_user(self) -> None:
+        browser = self.login()
+        old = browser.copy()
+        browser.get("/leave")
+        self.place.trouble(self.name)
+        self.assertEqual(browser.sees("flash"), (None, "bye"))
+        self.assert_out("/leave", old.copy())
+        browser.get("/set", key="cart", value=CART)
+        browser.get("/login", user=self.name)
+        self.assertEqual(browser.sees("cart"), (self.name, CART))
+        self.assertIsNone(old.user, "the next login has another id")
+
+    def test_06_the_id_is_renewed_again_and_again(self) -> None:
+        browser = self.login()
+        handle = browser.get("/devices")[0]["handle"]
+        before, = self.listed()
+        cookies = {browser.cookie}
+        for turn in range(10):
+            browser.get("/renew")
+            cookies.add(browser.cookie)
+            if turn == 4:
+                self.place.trouble(self.name)
+        self.assertEqual(len(cookies), 11)
+        with browser.slow("/set", key="cart", value=CART):
+            browser.get("/renew")
+            newest = browser.cookie
+        self.assertEqual(browser.cookie, newest, "a slow request has sent another cookie")
+        self.assertEqual(browser.sees("cart"), (self.name, CART), "a write during a renewal")
+        self.assertEqual([(each["handle"], each["current"]) for each in browser.get("/devices")],
+                         [(handle, True)])
+        after, = self.listed()
+        self.assertEqual((after["created"], after["abs"]), (before["created"], before["abs"]))
+        self.assertEqual(len(self.stored()), 1, "renewals have left sessions behind")
+
+    def test_07_a_page_of_devices(self) -> None:
+        bystander = self.login(self.place.new_user())
+        for name in (self.name, self.place.new_user(near=True)):
+            browsers = {agent: self.login(name, agent) for agent in ("A", "B", "C", "D", "E")}
+
+            def logged_in() -> str:
+                return "".join(agent for agent, each in browsers.items() if each.user == name)
+
+            devices = {each["agent"]: each for each in browsers["B"].get("/devices")}
+            self.assertEqual({agent: (d["current"], d["ip"]) for agent, d in devices.items()},
+                             {agent: (agent == "B", "127.0.0.1") for agent in browsers})
+            browsers["A"].copy().get("/logout")
+            self.assertEqual(logged_in(), "BCDE")
+            bystander.status("/end", handle=devices["D"]["handle"])
+            browsers["B"].get("/end", handle=devices["C"]["handle"])
+            if name == self.name:
+                self.place.trouble(name)
+            self.assertEqual(logged_in(), "BDE")
+            browsers["B"].get("/end-others")
+            self.assertEqual(logged_in(), "B")
+            browsers["F"] = self.login(name, "F")
+            browsers["B"].copy().get("/end-all")
+            self.assertEqual((logged_in(), self.listed(name)), ("", []))
+        self.assertIsNotNone(bystander.user)
+
+    def test_08_a_cap_of_two_and_a_third_login(self) -> None:
+        self.policy({"max": 2})
+        first, second = self.login(agent="A"), self.login(agent="B")
+        self.assertEqual(len(second.get("/devices")), 2)
+        self.place.trouble(self.name)
+        third = self.login(agent="C")
+        self.assertEqual((first.user, second.user, third.user), (None, self.name, self.name))
+        self.policy({"on-limit": "reject"})
+        for refused, cart in ((Browser(self.app), None), (self.visitor(), CART)):
+            self.assertEqual(refused.status("/login", user=self.name), 409)
+            self.assertEqual(refused.sees("cart"), (None, cart))
+        second.get("/renew")
+        third.get("/login", user=self.name)  # the same device, so no further one
+        self.assertEqual((second.user, third.user, len(self.listed())), (self.name, self.name, 2))
+
+    def test_09_the_session_lives_as_long_as_the_cookie(self) -> None:
+        def end() -> float:
+            return max(at for name, at in self.stored().items() if name not in others)
+
+        for days, path, query in ((14, "/set", {"key": "cart", "value": "3"}),
+                                  (14, "/login", {"user": self.name}),
+                                  (60, "/login", {"user": self.name, "remember": 60 * DAY})):
+            others = self.stored()
+            browser = self.visitor() if days == 60 else Browser(self.app)
+            browser.get(path, **query)
+            if days == 60:
+                self.place.trouble(self.name)
+            self.assertAlmostEqual(browser.cookie_end, time.time() + days * DAY, delta=SLACK)
+            self.assertAlmostEqual(end(), browser.cookie_end, delta=SLACK, msg=query)
+            for later, words in (("/set", {"key": "lang", "value": "pt"}), ("/renew", {})):
+                browser.get(later, **words)
+                self.assertGreater(end(), browser.cookie_end - SLACK, f"{later} after {query}")
+        if not self.ours:
+            return
+        self.assertNotIn("preset", self.app.log())
+        self.policy({"preset": "aal2"})
+        others = self.stored()
+        for _ in range(1 if self.app.about.get("forgets") else 2):
+            browser = self.login()
+            browser.get("/set", key="cart", value="3")
+            self.assertEqual(browser.user, self.name)
+        self.assertAlmostEqual(end(), time.time() + 3600, delta=SLACK)
+        wait_for(lambda: "preset" in self.app.log(), 5)
+        self.assertEqual(sum("preset" in line for line in self.app.log().splitlines()), 1)
+
+    def test_10_a_visitor_stores_nothing(self) -> None:
+        before = self.stored().keys()
+        self.place.trouble(self.name)
+        browser = Browser(self.app)
+        self.assertIsNone(browser.user)
+        self.assertEqual((browser.cookie, self.stored().keys() - before), ("", set()))
+        if self.ours:
+            browser = self.login()
+            browser.get("/logout")
+            self.assertIsNone(browser.user)
+            self.assertEqual(self.stored(), {}, "a logout has left a session")
+
+    def test_11_a_page_only_reads(self) -> None:
+        browsers = [self.visitor(), self.visitor(), self.visitor()]
+        names = [None, self.name, self.place.new_user(near=True)]
+        for browser, name in zip(browsers[1:], names[1:]):
+            browser.get("/login", user=name)
+        self.place.trouble(self.name)
+        for browser, name in zip(browsers, names):
+            sent: list[bytes] = []
+            with self.app.tap.calling(sent.append):
+                for _ in range(3):
+                    self.assertEqual(browser.sees("cart"), (name, CART))
+            self.assertEqual(sent, [b"SESSION.GET" if self.ours else b"GET"] * 3)
+
+    def test_12_the_switch_from_plain_keys(self) -> None:
+        if not self.ours:
+            raise NotOffered
+        starting = [App(self.folder, self.place.port, mode, "" if mode == "plain" else self.client)
+                    for mode in ("plain", "keep", "move")]
+        for app in starting:
+            self.addCleanup(app.close)
+        plain, keep, move = map(self.enterContext, starting)
+        self.policy({"tombstone": 0})  # as long after a logout
+        for app in (keep, move):
+            self.check_six_at_once(plain, app)
+            self.check_logouts_last(plain, app)
+        self.check_overtaking(plain, keep, move)
+        self.check_overtaking(plain, move, keep)
+        moved, unmoved = (self.login(app=plain).copy(move) for _ in range(2))
+        self.assertEqual(moved.user, self.name)
+        self.place.trouble(self.name)
+        self.assertEqual(moved.copy(self.app).user, self.name, "when the switch is over")
+        moved.get("/end-all")
+        self.assert_out("/end-all", moved, unmoved)
+
+    def check_six_at_once(self, plain: App, app: App) -> None:
+        for name in (self.place.new_user(), None):
+            old = self.visitor(plain)
+            if name:
+                old.get("/login", user=name)
+            browser, all_sent = old.copy(app), threading.Event()
+
+            def hold(_: bytes) -> None:
+                all_sent.wait(PATIENCE)
+
+            with app.tap.calling(hold):
+                sent = [browser.send("/me") for _ in range(6)]
+                all_sent.set()
+            seen = [(me["user"], me["cart"]) for me in map(browser.answer, sent)]
+            self.assertEqual(seen + [browser.sees("cart")], [(name, CART)] * 7)
+            if name:
+                session, = self.listed(name)
+                self.assertGreater(session["deadline"] / 1000, old.cookie_end - SLACK)
+                self.assertEqual(old.user, name if app.mode == "keep" else None, "the old key")
+
+    def check_logouts_last(self, plain: App, app: App) -> None:
+        for way in ("/logout", "/leave", "/end"):
+            name = self.place.new_user()
+            old = self.login(name, app=plain)
+            browser = old.copy(app)
+            handle = browser.get("/devices")[0]["handle"]
+            (self.login(name, app=app) if way == "/end" else browser).get(way, handle=handle)
+            self.assertIsNone(old.copy(app).user, f"{app.mode}: taken over again after {way}")
+            if way != "/end":
+                self.assertIsNone(old.user, f"{app.mode}: the old key has outlived {way}")
+
+    def check_overtaking(self, plain: App, slow: App, fast: App) -> None:
+        """Another worker takes the session over between any two commands of the first."""
+        for step in itertools.count(1):
+            name = self.place.new_user()
+            old, count, seen = self.login(name, app=plain), itertools.count(), []
+
+            def overtake(_: bytes) -> None:
+                if next(count) == step:
+                    seen.append(old.copy(fast).user)
+
+            with slow.tap.calling(overtake):
+                seen.append(old.copy(slow).user)
+            if next(count) <= step:
+                return
+            self.assertEqual((seen, len(self.listed(name))), ([name, name], 1),
+                             f"{fast.mode} has overtaken {slow.mode} after {step} commands")
+
+    @contextlib.contextmanager
+    def refusing(self, error: bytes) -> Iterator[None]:
+        with self.app.tap.calling(lambda _: b"-%s\r\n" % error):
+            yield
+
+    def test_13_the_store_fails(self) -> None:
+        browser = self.visitor()
+        browser.get("/login", user=self.name)
+        cookie = browser.cookie
+
+        def is_served() -> bool:
+            status, body = browser.receive(browser.send("/me"))
+            self.assertEqual(browser.cookie, cookie, "an error has cost the cookie")
+            self.assertTrue(status >= 500 or self.name.encode() in body, f"logged out: {body!r}")
+            return status == 200
+
+        for error in (b"ERR out of order", b"LOADING the data are being loaded"):
+            with self.refusing(error):
+                self.assertFalse(is_served())
+            wait_for(is_served)
+        for path in ("/set", "/logout", "/leave", "/renew") if self.ours else ():
+            with contextlib.ExitStack() as later:
+                with browser.copy().slow(path, key="cart", value="4") as status:
+                    later.enter_context(self.refusing(b"ERR out of order"))
+            self.assertGreaterEqual(status[0], 500, f"{path} has hidden an error")
+        other = self.login()
+        with self.place.crashed(self.name):
+            is_served()
+        wait_for(is_served)
+        wait_for(lambda: other.status("/me") == 200)
+        self.assertEqual((browser.sees("cart"), other.user), ((self.name, CART), self.name))
+
+    def test_14_a_shard_is_away_that_is_not_the_user_s(self) -> None:
+        self.policy({"max": 20})
+        browser = self.visitor()
+        browser.get("/login", user=self.name)
+        browser.get("/renew")
+        self.assertEqual(len(browser.get("/devices")), 1)
+        wait_for(lambda: not named(self.place.call("SESSION.STATS", NAMESPACE))["scattered"], 5)
+        with self.place.without_another_shard() as name:
+            browsers = [self.login(name) for _ in range(8)]  # a random id may miss that shard
+            for browser in browsers:
+                browser.get("/renew")
+            self.assertEqual(len(browser.get("/devices")), 8)
+            browser.copy().get("/end-all")
+            self.assertEqual([each.user for each in browsers], [None] * 8)
+
+    def test_15_the_user_returns_after_the_end(self) -> None:
+        self.policy({"history": 3600, "max": 2})
+        self.assertEqual(Browser(self.app).get("/why"), {"reason": None})
+        expired, sleeper = Browser(self.app), self.place.new_user()
+        expired.get("/login", user=sleeper, remember=2)
+        capped, revoked, left = (self.login() for _ in range(3))
+        left.get("/end-others")
+        self.assertEqual(left.get("/why"), {"reason": None})
+        left.copy().get("/logout")
+        self.place.trouble(self.name)
+        self.assertEqual([each.get("/why")["reason"] for each in (capped, revoked, left)],
+                         ["cap", "revoked", "logout"])
+        wait_for(lambda: not self.listed(sleeper))
+        self.assertIn(expired.get("/why")["reason"], ("idle", "absolute"))

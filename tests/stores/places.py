@@ -1,0 +1,138 @@
+"""Where the sessions are: on one server, or in three shards behind a replica."""
+
+import contextlib
+import itertools
+import signal
+import typing
+from collections.abc import Iterator
+
+import servers
+from clusters import ClusterCase, Node, ShardsCase, is_level
+from on_disk import kill, wait_for
+from resp import ReplyError
+
+
+class Place(contextlib.ExitStack):
+    """One server."""
+    numbers = itertools.count()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.server = self.enter_context(servers.cloakroom())
+        self.port = self.server.port
+
+    def call(self, *words: typing.Any) -> typing.Any:
+        with contextlib.closing(self.server.connect()) as client:
+            return client.call(*words)
+
+    def new_user(self, near: bool = False) -> str:
+        """A name that was not used yet. `near`: in the shard of the application's node."""
+        return f"user{next(self.numbers)}"
+
+    def mend(self) -> None:
+        """Waits until the last fault is over."""
+
+    def trouble(self, user: str) -> None:
+        """A fault in the middle of a case, of which the application must notice nothing."""
+
+    @contextlib.contextmanager
+    def crashed(self, user: str) -> Iterator[None]:
+        """Meanwhile the server that had the sessions of the user is dead."""
+        kill(self.server)
+        try:
+            yield
+        finally:
+            self.server = self.enter_context(
+                servers.cloakroom(folder=self.server.folder, port=self.port))
+            wait_for(self.answers)
+
+    def answers(self, user: str = "anybody") -> bool:
+        try:
+            return bool(self.call("SESSION.LIST", "any", user))
+        except ReplyError:
+            return False
+
+    @contextlib.contextmanager
+    def without_another_shard(self) -> Iterator[str]:
+        """Gives a new user. Meanwhile a shard, if there are several, stands still."""
+        yield self.new_user()
+
+
+class Shards(Place):
+    """Three shards with a replica each. The application's node stays a replica."""
+
+    def __init__(self) -> None:
+        contextlib.ExitStack.__init__(self)
+        self.nodes = [Node() for _ in range(6)]
+        with contextlib.ExitStack() as cleanup:
+            for node in self.nodes:
+                cleanup.callback(ClusterCase.end, node)
+            self.node = self.nodes[0]
+            self.node.start("--cluster-replicas", "1")
+            self.node.call("CLUSTER", "CREATE")
+            ShardsCase.add(self.node, self.nodes[1:])
+            self.mend()
+            self.push(cleanup.pop_all())
+        self.node = self.members(role="replica")[0]
+        self.port = self.node.port
+        self.home = self.shard_at(self.port)
+
+    def call(self, *words: typing.Any) -> typing.Any:
+        return self.node.insist(*words)
+
+    def members(self, **wanted: object) -> list[Node]:
+        ports = [each["port"] for each in self.node.status()["nodes"]
+                 if wanted.items() <= each.items()]
+        return [node for node in self.nodes if node.port in ports]
+
+    def shard_at(self, port: int) -> int:
+        return next(each["shard"] for each in self.node.status()["nodes"] if each["port"] == port)
+
+    def shard_of(self, user: str) -> int:
+        slot = self.call("CLUSTER", "KEYSLOT", user)
+        port = next(owner[1] for first, last, owner, *_ in self.call("CLUSTER", "SLOTS")
+                    if first <= slot <= last)
+        return self.shard_at(next(node.port for node in self.nodes
+                                  if port in (node.port, node.client_port)))
+
+    def new_user(self, near: bool = False) -> str:
+        while True:
+            name = super().new_user()
+            if (self.shard_of(name) == self.home) == near:
+                return name
+
+    def mend(self) -> None:
+        wait_for(lambda: is_level(self.node, 3) and len(self.members(role="replica")) == 3, 60)
+
+    def trouble(self, user: str) -> None:
+        with self.crashed(user):
+            pass
+
+    @contextlib.contextmanager
+    def crashed(self, user: str) -> Iterator[None]:
+        shard = self.shard_of(user)
+        primary, = self.members(shard=shard, role="primary")
+        with contextlib.closing(primary.connect()) as client:  # not every write waits for its copy
+            client.call("SET", user, "", "PX", 1)
+            client.call("WAIT", 1, 0)
+        primary.kill()
+        try:
+            yield
+            wait_for(lambda: self.members(shard=shard, role="primary") not in ([], [primary])
+                     and self.answers(user))
+        finally:
+            primary.start()
+
+    @contextlib.contextmanager
+    def without_another_shard(self) -> Iterator[str]:
+        others = {self.shard_at(node.port) for node in self.nodes} - {self.home}
+        away = min(others, key=lambda shard: len(self.members(shard=shard, voter=True)))
+        name = next(name for name in iter(self.new_user, "") if self.shard_of(name) != away)
+        processes = [node.server.process for node in self.members(shard=away)]
+        for process in processes:
+            process.send_signal(signal.SIGSTOP)
+        try:
+            yield name
+        finally:
+            for process in processes:
+                process.send_signal(signal.SIGCONT)

@@ -1,0 +1,60 @@
+"""usage: run.py APPLICATION [OPTION ...]: runs the cases against the application of that folder.
+The options are those of unittest."""
+
+import pathlib
+import sys
+import unittest
+from collections.abc import Callable
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+import apps  # noqa: E402
+import cases  # noqa: E402
+import places  # noqa: E402
+import servers  # noqa: E402
+
+PAGE = servers.ROOT / "docs" / "clients.md"
+
+
+def documented(library: str, number: int) -> str:
+    """The cell of the table in which the page compares the libraries."""
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]]
+            for line in PAGE.read_text("utf-8").splitlines() if line.startswith("|")]
+    head = next(at for at, row in enumerate(rows) if row[:2] == ["", "case"])
+    row = dict(zip(rows[head], rows[head + 1 + number], strict=True))
+    assert row[""] == str(number), row
+    return row[library]
+
+
+def measured(case: Callable[[cases.Cases], None]) -> Callable[[cases.Cases], None]:
+    """A test that passes if the case ends for the plain-key library as the page says."""
+    def test(self: cases.Cases) -> None:
+        outcome, why = "yes", ""
+        try:
+            case(self)
+        except apps.NotOffered:
+            outcome = "–"
+        except AssertionError as error:
+            outcome, why = "no", str(error).splitlines()[0]
+        library, number = self.app.about["plain"], int(case.__name__.split("_")[1])
+        print(f"{library}, case {number}: {outcome} {why}".rstrip(), flush=True)
+        self.assertEqual(outcome, documented(library, number), f"{PAGE} says otherwise")
+    return test
+
+
+def suites(folder: pathlib.Path) -> dict[str, type]:
+    about = apps.description(folder)
+    ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
+    kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
+    kinds["Shards"] = ours | {"place_type": places.Shards}
+    if "plain" in about:
+        kinds["Plain"] = ours | {"mode": "plain"} | {
+            name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
+    return {name: type(name, (cases.Cases,), members) for name, members in kinds.items()}
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or not (apps.HERE / sys.argv[1] / "app.json").exists():
+        sys.exit(__doc__)
+    globals().update(suites(apps.HERE / sys.argv.pop(1)))
+    unittest.main(verbosity=2)
