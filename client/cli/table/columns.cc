@@ -81,8 +81,8 @@ Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns) {
   std::erase_if(ids, [&](size_t i) { return !NamesUser(columns.names[i]); });
   // Beside two others, `id` is the number of the row.
   if (ids.size() > 2) std::erase_if(ids, [&](size_t i) { return columns.names[i] == "id"; });
-  columns.is_sure =
-      ids.size() == 2 || columns.state != Columns::kNone || columns.since != Columns::kNone;
+  columns.is_sure = ids.size() == 2 || columns.names.front() == kReasonColumn ||
+                    columns.state != Columns::kNone || columns.since != Columns::kNone;
   if (left.size() == 2) ids = left;
   if (ids.size() != 2)
     return Fail(ids.size() > 2 ? Code::kInvalid : Code::kNotFound,

@@ -25,11 +25,13 @@ struct Evidence {
   uint64_t faults = 0;  // rows of the wrong width, and quotes that enclose nothing
   Place null_mark;      // \N
   Place null_word;      // NULL
-  Place doubled;        // two backslashes
+  Place doubled;        // a backslash before another, or before a line break in quotes
   Place common_escape;  // \n, \r or \t
   Place rare_escape;    // \b, \f, \v or \0
   Place no_escape;      // a backslash that no database writes
+  Place path;           // C:\new, unless it is "C:" and a line break
   Place quoted;
+  Place quoted_comma;   // as Excel writes it between tabs
   Place needed_quotes;  // around a separator, a quote, a line break or nothing
   Place stray_quote;    // which a writer of quotes would have doubled
 };
@@ -42,16 +44,17 @@ bool FollowsDrive(std::string_view text, size_t at) {
 
 void WeighBackslashes(std::string_view text, const Place& here, Evidence& found) {
   for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
-    // One before a separator, a quote or a line end shows in the faults.
-    if (at + 1 == text.size() || std::string_view("\",;|\t\r\n").find(text[at + 1]) != text.npos)
+    // One before a separator or a quote shows in the faults.
+    if (at + 1 == text.size() || std::string_view("\",;|\t\r").find(text[at + 1]) != text.npos)
       continue;
     const char next = text[at + 1];
     const bool is_common = next == 'n' || next == 'r' || next == 't';
-    if (next == '\\')
+    if (next == '\\' || next == '\n')
       found.doubled.Note(here);
-    else if (FollowsDrive(text, at) ||
-             (!is_common && std::string_view("bfv0").find(next) == text.npos))
+    else if (!is_common && std::string_view("bfv0").find(next) == text.npos)
       found.no_escape.Note(here);
+    else if (FollowsDrive(text, at))
+      found.path.Note(here);
     else
       (is_common ? found.common_escape : found.rare_escape).Note(here);
   }
@@ -63,8 +66,8 @@ void WeighCell(const Cell& cell, const Dialect& dialect, const Place& here, Evid
   if (cell.form == Cell::Form::kBadlyQuoted) ++found.faults;
   if (cell.form == Cell::Form::kQuoted) {
     found.quoted.Note(here);
-    // Excel quotes commas between tabs too.
-    if (text.empty() || text.find_first_of({'"', '\r', '\n', ',', dialect.separator}) != text.npos)
+    if (dialect.separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
+    if (text.empty() || text.find_first_of({'"', '\r', '\n', dialect.separator}) != text.npos)
       found.needed_quotes.Note(here);
   } else if (text == "NULL") {
     found.null_word.Note(here);
@@ -101,7 +104,7 @@ class Judge {
     if (dialect.escapes) dialect.cr_ends_line = layout_.has_only_cr;
     // `mysql --batch` writes NULL. Programs that write \N, quotes or lone backslashes do not.
     if (!options_.null_word && found_.null_word && MayBeDump() && !found_.null_mark &&
-        !found_.no_escape) {
+        !found_.no_escape && (dialect.escapes || !found_.path)) {
       dialect.null_word = "NULL";
       Tell(found_.null_word, "NULL is taken for no value; --null '' keeps it as text");
     }
@@ -119,7 +122,13 @@ class Judge {
     if ((separator != '\t' && separator != '|') || layout_.has_quoted_header) return true;
     const bool is_dump = found_.null_mark || (found_.stray_quote && found_.faults > 0);
     if (found_.needed_quotes && !found_.stray_quote && !is_dump) return true;
-    if (found_.needed_quotes && !is_dump && layout_.has_crlf) return true;
+    if ((found_.needed_quotes || found_.quoted_comma) && !is_dump && layout_.has_crlf) return true;
+    const bool may_escape =
+        (found_.doubled || found_.common_escape) && !found_.no_escape && !found_.path;
+    if (found_.quoted_comma && !found_.stray_quote && !is_dump && !may_escape) {
+      Tell(found_.quoted_comma, "quotes are taken to enclose the cell; --quotes no keeps them");
+      return true;
+    }
     if (found_.quoted) Tell(found_.quoted, "quotes are taken for text; --quotes yes removes them");
     return false;
   }
@@ -134,14 +143,21 @@ class Judge {
       TRY(const Evidence with, Weigh(file_, layout_, other));
       if (with.faults != without.faults) return with.faults < without.faults;
     }
+    if (found_.null_mark && !layout_.dialect.quotes) return true;
+    if (found_.path && !(MayBeDump() && found_.doubled)) {
+      if (MayBeDump())
+        Tell(found_.path, "backslashes are taken for text; --escapes yes reads them as escapes");
+      return false;
+    }
     const Place any = found_.doubled         ? found_.doubled
                       : found_.common_escape ? found_.common_escape
                                              : found_.rare_escape;
     if (!any) return false;
-    if (found_.null_mark && !layout_.dialect.quotes) return true;
     // With quotes, MySQL writes line breaks and tabs as they are.
     const bool is_like_mysql = !found_.common_escape && found_.doubled;
-    if (MayBeDump() ? found_.doubled || found_.common_escape : is_like_mysql && found_.null_mark) {
+    // A file from Windows is as likely to have CORP\nina as to be a dump.
+    const bool is_like_dump = found_.doubled || (found_.common_escape && !layout_.has_crlf);
+    if (MayBeDump() ? is_like_dump : is_like_mysql && found_.null_mark) {
       Tell(any,
            "backslashes are taken for escapes, as psql and MySQL write them; --escapes no keeps "
            "them");

@@ -112,9 +112,10 @@ std::vector<std::string> NamesByValues(const Record& row) {
   std::vector<std::string> names = {"a", "b"};
   for (const Cell& cell : std::span(row.cells).first(row.Width()).subspan(2)) {
     // A number might be an id, behind the number of the row.
-    constexpr TimeMs kYear2001 = 1'000'000'000'000;
-    const Result<ReadTime> time = ParseTime(cell.text, {});
-    if (time && (!LooksLikeId(cell.text) || time->unix_ms >= kYear2001))
+    constexpr size_t kDigitsOfTime = 9;
+    const bool may_be_id = LooksLikeId(cell.text) && (cell.text.size() < kDigitsOfTime ||
+                                                      row.cells[1].text.size() >= kDigitsOfTime);
+    if (!may_be_id && ParseTime(cell.text, {}))
       names.emplace_back("since");
     else if (!cell.text.empty() && ParseState(cell.text))
       names.emplace_back("state");

@@ -1,0 +1,59 @@
+// Any file is refused with a message, or read as rows. Both passes of an import meet the same rows.
+// A user who is exported comes back byte for byte.
+
+#include <cstdint>
+#include <cstdio>
+#include <string>
+#include <string_view>
+
+#include "client/cli/table/table_file.h"
+#include "store/base/check.h"
+
+namespace cloakroom::tables {
+namespace {
+
+void CheckExport(const Row& row) {
+  std::string line;
+  AppendJsonUser(line, row.id, row.fields);
+  const Result<JsonRow> read = ParseJsonLine(line);
+  CHECK(read && read->is_exported && read->cells.front().text == row.id);
+  // A line of JSON may have named a field twice.
+  if (read->cells.size() != row.fields.size() + 1) return;
+  for (size_t i = 0; i < row.fields.size(); ++i)
+    CHECK(Field(read->names[i + 1], read->cells[i + 1].text) == row.fields[i]);
+}
+
+void ReadAs(Kind kind, std::string bytes) {
+  Result<TextFile> text = TextFile::Open(FilePtr(fmemopen(bytes.data(), bytes.size(), "r")), "");
+  if (!text) return;
+  Result<TableFile> file = TableFile::Open(*std::move(text), {.kind = kind});
+  if (!file) {
+    CHECK(!file.error().message.empty());
+    return;
+  }
+  uint64_t rows = 0;
+  uint64_t last_line = 0;
+  const auto check = [&](const Row& row) -> Result<void> {
+    CHECK(row.line > last_line);
+    last_line = row.line;
+    ++rows;
+    CHECK(row.fault.empty() ? !row.id.empty() : row.fault.starts_with("line "));
+    if (row.fault.empty() && kind == Kind::kUsers) CheckExport(row);
+    return {};
+  };
+  if (!file->Check(check)) return;
+  const uint64_t first_rows = rows;
+  rows = last_line = 0;
+  CHECK(file->Read(check) && rows == first_rows);
+}
+
+}  // namespace
+}  // namespace cloakroom::tables
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace cloakroom::tables;
+  if (size == 0) return 0;
+  for (const Kind kind : {Kind::kUsers, Kind::kFriends})
+    ReadAs(kind, std::string(reinterpret_cast<const char*>(data), size));
+  return 0;
+}

@@ -1,0 +1,199 @@
+#include "client/cli/table/table_file.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdio>
+#include <string>
+
+#include "client/cli/table/batch_link.h"
+#include "client/cli/table/key_groups.h"
+
+namespace cloakroom::tables {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+using namespace std::string_literals;
+
+/// The rows of a file, each as <id name=value ...>, <a b state since> or <fault>. Or its error.
+std::string RowsOf(std::string bytes, const FileOptions& options = {}) {
+  auto text = TextFile::Open(FilePtr(fmemopen(bytes.data(), bytes.size(), "r")), options.encoding);
+  if (!text) return text.error().message;
+  Result<TableFile> file = TableFile::Open(*std::move(text), options);
+  if (!file) return file.error().message;
+  if (const auto checked = file->Check([](const Row&) { return Result<void>(); }); !checked)
+    return checked.error().message;
+  std::string rows;
+  EXPECT_TRUE(file->Read([&](const Row& row) {
+    std::string shown(row.id);
+    for (const auto& [name, value] : row.fields) shown += fmt::format(" {}={}", name, value);
+    if (options.kind == Kind::kFriends)
+      shown += fmt::format(" {} {}{}", row.other, NameOf(row.state),
+                           row.since ? " " + IsoTime(*row.since).substr(0, 10) : "");
+    rows += fmt::format("<{}>", row.fault.empty() ? shown : row.fault);
+    return Result<void>();
+  }));
+  return rows;
+}
+
+std::string PairsOf(std::string bytes) {
+  return RowsOf(std::move(bytes), {.kind = Kind::kFriends});
+}
+
+std::string Utf16(std::u16string_view text, bool is_big_endian) {
+  std::string bytes;
+  for (const char16_t unit : text)
+    for (const int shift : {0, 8})
+      bytes += static_cast<char>(unit >> (is_big_endian ? 8 - shift : shift));
+  return bytes;
+}
+
+TEST(TableFileTest, EncodingsGiveTheSameRows) {
+  const std::string clean = "<1 name=Jörg €>";
+  EXPECT_EQ(RowsOf("id,name\n1,Jörg €\n"), clean);
+  EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,name\n1,Jörg €"), clean);
+  EXPECT_EQ(RowsOf("id,name\n1,J\xF6rg \x80\n"), clean);
+  for (const bool is_big_endian : {false, true}) {
+    EXPECT_EQ(RowsOf(Utf16(u"id\tname\r\n1\tJörg €\r\n", is_big_endian)), clean);
+    EXPECT_EQ(RowsOf(Utf16(u"\uFEFFid,name\n1,Jörg €\n", is_big_endian)), clean);
+  }
+}
+
+// Read as Windows-1252, all other names would be garbled.
+TEST(TableFileTest, OneBadByteInUtf8CostsOneRow) {
+  EXPECT_EQ(RowsOf("id,name\n1,Jörg\n2,J\xF6rg\n"),
+            "<1 name=Jörg><line 3, column 2 (name): it is not valid UTF-8; try --encoding>");
+}
+
+TEST(TableFileTest, LayoutsOfSpreadsheetsGiveTheSameRows) {
+  for (const char* const file :
+       {"id,email\r1,a\r2,b\r", "id|email\n1|a\n2|b\n", "sep=;\r\nid;email\r\n1;a\r\n2;b\r\n",
+        "Users, May\n\n ID ;Email;;\n1;a;;\n;;;\n  \n2;b;;\n", "id, email\n1, \"a\"\n2, b\n",
+        "ID\nid,email\n1,a\n2,b\n", "\"id\"\t\"email\"\n\"1\"\t\"a\"\n\"2\"\t\"b\"",
+        "email,id\na,1\nemail,id\nb,2\n"})
+    EXPECT_EQ(RowsOf(file), "<1 email=a><2 email=b>") << file;
+}
+
+TEST(TableFileTest, OrdinaryValuesStayAsTheyAre) {
+  for (const std::string value : {" a ", "C:\\new", "a\\\\b", "a\\nb", "end\\", "5\" disk",
+                                  "\"Bob\" Smith", "\"open", "NULL"})
+    EXPECT_EQ(RowsOf(fmt::format("id,v,w\n1,{},x\n2,y,\"z\"\n", value)),
+              fmt::format("<1 v={} w=x><2 v=y w=z>", value));
+  EXPECT_EQ(RowsOf("id,v\n1,\"dir\\\"\n2,\"\\N\"\n3,\\N\n"), "<1 v=dir\\><2 v=\\N><3>");
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"Bob\"\n2\tC:\\temp\n3\tNULL\n"),
+            "<1 v=\"Bob\"><2 v=C:\\temp><3 v=NULL>");
+}
+
+TEST(TableFileTest, DumpsOfDatabasesGiveTheSameRows) {
+  const std::string clean = "<1 v=\"a\"\n\t\\><2>";
+  EXPECT_EQ(RowsOf("id,v\n1,\"\"\"a\"\"\n\t\\\"\n2,\n"), clean);
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\t\\N\n\\.\n"), clean);  // psql
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\tNULL\n"), clean);      // mysql --batch
+  const FileOptions named{.columns = {"id", "v"}};                       // INTO OUTFILE
+  EXPECT_EQ(RowsOf("1\t\"a\"\\\n\\\t\\\\\n2\t\\N\n", named), clean);
+  EXPECT_EQ(RowsOf("1,\"\\\"a\\\"\\\n\t\\\\\"\n2,\\N\n", named), clean);
+}
+
+// One cell may fit another program, while the file as a whole does not.
+TEST(TableFileTest, TheWholeFileDecidesTheDialect) {
+  EXPECT_EQ(RowsOf("id\tv\n1\tPlan A:\\nrun\n2\t\\N\n"), "<1 v=Plan A:\nrun><2>");
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a, b\"\n2\tc\\\\d\n"), "<1 v=\"a, b\"><2 v=c\\d>");
+  EXPECT_EQ(RowsOf("id\tv\r\n1\t\"a, b\"\r\n2\tc\\\\d\r\n"), "<1 v=a, b><2 v=c\\\\d>");
+  EXPECT_EQ(RowsOf("id,v\n1,\"a\\\nb\"\n2,\\N\n"), "<1 v=a\nb><2>");
+  EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));
+}
+
+TEST(TableFileTest, WhatCannotBeToldNamesLineAndColumn) {
+  EXPECT_THAT(RowsOf("id,v\n1,\"a\nb\"\n1.2E+15,c\n"),
+              HasSubstr("<line 4, column 1 (id): '1.2E+15'"));
+  EXPECT_THAT(RowsOf("id\tv\n1\tCORP\\bob\n"), StartsWith("line 2, column 2 (v): the backslash"));
+  EXPECT_THAT(RowsOf("id,v\n1\n"), StartsWith("<line 2, column 2 (v): the row ends"));
+  EXPECT_THAT(RowsOf("id,v\n1,a,b\n"), StartsWith("<line 2, column 3: there is a value"));
+  EXPECT_THAT(RowsOf("id,Email,email\n1,a,b\n"),
+              StartsWith("line 1: column 3 (email) has the name"));
+  EXPECT_THAT(RowsOf("1,a@example.org\n"), HasSubstr("--columns"));
+  EXPECT_THAT(PairsOf("a,b,since\n1,2,01/02/2024\n"), StartsWith("line 2, column 3 (since)"));
+  EXPECT_EQ(RowsOf("id\n1.2E+15\n", {.any_ids = true}), "<1.2E+15>");
+}
+
+TEST(TableFileTest, OnlyDamagedIdsAreDoubted) {
+  for (const char* const id : {"1,2E+15", "1e+15", "12.0", "1,234", "1 234 567", "#REF!", "Total"})
+    EXPECT_NE(DoubtOfId(id, true), "") << id;
+  for (const char* const id : {"007", "12e34", "ana", "1.2.3", "-5", "u.1"})
+    EXPECT_EQ(DoubtOfId(id, true), "") << id;
+}
+
+TEST(TableFileTest, TheWholeColumnDecidesDayAndMonth) {
+  EXPECT_EQ(PairsOf("a,b,since\n1,2,01/02/2024\n1,3,13/02/2024\n"),
+            "<1 2 friends 2024-02-01><1 3 friends 2024-02-13>");
+  EXPECT_EQ(PairsOf("a,b,since\n1,2,01/02/2024\n1,3,02/13/2024\n"),
+            "<1 2 friends 2024-01-02><1 3 friends 2024-02-13>");
+}
+
+TEST(TableFileTest, NamesOfColumnsSayWhoHasAsked) {
+  for (const char* const file : {"status,friend_id,user_id\npending,2,1\n", "1\t2\tsent\n",
+                                 "id,requester_id,addressee_id,state\n9,1,2,SENT\n",
+                                 "Friends, all\nvon,nach,state\n1,2,sent\n"})
+    EXPECT_EQ(PairsOf(file), "<1 2 sent>") << file;
+  EXPECT_EQ(PairsOf("1|2\n3|4\n"), "<1 2 friends><3 4 friends>");
+  EXPECT_THAT(PairsOf("ana,bo\ncy,di\n"), HasSubstr("--columns"));
+}
+
+TEST(TableFileTest, SpellingsOfOneTimeAgree) {
+  for (const char* const text :
+       {"1735650300", "1735650300000", "1735650300.0", "2024-12-31T13:05:00Z", "20241231130500",
+        "2024-12-31 13:05:00.000000+00", "2024-12-31 18:35+05:30", "2024/12/31 08:05:00 -0500",
+        "20241231T130500Z", "31.12.2024 13:05", "12/31/2024 1:05 PM", "12/31/24 13:05",
+        "31-Dec-24 13:05", "December 31st, 2024 at 1:05pm", "Tue Dec 31 13:05:00 UTC 2024",
+        "Tue, 31 Dec 2024 13:05:00 GMT", "31. Dezember 2024, 13:05"})
+    EXPECT_EQ(ParseTime(text, {}).value_or(ReadTime()).unix_ms, 1'735'650'300'000) << text;
+  EXPECT_EQ(IsoTime(ParseTime("45657.5", {.unit = TimeUnit::kDays})->unix_ms),
+            "2024-12-31T12:00:00.000Z");
+  for (const TimeMs time : {TimeMs{0}, TimeMs{5}, kDeadlineMax})
+    EXPECT_EQ(ParseTime(IsoTime(time), {})->unix_ms, time);
+  for (const char* const text : {"45657", "2023-02-29", "1969-12-31", "2024-12-31 13:05 CST",
+                                 "1.73565E+12", "2024-12-31 25:00", "soon", "13/13/2024"})
+    EXPECT_FALSE(ParseTime(text, {})) << text;
+}
+
+// The file is read in pieces, whose ends fall into characters, quotes and line ends.
+TEST(TableFileTest, PiecesOfALargeFileJoin) {
+  std::string file = "id,v\r\n";
+  std::string rows;
+  for (int id = 0; id < 70'000; ++id) {
+    file += fmt::format("{},\"€\"\"\r\n€\"\r\n", id);
+    rows += fmt::format("<{} v=€\"\r\n€>", id);
+  }
+  EXPECT_TRUE(RowsOf(file) == rows);
+}
+
+TEST(TableFileTest, JsonLinesKeepAnyBytes) {
+  const std::string odd = "\xFF\0\"\n"s;
+  std::string file;
+  AppendJsonUser(file, " 1.0", std::vector<Field>{{"id", ""}, {"Name", odd}});
+  AppendJsonUser(file, odd, std::vector<Field>{{odd, "é"}});
+  EXPECT_EQ(RowsOf(file), fmt::format("< 1.0 id= Name={0}><{0} {0}=é>", odd));
+  EXPECT_EQ(RowsOf("{\"ID\":7,\"a\":null,\"b\":true}\n{\n" + std::string(9999, '[')),
+            "<7 b=true><line 2: it is not one JSON object><line 3: its JSON is nested too deeply>");
+}
+
+TEST(TableFileTest, RequestsKeepTheirWords) {
+  const Words words = {"USER.CREATE", "", "a\r\n$1\r\n"};
+  EXPECT_EQ(WordsOf(Request(words)), words);
+}
+
+TEST(TableFileTest, EqualKeysComeTogetherInTheirOrder) {
+  KeyGroups groups;
+  for (uint64_t line = 0; line < 2000; ++line)
+    ASSERT_TRUE(groups.Add(std::to_string(line % 1000), line));
+  int count = 0;
+  EXPECT_TRUE(groups.ForEach([&](std::span<const KeyGroups::Item> group) {
+    count += group.size() == 2 && group[0].line + 1000 == group[1].line ? 1 : 0;
+    return Result<void>();
+  }));
+  EXPECT_EQ(count, 1000);
+}
+
+}  // namespace
+}  // namespace cloakroom::tables
