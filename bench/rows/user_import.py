@@ -28,7 +28,7 @@ def import_s(peer: Peer, file: pathlib.Path, count: int) -> float:
                               capture_output=True, text=True, check=False)
         took_s = time.monotonic() - begin_s
         held = server.info("tables")
-        if done.returncode != 0 or (held["users"], held["unique_index_entries"]) != (
+        if done.returncode != 0 or (held["table_users"], held["table_unique_index_entries"]) != (
                 str(count), str(2 * count)):
             raise RuntimeError(f"table import: {done.stdout}{done.stderr}{held}")
     return took_s

@@ -117,8 +117,7 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(kCounter, "key_lookups_total", "Lookups of keys by commands that read.");
   text.Add(lookups.hits, {{"result", "hit"}});
   text.Add(lookups.misses, {{"result", "miss"}});
-  for (const RowCount& each : CountRows(keys))
-    text.Gauge(fmt::format("table_{}", each.name), each.meaning, each.count);
+  for (const RowCount& each : CountRows(keys)) text.Gauge(each.name, each.meaning, each.count);
 }
 
 void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {

@@ -16,12 +16,12 @@ struct RowCount {
 
 /// How many entries of each kind the slots of this shard have.
 [[nodiscard]] inline std::array<RowCount, 5> CountRows(const Keyspace& keys) {
-  return {{{"users", "Users.", keys.OwnSize(kUsersDb)},
-           {"unique_index_entries", "Unique values of users.", keys.OwnSize(kUniqueDb)},
-           {"friend_lists", "Lists of friends or of requests.", keys.OwnSize(kFriendsDb)},
-           {"outbox_entries", "Changes of rows that another shard has yet to confirm.",
+  return {{{"table_users", "Users.", keys.OwnSize(kUsersDb)},
+           {"table_unique_index_entries", "Unique values of users.", keys.OwnSize(kUniqueDb)},
+           {"table_friend_lists", "Lists of friends or of requests.", keys.OwnSize(kFriendsDb)},
+           {"table_outbox_entries", "Changes of rows that another shard has yet to confirm.",
             keys.OwnSize(kUserOutboxDb) + keys.OwnSize(kFriendOutboxDb)},
-           {"sequences", "Sequences of ids.", keys.OwnSize(kSequencesDb)}}};
+           {"table_sequences", "Sequences of ids.", keys.OwnSize(kSequencesDb)}}};
 }
 
 }  // namespace cloakroom

@@ -23,8 +23,8 @@ def holder(client: Connection, ns: str, field: str, value: str | bytes) -> bytes
 
 
 def figures(client: Connection) -> dict[str, int]:
-    """What INFO tables says."""
-    lines = client.call("INFO", "tables").decode().split()
+    """What INFO tables says, by the names after "table_"."""
+    lines = client.call("INFO", "tables").decode().replace("table_", "").split()
     return {line.split(":")[0]: int(line.split(":")[1]) for line in lines if ":" in line}
 
 

@@ -25,8 +25,8 @@ constexpr std::string_view kFirstWords =
     "executable expire expired gcc hz image instantaneous io keyspace last latency latest lazyfree "
     "lazyfreed loading log lru master maxclients maxmemory mem migrate min module monotonic "
     "multiplexing namespaces number os pack packed process pubsub pubsubshard rdb redis rejected "
-    "repl replica replication reply role rss run second sentinel server slave slowest sync tcp "
-    "total tracking unexpected upkeep uptime used";
+    "repl replica replication reply role rss run second sentinel server slave slowest sync table "
+    "tcp total tracking unexpected upkeep uptime used";
 
 constexpr std::string_view kWholeNames =
     "executable hz loading maxclients maxmemory module os role";

@@ -94,7 +94,7 @@ class TablesCase(ShardsCase):
     def total(self, name: str) -> int:
         primaries = [nodes_of(self.nodes, shard["id"])[0]
                      for shard in self.nodes[0].status()["shards"]]
-        return sum(int(node.info(name)) for node in primaries)
+        return sum(int(node.info(f"table_{name}")) for node in primaries)
 
     def dedicate(self, shard: int, table: str) -> str:
         printed = self.nodes[0].manage("dedicate", shard, table)
@@ -242,8 +242,9 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(self.dedicate(shard, "friends"),
                              f"shard {shard} has 0 slots and 16384 friend slots\n")
         self.assertRegex(node.manage("status"), r" 0 +1 +16384 +friends \(dedicated\)\n")
-        self.assertEqual((node.info("users"), node.info("unique_index_entries")), ("0", "0"))
-        self.assertEqual(int(node.info("friend_lists")), self.total("friend_lists"))
+        self.assertEqual((node.info("table_users"), node.info("table_unique_index_entries")),
+                         ("0", "0"))
+        self.assertEqual(int(node.info("table_friend_lists")), self.total("friend_lists"))
         self.assertNotIn(node.client_port, [each[2][1] for each in node.call("CLUSTER", "SLOTS")])
         self.tables.check(self.clients[2])
         self.check_backup()

@@ -175,8 +175,8 @@ TEST_F(ImageLoaderTest, ANewerFormatIsRefused) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "cannot read the image /images/one: a newer build wrote it, in format 5; this build "
-            "reads formats up to 4");
+            "cannot read the image /images/one: a newer build wrote it, in format 6; this build "
+            "reads formats up to 5");
 }
 
 TEST_F(ImageLoaderTest, TooFewDatabasesAreNoDamage) {

@@ -45,7 +45,7 @@ TEST_F(RowsTest, KeysAndRowsHaveTheirFormat) {
             "7");
   EXPECT_EQ(RowKey::In(kUsersDb, 0).bytes, std::string("{\0\0}", 4));
   EXPECT_EQ(IndexOf("email", "Ana@example.org").substr(4),
-            "\xc9\xc9\x32\x52\x7e\x69\xe2\x12\x44\xf9\xf5\x32\x7f\x10\x02\x00");
+            std::string("\xc9\xc9\x32\x52\x7e\x69\xe2\x12\x44\xf9\xf5\x32\x7f\x10\x02\x00", 16));
   const std::vector<std::string_view> fields = {"y", "old", "x", "", "y", "z"};
   EXPECT_EQ(*UserRow().Next({}, fields), std::string("\1\2\1x\0\1y\1z", 9));
 }

@@ -175,7 +175,8 @@ TEST_F(QuotaTest, AShardKeepsThePartOfItsSlots) {
   space().SetOwnSlots(&own, &held);
   Policy("max-sessions", "400");
   CreateMany(400, "");
-  own >>= kSlotCount / 4 * 3;  // three quarters have left, and are not swept yet
+  // Three quarters of the key slots have left, and are not swept yet. Friend slots do not count.
+  own = KeySlotsOf(own) >> kSlotCount / 4 * 3 | own << kSlotCount;
   const uint64_t all = space().CountsOf(nullptr, shard.now).live;
   const uint64_t foreign = all - Counts().live;
   CreateMany(400, "");

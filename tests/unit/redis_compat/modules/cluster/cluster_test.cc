@@ -357,9 +357,15 @@ TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
   EXPECT_EQ(status["nodes"][1]["silent_ms"], 10);
   EXPECT_EQ(status["nodes"][2]["in_step"], false);
   EXPECT_TRUE(status["nodes"][2]["silent_ms"].is_null());
-  const nlohmann::json shard = {
-      {"id", 0},       {"epoch", 2},      {"primary", one}, {"slots", kSlotCount},
-      {"weight", 1.0}, {"leaves", false}, {"moves", false}};
+  const nlohmann::json shard = {{"id", 0},
+                                {"epoch", 2},
+                                {"primary", one},
+                                {"slots", kSlotCount},
+                                {"weight", 1.0},
+                                {"leaves", false},
+                                {"moves", false},
+                                {"friend_slots", kSlotCount},
+                                {"dedicated", nullptr}};
   EXPECT_EQ(status["shards"], nlohmann::json::array({shard}));
 }
 

@@ -50,7 +50,7 @@ TEST(TopologyDocumentTest, ANewerFormatIsRefusedByName) {
   const auto read = DecodeTopology(bytes);
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
-  EXPECT_THAT(read.error().message, testing::HasSubstr("in format 3"));
+  EXPECT_THAT(read.error().message, testing::HasSubstr("in format 4"));
 }
 
 TEST(TopologyDocumentTest, ATooLargeOneIsRefused) {
