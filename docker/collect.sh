@@ -24,6 +24,9 @@ for program in "$@"; do
     describe "$(dpkg-query -S "*/${library##*/}" | sed -n '1s/:.*//p')"
   done
 done
+# iconv loads these when `table import` meets an encoding other than UTF-8.
+dpkg-query -L libc6 | grep -E '/gconv/(gconv-modules|UTF-16.so|CP1252.so|ISO8859-15?.so)$' |
+  xargs cp -L --parents -t "$root"
 ../redis_compat/install/notices.sh >"$root/usr/share/doc/cloakroom/copyright"
 install -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"  # where OpenSSL looks
