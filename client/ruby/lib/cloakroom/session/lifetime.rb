@@ -1,0 +1,53 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # How long the cookie lasts, and when it is sent again.
+    #
+    # Rack sends a cookie that expires with every response, so a slow one can bring back a token that has been replaced.
+    # Here a field says when the cookie is due, and only the request that moves this time sends it. The field also keeps
+    # a lifetime that a request has chosen, as for "remember me". The lifetime 0 is that of the browser's session.
+    class Lifetime
+      FIELD = "cloakroom.cookie"
+      LONGEST = 315_360_000
+
+      def self.of(options)
+        (options[:max_age] || options[:expire_after])&.to_i&.clamp(1, LONGEST) || 0
+      end
+
+      def initialize(default, field = nil)
+        @default = default
+        @due, @chosen = field&.split&.map(&:to_i)
+      end
+
+      def seconds
+        (@chosen || @default).nonzero?
+      end
+
+      # Takes the lifetime of a request's options, if the application has set one. Returns whether it is new.
+      def choose(options)
+        wanted = Lifetime.of(options)
+        return false if [@default, @chosen].include?(wanted)
+
+        @chosen = wanted
+        true
+      end
+
+      def due?
+        seconds && Time.now.to_i >= @due.to_i
+      end
+
+      # The field for a cookie that is sent now. It is not due during +grace+, when requests may have the old token.
+      def stamp(grace = 0)
+        return {} unless seconds || @chosen
+
+        @due = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
+        { FIELD => [*@due, *@chosen].join(" ") }
+      end
+
+      def arguments
+        seconds ? ["IDLE", seconds] : []
+      end
+    end
+  end
+end

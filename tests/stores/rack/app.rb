@@ -1,0 +1,107 @@
+# frozen_string_literal: true
+
+require "connection_pool"
+require "json"
+require "rack"
+require "rack/session/cloakroom"
+require "socket"
+require "warden"
+require "webrick"
+
+# The paths of ../CONTRACT.md, with Rack and Warden.
+class Site
+  def self.call(env) = new(env).respond
+
+  def initialize(env)
+    @request = Rack::Request.new(env)
+    @warden, @cloakroom = env.values_at("warden", "cloakroom")
+  end
+
+  def respond
+    user = @warden.user
+    TCPSocket.open("127.0.0.1", params["gate"], &:read) if params["gate"]
+    return json(me(user)) if @request.path == "/me"
+
+    change(@request.path) || own(@request.path)
+  end
+
+  private
+
+  def params = @request.params
+
+  def session = @request.session
+
+  def json(value, status = 200) = [status, { "content-type" => "application/json" }, [JSON.generate(value)]]
+
+  def me(user) = %w[cart lang flash count].to_h { |key| [key, session[key]] }.merge(user: user)
+
+  def change(path)
+    case path
+    when "/login" then return log_in
+    when "/set" then session[params["key"]] = params["value"]
+    when "/unset" then session.delete(params["key"])
+    when "/renew" then session.options[:renew] = true
+    when "/logout" then session.destroy
+    when "/leave" then leave
+    else return
+    end
+    json({})
+  end
+
+  def log_in
+    @warden.set_user(params["user"])
+    session.options[:expire_after] = Integer(params["remember"]) if params["remember"]
+    @cloakroom&.save
+    json({})
+  rescue Cloakroom::Session::LimitReached
+    json({}, 409)
+  end
+
+  def leave
+    @warden.logout(:default)
+    session["flash"] = "bye"
+  end
+
+  def own(path)
+    return json({}, 501) unless @cloakroom
+
+    case path
+    when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
+    when "/why" then json({ reason: @cloakroom.why&.reason })
+    else json({}, act(path) ? 200 : 404)
+    end
+  end
+
+  def act(path)
+    case path
+    when "/incr" then @cloakroom.increment("count")
+    when "/end" then @cloakroom.end_device(params["handle"])
+    when "/end-others" then @cloakroom.end_others
+    when "/end-all" then @cloakroom.end_all
+    else return false
+    end
+    true
+  end
+end
+
+mode = ENV.fetch("STORE_MODE")
+url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
+app = Rack::Builder.app do
+  cookie = { key: "sid", expire_after: 14 * 86_400 }
+  if mode == "plain"
+    require "rack/session/redis"
+    use Rack::Session::Redis, redis_server: "#{url}/rack:session", **cookie
+  else
+    redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { Redis.new(url: url) } : nil
+    switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
+    use Rack::Session::Cloakroom, redis: redis, url: url, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
+                                  **cookie
+  end
+  use Warden::Manager
+  run Site
+end
+
+require "rackup" if Rack.release >= "3"
+server = (defined?(Rackup) ? Rackup : Rack)::Handler::WEBrick
+server.run(app, Host: "127.0.0.1", Port: ENV.fetch("PORT"), AccessLog: [],
+                AcceptCallback: ->(socket) { socket.setsockopt(:TCP, :NODELAY, true) })

@@ -1,0 +1,108 @@
+# frozen_string_literal: true
+
+require "logger"
+require "rails"
+require "action_controller/railtie"
+require "cloakroom/session"
+require "socket"
+require "warden"
+require "webrick"
+
+# The paths of ../CONTRACT.md, with Rails and Warden.
+class Shop < Rails::Application
+  config.load_defaults 6.1
+  config.root = Dir.pwd
+  config.eager_load = false
+  config.cache_classes = true
+  config.secret_key_base = "only for tests"
+  config.logger = Logger.new($stderr, level: :warn)
+  config.log_level = :warn
+  config.hosts.clear
+  config.middleware.use Warden::Manager
+
+  mode = ENV.fetch("STORE_MODE")
+  url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
+  cookie = { key: "sid", expire_after: 14 * 86_400 }
+  if mode == "plain"
+    require "redis-actionpack"
+    config.session_store :redis_store, servers: ["#{url}/session"], **cookie
+  else
+    switch = { prefix: "session", keep: mode == "keep" } if mode != "cloakroom"
+    config.session_store :cloakroom_store, url: url, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
+                                           **cookie
+  end
+end
+
+Shop.initialize!
+
+# Waits at the gate. An action that renders nothing answers {}.
+class ApplicationController < ActionController::Base
+  before_action do
+    warden.user
+    TCPSocket.open("127.0.0.1", params[:gate], &:read) if params[:gate]
+  end
+
+  private
+
+  def default_render = render(json: {})
+
+  def warden = request.env["warden"]
+
+  def cloakroom = request.env["cloakroom"]
+end
+
+# What works with any store.
+class SessionsController < ApplicationController
+  rescue_from(Cloakroom::Session::LimitReached) { render json: {}, status: :conflict }
+
+  def me
+    render json: { user: warden.user, flash: flash[:notice], **%i[cart lang count].index_with { |key| session[key] } }
+    flash.keep
+  end
+
+  def set = session[params[:key]] = params[:value]
+
+  def unset = session.delete(params[:key])
+
+  def login
+    warden.set_user(params[:user])
+    request.session_options[:expire_after] = Integer(params[:remember]) if params[:remember]
+    cloakroom&.save
+  end
+
+  def renew = request.session_options[:renew] = true
+
+  def logout = reset_session
+
+  def leave
+    warden.logout(:default)
+    flash[:notice] = "bye"
+  end
+end
+
+# What only Cloakroom's store offers.
+class DevicesController < ApplicationController
+  before_action { render json: {}, status: :not_implemented unless cloakroom }
+
+  def incr = cloakroom.increment(:count)
+
+  def devices = render(json: cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
+
+  def end = cloakroom.end_device(params[:handle])
+
+  def end_others = cloakroom.end_others
+
+  def end_all = cloakroom.end_all
+
+  def why = render(json: { reason: cloakroom.why&.reason })
+end
+
+Shop.routes.draw do
+  %w[me set unset login renew logout leave].each { |path| get path, to: "sessions##{path}" }
+  %w[incr devices end end-others end-all why].each { |path| get path, to: "devices##{path.tr("-", "_")}" }
+end
+
+require "rackup" if Rack.release >= "3"
+server = (defined?(Rackup) ? Rackup : Rack)::Handler::WEBrick
+server.run(Shop, Host: "127.0.0.1", Port: ENV.fetch("PORT"), AccessLog: [],
+                 AcceptCallback: ->(socket) { socket.setsockopt(:TCP, :NODELAY, true) })
