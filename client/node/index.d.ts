@@ -1,0 +1,164 @@
+import type { IncomingMessage } from 'node:http';
+import { type SessionData, Store } from 'express-session';
+
+/** A client of node-redis (4 or later) or of ioredis. */
+export interface Client {
+  sendCommand(...args: never[]): unknown;
+}
+
+/** An error that the server has answered. Those of the connection come from the client as they are. */
+export class CloakroomError extends Error {
+  constructor(message: string, options?: { cause?: unknown });
+  /** The first word: `SESSLIMIT`, `TAKEN`, `VERCONFLICT`, ... */
+  code: string;
+  /** With `VERCONFLICT`: the present version. */
+  version?: number;
+  /** With `TAKEN`: the unique field, and the id of the user who has the value. */
+  field?: string;
+  holder?: string;
+}
+
+/** A user's id. A number stands for its digits. */
+export type Id = string | number;
+
+export interface TakeOver {
+  /** When the first worker got this store. It must be the same in all workers, at each start. */
+  since: Date | number;
+  /** Leaves the keys to workers that still have connect-redis. */
+  keep?: boolean;
+  /** As given to connect-redis. The defaults are this store's client, `sess:` and `JSON`. */
+  client?: Client;
+  prefix?: string;
+  serializer?: {
+    parse(text: string): SessionData | Promise<SessionData>;
+    stringify(session: SessionData): string;
+  };
+}
+
+export interface StoreOptions {
+  client: Client;
+  namespace: string;
+  /** Who is logged in, if anybody. The default finds the user of Passport. */
+  user?: (session: Partial<SessionData>) => Id | null | undefined;
+  /** What the list of devices shows. The default has `agent` and `ip`. */
+  meta?(req: IncomingMessage): Record<string, string | undefined>;
+  /** How long a user's old id works after `regenerate`, for requests under way. Default: 10000. */
+  graceMs?: number;
+  /** The default is `console.warn`. */
+  warn?: (message: string) => void;
+  /** Takes over the sessions of connect-redis. */
+  takeOver?: TakeOver;
+}
+
+export interface Login {
+  handle: string;
+  agent?: string;
+  ip?: string;
+  meta: Record<string, string>;
+  created: Date;
+  seen: Date;
+}
+
+export interface Device extends Login {
+  /** Whether this is the session of the request. */
+  current: boolean;
+  /** When it ends if nobody uses it. */
+  deadline: Date;
+}
+
+export interface EndedLogin extends Login {
+  user: string;
+  reason: 'logout' | 'revoked' | 'cap' | 'memory' | 'reuse' | 'idle' | 'absolute';
+  /** With `revoked`: the server's account that did it. */
+  by: string;
+  ended: Date;
+}
+
+/** A request, for the user who is logged in, or the id of any user. */
+export type Who = IncomingMessage | Id;
+
+export class CloakroomStore extends Store {
+  constructor(options: StoreOptions);
+  get(sid: string, callback: (error: unknown, session?: SessionData | null) => void): void;
+  set(sid: string, session: SessionData, callback?: (error?: unknown) => void): void;
+  destroy(sid: string, callback?: (error?: unknown) => void): void;
+  length(callback: (error: unknown, length?: number) => void): void;
+  clear(callback?: (error?: unknown) => void): void;
+
+  /** Adds to an integer of the session, and loses nothing of what other requests add. */
+  increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
+  /** The user's sessions. A visitor has none. */
+  devices(who: Who): Promise<Device[]>;
+  /** Logs out one device. Tells whether it was logged in. */
+  endDevice(who: Who, handle: string): Promise<boolean>;
+  /** Logs out all other devices. Tells how many. */
+  endOthers(req: IncomingMessage): Promise<number>;
+  /** Logs out everywhere. Tells how many sessions have ended. */
+  endAll(who: Who): Promise<number>;
+  /** How the login of the request's cookie has ended. Needs the policy `history`. */
+  why(req: IncomingMessage): Promise<EndedLogin | null>;
+  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  ended(who: Who): Promise<EndedLogin[]>;
+}
+
+export class Ids {
+  constructor(client: Client);
+  next(sequence: string, options?: { above?: number }): Promise<number>;
+  block(sequence: string, count: number): Promise<{ first: number; last: number }>;
+  uuid(): Promise<string>;
+  uuids(count: number): Promise<string[]>;
+}
+
+export type Fields = Record<string, string | number>;
+
+export interface User {
+  id: string;
+  version: number;
+  fields: Record<string, string>;
+}
+
+export interface FoundUser extends User {
+  /** The server's time of the read, in unix milliseconds. */
+  at: number;
+}
+
+export class Users {
+  constructor(client: Client, namespace: string);
+  /** Fails with `EXISTS` or `TAKEN`. */
+  create(id: Id, fields: Fields): Promise<void>;
+  get(id: Id, options?: { fields?: string[] }): Promise<FoundUser | null>;
+  find(field: string, value: string, options?: { fields?: string[] }): Promise<FoundUser | null>;
+  /** Null deletes a field. Tells the new version, or fails with `NOUSER`, `TAKEN`, `VERCONFLICT`. */
+  set(id: Id, fields: Record<string, string | number | null>,
+    options?: { ifVersion?: number }): Promise<number>;
+  /** Also ends the user's sessions. Tells whether there was such a user. */
+  delete(id: Id): Promise<boolean>;
+  scan(options?: { count?: number; fields?: string[] }): AsyncGenerator<User>;
+  repair(id: Id): Promise<void>;
+}
+
+export type FriendState = 'none' | 'sent' | 'received' | 'friends';
+
+export interface FriendPage {
+  /** For the next page. Null after the last. */
+  cursor: string | null;
+  friends: { id: string; since: Date }[];
+}
+
+export class Friends {
+  constructor(client: Client, namespace: string);
+  /** Tells the new state, or null if it is as before. */
+  add(a: Id, b: Id,
+    options?: { ask?: boolean; nx?: boolean; since?: Date | number }): Promise<FriendState | null>;
+  /** Tells the state before, or null if that was `none`. */
+  remove(a: Id, b: Id): Promise<FriendState | null>;
+  check(a: Id, others: Id[]): Promise<FriendState[]>;
+  list(a: Id, options?: { state?: Exclude<FriendState, 'none'>; cursor?: string | null;
+    count?: number }): Promise<FriendPage>;
+  count(a: Id): Promise<{ friends: number; sent: number; received: number }>;
+  /** Removes all friendships and requests of `a`, however many. */
+  clear(a: Id): Promise<void>;
+  /** The users who have friends or requests. They can repeat. */
+  scan(options?: { count?: number }): AsyncGenerator<string>;
+  repair(a: Id, b: Id): Promise<void>;
+}

@@ -1,0 +1,6 @@
+'use strict';
+const { CloakroomError } = require('./lib/link');
+const { CloakroomStore } = require('./lib/store');
+const { Friends, Ids, Users } = require('./lib/tables');
+
+module.exports = { CloakroomError, CloakroomStore, Friends, Ids, Users };

@@ -1,0 +1,50 @@
+// Session ids. That of a user has the slot of the user's name, so one shard has all the devices.
+'use strict';
+const { randomBytes } = require('node:crypto');
+
+const PREFIX = 'cr_';
+const SLOT_MASK = 16383;
+const LETTERS = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
+
+const CRC_TABLE = Uint16Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte << 8;
+  for (let bit = 0; bit < 8; bit++) crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
+  return crc;
+});
+
+/** @param {number} crc @param {number} byte */
+const step = (crc, byte) => ((crc << 8) & 0xffff) ^ CRC_TABLE[(crc >> 8) ^ byte];
+
+/** @param {string} text */
+const crc16 = (text) => Buffer.from(text).reduce(step, 0);
+
+/** @param {string} name */
+const slotOf = (name) => crc16(/^[^{]*\{([^}]+)\}/.exec(name)?.[1] ?? name) & SLOT_MASK;
+
+/** 192 random bits. For a user, three more letters set the slot. @param {string} [user] */
+function newId(user) {
+  for (;;) {
+    const id = PREFIX + randomBytes(24).toString('base64url');
+    if (!user) return id;
+    const slot = slotOf(user);
+    const crc = crc16(id);
+    for (const a of LETTERS) {
+      for (const b of LETTERS) {
+        const before = step(step(crc, a), b);
+        for (let c = 0; c < LETTERS.length; c++) {
+          if ((step(before, LETTERS[c]) & SLOT_MASK) === slot) {
+            return id + String.fromCharCode(a, b, LETTERS[c]);
+          }
+        }
+      }
+    }
+  }
+}
+
+/** Whether `newId` has made it, so that connect-redis cannot have it. @param {string} id */
+const isOwnId = (id) => id.startsWith(PREFIX) && (id.length === 35 || id.length === 38);
+
+/** The server takes no token below 22 characters, but connect-redis did. @param {string} id */
+const tokenOf = (id) => id.padEnd(22, '.');
+
+module.exports = { isOwnId, newId, slotOf, tokenOf };

@@ -1,0 +1,67 @@
+// A server for the tests, and each kind of client.
+'use strict';
+const { spawn } = require('node:child_process');
+const { once } = require('node:events');
+const { mkdtempSync, rmSync } = require('node:fs');
+const net = require('node:net');
+const { tmpdir } = require('node:os');
+const path = require('node:path');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+const BUILD = process.env.CLOAKROOM_BUILD ?? path.join(__dirname, '../../../build/release');
+const host = '127.0.0.1';
+
+async function freePort() {
+  const probe = net.createServer().listen(0, host);
+  await once(probe, 'listening');
+  const { port } = probe.address();
+  await once(probe.close(), 'close');
+  return port;
+}
+
+const nodeRedis = (name, options) => async (port) => {
+  const client = require(name).createClient({ socket: { host, port }, ...options });
+  await client.connect();
+  return [client, () => (client.destroy ? client.destroy() : client.disconnect())];
+};
+
+const ioredis = (name, options) => async (port) => {
+  const client = new (require(name))({ host, port, ...options });
+  return [client, () => client.disconnect()];
+};
+
+const CLIENTS = {
+  'node-redis 4': nodeRedis('redis-4'),
+  'node-redis 4 in legacy mode': nodeRedis('redis-4', { legacyMode: true }),
+  'node-redis 5': nodeRedis('redis-5'),
+  'node-redis 5 with RESP3': nodeRedis('redis-5', { RESP: 3 }),
+  'ioredis 5': ioredis('ioredis-5', { enableAutoPipelining: true, stringNumbers: true }),
+  ...(parseInt(process.versions.node) >= 20
+    && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
+};
+
+/** Returns a client of a new server. Both end with the test `t`. */
+async function connect(t, kind = 'node-redis 5') {
+  const port = await freePort();
+  const folder = mkdtempSync(path.join(tmpdir(), 'cloakroom-node-'));
+  const server = spawn(path.resolve(BUILD, 'cloakroom-server'),
+    ['--port', port, '--dir', folder, '--appendonly', 'no', '--save', ''], { stdio: 'ignore' });
+  const exited = once(server, 'exit');
+  let close = () => {};
+  t.after(async () => {
+    await close();
+    server.kill('SIGKILL');
+    await exited;
+    rmSync(folder, { recursive: true });
+  });
+  for (let isUp = false; !isUp; await sleep(5)) {
+    if (server.exitCode !== null) throw new Error('the server has not started');
+    const probe = net.connect(port, host);
+    isUp = await once(probe, 'connect').then(() => probe.destroy(), () => false);
+  }
+  const [client, disconnect] = await CLIENTS[kind](port);
+  close = disconnect;
+  return client;
+}
+
+module.exports = { CLIENTS, connect };

@@ -1,0 +1,249 @@
+// What the cases of tests/stores leave out: other clients, the old Passport, and the odd corners.
+'use strict';
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const { test } = require('node:test');
+const { promisify } = require('node:util');
+const { CloakroomStore } = require('cloakroom-session');
+const express = require('express');
+const session = require('express-session');
+const { newId, slotOf } = require('../lib/ids');
+const { promising, sender } = require('../lib/link');
+const { CLIENTS, connect } = require('./server');
+
+const call = (object, method, ...args) => promisify(object[method]).call(object, ...args);
+const user = (data) => data.userId;
+
+/** A site that runs whatever page a browser names. */
+async function site(t, { kind, passport = 'passport', middleware, ...options } = {}) {
+  const client = await connect(t, kind);
+  const store = new CloakroomStore({ client, namespace: 'shop', ...options });
+  const logins = new (require(passport).Passport)();
+  logins.serializeUser((who, done) => done(null, who));
+  logins.deserializeUser((who, done) => done(null, who));
+  const pages = [];
+  const server = express()
+    .use(session({
+      store, secret: 's', resave: false, saveUninitialized: false, cookie: { maxAge: 60000 },
+      ...middleware,
+    }), logins.initialize(), logins.session())
+    .get('/:page', async (req, res) => {
+      const result = await pages[req.params.page](req, res);
+      if (!res.headersSent) res.json(result ?? null);
+    })
+    // eslint-disable-next-line no-unused-vars -- Express counts the parameters
+    .use((error, req, res, next) => res.status(500).json(error.code ?? error.message))
+    .listen(0, '127.0.0.1');
+  t.after(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const browser = (cookie = '') => ({
+    cookie,
+    async run(page) {
+      const url = `http://127.0.0.1:${server.address().port}/${pages.push(page) - 1}`;
+      const response = await fetch(url, { headers: { cookie: this.cookie }, redirect: 'manual' });
+      this.status = response.status;
+      this.cookie = response.headers.get('set-cookie')?.split(';')[0] ?? this.cookie;
+      return response.json();
+    },
+  });
+  const send = sender(client);
+  return { store, client, browser, send: (...words) => send(undefined, words) };
+}
+
+const put = (data) => (req) => void Object.assign(req.session, data);
+const read = (req) => ({ ...req.session, cookie: undefined });
+const renew = async (req) => {
+  const before = req.session;
+  await call(before, 'regenerate');
+  Object.assign(req.session, before);
+};
+
+for (const kind of Object.keys(CLIENTS)) {
+  test(`the life of a login with ${kind}`, async (t) => {
+    const { store, browser, send } = await site(t, { kind });
+    await send('SESSION.POLICY', 'shop', 'SET', 'history', 60, 'anon-abs', 5);
+    const [phone, tablet] = [browser(), browser()];
+    await phone.run(put({ cart: ['pão'] }));
+    for (const each of [phone, tablet]) {
+      await each.run((req) => call(req, 'login', { id: 7 }, { keepSessionInfo: true }));
+    }
+    assert.deepEqual(await phone.run(read), { cart: ['pão'], passport: { user: { id: 7 } } });
+    assert.equal(await phone.run((req) => store.increment(req, 'n', 2)), 2);
+    const devices = await phone.run((req) => store.devices(req));
+    assert.deepEqual(devices.map((each) => [each.current, each.ip]).sort(),
+      [[false, '127.0.0.1'], [true, '127.0.0.1']]);
+    assert.equal(await store.endDevice(7, devices.find((each) => !each.current).handle), true);
+    assert.equal((await tablet.run((req) => store.why(req))).reason, 'revoked');
+    await phone.run((req) => call(req, 'logout'));
+    assert.equal((await phone.run((req) => store.why(req))).reason, 'logout');
+    assert.deepEqual((await store.ended(7)).map((each) => each.user), ['7', '7']);
+    assert.equal(await call(store, 'length'), 0);
+  });
+
+  test(`a kept key with ${kind}`, async (t) => {
+    const takeOver = { since: Date.now(), keep: true, prefix: 'old:' };
+    const { store, client, send } = await site(t, { kind, takeOver, user });
+    const old = { cookie: { originalMaxAge: 5000 }, userId: 1 };
+    await send('SET', 'old:short', JSON.stringify(old), 'EX', 100);
+    assert.equal((await call(store, 'get', 'short')).userId, 1);
+    assert.ok(await send('TTL', 'old:short') > 0);
+    assert.equal(await store.endAll(1), 1);
+    assert.equal(await call(store, 'get', 'short'), null);
+    assert.equal(await promising(client).get('old:short'), null);
+  });
+}
+
+test('the old Passport neither renews nor saves', async (t) => {
+  const { store, browser, send } = await site(t, { passport: 'passport-0.5' });
+  await send('SESSION.POLICY', 'shop', 'SET', 'strict-login', 'yes');
+  const ana = browser();
+  await ana.run(put({ cart: 1 }));
+  const planted = browser(ana.cookie);
+  await ana.run((req) => call(req, 'login', 'ana'));
+  assert.deepEqual(await ana.run(read), { cart: 1, passport: { user: 'ana' } });
+  assert.deepEqual(await planted.run(read), {});
+  await browser(ana.cookie).run(async (slow) => {
+    await ana.run((req) => {
+      req.logout();
+      req.session.flash = 'bye';
+    });
+    slow.session.passport.seen = true;
+  });
+  await ana.run(put({ cart: 2 }));
+  assert.deepEqual(await ana.run(read), { cart: 2, passport: {}, flash: 'bye' });
+  assert.deepEqual(await store.devices('ana'), []);
+  await ana.run((req) => call(req, 'login', 'ana'));
+  assert.equal((await store.devices('ana')).length, 1);
+});
+
+test('a refusal replaces the response, also without an explicit save', async (t) => {
+  const { browser, send } = await site(t, { user });
+  await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
+  await browser().run(put({ userId: 1 }));
+  const [fresh, visitor] = [browser(), browser()];
+  await visitor.run(put({ cart: 1 }));
+  for (const each of [fresh, visitor]) {
+    const { cookie } = each;
+    const code = await each.run((req, res) => {
+      req.session.userId = 1;
+      res.redirect('/home');
+    });
+    assert.deepEqual([each.status, code, each.cookie], [500, 'SESSLIMIT', cookie]);
+  }
+  await visitor.run(async (req) => {
+    req.session.userId = 1;
+    await call(req.session, 'save').catch((error) => { req.session.flash = error.code; });
+  });
+  assert.deepEqual(await visitor.run(read), { cart: 1, flash: 'SESSLIMIT' });
+});
+
+test('a login needs headers that are still to be sent', async (t) => {
+  const { browser } = await site(t, { user });
+  const ana = browser();
+  await ana.run(put({ cart: 1 }));
+  assert.match(await ana.run(async (req, res) => {
+    res.writeHead(200);
+    req.session.userId = 1;
+    res.end(await call(req.session, 'save').catch((error) => JSON.stringify(error.message)));
+  }), /before the headers/);
+  await ana.run((req, res) => {
+    req.session.userId = 1;
+    res.writeHead(200).end('0');
+  });
+  assert.deepEqual(await ana.run(read), { cart: 1, userId: 1 });
+});
+
+test('regenerate ends the old session, whatever follows', async (t) => {
+  const { store, browser } = await site(t, { user });
+  for (const follow of [() => {}, (req) => call(req.session, 'destroy'), put({ flash: 1 }),
+    (req) => { req.session = null; }]) {
+    const ana = browser();
+    await ana.run(put({ userId: 1, secret: 2 }));
+    const old = browser(ana.cookie);
+    await ana.run((req) => call(req.session, 'regenerate').then(() => follow(req)));
+    assert.deepEqual([await old.run(read), await store.devices(1)], [{}, []]);
+    assert.equal((await ana.run(read)).secret, undefined);
+  }
+});
+
+test('an id in its grace writes, and is not sent to the browser again', async (t) => {
+  const { store, browser } = await site(t, { user, middleware: { rolling: true } });
+  const ana = browser();
+  await ana.run(put({ userId: 1 }));
+  const old = ana.cookie;
+  await ana.run(renew);
+  for (const page of [read, put({ a: 1 }), (req) => store.increment(req, 'n'),
+    (req) => renew(req).then(() => put({ b: 1 })(req))]) {
+    const late = browser(`${old}; late=1`);
+    await late.run(page);
+    assert.deepEqual([late.status, late.cookie], [200, `${old}; late=1`]);
+  }
+  assert.deepEqual(await ana.run(read), { userId: 1, a: 1, n: 1, b: 1 });
+  await browser(old).run(put({ userId: undefined }));
+  assert.deepEqual(await store.devices(1), []);
+});
+
+test('a visitor has no grace, and a user none if it is turned off', async (t) => {
+  const { browser } = await site(t, { user, graceMs: 0 });
+  for (const data of [{ cart: 1 }, { userId: 1 }]) {
+    const ana = browser();
+    await ana.run(put(data));
+    const old = browser(ana.cookie);
+    await ana.run(renew);
+    assert.deepEqual([await old.run(read), await ana.run(read)], [{}, data]);
+  }
+});
+
+test('a field that names a user counts for nothing without the login', async (t) => {
+  const { browser, send } = await site(t, { user });
+  const ana = browser();
+  await ana.run(put({ cart: 1 }));
+  await send('SESSION.SET', await ana.run((req) => req.session.id), 'FIELDS', 1, 'userId', 1);
+  assert.deepEqual(await ana.run(read), { cart: 1 });
+});
+
+test('a new password ends all logins, and begins one', async (t) => {
+  const { store, browser } = await site(t);
+  const [phone, tablet] = [browser(), browser()];
+  for (const each of [phone, tablet]) await each.run((req) => call(req, 'login', 'ana'));
+  await phone.run((req) => store.endAll(req).then(() => call(req, 'login', 'ana')));
+  assert.deepEqual([await phone.run(read), await tablet.run(read)],
+    [{ passport: { user: 'ana' } }, {}]);
+});
+
+test('the options and methods of express-session', async (t) => {
+  const middleware = { resave: true, saveUninitialized: true, unset: 'destroy' };
+  const { store, browser } = await site(t, { user, middleware });
+  const ana = browser();
+  const id = await ana.run((req) => req.sessionID);
+  assert.equal(await ana.run((req) => req.session.id), id);
+  assert.equal(await ana.run(async (req) => {
+    await call(store, 'set', id, { ...await call(store, 'get', id), cart: 1 });
+    await call(req.session, 'reload');
+    req.session.save();
+    return req.session.cart++;
+  }), 1);
+  assert.equal((await call(store, 'load', id)).cart, 2);
+  await assert.rejects(call(store, 'set', id, { cookie: {}, userId: 1 }), /in a request/);
+  await ana.run((req) => { req.session = null; });
+  assert.equal(await call(store, 'length'), 0);
+  await ana.run(read);
+  await call(store, 'clear');
+  assert.equal(await call(store, 'length'), 0);
+});
+
+test("an id has its user's slot", async (t) => {
+  const client = await connect(t);
+  for (const name of ['ana', '7', 'São', 'a{b}c', '{}{b}', 'a{b', '{{b}}']) {
+    const { 1: token } = await client.sendCommand(['SESSION.CREATE', 'shop', name]);
+    assert.equal(slotOf(newId(name)), slotOf(token), name);
+  }
+  assert.equal(slotOf('ana'), 14585);
+});
+
+test('wrong options are refused at once', () => {
+  const client = { sendCommand() {} };
+  assert.throws(() => new CloakroomStore({ namespace: 'shop' }), /client/);
+  assert.throws(() => new CloakroomStore({ client }), /namespace/);
+  assert.throws(() => new CloakroomStore({ client, namespace: 'shop', takeOver: {} }), /since/);
+});

@@ -1,0 +1,31 @@
+// Only tsc reads this: what an application writes must pass, and mistakes must not.
+import { CloakroomError, CloakroomStore, Friends, Users } from 'cloakroom-session';
+import express, { type Request } from 'express';
+import session from 'express-session';
+import { Redis } from 'ioredis';
+import { createClient } from 'redis';
+import { createClient as createClient4 } from 'redis-4';
+import { createClient as createClient5 } from 'redis-5';
+
+declare module 'express-session' {
+  interface SessionData {
+    userId: number;
+  }
+}
+
+const store = new CloakroomStore({
+  client: createClient(),
+  namespace: 'shop',
+  user: (data) => data.userId,
+  meta: (req: Request) => ({ ip: req.ip }),
+  takeOver: { since: new Date(0), client: createClient4(), serializer: JSON },
+});
+express().use(session({ store, secret: 's' })).get('/', async (req, res) => {
+  res.json((await store.devices(req)).map((device) => device.seen.getTime()));
+});
+await new Users(new Redis(), 'shop').set(1, { city: null })
+  .catch((error) => error instanceof CloakroomError && error.holder);
+// @ts-expect-error: no such list
+await new Friends(createClient5(), 'shop').list(1, { state: 'none' });
+// @ts-expect-error: a client is no URL
+new CloakroomStore({ client: 'redis://', namespace: 'shop' });
