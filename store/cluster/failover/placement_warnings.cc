@@ -126,13 +126,13 @@ class Review {
   std::string_view hindrance_;  // why the cluster does not do what it could
 };
 
-/// People drain a shard in order to stop its nodes.
-void WarnOfDrained(const Topology& topology, SilenceOf silent_ms,
+/// People drain a shard in order to stop its nodes, and dedicate one so that logins do not need it.
+void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedicated,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;
   for (const TopologyShard& shard : topology.shards)
     for (const ShardReplica& replica : shard.replicas)
-      if (shard.weight == 0) drained.push_back(replica.node);
+      if (shard.weight == 0 || (or_dedicated && shard.dedicated)) drained.push_back(replica.node);
   if (!IsQuorum(drained, topology.voters)) return;
   const auto others = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     return !node.leaves && !IsSilent(silent_ms(node.id)) && !HasNode(drained, node.id);
@@ -142,9 +142,10 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms,
     return IsSilent(silent_ms(voter)) && !IsLost(silent_ms(voter));
   });
   if (can_move && all_vote && AllKnowPlacement(topology)) return;
-  warnings.emplace_back(
-      "The nodes of drained shards have most votes, so the cluster stops if they all do. Keep "
-      "them running until other nodes, or a witness, have taken the votes");
+  warnings.push_back(fmt::format(
+      "The nodes of {} shards have most votes, so the cluster stops if they all do. Keep them "
+      "running until other nodes, or a witness, have taken the votes",
+      or_dedicated ? "dedicated or drained" : "drained"));
 }
 
 }  // namespace
@@ -152,7 +153,8 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms,
 std::vector<std::string> PlacementWarnings(const Topology& topology, SilenceOf silent_ms) {
   std::vector<std::string> warnings;
   for (const bool of_zones : {false, true}) Review(topology, silent_ms, of_zones).Warn(warnings);
-  WarnOfDrained(topology, silent_ms, warnings);
+  WarnOfDrained(topology, silent_ms,
+                std::ranges::any_of(topology.shards, &TopologyShard::dedicated), warnings);
   return warnings;
 }
 

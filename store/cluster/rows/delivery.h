@@ -13,6 +13,8 @@ struct Delivery {
   uint64_t record = 0;
   /// Whether some pairs are changed by their own homes, which may not hear of it.
   bool asks_homes = false;
+  /// Whether another shard has refused a row for lack of memory.
+  bool met_full_shard = false;
 };
 
 using DeliveryPtr = std::shared_ptr<Delivery>;

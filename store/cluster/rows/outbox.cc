@@ -105,6 +105,14 @@ void Outbox::Settle(const RowKey& key, bool by_own_record) {
   waiters_.erase(first, end);
 }
 
+void Outbox::TellOfFullShard(const RowKey& key) {
+  const auto [first, end] = waiters_.equal_range(key.bytes);
+  for (auto each = first; each != end; ++each)
+    if (const DeliveryPtr delivery = each->second.lock())
+      delivery->met_full_shard = has_settled_ = true;
+  waiters_.erase(first, end);
+}
+
 /// Asks the owner of an entry's slot when the entry is gone, if a reply waits for that here.
 void Outbox::AskHome(const RowKey& key) {
   if (key.db != kFriendOutboxDb || !waiters_.contains(key.bytes)) return;
@@ -178,7 +186,8 @@ bool Outbox::Deliver(const RowKey& key) {
     Erase(key);
     return true;
   }
-  const auto answered = [this, key, far = request.slot()](const RowAnswer& /*done*/) {
+  const auto answered = [this, key, far = request.slot()](const RowAnswer& answer) {
+    if (answer.verdict == RowAnswer::Verdict::kFull) return TellOfFullShard(key);
     Erase(key);
     Settle(key, context_.Owns(far));
   };

@@ -72,6 +72,7 @@ class Outbox {
   [[nodiscard]] bool Deliver(const RowKey& key);
   void AskHome(const RowKey& key);
   void Erase(const RowKey& key);
+  void TellOfFullShard(const RowKey& key);
   void Settle(const RowKey& key, bool by_own_record);
 
   RowContext& context_;

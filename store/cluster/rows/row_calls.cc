@@ -98,7 +98,9 @@ void RowCalls::Take(Calls::iterator open, const RowAnswer& answer) {
   if (answer.verdict == RowAnswer::Verdict::kLater || !MayAct(call)) {
     open->second.patience_us = std::max(open->second.patience_us / 2, kPatienceFirstUs);
     Pause(open);
-  } else if (answer.verdict != RowAnswer::Verdict::kFull || call.until_us) {
+  } else if (answer.verdict == RowAnswer::Verdict::kFull && !call.until_us) {
+    call.answered(answer);
+  } else {
     Erase(open).answered(answer);
   }
 }

@@ -22,12 +22,12 @@ class RowCalls {
 
   struct Call {
     RowRequest request;
-    /// Gets the answer to the newest request, which is never kLater. The call has ended by then.
+    /// Gets the answer to the newest request, which is never kLater, and ends the call.
     std::function<void(const RowAnswer& answer)> answered;
     /// The slot for which this shard speaks. The call pauses while that is held or the log is full,
     /// so `answered` may write there. It ends without an answer when the slot is lost.
     std::optional<uint32_t> home{};
-    /// When it ends with kSilent. Without a value it is never given up, not even for kFull.
+    /// When it ends with kSilent. Without a value it is never given up: it goes on after kFull.
     std::optional<int64_t> until_us{};
     bool pauses_first = false;
   };

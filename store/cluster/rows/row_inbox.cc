@@ -71,7 +71,9 @@ RowAnswer RowInbox::Fill(const RowRequest& request) {
     case RowRequest::Verb::kLookUp:
       return LookUp(request.name());
     case RowRequest::Verb::kPutRow:
-      if (request.row.state != FriendState::kNone && IsFull()) return {Verdict::kFull};
+      if (request.row.state != FriendState::kNone && IsFull() &&
+          FindFriendRow(keys, pair).state == FriendState::kNone)
+        return {Verdict::kFull};
       PutFriendRow(keys, pair, request.row, batch_);
       break;
     case RowRequest::Verb::kRemovePair:

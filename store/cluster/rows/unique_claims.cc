@@ -22,6 +22,7 @@ bool UniqueClaims::MayWrite(uint64_t client, const RowKey& user) {
   if (lock == locks_.end() || lock->second.client == client) return true;
   std::vector<uint64_t>& waiting = lock->second.waiting;
   if (std::ranges::find(waiting, client) == waiting.end()) waiting.push_back(client);
+  deadlines_us_.try_emplace(client, context_.DeadlineUs());
   return false;
 }
 
@@ -35,10 +36,11 @@ Result<bool> UniqueClaims::Claim(uint64_t client, const RowKey& user,
   TRY(const bool is_done, ClaimHere(user, values, batch));
   if (is_done) return true;
   users_[client] = user.bytes;
+  const int64_t until_us = deadlines_us_.try_emplace(client, context_.DeadlineUs()).first->second;
   Lock& lock = locks_[user.bytes] = {.user = user,
                                      .client = client,
                                      .values = {values.begin(), values.end()},
-                                     .until_us = context_.DeadlineUs()};
+                                     .until_us = until_us};
   ClaimNext(lock);
   return false;
 }
@@ -112,6 +114,7 @@ void UniqueClaims::End(Lock& lock, Result<void> outcome) {
 }
 
 void UniqueClaims::EndCommand(uint64_t client) {
+  deadlines_us_.erase(client);
   auto user = users_.extract(client);
   if (user.empty()) return;
   Lock& lock = locks_.at(user.mapped());
@@ -157,6 +160,7 @@ void UniqueClaims::Unlock(Lock& lock) {
 }
 
 void UniqueClaims::OnTopologyChanged() {
+  deadlines_us_.clear();  // a command that goes elsewhere does not end here
   if (InjectBug(Bug::kClaimSurvivesMove)) return;
   std::erase_if(locks_, [this](const auto& each) {
     const Lock& lock = each.second;
@@ -171,6 +175,7 @@ void UniqueClaims::OnTopologyChanged() {
 void UniqueClaims::Clear() {
   locks_.clear();
   users_.clear();
+  deadlines_us_.clear();
   ended_.clear();
 }
 

@@ -74,9 +74,10 @@ class UniqueClaims {
   RowContext& context_;
   RowCalls& calls_;
   Outbox& outbox_;
-  std::map<std::string, Lock> locks_;      // by the key of the user
-  std::map<uint64_t, std::string> users_;  // that key, by the client of the lock
-  std::vector<std::string> ended_;         // the keys of the locks without a client
+  std::map<std::string, Lock> locks_;         // by the key of the user
+  std::map<uint64_t, std::string> users_;     // that key, by the client of the lock
+  std::map<uint64_t, int64_t> deadlines_us_;  // by client: the wait for a lock counts, too
+  std::vector<std::string> ended_;            // the keys of the locks without a client
 };
 
 }  // namespace cloakroom

@@ -16,7 +16,7 @@ import servers
 from clusters import Node, ShardsCase, is_whole, nodes_of, shard_of
 from holdings import call_all, named
 from on_disk import info, tool, wait_for
-from resp import Connection
+from resp import Connection, ReplyError
 from table_rows import Tables, figures, holder, pages
 
 
@@ -133,7 +133,8 @@ class ThreeShardsTest(TablesCase):
         self.tables = Tables(self.clients[0], "web", 60)
         for check in (self.check_any_node_answers, self.check_races_for_a_value,
                       self.check_races_for_a_pair, self.check_clear, self.check_port_with_moved,
-                      self.check_delete, self.check_stopped_shard, self.check_dedication):
+                      self.check_delete, self.check_full_shard, self.check_stopped_shard,
+                      self.check_dedication):
             with self.subTest(check.__name__):
                 check(self.clients[0])
 
@@ -209,6 +210,15 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual([asked.call("USER.DELETE", "put", at) for _ in range(2)], [1, 0])
             self.assertEqual(call_all(client, [("SESSION.GET", token) for token in tokens]),
                              [None] * 12)
+
+    def check_full_shard(self, client: Connection) -> None:
+        here, there = self.ids_at(self.nodes[0])[0], self.ids_at(self.nodes[2])[-1]
+        self.nodes[2].call("CONFIG", "SET", "maxmemory", 1)
+        with self.assertRaisesRegex(ReplyError, "^PARTIAL Another shard is out of memory"):
+            client.call("FRIEND.ADD", "full", here, there)
+        self.nodes[2].call("CONFIG", "SET", "maxmemory", 0)
+        self.assertIsNone(client.call("FRIEND.ADD", "full", here, there))
+        self.assertEqual(client.call("FRIEND.REMOVE", "full", there, here), b"friends")
 
     def check_stopped_shard(self, client: Connection) -> None:
         here, there = self.ids_at(self.nodes[0])[:20], self.ids_at(self.nodes[2])[-1]
