@@ -1,0 +1,75 @@
+"""The errors that only Cloakroom sends. All others stay those of redis-py."""
+
+
+class Error(Exception):
+    """The server has refused a command. The message is its reply."""
+
+    def _word(self, number: int) -> str:
+        return str(self).split(" ", 2)[number]
+
+
+class NoSession(Error):
+    """The token is unknown, or its session has ended."""
+
+
+class SessionLimit(Error):
+    """The user has as many sessions as the policy allows."""
+
+    @property
+    def limit(self) -> int:
+        return int(self._word(1))
+
+
+class VersionConflict(Error):
+    """The session or user has changed since it was read."""
+
+    @property
+    def version(self) -> int:
+        return int(self._word(1))
+
+
+class Taken(Error):
+    """Another user holds the value of a unique field."""
+
+    @property
+    def field(self) -> str:
+        return self._word(1)
+
+    @property
+    def holder(self) -> str:
+        return self._word(2)
+
+
+class Revoked(Error):
+    """The password was checked before the user was logged out everywhere."""
+
+
+class UserMismatch(Error):
+    """The session belongs to another user or namespace."""
+
+
+class Exists(Error):
+    """The id is in use."""
+
+
+class NoUser(Error):
+    """No user has the id."""
+
+
+class TooBig(Error):
+    """The fields would be too large."""
+
+
+class Quota(Error):
+    """The namespace has no room."""
+
+
+class Partial(Error):
+    """A shard has not answered, so the command may have had a part of its effect."""
+
+
+BY_CODE: dict[str, type[Error]] = {
+    "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,
+    "TAKEN": Taken, "REVOKED": Revoked, "USERMISMATCH": UserMismatch, "EXISTS": Exists,
+    "NOUSER": NoUser, "TOOBIG": TooBig, "QUOTA": Quota, "PARTIAL": Partial,
+}

@@ -1,0 +1,107 @@
+"""What calls return, and how it is read from replies of RESP2 and RESP3."""
+
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from typing import Any, Callable, Generic, Literal, TypeVar, cast
+
+T = TypeVar("T")
+FriendState = Literal["none", "sent", "received", "friends"]
+
+
+@dataclass(frozen=True)
+class Page(Generic[T]):
+    items: list[T]
+    cursor: str | None  # for the next call; None after the last page
+
+
+@dataclass(frozen=True)
+class Session:
+    user: str | None
+    version: int
+    fields: dict[str, str]
+
+
+@dataclass(frozen=True)
+class Device:
+    handle: str
+    current: bool
+    meta: dict[str, str]
+    created: datetime
+    seen: datetime
+    deadline: datetime
+
+
+@dataclass(frozen=True)
+class Ended:
+    reason: str  # logout, revoked, cap, memory, reuse, idle or absolute
+    by: str | None  # the account that has revoked the session
+    user: str
+    handle: str
+    meta: dict[str, str]
+    created: datetime
+    seen: datetime
+    ended: datetime
+
+
+@dataclass(frozen=True)
+class User:
+    id: str
+    version: int
+    fields: dict[str, str]
+    at: int | None  # the `auth_at` for a login; scans have none
+
+
+@dataclass(frozen=True)
+class Friend:
+    id: str
+    since: datetime
+
+
+@dataclass(frozen=True)
+class FriendCounts:
+    friends: int
+    sent: int
+    received: int
+
+
+def text(word: bytes) -> str:
+    return word.decode("utf-8", "surrogateescape")
+
+
+def named(reply: Any) -> dict[str, Any]:
+    pairs = reply.items() if isinstance(reply, dict) else zip(reply[::2], reply[1::2])
+    return {text(name): value for name, value in pairs}
+
+
+def texts(reply: Any) -> dict[str, str]:
+    return {name: text(value) for name, value in named(reply).items()}
+
+
+def moment(unix_ms: int) -> datetime:
+    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+
+
+def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:
+    cursor, items = reply
+    return Page([read(item) for item in items], None if cursor == b"0" else text(cursor))
+
+
+def device(reply: Any) -> Device:
+    of = named(reply)
+    return Device(text(of["handle"]), bool(of["current"]), texts(of["meta"]),
+                  moment(of["created"]), moment(of["seen"]), moment(of["deadline"]))
+
+
+def ended(reply: Any) -> Ended:
+    of = named(reply)
+    return Ended(text(of["reason"]), text(of["by"]) or None, text(of["user"]), text(of["handle"]),
+                 texts(of["meta"]), moment(of["created"]), moment(of["seen"]), moment(of["ended"]))
+
+
+def user(reply: Any) -> User:
+    of = named(reply)
+    return User(text(of["id"]), of["version"], texts(of["fields"]), of.get("at"))
+
+
+def state(reply: bytes) -> FriendState:
+    return cast(FriendState, text(reply))

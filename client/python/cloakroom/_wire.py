@@ -1,0 +1,110 @@
+"""Sends commands, blocking or with asyncio. A call is written once, as a plan: a generator that
+yields commands, is sent their replies, and returns the result."""
+
+import contextlib
+import functools
+from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+
+from redis.exceptions import ResponseError
+
+from ._errors import BY_CODE
+
+P = ParamSpec("P")
+T = TypeVar("T")
+Word = str | bytes | int
+Plan = Generator[Sequence[Word], Any, T]
+
+
+class Client(Protocol):
+    """A client of redis-py."""
+
+    @property
+    def execute_command(self) -> Callable[..., Any]: ...
+
+
+def option(name: str, value: Word | None) -> list[Word]:
+    return [] if value is None else [name, value]
+
+
+def listed(name: str, words: Collection[str] | None) -> list[Word]:
+    if isinstance(words, str):
+        raise TypeError(f"{name} takes a list of names, not the string {words!r}")
+    return [name, len(words), *words] if words else []
+
+
+def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
+    return [name, len(pairs), *(word for pair in pairs.items() for word in pair)] if pairs else []
+
+
+@contextlib.contextmanager
+def _typed_errors() -> Iterator[None]:
+    try:
+        yield
+    except ResponseError as error:
+        if kind := BY_CODE.get(str(error).partition(" ")[0]):
+            raise kind(str(error)) from None
+        raise
+
+
+class Sender:
+    def __init__(self, client: Client, namespace: str) -> None:
+        self.client = client
+        self.namespace = namespace
+
+    def _execute(self, name: Word, *words: Word) -> Any:
+        # Bytes go out and come back, whatever the client's encoding and decode_responses are.
+        encoded = (word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
+                   for word in words)
+        if name in getattr(self.client, "response_callbacks", ()):
+            return self.client.execute_command(name, *encoded)  # older parsers fail on the option
+        return self.client.execute_command(name, *encoded, NEVER_DECODE=True)
+
+
+class Blocking(Sender):
+    def send(self, *command: Word) -> Any:
+        """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        with _typed_errors():
+            return self._execute(*command)
+
+    def _run(self, plan: Plan[Any]) -> Any:
+        reply = None
+        try:
+            while True:
+                reply = self.send(*plan.send(reply))
+        except StopIteration as stop:
+            return stop.value
+
+
+class Awaiting(Sender):
+    async def send(self, *command: Word) -> Any:
+        """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        with _typed_errors():
+            return await self._execute(*command)
+
+    async def _run(self, plan: Plan[Any]) -> Any:
+        reply = None
+        try:
+            while True:
+                reply = await self.send(*plan.send(reply))
+        except StopIteration as stop:
+            return stop.value
+
+
+class call(Generic[P, T]):
+    """Makes a plan a method: an ordinary one of `Blocking`, and a coroutine of `Awaiting`."""
+
+    def __init__(self, plan: Callable[Concatenate[Any, P], Plan[T]]) -> None:
+        @functools.wraps(plan)
+        def method(sender: Any, /, *args: Any, **kwargs: Any) -> Any:
+            return sender._run(plan(sender, *args, **kwargs))
+        self._method: Any = method
+
+    @overload
+    def __get__(self, sender: Blocking, owner: object) -> Callable[P, T]: ...
+
+    @overload
+    def __get__(self, sender: Awaiting, owner: object) -> Callable[P, Coroutine[Any, Any, T]]: ...
+
+    def __get__(self, sender: object, owner: object) -> Any:
+        return self._method.__get__(sender, owner)

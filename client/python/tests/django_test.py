@@ -1,0 +1,214 @@
+"""What is special about Django. The cases that all stores share are in tests/stores."""
+
+import pickle
+import time
+import unittest
+from datetime import timedelta
+
+import django
+import redis
+import servers
+from django.conf import settings
+from django.contrib import auth
+from django.contrib.sessions.backends import cache
+from django.contrib.sessions.backends.base import CreateError, UpdateError
+from django.core.exceptions import ImproperlyConfigured
+from django.http import HttpResponse
+from django.test import RequestFactory, override_settings
+from django.utils import timezone
+
+from cloakroom import SessionLimit
+
+settings.configure(SECRET_KEY="of the tests", USE_TZ=True, SESSION_ENGINE="cloakroom.django",
+                   INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth"])
+django.setup()
+auth.user_logged_in.disconnect(dispatch_uid="update_last_login")  # there is no database
+
+from cloakroom.django import SessionMiddleware, SessionStore, cloakroom  # noqa: E402
+
+
+class Pickles:
+    dumps, loads = staticmethod(pickle.dumps), staticmethod(pickle.loads)
+
+
+def saved(**data):
+    session = SessionStore()
+    session.update(data)
+    session.save()
+    return session
+
+
+def stored(key):
+    return dict(SessionStore(key).items())
+
+
+def request_with(session):
+    request = RequestFactory(HTTP_USER_AGENT="Phone").get("/")
+    request.session = session
+    return request
+
+
+class DjangoTest(unittest.IsolatedAsyncioTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
+
+    def setUp(self):
+        self.client = self.enterContext(redis.Redis("127.0.0.1", self.port, decode_responses=True))
+        self.configure()
+
+    def configure(self, **options):
+        self.enterContext(override_settings(
+            CLOAKROOM={"CLIENT": self.client, "NAMESPACE": self._testMethodName, **options}))
+
+    def test_keys_behave_as_in_other_engines(self):
+        session = saved(cart=[1, "é"], none=None, flag=True, digits="7")
+        old = session.session_key
+        self.assertEqual(stored(old), {"cart": [1, "é"], "none": None, "flag": True, "digits": "7"})
+        with self.assertRaises(CreateError):
+            SessionStore(old).save(must_create=True)
+        session.cycle_key()
+        self.assertEqual((session.exists(old), session.exists(session.session_key)), (False, True))
+        cleared = SessionStore(session.session_key)
+        cleared.clear()
+        cleared.save()
+        self.assertEqual((cleared.session_key, stored(session.session_key)),
+                         (session.session_key, {}))
+        late = SessionStore(session.session_key)
+        late.get("cart")
+        session.flush()
+        self.assertIsNone(session.session_key)
+        with self.assertRaises(UpdateError):
+            late.save()
+
+    def test_a_made_up_cookie_never_becomes_a_key(self):
+        for cookie in ("a" * 8, "a" * 32, "a" * 4000, "é \0 {x} \udcff" * 4):
+            session = SessionStore(cookie)
+            self.assertIsNone(session.why_ended())
+            session["cart"] = 3
+            session.save()
+            self.assertNotEqual(session.session_key, cookie)
+            SessionStore(cookie).flush()
+
+    def test_a_datetime_is_an_absolute_end(self):
+        for data in ({}, {auth.SESSION_KEY: "1"}):
+            session, end = saved(cart=3, **data), timezone.now() + timedelta(days=1)
+            session.set_expiry(end)
+            session.save()
+            self.assertEqual(SessionStore(session.session_key).get_expiry_date(), end)
+            self.assertAlmostEqual(self.absolute_end(session), end.timestamp(), delta=2)
+            session.set_expiry(None)
+            session.save()
+            self.assertGreater(self.absolute_end(session), time.time() + 13 * 86400)
+            session.set_expiry(timedelta(seconds=-1))
+            session.save()
+            self.assertEqual(stored(session.session_key), {})
+
+    def absolute_end(self, session):
+        reply = cloakroom().send("SESSION.GET", session.session_key, "NODATA")
+        return reply[reply.index(b"abs") + 1] / 1000
+
+    def test_only_the_server_says_who_is_logged_in(self):
+        key = saved(cart=3).session_key
+        cloakroom().set_session(key, {auth.SESSION_KEY: '"1"', "junk": "{"})
+        with self.assertLogs("cloakroom"):
+            self.assertEqual(stored(key), {"cart": 3})
+
+    def test_a_function_finds_the_user(self):
+        self.configure(USER=lambda data: data.get("account", {}).get("id"))
+        self.assertEqual(cloakroom().get_session(saved(account={"id": 7}).session_key).user, "7")
+
+    @override_settings(SESSION_SERIALIZER=f"{__name__}.Pickles")
+    def test_another_serializer(self):
+        key = saved(tags={"a", "b"}, count=1).session_key
+        self.assertEqual(SessionStore(key).increment("count", 2), 3)
+        self.assertEqual(stored(key), {"tags": {"a", "b"}, "count": 3})
+
+    def test_after_a_renewal_only_running_requests_have_the_old_token(self):
+        session = saved(**{auth.SESSION_KEY: "1"})
+        old = session.session_key
+
+        def view(request):
+            request.session["cart"] = 4
+            session.cycle_key()
+            session.save()
+            return HttpResponse()
+
+        response = SessionMiddleware(view)(RequestFactory(HTTP_COOKIE=f"sessionid={old}").get("/"))
+        self.assertEqual((response.status_code, dict(response.cookies)), (200, {}))
+        self.assertEqual(stored(session.session_key), {auth.SESSION_KEY: "1", "cart": 4})
+        self.assertEqual((stored(old), session.exists(old)), ({}, False))
+
+    def test_the_middleware_gives_meta_to_any_login(self):
+        self.configure(META=lambda request: {"path": request.path})
+
+        def view(request):
+            request.session[auth.SESSION_KEY] = "1"
+            return HttpResponse()
+
+        SessionMiddleware(view)(RequestFactory().get("/door"))
+        self.assertEqual([each.meta for each in cloakroom().devices(1)], [{"path": "/door"}])
+
+    def test_a_message_can_follow_the_end_of_this_device(self):
+        for end in (lambda own: own.end_all_devices(),
+                    lambda own: own.end_device(own.devices()[0].handle)):
+            session = saved(**{auth.SESSION_KEY: "1"})
+            self.assertTrue(end(session))
+            session["flash"] = "bye"
+            session.save()
+            self.assertEqual(stored(session.session_key), {"flash": "bye"})
+
+    def test_a_refused_login_leaves_a_visitor(self):
+        cloakroom().send("SESSION.POLICY", self._testMethodName, "SET", "max", 1,
+                         "on-limit", "reject")
+        cloakroom().login(1)
+        request, user = request_with(saved(cart=3)), auth.get_user_model()(pk=1)
+        request.user = None
+        with self.assertRaises(SessionLimit):
+            auth.login(request, user)
+        self.assertEqual((request.user.pk, dict(request.session.items())), (None, {"cart": 3}))
+
+    def test_the_switch_reads_through_the_cache_and_its_options(self):
+        self.enterContext(override_settings(CACHES={"default": {
+            "BACKEND": "django_redis.cache.RedisCache", "KEY_PREFIX": "site",
+            "LOCATION": f"redis://127.0.0.1:{self.port}",
+            "OPTIONS": {"COMPRESSOR": "django_redis.compressors.zlib.ZlibCompressor"}}}))
+        old = cache.SessionStore()
+        old.update({auth.SESSION_KEY: "1", "cart": "3" * 100})
+        old.set_expiry(timedelta(days=40))
+        old.save()
+        self.configure(CLIENT=None, SWITCHED_AT=timezone.now())
+        self.assertEqual(stored(old.session_key), dict(old.items()))
+        self.assertFalse(old.exists(old.session_key))
+        self.assertAlmostEqual(cloakroom().devices(1)[0].deadline, old.get_expiry_date(),
+                               delta=timedelta(seconds=3))
+
+    def test_wrong_options_are_named(self):
+        for option in ("NAMESPAEC", "SWITCHED_AT"):
+            self.configure(**{option: "x"})
+            with self.assertRaisesRegex(ImproperlyConfigured, option):
+                SessionStore()
+
+    async def test_the_twins_of_the_calls_for_devices(self):
+        session, other = (saved(**{auth.SESSION_KEY: "1"}) for _ in range(2))
+        await session.acycle_key()
+        self.assertEqual(await session.aincrement("count"), 1)
+        self.assertEqual(sorted(each.current for each in await session.adevices()), [False, True])
+        self.assertEqual(await session.aend_other_devices(), 1)
+        await session.aflush()
+        self.assertEqual((stored(other.session_key), cloakroom().devices(1)), ({}, []))
+
+    @unittest.skipIf(django.VERSION < (5, 1), "sessions have no async methods yet")
+    async def test_an_async_login(self):
+        session = SessionStore()
+        await session.aset("cart", 3)
+        await session.asave()
+        old = session.session_key
+        request = request_with(SessionStore(old))
+        await auth.alogin(request, auth.get_user_model()(pk=1))
+        self.assertFalse(await session.aexists(old))
+        self.assertEqual(await SessionStore(request.session.session_key).aget("cart"), 3)
+        device, = await request.session.adevices()
+        self.assertEqual((device.current, device.meta["agent"]), (True, "Phone"))
+        await auth.alogout(request)
+        self.assertEqual(cloakroom().devices(1), [])

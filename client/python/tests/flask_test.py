@@ -1,0 +1,125 @@
+"""What is special about Flask. The cases that all stores share are in tests/stores."""
+
+import time
+import unittest
+import uuid
+from datetime import datetime, timedelta, timezone
+
+import flask_login
+import flask_session
+import redis
+import servers
+from flask import Flask, session
+from werkzeug.http import parse_date
+
+from cloakroom.flask import CloakroomInterface
+
+
+class User(flask_login.UserMixin):
+    def __init__(self, name):
+        self.id = name
+
+
+def who():
+    return flask_login.current_user.get_id()
+
+
+class FlaskTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
+
+    def setUp(self):
+        self.client = self.enterContext(redis.Redis("127.0.0.1", self.port))
+        self.app = Flask(__name__)
+        self.app.config.update(SECRET_KEY="of the tests", TESTING=True)
+        flask_login.LoginManager(self.app).user_loader(User)
+        self.app.add_url_rule("/", "page", self.page)
+        self.configure()
+        self.cookies = {}
+
+    def configure(self, **options):
+        self.app.session_interface = CloakroomInterface(self.client, self._testMethodName,
+                                                        **options)
+        self.room = self.app.session_interface.cloakroom
+
+    def page(self):
+        self.found = self.action()
+        return ""
+
+    def visit(self, action):
+        """What `action` returns in a request. Then `sent` has the Set-Cookie lines of that."""
+        self.action = action
+        header = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
+        response = self.app.test_client(use_cookies=False).get("/", headers={"Cookie": header})
+        self.sent = response.headers.getlist("Set-Cookie")
+        self.cookies |= dict(line.split(";")[0].split("=", 1) for line in self.sent)
+        self.cookies = {name: value for name, value in self.cookies.items() if value}
+        return self.found
+
+    def assert_cookie_lasts(self, days):
+        line, = (each for each in self.sent if each.startswith("session="))
+        end = parse_date(line.split("Expires=")[1].split(";")[0])
+        self.assertAlmostEqual(end.timestamp(), time.time() + days * 86400, delta=10)
+
+    def test_values_keep_their_types(self):
+        data = {"pair": (1, b"\xff"), "id": uuid.uuid4(), "flag": False, "count": -3}
+        self.visit(lambda: session.update(data))
+        self.assertNotIn("Expires", self.sent[0])
+        self.assertEqual(self.visit(lambda: dict(session)), data)
+
+    def test_remember_me_is_a_long_session_that_can_be_ended(self):
+        self.visit(lambda: flask_login.login_user(User("ana"), remember=True))
+        self.assertEqual(list(self.cookies), ["session"])
+        self.assert_cookie_lasts(365)
+        self.assertGreater(self.room.devices("ana")[0].deadline.timestamp(),
+                           time.time() + 364 * 86400)
+        self.visit(flask_login.logout_user)
+        self.assertNotIn("Expires", self.sent[0])
+        self.assertEqual(self.room.devices("ana"), [])
+
+    def test_an_older_second_cookie_undoes_no_logout(self):
+        self.configure(remember_cookie=True)
+        self.visit(lambda: flask_login.login_user(User("ana"), remember=True))
+        self.room.end_all_devices("ana")
+        self.assertEqual(self.visit(who), "ana")
+        self.room.end_all_devices("ana")
+        self.configure()
+        self.assertIsNone(self.visit(who))
+        self.assertNotIn("remember_token", self.cookies)
+
+    def test_the_cookie_is_sent_again_only_when_its_end_has_moved(self):
+        self.visit(lambda: session.update(_permanent=True, cart=3))
+        self.assert_cookie_lasts(31)
+        self.visit(lambda: session.update(cart=4))
+        self.assertEqual(self.sent, [])
+        self.app.permanent_session_lifetime = timedelta(days=32)
+        self.visit(lambda: session["cart"])
+        self.assert_cookie_lasts(32)
+
+    def test_a_login_without_flask_login(self):
+        self.configure(user="account", meta=lambda request: {"path": request.path})
+        self.visit(lambda: session.update(cart=3))
+        old = self.cookies["session"]
+        self.visit(lambda: (session.clear(), session.update(account=7)))
+        self.assertEqual(self.visit(lambda: dict(session)), {"account": 7})
+        self.assertIsNone(self.room.get_session(old))
+        self.assertEqual([each.meta for each in self.room.devices(7)], [{"path": "/"}])
+        self.visit(lambda: (session.clear(), session.update(flash="bye")))
+        self.assertEqual((self.visit(lambda: dict(session)), self.room.devices(7)),
+                         ({"flash": "bye"}, []))
+        self.visit(lambda: session.clear())
+        self.assertEqual(self.cookies, {})
+
+    def test_the_switch_follows_the_settings_of_flask_session(self):
+        self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=self.client,
+                               SESSION_KEY_PREFIX="old:", SESSION_USE_SIGNER=True)
+        flask_session.Session(self.app)
+        self.visit(lambda: flask_login.login_user(User("ana")))
+        self.configure(switched_at=datetime.now(timezone.utc))
+        signed = self.cookies["session"]
+        self.cookies["session"] = signed.split(".")[0] + ".forged"
+        self.assertIsNone(self.visit(who))
+        self.cookies["session"] = signed
+        self.assertEqual((self.visit(who), self.client.keys("old:*")), ("ana", []))
+        self.assertEqual(len(self.room.devices("ana")), 1)

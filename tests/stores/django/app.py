@@ -1,0 +1,129 @@
+"""The application of ../CONTRACT.md in Django, with django.contrib.auth."""
+
+import os
+import socket
+from datetime import datetime, timezone
+
+from django.conf import settings
+from django.contrib import auth
+from django.core.servers import basehttp
+from django.core.wsgi import get_wsgi_application
+from django.http import HttpResponse, JsonResponse
+from django.urls import path
+
+from cloakroom import SessionLimit
+
+MODE = os.environ["STORE_MODE"]
+OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"]}
+if MODE in ("keep", "move"):
+    switched_at = datetime.fromtimestamp(int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
+    OPTIONS |= {"SWITCHED_AT": switched_at, "KEEP_OLD": MODE == "keep"}
+
+settings.configure(
+    SECRET_KEY="of the tests", ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, USE_TZ=True,
+    INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "shop"],
+    AUTH_USER_MODEL="shop.User", AUTHENTICATION_BACKENDS=["shop.models.Backend"],
+    MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware",
+                "django.contrib.auth.middleware.AuthenticationMiddleware"],
+    CACHES={"default": {
+        "BACKEND": "django_redis.cache.RedisCache", "OPTIONS": {"SOCKET_TIMEOUT": 4},
+        "LOCATION": f"redis://127.0.0.1:{os.environ['STORE_PORT']}"}},
+    LOGGING={"version": 1, "handlers": {"all": {"class": "logging.StreamHandler"}},
+             "root": {"handlers": ["all"]}, "loggers": {"django.server": {"level": "ERROR"}}},
+    SESSION_ENGINE="django.contrib.sessions.backends.cache" if MODE == "plain"
+    else "cloakroom.django",
+    CLOAKROOM=OPTIONS)
+
+urlpatterns = []
+
+
+def page(name, needs_cloakroom=False):
+    def add(answer):
+        def view(request):
+            if needs_cloakroom and MODE == "plain":
+                return HttpResponse(status=501)
+            if "gate" in request.GET:
+                bool(request.user)  # loads the session and its user
+                with socket.create_connection(("127.0.0.1", request.GET["gate"])) as gate:
+                    gate.recv(1)
+            try:
+                found = answer(request)
+            except SessionLimit:
+                return JsonResponse({}, status=409)
+            return JsonResponse({} if found is None else found, safe=False)
+        urlpatterns.append(path(name, view))
+    return add
+
+
+@page("me")
+def me(request):
+    keys = {key: request.session.get(key) for key in ("cart", "lang", "flash", "count")}
+    return {"user": request.user.pk, **keys}
+
+
+@page("set")
+def set_key(request):
+    request.session[request.GET["key"]] = request.GET["value"]
+
+
+@page("unset")
+def unset_key(request):
+    request.session.pop(request.GET["key"], None)
+
+
+@page("login")
+def login(request):
+    auth.login(request, auth.get_user_model()(name=request.GET["user"]))
+    if "remember" in request.GET:
+        request.session.set_expiry(int(request.GET["remember"]))
+
+
+@page("renew")
+def renew(request):
+    request.session.cycle_key()
+
+
+@page("logout")
+def logout(request):
+    auth.logout(request)
+
+
+@page("leave")
+def leave(request):
+    request.session.pop(auth.SESSION_KEY, None)
+    request.session["flash"] = "bye"
+
+
+@page("incr", needs_cloakroom=True)
+def increment(request):
+    request.session.increment("count")
+
+
+@page("devices", needs_cloakroom=True)
+def devices(request):
+    return [{"handle": each.handle, "current": each.current, **each.meta}
+            for each in request.session.devices()]
+
+
+@page("end", needs_cloakroom=True)
+def end(request):
+    request.session.end_device(request.GET["handle"])
+
+
+@page("end-others", needs_cloakroom=True)
+def end_others(request):
+    request.session.end_other_devices()
+
+
+@page("end-all", needs_cloakroom=True)
+def end_all(request):
+    request.session.end_all_devices()
+
+
+@page("why", needs_cloakroom=True)
+def why(request):
+    ended = request.session.why_ended()
+    return {"reason": ended and ended.reason}
+
+
+basehttp.run("127.0.0.1", int(os.environ["PORT"]), get_wsgi_application(), threading=True)

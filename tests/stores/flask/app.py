@@ -1,0 +1,139 @@
+"""The application of ../CONTRACT.md in Flask, with Flask-Login."""
+
+import logging
+import os
+import secrets
+import socket
+from datetime import datetime, timedelta, timezone
+
+import flask_login
+import redis
+from flask import Flask, jsonify, request, session
+
+from cloakroom import SessionLimit
+from cloakroom.flask import CloakroomInterface
+
+MODE = os.environ["STORE_MODE"]
+client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", socket_timeout=4)
+app = Flask(__name__)
+app.config.update(SECRET_KEY="of the tests", PERMANENT_SESSION_LIFETIME=timedelta(days=14))
+if MODE == "plain":
+    from flask_session import Session
+    app.config.update(SESSION_TYPE="redis", SESSION_REDIS=client)
+    Session(app)
+else:
+    switched_at = None if MODE == "cloakroom" else datetime.fromtimestamp(
+        int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
+    app.session_interface = CloakroomInterface(client, os.environ["STORE_NAMESPACE"],
+                                               switched_at=switched_at, keep_old=MODE == "keep")
+
+
+class User(flask_login.UserMixin):
+    def __init__(self, name):
+        self.id = name
+
+
+flask_login.LoginManager(app).user_loader(User)
+
+
+def page(name, needs_cloakroom=False):
+    def add(answer):
+        def view():
+            if needs_cloakroom and MODE == "plain":
+                return {}, 501
+            session.permanent = True
+            if "gate" in request.args:
+                flask_login.current_user.get_id()  # loads the user
+                with socket.create_connection(("127.0.0.1", request.args["gate"])) as gate:
+                    gate.recv(1)
+            try:
+                found = answer()
+            except SessionLimit:
+                return {}, 409
+            return jsonify({} if found is None else found)
+        app.add_url_rule(f"/{name}", name, view)
+        return answer
+    return add
+
+
+@page("me")
+def me():
+    keys = {key: session.get(key) for key in ("cart", "lang", "flash", "count")}
+    return {"user": flask_login.current_user.get_id(), **keys}
+
+
+@page("set")
+def set_key():
+    session[request.args["key"]] = request.args["value"]
+
+
+@page("unset")
+def unset_key():
+    session.pop(request.args["key"], None)
+
+
+@page("login")
+def login():
+    user = User(request.args["user"])
+    if MODE == "plain":  # "remember me" would be a second cookie
+        renew()
+        flask_login.login_user(user)
+        return
+    seconds = request.args.get("remember", 0, int)
+    flask_login.login_user(user, remember=seconds > 0, duration=timedelta(seconds=seconds))
+
+
+@page("renew")
+def renew():
+    if MODE == "plain":  # Flask-Session has a call for this only from version 0.7 on
+        client.delete(f"session:{session.sid}")
+        session.sid = secrets.token_urlsafe(32)
+    else:
+        session.renew()
+
+
+@page("logout")
+def logout():
+    session.clear()
+
+
+@page("leave")
+def leave():
+    flask_login.logout_user()
+    session["flash"] = "bye"
+
+
+@page("incr", needs_cloakroom=True)
+def increment():
+    session.increment("count")
+
+
+@page("devices", needs_cloakroom=True)
+def devices():
+    return [{"handle": each.handle, "current": each.current, **each.meta}
+            for each in session.devices()]
+
+
+@page("end", needs_cloakroom=True)
+def end():
+    session.end_device(request.args["handle"])
+
+
+@page("end-others", needs_cloakroom=True)
+def end_others():
+    session.end_other_devices()
+
+
+@page("end-all", needs_cloakroom=True)
+def end_all():
+    session.end_all_devices()
+
+
+@page("why", needs_cloakroom=True)
+def why():
+    ended = session.why_ended()
+    return {"reason": ended and ended.reason}
+
+
+logging.getLogger("werkzeug").setLevel(logging.ERROR)
+app.run("127.0.0.1", int(os.environ["PORT"]))
