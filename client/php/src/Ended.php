@@ -1,0 +1,26 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom;
+
+/** A session of a user that has ended. Times are unix milliseconds. */
+final class Ended
+{
+    /**
+     * @param string $reason `logout`, `revoked`, `cap`, `memory`, `reuse`, `idle` or `absolute`
+     * @param string $by the account of the store that has revoked the session, or empty
+     * @param array<string, string> $meta `agent` and `ip`
+     */
+    public function __construct(
+        public readonly string $user,
+        public readonly string $handle,
+        public readonly string $reason,
+        public readonly string $by,
+        public readonly int $created,
+        public readonly int $seen,
+        public readonly int $ended,
+        public readonly array $meta,
+    ) {
+    }
+}

@@ -1,0 +1,55 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal Ids of 40 letters and digits, which is what both PHP and Laravel accept. */
+final class Ids
+{
+    private const POLYNOMIAL = 0x1021;
+
+    /** A random id in the slot of `$owner`, or in any slot if that is empty. */
+    public static function make(string $owner = ''): string
+    {
+        if ($owner === '') {
+            return self::random(40);
+        }
+        // The last two bytes can give any CRC16. Running the CRC backwards tells which they must be, and for one in
+        // 17 beginnings they are letters or digits.
+        $wanted = self::slot($owner);
+        for ($bit = 0; $bit < 16; $bit++) {
+            $wanted = $wanted & 1 ? ($wanted ^ self::POLYNOMIAL) >> 1 | 0x8000 : $wanted >> 1;
+        }
+        do {
+            $id = self::random(38);
+            $id .= pack('n', self::crc($id) ^ $wanted);
+        } while (!preg_match('/^[A-Za-z0-9]+$/D', $id));
+        return $id;
+    }
+
+    public static function slot(string $key): int
+    {
+        return self::crc(preg_match('/^[^{]*\{([^}]+)\}/', $key, $tag) ? $tag[1] : $key) & 0x3fff;
+    }
+
+    private static function crc(string $text): int
+    {
+        $crc = 0;
+        foreach (unpack('C*', $text) as $byte) {
+            $crc ^= $byte << 8;
+            for ($bit = 0; $bit < 8; $bit++) {
+                $crc = ($crc & 0x8000 ? $crc << 1 ^ self::POLYNOMIAL : $crc << 1) & 0xffff;
+            }
+        }
+        return $crc;
+    }
+
+    private static function random(int $length): string
+    {
+        for ($text = ''; strlen($text) < $length;) {
+            $text .= str_replace(['+', '/'], '', base64_encode(random_bytes(48)));
+        }
+        return substr($text, 0, $length);
+    }
+}

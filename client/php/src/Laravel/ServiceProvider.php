@@ -1,0 +1,24 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Laravel;
+
+use Illuminate\Contracts\Container\Container;
+use Illuminate\Session\Middleware\StartSession as LaravelStartSession;
+
+/** Adds the session driver `cloakroom`. The other drivers work as before. */
+final class ServiceProvider extends \Illuminate\Support\ServiceProvider
+{
+    public function register(): void
+    {
+        // A request can change the default guard, so it is read now.
+        $config = $this->app['config'];
+        $guard = $config['session.cloakroom.guard'] ?? $config['auth.defaults.guard'] ?? 'web';
+        $this->app->extend('session', static fn ($old, Container $app) => new SessionManager($app, $guard));
+        $this->app->extend(
+            LaravelStartSession::class,
+            static fn ($old, Container $app) => new StartSession($app['session'], static fn () => $app['cache']),
+        );
+    }
+}

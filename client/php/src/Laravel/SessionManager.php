@@ -1,0 +1,100 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Laravel;
+
+use Cloakroom\Internal\Connection;
+use Cloakroom\Internal\OldKeys;
+use Cloakroom\Internal\Site;
+use Cloakroom\Takeover;
+use Illuminate\Contracts\Container\Container;
+use Illuminate\Contracts\Encryption\DecryptException;
+use Illuminate\Support\Str;
+
+/** @internal `extend()` of Laravel's manager takes only a handler, which can neither choose ids nor see a renewal. */
+final class SessionManager extends \Illuminate\Session\SessionManager
+{
+    public function __construct(Container $container, private readonly string $guard)
+    {
+        parent::__construct($container);
+    }
+
+    protected function createCloakroomDriver(): Store
+    {
+        $config = $this->config['session'];
+        $options = $config['cloakroom'] ?? [];
+        $encrypted = $config['encrypt'] ?? false;
+        $site = new Site(
+            $this->connection($options['connection'] ?? $config['connection'] ?? null),
+            $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel'),
+            isset($options['user']) ? $options['user'](...) : $this->userOfGuard(...),
+            fn (): int => (int) ($this->config['session.lifetime'] * 60),
+            fn (): array => ['agent' => request()->userAgent(), 'ip' => request()->ip()],
+            fn (string $line) => $this->container['log']->warning($line),
+            (int) ($options['grace'] ?? 30),
+            isset($options['takeover']) ? $this->oldKeys($options['takeover']) : null,
+            $encrypted ? $this->container['encrypter']->encryptString(...) : null,
+            $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
+        );
+        return new Store($config['cookie'], $site, $this->forgetRemembered(...));
+    }
+
+    /** A long-lived worker needs a new client after a failure, because phpredis gives up for good. */
+    private function connection(?string $name): Connection
+    {
+        $redis = $this->container['redis'];
+        $client = static fn () => $redis->connection($name)->client();
+        return new Connection($client, static fn () => $redis->purge($name));
+    }
+
+    /** @param array<mixed> $data */
+    private function userOfGuard(array $data): mixed
+    {
+        $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($data));
+        return $keys ? $data[reset($keys)] : null;
+    }
+
+    /** The guard's cookie for "remember me" would log a device in again as soon as its session has ended. */
+    private function forgetRemembered(string $id): void
+    {
+        $users = $this->container['auth']->createUserProvider($this->config["auth.guards.$this->guard.provider"]);
+        $user = $users?->retrieveById($id);
+        if ($user?->getRememberToken()) {
+            $user->setRememberToken($token = Str::random(60));
+            $users->updateRememberToken($user, $token);
+        }
+    }
+
+    /** @param array{since: int|string, keep?: bool} $options */
+    private function oldKeys(array $options): OldKeys
+    {
+        $cache = $this->createRedisDriver()->getHandler()->getCache()->getStore();
+        $redis = $cache->connection()->client();
+        $prefix = $redis instanceof \Redis ? $redis->_prefix('') : $redis->getOptions()->prefix?->getPrefix();
+        $prefix .= $cache->getPrefix();
+        $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
+        $connection = $this->connection($this->config['session.connection']);
+        return new OldKeys($takeover, $connection, function (string $value) use ($redis): array {
+            // The client, the cache and the session have each wrapped the data.
+            $text = @unserialize($redis instanceof \Redis ? $redis->_unpack($value) : $value);
+            $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
+            if (!is_string($text)) {
+                return [];
+            }
+            $json = $this->config['session.serialization'] === 'json';
+            $data = $json ? json_decode($text, true) : @unserialize($text);
+            // JSON does not bring back the object with the errors of a form.
+            return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : [];
+        });
+    }
+
+    private function decrypt(string $text, bool $unserialize): mixed
+    {
+        try {
+            return $this->container['encrypter']->decrypt($text, $unserialize);
+        } catch (DecryptException) {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,24 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom;
+
+/** The store has refused a command, or has not answered. */
+final class StoreException extends \RuntimeException
+{
+    /** The first word of the server's error, such as `SESSLIMIT`. Empty if the connection has failed. */
+    public readonly string $reason;
+
+    public function __construct(string $message, ?\Throwable $previous = null)
+    {
+        parent::__construct($message, 0, $previous);
+        $this->reason = preg_match('/^[A-Z]+(?= |$)/', $message, $word) ? $word[0] : '';
+    }
+
+    /** Whether the reason is one of these. */
+    public function is(string ...$reasons): bool
+    {
+        return in_array($this->reason, $reasons, true);
+    }
+}

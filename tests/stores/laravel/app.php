@@ -1,0 +1,63 @@
+<?php
+
+declare(strict_types=1);
+
+use Illuminate\Http\Request;
+use Illuminate\Support\Facades\Auth;
+use Illuminate\Support\Facades\Route;
+
+require __DIR__ . '/bootstrap.php';
+
+Route::middleware('web')->get('/{path}', static function (Request $request, string $path) use ($mode): mixed {
+    $session = $request->session();
+    $user = Auth::id();
+    if ($request->has('gate')) {
+        stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $request->query('gate')));
+    }
+    if ($mode === 'plain' && in_array($path, ['incr', 'devices', 'end', 'end-others', 'end-all', 'why'], true)) {
+        return new Illuminate\Http\Response('', 501);
+    }
+    switch ($path) {
+        case 'me':
+            $keys = ['cart', 'lang', 'flash', 'count'];
+            return ['user' => $user] + $session->only($keys) + array_fill_keys($keys, null);
+        case 'devices':
+            $row = static fn ($d): array => ['handle' => $d->handle, 'current' => $d->current] + $d->meta;
+            return array_map($row, $session->devices());
+        case 'why':
+            return ['reason' => $session->whyEnded()?->reason];
+        case 'login':
+            try {
+                Auth::loginUsingId($request->query('user'));
+            } catch (Cloakroom\StoreException $e) {
+                return $e->is('SESSLIMIT') ? new Illuminate\Http\Response('{}', 409) : throw $e;
+            }
+            $session->regenerate();
+            if ($seconds = (int) $request->query('remember')) {
+                $mode === 'plain' ? config(['session.lifetime' => $seconds / 60]) : $session->rememberFor($seconds);
+            }
+            break;
+        case 'logout':
+            Auth::logout();
+            $session->invalidate();
+            $session->regenerateToken();
+            break;
+        case 'leave':
+            Auth::logout();
+            $session->put('flash', 'bye');
+            break;
+        default:
+            match ($path) {
+                'set' => $session->put($request->query('key'), $request->query('value')),
+                'unset' => $session->forget($request->query('key')),
+                'incr' => $session->increment('count'),
+                'renew' => $session->regenerate(true),
+                'end' => $session->endDevice($request->query('handle')),
+                'end-others' => $session->endOtherDevices(),
+                'end-all' => $session->endAllDevices(),
+            };
+    }
+    return new stdClass();
+});
+
+$kernel->terminate($request, $kernel->handle($request)->send());

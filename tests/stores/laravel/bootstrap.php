@@ -1,0 +1,95 @@
+<?php
+
+declare(strict_types=1);
+
+// What a project has in config/ and bootstrap/. STORE_CLIENT is the client, and `+encrypt` for session.encrypt.
+
+use Illuminate\Auth\GenericUser;
+use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Foundation\Bootstrap;
+use Illuminate\Foundation\Http\Kernel;
+use Illuminate\Http\Request;
+use Illuminate\Support\Facades\Auth;
+
+require 'Illuminate/autoload.php';
+require 'Predis/autoload.php';
+require getenv('AUTOLOAD');
+
+$mode = getenv('STORE_MODE');
+[$client, $variant] = explode('+', getenv('STORE_CLIENT') . '+');
+$takeover = ['since' => getenv('SWITCHED_AT'), 'keep' => $mode === 'keep'];
+
+$app = new Illuminate\Foundation\Application(getcwd());
+$app['env'] = 'production';
+@mkdir('bootstrap/cache', recursive: true);
+$app->instance('config', new Illuminate\Config\Repository([
+    'app' => ['key' => str_repeat('k', 32), 'cipher' => 'AES-256-CBC'],
+    'auth' => [
+        'defaults' => ['guard' => 'web'],
+        'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
+        'providers' => ['users' => ['driver' => 'anybody']],
+    ],
+    'cache' => ['default' => 'redis', 'prefix' => 'shop_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
+    'database' => ['redis' => [
+        'client' => $client,
+        'options' => ['prefix' => 'shop_database_'],
+        'default' => ['host' => '127.0.0.1', 'port' => (int) getenv('STORE_PORT'), 'timeout' => 4]
+            + ['read_timeout' => 4, 'read_write_timeout' => 4],
+    ]],
+    'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
+    'session' => [
+        'driver' => $mode === 'plain' ? 'redis' : 'cloakroom',
+        'cloakroom' => ['namespace' => getenv('STORE_NAMESPACE')]
+            + (in_array($mode, ['keep', 'move'], true) ? ['takeover' => $takeover] : []),
+        'lifetime' => 14 * 1440,
+        'expire_on_close' => false,
+        'encrypt' => $variant === 'encrypt',
+        'cookie' => 'shop_session',
+        'path' => '/',
+        'domain' => null,
+        'secure' => false,
+        'lottery' => [2, 100],
+    ],
+]));
+$providers = [
+    Illuminate\Auth\AuthServiceProvider::class,
+    Illuminate\Cache\CacheServiceProvider::class,
+    Illuminate\Cookie\CookieServiceProvider::class,
+    Illuminate\Encryption\EncryptionServiceProvider::class,
+    Illuminate\Redis\RedisServiceProvider::class,
+    Illuminate\Session\SessionServiceProvider::class,
+    Cloakroom\Laravel\ServiceProvider::class,
+];
+array_map($app->register(...), $providers);
+
+$app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foundation\Exceptions\Handler {
+    public function render($request, Throwable $e): Illuminate\Http\Response
+    {
+        return new Illuminate\Http\Response($e->getMessage(), 500);
+    }
+});
+$kernel = new class ($app, $app['router']) extends Kernel {
+    protected $bootstrappers = [
+        Bootstrap\HandleExceptions::class,
+        Bootstrap\RegisterFacades::class,
+        Bootstrap\BootProviders::class,
+    ];
+    protected $middlewareGroups = ['web' => [
+        Illuminate\Cookie\Middleware\EncryptCookies::class,
+        Illuminate\Cookie\Middleware\AddQueuedCookiesToResponse::class,
+        Illuminate\Session\Middleware\StartSession::class,
+    ]];
+};
+$app->instance('request', $request = Request::capture());
+$kernel->bootstrap();
+
+Auth::provider('anybody', static fn () => new class extends Illuminate\Auth\DatabaseUserProvider {
+    public function __construct()
+    {
+    }
+
+    public function retrieveById($identifier): GenericUser
+    {
+        return new GenericUser(['id' => $identifier, 'password' => '', 'remember_token' => null]);
+    }
+});

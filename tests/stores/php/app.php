@@ -1,0 +1,101 @@
+<?php
+
+declare(strict_types=1);
+
+// STORE_CLIENT is the client, then `+strict` for session.use_strict_mode, and `+` and a session.serialize_handler.
+
+require getenv('AUTOLOAD');
+
+set_error_handler(static function (int $level, string $message, string $file, int $line): bool {
+    return error_reporting() & $level ? throw new ErrorException($message, 0, $level, $file, $line) : false;
+}, E_ALL & ~E_DEPRECATED);
+
+function connect(string $client, int $port): Redis|Predis\Client
+{
+    if ($client === 'predis') {
+        require_once 'Predis/autoload.php';
+        return new Predis\Client(['host' => '127.0.0.1', 'port' => $port, 'timeout' => 4, 'read_write_timeout' => 4]);
+    }
+    $redis = new Redis();
+    $redis->connect('127.0.0.1', $port, 4, null, 0, 4);
+    return $redis;
+}
+
+$mode = getenv('STORE_MODE');
+$port = (int) getenv('STORE_PORT');
+$variant = explode('+', getenv('STORE_CLIENT'));
+$client = array_shift($variant);
+foreach ($variant as $word) {
+    $word === 'strict' ? ini_set('session.use_strict_mode', '1') : ini_set('session.serialize_handler', $word);
+}
+ini_set('session.cookie_lifetime', (string) (14 * 86400));
+
+$store = null;
+if ($mode === 'plain') {
+    ini_set('session.save_handler', 'redis');
+    ini_set('session.save_path', "tcp://127.0.0.1:$port?timeout=4&read_timeout=4");
+    ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
+} else {
+    $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
+    $store = new Cloakroom\SessionHandler(connect($client, $port), getenv('STORE_NAMESPACE'), takeover: $takeover);
+    session_set_save_handler($store);
+}
+session_start();
+
+if (isset($_GET['gate'])) {
+    stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $_GET['gate']));
+}
+
+$path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
+$answer = new stdClass();
+switch ($path) {
+    case '/me':
+        foreach (['user', 'cart', 'lang', 'flash', 'count'] as $key) {
+            $answer->$key = $_SESSION[$key] ?? null;
+        }
+        break;
+    case '/set':
+        $_SESSION[$_GET['key']] = $_GET['value'];
+        break;
+    case '/unset':
+        unset($_SESSION[$_GET['key']]);
+        break;
+    case '/login':
+        session_regenerate_id(true);
+        $_SESSION['user'] = $_GET['user'];
+        if (isset($_GET['remember'])) {
+            $seconds = (int) $_GET['remember'];
+            $store ? $store->rememberFor($seconds) : setcookie(session_name(), session_id(), time() + $seconds, '/');
+        }
+        break;
+    case '/renew':
+        session_regenerate_id(true);
+        break;
+    case '/logout':
+        session_destroy();
+        break;
+    case '/leave':
+        unset($_SESSION['user']);
+        $_SESSION['flash'] = 'bye';
+        break;
+    case '/devices':
+        $row = static fn (Cloakroom\Device $d): array => ['handle' => $d->handle, 'current' => $d->current] + $d->meta;
+        $store ? $answer = array_map($row, $store->devices()) : http_response_code(501);
+        break;
+    default:
+        $store === null ? http_response_code(501) : match ($path) {
+            '/incr' => $store->increment('count'),
+            '/end' => $store->endDevice($_GET['handle']),
+            '/end-others' => $store->endOtherDevices(),
+            '/end-all' => $store->endAllDevices(),
+            '/why' => $answer->reason = $store->whyEnded()?->reason,
+        };
+}
+
+try {
+    session_write_close();
+} catch (Cloakroom\StoreException $e) {
+    $e->is('SESSLIMIT') ? http_response_code(409) : throw $e;
+}
+header('Content-Type: application/json');
+echo json_encode($answer);
