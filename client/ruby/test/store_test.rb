@@ -110,6 +110,28 @@ module LoginCases
     assert_equal({ "cart" => 1, USER => 7 }, data)
   end
 
+  def test_two_renewals_at_once_keep_both_writes
+    old = log_in && @cookie
+    visit do |slow|
+      slow[:a] = slow.options[:renew] = true
+      visit(old) { |fast| fast[:b] = fast.options[:renew] = true }
+    end
+    refute_equal old, @cookie
+    assert_equal [%w[a b], 1], [data.except(USER).keys.sort, handles.size]
+  end
+
+  def test_a_logout_wins_against_a_renewal
+    [->(session) { session.destroy }, ->(session) { session[:flash] = session.delete(USER) && "bye" }].each do |out|
+      @cookie = nil
+      log_in
+      visit do |slow|
+        visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER]
+        out.call(slow)
+      end
+      assert_empty handles
+    end
+  end
+
   def test_a_login_follows_log_out_everywhere_in_one_request
     log_in("cart" => 1)
     visit { |session, cloakroom| session[USER] = 7 if cloakroom.end_all == 1 }
@@ -191,10 +213,10 @@ module DataCases
 
   def test_odd_cookies_are_no_session
     @options[:take_over] = true
-    private_id = Rack::Session::SessionId.new("a" * 32).private_id
+    private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
     @redis.set("rack:session:#{private_id}", Marshal.dump("cart" => 1))
     ["", "x", "%FF" * 30, "a" * 2000, private_id].each { |cookie| assert_empty data(cookie) }
-    assert_equal({ "cart" => 1 }, data("a" * 32))
+    assert_equal({ "cart" => 1 }, data(id))
   end
 
   def test_a_key_of_an_early_redis_rack_without_prefix_and_end
@@ -219,6 +241,16 @@ module DataCases
       visit { |slow| visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER] }
     end
     assert_nil @sent
+  end
+
+  def test_a_lifetime_is_chosen_during_another_write
+    log_in
+    visit do |slow|
+      visit(@cookie) { |fast| fast[:cart] = 1 } if slow[USER]
+      slow.options[:expire_after] = 20_000
+    end
+    assert_match(/expires=/, @sent)
+    assert_equal 1, data["cart"]
   end
 
   def test_a_lifetime_is_chosen_after_the_login

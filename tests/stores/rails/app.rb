@@ -27,7 +27,8 @@ class Shop < Rails::Application
     require "redis-actionpack"
     config.session_store :redis_store, servers: ["#{url}/session"], **cookie
   else
-    switch = { prefix: "session", keep: mode == "keep" } if mode != "cloakroom"
+    since = Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond)
+    switch = { prefix: "session", keep: mode == "keep", since: since } if mode != "cloakroom"
     config.session_store :cloakroom_store, url: url, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
                                            **cookie
   end

@@ -92,7 +92,7 @@ module Cloakroom
         return 0 if @reset || (names - @names).any?
         return if @renewed || options.values_at(:renew, :reauth).none?
 
-        record.user || fields == record.fields.except(Lifetime::FIELD) ? @config.grace : 0
+        record.user || !changed?(fields) ? @config.grace : 0
       end
 
       def create(user, fields)
@@ -125,14 +125,22 @@ module Cloakroom
       end
 
       def update(fields)
-        if @chosen || lifetime.due?
-          alone = record.update(fields.merge(lifetime.stamp), *lifetime.arguments)
-          @cookie ||= alone
+        return prolong(fields) if @chosen || lifetime.due?
+
+        record.update(fields.merge(record.fields.slice(Lifetime::FIELD))) if changed?(fields)
+      end
+
+      # After another request's write the token may be an old one, so a cookie that cannot wait needs a new token.
+      def prolong(fields)
+        if record.update(fields.merge(lifetime.stamp), *lifetime.arguments)
+          @cookie = true
           cover if @chosen
-        elsif fields != record.fields.except(Lifetime::FIELD)
-          record.update(fields.merge(record.fields.slice(Lifetime::FIELD)))
+        elsif @chosen
+          rotate(record.user, fields, grace: @config.grace)
         end
       end
+
+      def changed?(fields) = fields != record.fields.except(Lifetime::FIELD)
 
       def minted(cover:)
         @cookie = @renewed = true
