@@ -2,8 +2,6 @@
 
 #include <absl/strings/ascii.h>
 
-#include <algorithm>
-
 #include "client/cli/table/records.h"
 
 namespace cloakroom::tables {
@@ -25,14 +23,18 @@ struct Evidence {
   uint64_t faults = 0;  // rows of the wrong width, and quotes that enclose nothing
   Place null_mark;      // \N
   Place null_word;      // NULL
-  Place doubled;        // a backslash before another, or before a line break in quotes
-  Place common_escape;  // \n, \r or \t
-  Place rare_escape;    // \b, \f, \v or \0
-  Place no_escape;      // a backslash that no database writes
-  Place path;           // C:\new, unless it is "C:" and a line break
+
+  Place mysql_escape;    // a backslash before another, or before a line break in quotes
+  Place common_escape;   // \n, \r or \t
+  Place rare_escape;     // \b, \f, \v or \0
+  Place path;            // C:\new, unless it is "C:" and a line break
+  Place last_backslash;  // at the end of a cell, where it would escape what ends the cell
+  Place no_escape;       // a backslash that no database writes
+  Place bare_backslash;  // outside of quotes
+
   Place quoted;
-  Place quoted_comma;   // as Excel writes it between tabs
   Place needed_quotes;  // around a separator, a quote, a line break or nothing
+  Place quoted_comma;   // as Excel writes it between tabs
   Place stray_quote;    // which a writer of quotes would have doubled
 };
 
@@ -42,135 +44,144 @@ bool FollowsDrive(std::string_view text, size_t at) {
          (at == 2 || text[at - 3] == ' ');
 }
 
-void WeighBackslashes(std::string_view text, const Place& here, Evidence& found) {
-  for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
-    // One before a separator or a quote shows in the faults.
-    if (at + 1 == text.size() || std::string_view("\",;|\t\r").find(text[at + 1]) != text.npos)
-      continue;
-    const char next = text[at + 1];
-    const bool is_common = next == 'n' || next == 'r' || next == 't';
-    if (next == '\\' || next == '\n')
-      found.doubled.Note(here);
-    else if (!is_common && std::string_view("bfv0").find(next) == text.npos)
-      found.no_escape.Note(here);
-    else if (FollowsDrive(text, at))
-      found.path.Note(here);
-    else
-      (is_common ? found.common_escape : found.rare_escape).Note(here);
-  }
+/// Where the evidence has the backslash at `at`.
+Place& KindOfBackslash(std::string_view text, size_t at, char separator, Evidence& found) {
+  if (at + 1 == text.size() || text[at + 1] == '"' || text[at + 1] == separator)
+    return found.last_backslash;
+  const char next = text[at + 1];
+  if (next == '\\' || next == '\n') return found.mysql_escape;
+  if (std::string_view("nrtbfv0").find(next) == text.npos) return found.no_escape;
+  if (FollowsDrive(text, at)) return found.path;
+  return next == 'n' || next == 'r' || next == 't' ? found.common_escape : found.rare_escape;
 }
 
-void WeighCell(const Cell& cell, const Dialect& dialect, const Place& here, Evidence& found) {
+void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& found) {
   const std::string& text = cell.text;
   if (cell.form == Cell::Form::kNull) found.null_mark.Note(here);
   if (cell.form == Cell::Form::kBadlyQuoted) ++found.faults;
   if (cell.form == Cell::Form::kQuoted) {
     found.quoted.Note(here);
-    if (dialect.separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
-    if (text.empty() || text.find_first_of({'"', '\r', '\n', dialect.separator}) != text.npos)
+    if (separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
+    if (text.empty() || text.find_first_of({'"', '\r', '\n', separator}) != text.npos)
       found.needed_quotes.Note(here);
   } else if (text == "NULL") {
     found.null_word.Note(here);
   } else if (text.find('"') != text.npos) {
     found.stray_quote.Note(here);
   }
-  WeighBackslashes(text, here, found);
+  for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
+    KindOfBackslash(text, at, separator, found).Note(here);
+    if (cell.form != Cell::Form::kQuoted) found.bare_backslash.Note(here);
+  }
 }
 
-Result<Evidence> Weigh(TextFile& file, const Layout& layout, const Dialect& dialect) {
-  Evidence found;
-  const size_t width = layout.columns.names.size();
-  TRY_VOID(ForEachRecord(file, dialect, layout.first_line, [&](Record& record) -> Result<bool> {
-    if (record.cells.size() < width || record.Width() > width) ++found.faults;
-    for (size_t i = 0; i < record.cells.size(); ++i)
-      WeighCell(record.cells[i], dialect, {record.line, i}, found);
-    return true;
-  }));
-  return found;
-}
-
-/// Makes the three decisions, from a reading with quotes and without escapes.
+/// Makes the three decisions, one after the other.
 class Judge {
  public:
-  Judge(TextFile& file, const FileOptions& options, const Evidence& found, Layout& layout)
-      : file_(file), options_(options), found_(found), layout_(layout) {}
+  Judge(TextFile& file, const FileOptions& options, Layout& layout)
+      : file_(file), options_(options), layout_(layout), dialect_(layout.dialect) {}
 
   Result<void> Settle() {
-    Dialect& dialect = layout_.dialect;
-    dialect.quotes = options_.quotes ? *options_.quotes : HasQuotes();
+    const TextFile::Marks& marks = file_.marks();
+    const bool is_csv = dialect_.separator != '\t' && dialect_.separator != '|';
+    if (marks.backslash || (!is_csv && (marks.quote || marks.null_word))) {
+      TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
+    }
+    if (!options_.quotes && !is_csv && !layout_.has_quoted_header) TRY_VOID(SettleQuotes());
     if (!options_.escapes) {
-      TRY(dialect.escapes, HasEscapes());
+      TRY(dialect_.escapes, HasEscapes());
     }
-    if (dialect.escapes) dialect.cr_ends_line = layout_.has_only_cr;
-    // `mysql --batch` writes NULL. Programs that write \N, quotes or lone backslashes do not.
-    if (!options_.null_word && found_.null_word && MayBeDump() && !found_.null_mark &&
-        !found_.no_escape && (dialect.escapes || !found_.path)) {
-      dialect.null_word = "NULL";
-      Tell(found_.null_word, "NULL is taken for no value; --null '' keeps it as text");
-    }
+    if (dialect_.escapes) dialect_.cr_ends_line = layout_.has_only_cr;
+    if (options_.null_word)
+      dialect_.null_word = *options_.null_word;
+    else
+      SettleNullWord();
     return {};
   }
 
  private:
-  /// Whether this may be the plain output of psql or MySQL, and not that of a spreadsheet.
-  [[nodiscard]] bool MayBeDump() const {
-    return layout_.dialect.separator == '\t' && !layout_.dialect.quotes;
+  Result<Evidence> Weigh(bool quotes, bool escapes) {
+    Dialect dialect = dialect_;
+    dialect.quotes = quotes;
+    dialect.escapes = escapes;
+    if (escapes) dialect.cr_ends_line = layout_.has_only_cr;
+    Evidence found;
+    const size_t width = layout_.columns.names.size();
+    TRY_VOID(ForEachRecord(file_, dialect, layout_.first_line, [&](Record& record) -> Result<bool> {
+      if (record.cells.size() < width || record.Width() > width) ++found.faults;
+      for (size_t i = 0; i < record.cells.size(); ++i)
+        WeighCell(record.cells[i], dialect.separator, {record.line, i}, found);
+      return true;
+    }));
+    return found;
   }
 
-  bool HasQuotes() {
-    const char separator = layout_.dialect.separator;
-    if ((separator != '\t' && separator != '|') || layout_.has_quoted_header) return true;
-    const bool is_dump = found_.null_mark || (found_.stray_quote && found_.faults > 0);
-    if (found_.needed_quotes && !found_.stray_quote && !is_dump) return true;
-    if ((found_.needed_quotes || found_.quoted_comma) && !is_dump && layout_.has_crlf) return true;
+  [[nodiscard]] bool HasBareTabs() const { return dialect_.separator == '\t' && !dialect_.quotes; }
+  /// Whether the file is like the output of psql and MySQL. Spreadsheets end lines with CR LF.
+  [[nodiscard]] bool MayBeDump() const { return HasBareTabs() && !layout_.has_crlf; }
+
+  Result<void> SettleQuotes() {
+    dialect_.quotes = false;
+    if (!found_.quoted && !found_.stray_quote) return {};
+    TRY(const Evidence bare, Weigh(/*quotes=*/false, /*escapes=*/false));
     const bool may_escape =
-        (found_.doubled || found_.common_escape) && !found_.no_escape && !found_.path;
-    if (found_.quoted_comma && !found_.stray_quote && !is_dump && !may_escape) {
-      Tell(found_.quoted_comma, "quotes are taken to enclose the cell; --quotes no keeps them");
-      return true;
+        (bare.mysql_escape || bare.common_escape) && !bare.no_escape && !bare.path;
+    if (!bare.null_mark && found_.faults <= bare.faults &&
+        (!found_.stray_quote || layout_.has_crlf))
+      dialect_.quotes =
+          found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
+    if (!dialect_.quotes) {
+      if (found_.quoted)
+        Tell(found_.quoted, "quotes are taken for text; --quotes yes removes them");
+      found_ = bare;
+    } else if (bare.faults == 0 && !layout_.has_crlf) {
+      Tell(found_.quoted, "quotes are taken to enclose the cell; --quotes no keeps them");
     }
-    if (found_.quoted) Tell(found_.quoted, "quotes are taken for text; --quotes yes removes them");
-    return false;
+    return {};
   }
 
   Result<bool> HasEscapes() {
     if (found_.no_escape || !file_.marks().backslash) return false;
-    if (found_.faults > 0) {
-      Dialect other = layout_.dialect;
-      TRY(const Evidence without, Weigh(file_, layout_, other));
-      other.escapes = true;
-      other.cr_ends_line = layout_.has_only_cr;
-      TRY(const Evidence with, Weigh(file_, layout_, other));
-      if (with.faults != without.faults) return with.faults < without.faults;
+    if (found_.faults > 0 || found_.last_backslash) {
+      TRY(const Evidence with, Weigh(dialect_.quotes, /*escapes=*/true));
+      if (with.faults != found_.faults) return with.faults < found_.faults;
     }
-    if (found_.null_mark && !layout_.dialect.quotes) return true;
-    if (found_.path && !(MayBeDump() && found_.doubled)) {
-      if (MayBeDump())
-        Tell(found_.path, "backslashes are taken for text; --escapes yes reads them as escapes");
-      return false;
-    }
-    const Place any = found_.doubled         ? found_.doubled
+    if (found_.null_mark && !dialect_.quotes) return true;
+    const Place any = found_.mysql_escape    ? found_.mysql_escape
                       : found_.common_escape ? found_.common_escape
+                      : found_.path          ? found_.path
                                              : found_.rare_escape;
     if (!any) return false;
-    // With quotes, MySQL writes line breaks and tabs as they are.
-    const bool is_like_mysql = !found_.common_escape && found_.doubled;
-    // A file from Windows is as likely to have CORP\nina as to be a dump.
-    const bool is_like_dump = found_.doubled || (found_.common_escape && !layout_.has_crlf);
-    if (MayBeDump() ? is_like_dump : is_like_mysql && found_.null_mark) {
+    // With quotes, MySQL writes line breaks and tabs as they are. It writes no header.
+    const bool is_like_mysql = found_.mysql_escape && !found_.common_escape && !found_.path;
+    const bool is_outfile =
+        found_.null_mark || (layout_.header_line == 0 && !found_.bare_backslash);
+    if (MayBeDump() ? found_.mysql_escape || (found_.common_escape && !found_.path)
+                    : is_like_mysql && is_outfile) {
       Tell(any,
            "backslashes are taken for escapes, as psql and MySQL write them; --escapes no keeps "
            "them");
       return true;
     }
-    if (MayBeDump())
+    if (MayBeDump() && !found_.path)
       return Fail(
           Code::kInvalid,
           "{}: the backslash may be text or an escape; say it with --escapes no or --escapes yes",
           Describe(any));
-    if (is_like_mysql)
-      Tell(any, "backslashes are taken for text; for a file of MySQL, say --escapes yes");
+    if (HasBareTabs() || is_like_mysql)
+      Tell(any, "backslashes are taken for text; for a dump of psql or MySQL, say --escapes yes");
     return false;
+  }
+
+  /// `mysql --batch` writes NULL. Programs that write \N, quotes or lone backslashes do not.
+  void SettleNullWord() {
+    if (!found_.null_word || !HasBareTabs() || found_.null_mark || found_.no_escape) return;
+    if (dialect_.escapes || (MayBeDump() && !found_.bare_backslash)) {
+      dialect_.null_word = "NULL";
+      Tell(found_.null_word, "NULL is taken for no value; --null '' keeps it as text");
+    } else {
+      Tell(found_.null_word, "NULL is taken for text; with --null NULL it is no value");
+    }
   }
 
   [[nodiscard]] std::string Describe(const Place& place) const {
@@ -182,28 +193,19 @@ class Judge {
 
   TextFile& file_;
   const FileOptions& options_;
-  const Evidence& found_;
   Layout& layout_;
+  Dialect& dialect_;  // of `layout_`
+  Evidence found_;    // without escapes, and with quotes until the file turns out to have none
 };
 
 }  // namespace
 
 Result<void> SettleDialect(TextFile& file, const FileOptions& options, Layout& layout) {
-  Dialect& dialect = layout.dialect;
   // A file of refused rows is plain CSV, whatever its rows look like.
   if (layout.is_json || layout.columns.names.front() == kReasonColumn) return {};
-  dialect.cr_ends_line = layout.has_only_cr || dialect.separator != '\t';
-  const TextFile::Marks& marks = file.marks();
-  const bool is_csv = dialect.separator != '\t' && dialect.separator != '|';
-  Evidence found;
-  if (marks.backslash || (!is_csv && (marks.quote || marks.null_word))) {
-    Dialect plain = dialect;
-    plain.escapes = false;
-    TRY(found, Weigh(file, layout, plain));
-  }
-  TRY_VOID(Judge(file, options, found, layout).Settle());
-  if (options.null_word) dialect.null_word = *options.null_word;
-  return {};
+  layout.dialect.cr_ends_line = layout.has_only_cr || layout.dialect.separator != '\t';
+  layout.dialect.quotes = options.quotes.value_or(true);
+  return Judge(file, options, layout).Settle();
 }
 
 }  // namespace cloakroom::tables

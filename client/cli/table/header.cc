@@ -208,12 +208,16 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
   }
   if (options.separator) separators = *options.separator;
   std::vector<Sample> samples;
+  const uint64_t first_line = std::max(layout.first_line, options.header_line);
   for (const char separator : separators) {
-    const Dialect dialect{.separator = separator,
-                          .quotes = options.quotes.value_or(true),
-                          .escapes = options.escapes.value_or(false)};
-    TRY(Sample sample, TakeSample(file, dialect, std::max(layout.first_line, options.header_line)));
-    samples.push_back(std::move(sample));
+    Dialect dialect{.separator = separator,
+                    .quotes = options.quotes.value_or(true),
+                    .escapes = options.escapes.value_or(false)};
+    TRY(samples.emplace_back(), TakeSample(file, dialect, first_line));
+    // In a dump, two stray quotes would hide all rows between them.
+    if (options.quotes || (separator != '\t' && separator != '|')) continue;
+    dialect.quotes = false;
+    TRY(samples.emplace_back(), TakeSample(file, dialect, first_line));
   }
   std::optional<Reading> best = BestReading(samples, options);
   if (!best) return NoHeader(samples, options);
@@ -229,8 +233,9 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
     layout.header_line = header->line;
     layout.first_line = header->line + 1;
     layout.dialect.padded = IsPadded(*header);
-    layout.has_quoted_header = std::ranges::any_of(
-        header->cells, [](const Cell& cell) { return cell.form == Cell::Form::kQuoted; });
+    layout.has_quoted_header = std::ranges::any_of(header->cells, [](const Cell& cell) {
+      return cell.form == Cell::Form::kQuoted || cell.text.starts_with('"');
+    });
     if (header != &best->sample->records.front() || !layout.columns.is_sure)
       layout.notes.push_back(fmt::format("line {} is taken for the header", header->line));
   } else if (options.columns.empty()) {

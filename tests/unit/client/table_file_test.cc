@@ -101,6 +101,9 @@ TEST(TableFileTest, TheWholeFileDecidesTheDialect) {
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a, b\"\n2\tc\\\\d\n"), "<1 v=\"a, b\"><2 v=c\\d>");
   EXPECT_EQ(RowsOf("id\tv\r\n1\t\"a, b\"\r\n2\tc\\\\d\r\n"), "<1 v=a, b><2 v=c\\\\d>");
   EXPECT_EQ(RowsOf("id,v\n1,\"a\\\nb\"\n2,\\N\n"), "<1 v=a\nb><2>");
+  EXPECT_EQ(RowsOf("id\tv\r\n1\tNULL\r\n2\tCORP\\nina\r\n"), "<1 v=NULL><2 v=CORP\\nina>");
+  EXPECT_EQ(RowsOf("1\t\"a\n2\t\\N\n3\tb\\\\\"\n", {.columns = {"id", "v"}}),
+            "<1 v=\"a><2><3 v=b\\\">");
   EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));
 }
 
