@@ -21,12 +21,12 @@ const crc16 = (text) => Buffer.from(text).reduce(step, 0);
 /** @param {string} name */
 const slotOf = (name) => crc16(/^[^{]*\{([^}]+)\}/.exec(name)?.[1] ?? name) & SLOT_MASK;
 
-/** 192 random bits. For a user, three more letters set the slot. @param {string} [user] */
-function newId(user) {
+/** 192 random bits. Three more letters set the slot to that of `home`. @param {string} [home] */
+function newId(home) {
   for (;;) {
     const id = PREFIX + randomBytes(24).toString('base64url');
-    if (!user) return id;
-    const slot = slotOf(user);
+    if (!home) return id;
+    const slot = slotOf(home);
     const crc = crc16(id);
     for (const a of LETTERS) {
       for (const b of LETTERS) {

@@ -106,13 +106,16 @@ class Visit {
     this.keepsEmpty = false;
   }
 
-  /** Gives a login a new id, and each new id the slot of its user. @param {any} session */
+  /** Gives a login a new id, and each new id the slot of its user, or else of the old id.
+   * @param {any} session */
   #name(session) {
     const wanted = this.#sessions.describe(session, session.id);
     const { id, user } = wanted;
-    const isUnfit = id === this.stored.id ? user !== this.stored.user : slotOf(id) !== slotOf(user);
-    if (user && isUnfit && this.#canSetCookie()) {
-      wanted.id = session.id = this.#req.sessionID = newId(user);
+    const home = user || this.stored.id;
+    const isUnfit = id === this.stored.id ? user && user !== this.stored.user
+      : home && slotOf(id) !== slotOf(home);
+    if (isUnfit && this.#canSetCookie()) {
+      wanted.id = session.id = this.#req.sessionID = newId(home);
     }
     return wanted;
   }
