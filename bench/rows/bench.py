@@ -15,6 +15,7 @@ import time
 import cluster_rows
 import collection_rows
 import durability_rows
+import express_rows
 import figures
 import friend_rows
 import id_rows
@@ -36,7 +37,7 @@ from context import Context
 # A file of rows for each kind of question, in the order of the table.
 ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
              neighbour_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
-             shard_rows, id_rows, user_rows, friend_rows]
+             shard_rows, id_rows, user_rows, friend_rows, express_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 7
 REPORT = peers.ROOT / "docs" / "performance.md"

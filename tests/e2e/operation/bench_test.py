@@ -472,6 +472,18 @@ class Orchestrator(unittest.TestCase):
         self.assertIn("MULTI-INDEX OR", text)
         self.assertEqual("against postgresql" in text, postgres.programs() is not None)
 
+    def test_an_express_page_is_measured_with_both_stores(self):
+        with tempfile.TemporaryDirectory() as folder:
+            report = pathlib.Path(folder, "figures.md")
+            done = self.run_bench("express-page", "--runs", 1, "--scale", 0.001, "--out", report,
+                                  "--peer", "valkey=redis-server")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            stored = json.loads((report.parent / "express-page.json").read_text("utf-8"))
+            self.assertRegex(report.read_text("utf-8"), r"(?s)ratio ≤ 0\.6.*ratio ≤ 0\.8")
+        for peer in ("cloakroom", "valkey"):
+            for metric in ("cpu_us", "middleware_us"):
+                self.assertGreater(stored["measured"][peer][metric][0], 0)
+
     def test_an_import_is_measured_without_postgresql_too(self):
         context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.0001)
         with unittest.mock.patch.object(postgres, "programs", lambda: None), \
