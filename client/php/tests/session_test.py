@@ -280,6 +280,18 @@ class Php(Pages):
             self.place.call("SESSION.CREATE", NAMESPACE, "7")
         self.assertEqual(self.page("return count(start()->devices(7));"), 120)
 
+    def test_ids_stay_without_cookies(self) -> None:
+        begin = f"ini_set('session.use_cookies', '0'); {self.LOGIN}"
+        token = self.page(f"{begin} return session_id();")
+        self.assertEqual(self.page(f"""session_id('{token}'); {begin}
+            return [session_id(), count($store->devices())];"""), [token, 1])
+        self.assertEqual(self.browser.cookie, "")
+
+    def test_a_worker_keeps_its_handler_but_not_the_session(self) -> None:
+        self.page("start(); $_SESSION['cart'] = 3;")
+        self.assertEqual(self.page(f"""{self.LOGIN} session_write_close();
+            $_SERVER['REQUEST_TIME_FLOAT']++; session_start(); return $_SESSION;"""), [])
+
     def test_symfony(self) -> None:
         begin = """require 'Symfony/Component/HttpFoundation/autoload.php';
             $redis = new Redis(); $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
@@ -344,6 +356,16 @@ class Laravel(Pages):
         fields = named(self.place.call("SESSION.GET", token, "BRIEF")[2:])
         self.assertNotIn(b"123456", fields["pin"])
         self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
+
+    def test_encrypted_and_packed_old_keys_are_taken_over(self) -> None:
+        for packing in ({}, {"database.redis.options.serializer": 1}):
+            self.browser = Browser(self.app)
+            both = packing | {"session.encrypt": True}
+            self.page("Auth::loginUsingId('ana');",
+                      config=json.dumps(both | {"session.driver": "redis"}))
+            config = json.dumps(both | {"session.cloakroom.takeover.since": 10**12})
+            self.assertEqual(self.page("return Auth::id();", config=config), "ana")
+            self.assertEqual(self.place.call("KEYS", "*"), [])
 
     def test_the_handler_destroys_by_id(self) -> None:
         token = self.page("Auth::loginUsingId('ana'); return session()->getId();")

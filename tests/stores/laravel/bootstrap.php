@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-// What a project has in config/ and bootstrap/. STORE_CLIENT is the client, and `+encrypt` for session.encrypt.
+// What a project has in config/ and bootstrap/.
 
 use Illuminate\Auth\GenericUser;
 use Illuminate\Contracts\Debug\ExceptionHandler;
@@ -16,7 +16,6 @@ require 'Predis/autoload.php';
 require getenv('AUTOLOAD');
 
 $mode = getenv('STORE_MODE');
-[$client, $variant] = explode('+', getenv('STORE_CLIENT') . '+');
 $takeover = ['since' => getenv('SWITCHED_AT'), 'keep' => $mode === 'keep'];
 
 $app = new Illuminate\Foundation\Application(getcwd());
@@ -31,7 +30,7 @@ $app->instance('config', new Illuminate\Config\Repository([
     ],
     'cache' => ['default' => 'redis', 'prefix' => 'shop_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
     'database' => ['redis' => [
-        'client' => $client,
+        'client' => getenv('STORE_CLIENT'),
         'options' => ['prefix' => 'shop_database_'],
         'default' => ['host' => '127.0.0.1', 'port' => (int) getenv('STORE_PORT'), 'timeout' => 4]
             + ['read_timeout' => 4, 'read_write_timeout' => 4],
@@ -43,7 +42,6 @@ $app->instance('config', new Illuminate\Config\Repository([
             + (in_array($mode, ['keep', 'move'], true) ? ['takeover' => $takeover] : []),
         'lifetime' => 14 * 1440,
         'expire_on_close' => false,
-        'encrypt' => $variant === 'encrypt',
         'cookie' => 'shop_session',
         'path' => '/',
         'domain' => null,
