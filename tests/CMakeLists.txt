@@ -161,10 +161,34 @@ endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
+
+# The session stores. Those with the label `frameworks` run only in `./dev test all`.
+set(stores ${CMAKE_CURRENT_SOURCE_DIR}/stores)
+set(client ${PROJECT_SOURCE_DIR}/client)
+foreach(app express django recipe)
+  cloakroom_script(stores_${app} stores ${stores}/run.py ${app})
+endforeach()
+foreach(app flask php laravel rack rails)
+  cloakroom_script(stores_${app} frameworks ${stores}/run.py ${app})
+endforeach()
+cloakroom_script(stores_install frameworks ${stores}/install_test.py)
+# cloakroom_package_test(FOLDER LABEL COMMAND...) runs the tests of a package in its folder.
+function(cloakroom_package_test folder label)
+  add_test(NAME package_${folder} COMMAND ${ARGN} WORKING_DIRECTORY ${client}/${folder})
+  set_tests_properties(package_${folder} PROPERTIES
+                       LABELS ${label} ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} TIMEOUT 900)
+endfunction()
+cloakroom_package_test(node stores npm test)
+cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e /usr/bin/python3 -B -m unittest
+                       discover -s tests -p *_test.py)
+cloakroom_package_test(php frameworks python3 -B tests/session_test.py)
+cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
+
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
 foreach(test e2e_differential e2e_cluster_nodes e2e_cluster_moves cluster_sim_test e2e_cluster_shards
         e2e_replication e2e_dump_file e2e_memory e2e_durability replication_sim_test e2e_diverged
+        stores_express stores_django stores_recipe
         e2e_install e2e_cluster_cables e2e_follow e2e_cluster_blocking store/cluster e2e_docs
         e2e_bench e2e_full_disk e2e_append_only e2e_cluster_import table_test e2e_cluster_cli)
   math(EXPR cost "${cost} - 1")

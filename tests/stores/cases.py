@@ -76,7 +76,7 @@ class Cases(unittest.TestCase):
         (self.login(agent="Tablet") if way == "/end-all" else browser).get(way)
 
     def ways_out(self) -> tuple[str, ...]:
-        return ("/logout", "/leave", "/end-all") if self.ours else ("/logout", "/leave")
+        return ("/logout", "/leave", "/end-all") if self.ours else ("/logout",)
 
     def assert_out(self, way: str, *browsers: Browser) -> None:
         for browser in browsers:

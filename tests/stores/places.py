@@ -72,6 +72,8 @@ class Shards(Place):
             self.node.call("CLUSTER", "CREATE")
             ShardsCase.add(self.node, self.nodes[1:])
             self.mend()
+            for node in self.nodes:
+                cleanup.callback(node.kill)  # a stop would hand its roles over first
             self.push(cleanup.pop_all())
         self.node = self.members(role="replica")[0]
         self.port = self.node.port

@@ -29,7 +29,8 @@ class DevTest(unittest.TestCase):
                      "env": '[ "$2" != apt-get ] || echo "$@" >>"$APT_LOG"'}
             stubs["apt-get"] = ""
             stubs["node"] = ""
-            stubs["npm"] = 'echo "npm $1 $2 in ${PWD##*/build/}" >&2'
+            stubs["npm"] = 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2'
+            stubs["apt-cache"] = "exit 100"
             for name, body in stubs.items():
                 path = pathlib.Path(folder, name)
                 path.write_text(f"#!/bin/bash\n{body}\n")
@@ -43,6 +44,8 @@ class DevTest(unittest.TestCase):
             users.mkdir(parents=True)
             for name in ("package.json", "package-lock.json"):
                 (users / name).write_text("{}")
+            for other in ("client/node", "tests/stores/express"):
+                shutil.copytree(users, f"{folder}/{other}")
             (users / "run.py").write_text("print('The users ran')")
             log = pathlib.Path(folder, "apt.log")
             done = subprocess.run(["bash", "./dev", "test", *which], cwd=folder, check=True,
@@ -67,7 +70,7 @@ class DevTest(unittest.TestCase):
     def test_all_runs_what_the_usual_tests_leave_out(self):
         runs = "\n".join(line for line in self.run_tests("all")[1] if line.startswith("ctest "))
         for expected in ("-L planted", "-L upgrade .*/released/[0-9a-f]{8}/build", "-L seeded",
-                         "-L fuzz 120"):
+                         "-L frameworks", "-L fuzz 120"):
             self.assertRegex(runs, expected)
 
     def test_programs_of_others_are_for_all_alone(self):
@@ -79,6 +82,12 @@ class DevTest(unittest.TestCase):
         packages, printed = self.run_tests()
         self.assertNotIn("php-redis", packages)
         self.assertNotIn("The users ran", printed)
+
+    def test_the_usual_tests_install_what_express_and_django_need(self):
+        packages, printed = self.run_tests()
+        self.assertIn("python3-django", packages)
+        self.assertIn("npm ci --ignore-scripts in express", printed)
+        self.assertNotIn("ruby-railties", packages)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 """usage: lint.py BUILD [all|PATH...]: runs flake8, mypy and clang-tidy on every source that
 unlinted.txt does not name. BUILD has CMake's compile_commands.json. Files that are compiled as one
 unit are checked as one, which takes a quarter of the time. `all` checks each file alone, and so
-also finds includes that it lacks. With paths, only what is below them is checked."""
+also finds includes that it lacks. The packages of the session stores have linters of their own.
+With paths, only what is below them is checked."""
 
 import concurrent.futures
 import json
@@ -17,6 +18,16 @@ import rules
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
 Command = list[str]
+# The linters and type checkers of the packages, which run in their folders.
+PACKAGES = {
+    "client/node": [["npm", "run", "--silent", "lint"]],
+    "client/python": [["mypy", "cloakroom"]],
+    "client/php": [["phpcs", "-q"]],
+    "client/ruby": [
+        ["rubocop", "--cache", "false", "-c", ".rubocop.yml", ".", "../../tests/stores/rack",
+         "../../tests/stores/rails"],
+        ["ruby", "-e", 'load Gem.bin_path("rbs", "rbs")', "--", "-I", "sig", "validate"]],
+}
 
 
 def sources(below: tuple[str, ...]) -> list[str]:
@@ -35,12 +46,20 @@ def by_folder(paths: list[str]) -> list[list[str]]:
 
 
 def python_commands(paths: list[str]) -> list[Command]:
-    """flake8 for all files, and mypy for those that are no tests."""
+    """flake8 for all files, and mypy for those that are neither tests nor in a package."""
     typed = [path for path in paths
-             if not path.startswith("tests/") and not path.endswith("_test.py")]
+             if not path.startswith(("tests/", *PACKAGES)) and not path.endswith("_test.py")]
     mypy = ["mypy", "--config-file", "tests/tidy/mypy.ini"]
     flake8 = [["flake8", "--max-line-length", str(rules.COLUMNS_MAX), *paths]] if paths else []
     return flake8 + [[*mypy, *folder] for folder in by_folder(typed)]
+
+
+def package_commands(below: tuple[str, ...]) -> list[Command]:
+    """For each package that lies below one of the paths or has one in it, or for all."""
+    paths = [pathlib.PurePath(path) for path in below or ("client",)]
+    return [["env", "-C", folder, *command] for folder, commands in PACKAGES.items()
+            if any(path.is_relative_to(folder) or pathlib.PurePath(folder).is_relative_to(path)
+                   for path in paths) for command in commands]
 
 
 def units(paths: list[str], compiled: list[list[str]]) -> list[list[str]]:
@@ -93,10 +112,12 @@ def passes(command: Command) -> bool:
 def main(build: str, *words: str) -> int:
     os.chdir(ROOT)
     alone = words == ("all",)
-    paths = sources(() if alone else words)
+    below = () if alone else words
+    paths = sources(below)
     python = [path for path in paths if path.endswith(".py")]
     cpp = [path for path in paths if path not in python]
     commands = python_commands(python) + cpp_commands(cpp, pathlib.Path(build), alone)
+    commands += package_commands(below)
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         failed = list(pool.map(passes, commands)).count(False)
     print(f"lint: {len(paths)} files in {len(commands)} runs, {failed} with findings")

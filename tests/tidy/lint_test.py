@@ -13,6 +13,15 @@ class LintTest(unittest.TestCase):
         self.assertEqual([[word for word in command if word in paths] for command in mypy],
                          [["bench/rows/a.py"], ["docker/b.py"]])
 
+    def test_a_package_has_its_own_linters(self):
+        def folders(*below):
+            return {command[2] for command in lint.package_commands(below)}
+        self.assertEqual(folders(), lint.PACKAGES.keys())
+        self.assertEqual(folders("client/"), lint.PACKAGES.keys())
+        self.assertEqual(folders("store", "client/php/src"), {"client/php"})
+        self.assertEqual([each[0] for each in lint.python_commands(["client/python/a.py"])],
+                         ["flake8"])
+
     def test_a_new_test_is_checked_without_its_old_neighbours(self):
         self.assertEqual(lint.units(["tests/new.cc"], [["tests/old.cc", "tests/new.cc"], ["b.cc"]]),
                          [["tests/new.cc"]])

@@ -1,0 +1,103 @@
+"""Installs each package into an empty project outside the checkout, without a network, and logs in
+at the applications of its language. The frameworks are those that the other tests use."""
+
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import servers
+from apps import HERE, NAMESPACE, App, Browser
+
+GIT_URL = servers.ROOT.as_uri()
+
+
+class Install(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.archives = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        subprocess.run([servers.ROOT / "client" / "pack.sh", cls.archives], check=True)
+
+    def setUp(self) -> None:
+        self.project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def archive(self, pattern: str) -> pathlib.Path:
+        found, = self.archives.glob(pattern)
+        return found
+
+    def execute(self, *command: object, **variables: str) -> str:
+        done = subprocess.run(list(map(str, command)), cwd=self.project, text=True, timeout=300,
+                              env=os.environ | variables, capture_output=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout.strip()
+
+    def log_in(self, *names: str, **variables: str) -> None:
+        for name in names:
+            shutil.copytree(HERE / name, self.project / name,
+                            ignore=shutil.ignore_patterns("node_modules", "checkout"))
+        for name in names:
+            with (self.subTest(name), servers.cloakroom() as server,
+                  App(self.project / name, server.port, "cloakroom", installed=variables) as app):
+                browser = Browser(app)
+                browser.get("/login", user="ana")
+                self.assertEqual(browser.user, "ana")
+                client = server.connect()
+                self.addCleanup(client.close)
+                self.assertEqual(client.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL"), 1)
+                self.assertIsNone(browser.user)
+
+    def test_the_npm_tarball(self) -> None:
+        (self.project / "package.json").write_text("{}")
+        self.execute("npm", "install", "--offline", "--legacy-peer-deps", "--no-audit",
+                     self.archive("cloakroom-session-*.tgz"))
+        self.assertTrue((self.project / "node_modules/cloakroom-session/index.d.ts").exists())
+        others = str(HERE / "express" / "node_modules")
+        program = "import {CloakroomStore as S} from 'cloakroom-session'; console.log(S.name)"
+        self.assertEqual(self.execute("node", "--input-type=module", "-e", program,
+                                      NODE_PATH=others), "CloakroomStore")
+        self.log_in("express", NODE_PATH=others)
+
+    def with_pip(self, requirement: object) -> None:
+        self.execute("/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip",
+                     "v")
+        self.execute("v/bin/python", "-m", "pip", "install", "--no-index", "--no-build-isolation",
+                     "--no-cache-dir", requirement)
+        marker, = self.project.glob("v/lib/*/site-packages/cloakroom/py.typed")
+        self.log_in("django", "flask", PYTHONPATH=str(marker.parents[1]))
+
+    def test_the_wheel(self) -> None:
+        self.with_pip(self.archive("cloakroom-*.whl"))
+
+    def test_pip_with_a_git_url(self) -> None:
+        self.with_pip(f"git+{GIT_URL}#subdirectory=client/python")
+
+    def test_the_composer_archive(self) -> None:
+        (self.project / "composer.json").write_text(json.dumps({"repositories": [
+            {"type": "artifact", "url": str(self.archives)}, {"packagist.org": False}]}))
+        self.execute("composer", "require", "--no-interaction", "--no-audit", "cloakroom/session",
+                     COMPOSER_ALLOW_SUPERUSER="1", COMPOSER_DISABLE_NETWORK="1",
+                     COMPOSER_HOME=str(self.project / "composer"))
+        self.log_in("php", "laravel", AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
+
+    def test_the_gem(self) -> None:
+        home = str(self.project / "gems")
+        self.execute("gem", "install", "--local", "--no-document",
+                     self.archive("cloakroom-session-*.gem"), GEM_HOME=home)
+        self.log_in("rack", "rails", GEM_HOME=home)
+
+    def test_bundler_with_a_git_url(self) -> None:
+        gemfile = self.project / "Gemfile"
+        gemfile.write_text(
+            f'gem "cloakroom-session", git: "{GIT_URL}", glob: "client/ruby/*.gemspec"\n'
+            + "".join(f'gem "{name}"\n' for name in ("connection_pool", "warden", "webrick")))
+        variables = {"GEM_HOME": str(self.project / "gems"), "BUNDLE_GEMFILE": str(gemfile),
+                     "BUNDLE_USER_HOME": str(self.project / "bundle")}
+        self.execute("bundle", "install", **variables)  # the Gemfile names no source to ask
+        self.log_in("rack", RUBYOPT="-rbundler/setup", **variables)
+
+
+if __name__ == "__main__":
+    unittest.main()
