@@ -93,9 +93,6 @@ class Store:
     def decode(self, field: bytes) -> Any:
         return int(field) if INTEGER.fullmatch(field) else self.loads(field)
 
-    def fields(self, data: Data) -> dict[str, bytes]:
-        return {str(key): self.encode(value) for key, value in data.items()}
-
     def send(self, *command: Word) -> Any:
         """Waits up to a second for a session that is on its way to another shard."""
         give_up = time.monotonic() + 1
@@ -174,10 +171,10 @@ class Stored:
         has been checked, which the data do not show if the user stays the same."""
         store, token = self.store, self.token
         user, lifetime = store.user_of(data), store.lifetime(data)
-        fields = store.fields(data)
+        fields = {str(key): store.encode(value) for key, value in data.items()}
         login = bool(user) and (login or user != self._named)
         logout = bool(self._named) and not user
-        retimed, idle = lifetime != self._lifetime, ["IDLE", str(max(_seconds(lifetime), 1))]
+        retimed, idle = lifetime != self._lifetime, option("IDLE", max(_seconds(lifetime), 1))
         made = None
         if token is None or (login and self.user not in ("", user)) or (logout and self.renew):
             made = self._create(user, lifetime, fields)
@@ -297,11 +294,16 @@ class Stored:
         marked = old.is_marked(token)
         data = None if marked else old.read(token)
         if data is not None and _seconds(lifetime := store.lifetime(data)) > 0:
-            user = store.user_of(data)
+            user, fields = store.user_of(data), {}
+            for key, value in data.items():
+                try:
+                    fields[str(key)] = store.encode(value)
+                except (TypeError, ValueError):  # the old libraries pickle, and so take more types
+                    log.warning("The session key %r cannot be serialized, and is left out", key)
             try:
                 store.send("SESSION.PUT", store.room.namespace, token, user, "NX",
                            *option("AUTHAT", round(switch.at.timestamp() * 1000) if user else None),
-                           *self._terms(user, lifetime), *paired("FIELDS", store.fields(data)))
+                           *self._terms(user, lifetime), *paired("FIELDS", fields))
                 if switch.keep:
                     # The old workers can prolong the key, so the mark must outlast it.
                     old.mark(token, 2 * _seconds(lifetime) + 86400)

@@ -14,6 +14,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 Word = str | bytes | int
 Plan = Generator[Sequence[Word], Any, T]
+_FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON")  # a RedisCluster must be told where these go
 
 
 class Client(Protocol):
@@ -56,9 +57,12 @@ class Sender:
         # Bytes go out and come back, whatever the client's encoding and decode_responses are.
         encoded = (word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
                    for word in words)
-        if name in getattr(self.client, "response_callbacks", ()):
-            return self.client.execute_command(name, *encoded)  # older parsers fail on the option
-        return self.client.execute_command(name, *encoded, NEVER_DECODE=True)
+        options: dict[str, object] = {}
+        if name not in getattr(self.client, "response_callbacks", ()):  # old ones fail on options
+            options["NEVER_DECODE"] = True
+        if name in _FOR_ANY_NODE and hasattr(self.client, "get_random_node"):
+            options["target_nodes"] = self.client.get_random_node()
+        return self.client.execute_command(name, *encoded, **options)
 
 
 class Blocking(Sender):
@@ -79,6 +83,8 @@ class Blocking(Sender):
 class Awaiting(Sender):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        if hasattr(self.client, "get_random_node") and hasattr(self.client, "initialize"):
+            await self.client.initialize()  # a RedisCluster knows no nodes before
         with _typed_errors():
             return await self._execute(*command)
 

@@ -11,7 +11,7 @@ from flask import Flask, Request, Response, current_app, g
 from flask import session as current_session
 from flask.sessions import (SecureCookieSession, SessionInterface, SessionMixin,
                             session_json_serializer)
-from itsdangerous import BadSignature, Signer
+from itsdangerous import BadSignature, Signer, want_bytes
 
 from ._calls import Cloakroom
 from ._errors import NoSession, SessionLimit
@@ -151,6 +151,7 @@ class CloakroomInterface(SessionInterface):
 
     user             the key of the session that names the user, or a function of the session
     meta             a function of the request that gives the meta of a device
+    serializer       has `dumps` and `loads` for each value
     remember_cookie  lets Flask-Login's second cookie log users in, though no logout can end it
     switched_at      when the application has left Flask-Session, whose sessions are taken over
     keep_old         leaves their keys to workers that still run Flask-Session
@@ -158,15 +159,14 @@ class CloakroomInterface(SessionInterface):
 
     def __init__(self, client: Client, namespace: str = "flask", *, user: FindUser = "_user_id",
                  meta: Callable[[Request], Mapping[str, str]] | None = None,
-                 remember_cookie: bool = False, switched_at: datetime | None = None,
-                 keep_old: bool = False) -> None:
+                 serializer: Any = session_json_serializer, remember_cookie: bool = False,
+                 switched_at: datetime | None = None, keep_old: bool = False) -> None:
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie = remember_cookie
         switch = Switch(_FlaskSessionKeys(client), switched_at, keep_old) if switched_at else None
-        self._store = Store(
-            self.cloakroom, user, lambda value: session_json_serializer.dumps(value).encode(),
-            lambda field: session_json_serializer.loads(field.decode()), _lifetime, switch)
+        self._store = Store(self.cloakroom, user, lambda value: want_bytes(serializer.dumps(value)),
+                            serializer.loads, _lifetime, switch)
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         session = CloakroomSession(Stored(self._store, self._meta(request)),

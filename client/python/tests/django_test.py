@@ -176,9 +176,12 @@ class DjangoTest(unittest.IsolatedAsyncioTestCase):
         old = cache.SessionStore()
         old.update({auth.SESSION_KEY: "1", "cart": "3" * 100})
         old.set_expiry(timedelta(days=40))
+        old["odd"] = {"no", "JSON"}
         old.save()
+        del old["odd"]
         self.configure(CLIENT=None, SWITCHED_AT=timezone.now())
-        self.assertEqual(stored(old.session_key), dict(old.items()))
+        with self.assertLogs("cloakroom"):
+            self.assertEqual(stored(old.session_key), dict(old.items()))
         self.assertFalse(old.exists(old.session_key))
         self.assertAlmostEqual(cloakroom().devices(1)[0].deadline, old.get_expiry_date(),
                                delta=timedelta(seconds=3))

@@ -1,5 +1,6 @@
 """What is special about Flask. The cases that all stores share are in tests/stores."""
 
+import pickle
 import time
 import unittest
 import uuid
@@ -67,6 +68,12 @@ class FlaskTest(unittest.TestCase):
         self.visit(lambda: session.update(data))
         self.assertNotIn("Expires", self.sent[0])
         self.assertEqual(self.visit(lambda: dict(session)), data)
+
+    def test_another_serializer(self):
+        self.configure(serializer=pickle)
+        self.visit(lambda: session.update(tags={"a", "b"}))
+        self.assertEqual(self.visit(lambda: session.increment("count", 2)), 2)
+        self.assertEqual(self.visit(lambda: dict(session)), {"tags": {"a", "b"}, "count": 2})
 
     def test_remember_me_is_a_long_session_that_can_be_ended(self):
         self.visit(lambda: flask_login.login_user(User("ana"), remember=True))
