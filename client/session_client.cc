@@ -29,6 +29,28 @@ Words Begin(std::string_view command, std::string_view first) {
   return words;
 }
 
+Words GetWords(std::string_view token, const GetOptions& options) {
+  Words words = Begin("SESSION.GET", token);
+  if (options.fields && options.fields->empty()) Append(words, "NODATA");
+  if (options.fields) AppendList(words, "FIELDS", *options.fields);
+  if (!options.touch) Append(words, "NOTOUCH");
+  AppendNumber(words, "IFNEWER", options.if_newer);
+  AppendSeconds(words, "MAXAUTHAGE", options.auth_age_max);
+  AppendNamespace(words, options.ns);
+  return words;
+}
+
+/// Appends the options that SET and ROTATE share.
+template <typename Options>
+void AppendChanges(Words& words, const Options& options) {
+  AppendNumber(words, "IFVER", options.if_version);
+  AppendSeconds(words, "IDLE", options.idle);
+  AppendSeconds(words, "ABS", options.abs);
+  AppendList(words, "DEL", options.remove);
+  AppendPairs(words, "META", options.meta);
+  AppendPairs(words, "FIELDS", options.fields);
+}
+
 }  // namespace
 
 Result<SessionClient> SessionClient::Connect(const Endpoint& endpoint) {
@@ -61,27 +83,28 @@ Result<MintedSession> SessionClient::CreateAnonymous(std::string_view ns,
 
 Result<std::optional<SessionView>> SessionClient::Get(std::string_view token,
                                                       const GetOptions& options) {
-  Words words = Begin("SESSION.GET", token);
-  if (options.fields && options.fields->empty()) Append(words, "NODATA");
-  if (options.fields) AppendList(words, "FIELDS", *options.fields);
-  if (!options.touch) Append(words, "NOTOUCH");
-  AppendNumber(words, "IFNEWER", options.if_newer);
-  AppendSeconds(words, "MAXAUTHAGE", options.auth_age_max);
-  AppendNamespace(words, options.ns);
-  TRY(const ReplyPtr reply, Call(words));
+  TRY(const ReplyPtr reply, Call(GetWords(token, options)));
   if (reply->type == REDIS_REPLY_NIL) return std::nullopt;
   TRY(SessionView view, ReadView(*reply));
   return view;
 }
 
+Result<std::optional<BriefSession>> SessionClient::GetBrief(std::string_view token,
+                                                            const GetOptions& options) {
+  Words words = GetWords(token, options);
+  Append(words, "BRIEF");
+  TRY(const ReplyPtr reply, Call(words));
+  if (reply->type == REDIS_REPLY_NIL) return std::nullopt;
+  TRY(BriefSession session, ReadBrief(*reply));
+  return session;
+}
+
 Result<uint64_t> SessionClient::Set(std::string_view token, const SetOptions& options) {
   Words words = Begin("SESSION.SET", token);
-  AppendNumber(words, "IFVER", options.if_version);
   AppendNumber(words, "SINCE", options.since);
   AppendList(words, "UNCHANGED", options.unchanged);
-  AppendList(words, "DEL", options.remove);
-  AppendPairs(words, "META", options.meta);
-  AppendPairs(words, "FIELDS", options.fields);
+  AppendChanges(words, options);
+  if (options.logout) Append(words, "LOGOUT");
   AppendNamespace(words, options.ns);
   TRY(const int64_t version, CallForInteger(words));
   return static_cast<uint64_t>(version);
@@ -105,11 +128,13 @@ Result<int64_t> SessionClient::Touch(std::string_view token, std::optional<Secon
 
 Result<MintedSession> SessionClient::Rotate(std::string_view token, const RotateOptions& options) {
   Words words = Begin("SESSION.ROTATE", token);
+  if (options.to) Append(words, "TO", *options.to);
   if (options.user) Append(words, "USER", *options.user);
   if (options.reauthenticated) Append(words, "REAUTH");
   AppendNumber(words, "AUTHAT", options.auth_at);
   if (options.grace) Append(words, "GRACE", options.grace->count());
   AppendMax(words, options.max, options.on_limit);
+  AppendChanges(words, options);
   AppendNamespace(words, options.ns);
   return CallForToken(words);
 }
@@ -148,6 +173,30 @@ Result<int64_t> SessionClient::Revoke(std::string_view ns, std::string_view user
   Append(words, user);
   AppendList(words, "HANDLE", handles);
   return CallForInteger(words);
+}
+
+Result<std::optional<EndedSession>> SessionClient::Why(std::string_view token,
+                                                       std::optional<std::string_view> ns) {
+  Words words = Begin("SESSION.WHY", token);
+  AppendNamespace(words, ns);
+  TRY(const ReplyPtr reply, Call(words));
+  if (reply->type == REDIS_REPLY_NIL) return std::nullopt;
+  TRY(EndedSession session, ReadEnded(*reply));
+  return session;
+}
+
+Result<std::vector<EndedSession>> SessionClient::Ended(std::string_view ns, std::string_view user) {
+  Words words = Begin("SESSION.ENDED", ns);
+  Append(words, user);
+  TRY(const ReplyPtr reply, Call(words));
+  if (reply->type != REDIS_REPLY_ARRAY)
+    return Fail(Code::kVerbatim, "the server's reply is no list");
+  std::vector<EndedSession> sessions;
+  for (size_t i = 0; i < reply->elements; ++i) {
+    TRY(EndedSession session, ReadEnded(*reply->element[i]));
+    sessions.push_back(std::move(session));
+  }
+  return sessions;
 }
 
 Result<ReplyPtr> SessionClient::Call(const Words& words) { return CallForValue(link_, words); }

@@ -54,6 +54,9 @@ struct SetOptions {
   NamedValues meta{};
   NamedValues fields{};
   std::optional<std::string> ns{};
+  std::optional<Seconds> idle{};
+  std::optional<Seconds> abs{};  // counts from the login
+  bool logout = false;  // the token goes on as a visitor's, whose changes need `if_version`
 };
 
 struct RotateOptions {
@@ -64,6 +67,14 @@ struct RotateOptions {
   std::optional<uint32_t> max{};
   OnLimit on_limit = OnLimit::kEvict;
   std::optional<std::string> ns{};
+  std::optional<std::string> to{};  // the new token, if the caller makes it
+  // As in SetOptions.
+  std::optional<uint64_t> if_version{};
+  std::optional<Seconds> idle{};
+  std::optional<Seconds> abs{};
+  std::vector<std::string> remove{};
+  NamedValues meta{};
+  NamedValues fields{};
 };
 
 /// A new token. The server keeps only its hash, so it cannot be asked for again.
@@ -89,6 +100,25 @@ struct SessionView {
   bool reauth = false;  // whether the authentication is older than auth_age_max
   NamedValues meta;
   NamedValues fields;
+};
+
+struct BriefSession {
+  std::string user;  // empty: a visitor
+  uint64_t version = 0;
+  NamedValues fields;
+};
+
+/// What the history of a namespace has of a session.
+struct EndedSession {
+  std::string ns;
+  std::string user;
+  std::string handle;
+  std::string reason;  // logout, revoked, cap, reuse, idle or absolute
+  std::string by;      // the account that has revoked it
+  TimeMs created = 0;
+  TimeMs seen = 0;
+  TimeMs ended = 0;
+  NamedValues meta;
 };
 
 struct ListedSession {
@@ -136,6 +166,9 @@ class SessionClient {
   /// no such session.
   [[nodiscard]] Result<std::optional<SessionView>> Get(std::string_view token,
                                                        const GetOptions& options = {});
+  /// As Get, with a shorter reply. `options.auth_age_max` must not be set.
+  [[nodiscard]] Result<std::optional<BriefSession>> GetBrief(std::string_view token,
+                                                             const GetOptions& options = {});
   /// Sets and removes fields of a session. Returns the new version.
   [[nodiscard]] Result<uint64_t> Set(std::string_view token, const SetOptions& options);
   /// Adds to an integer field. Returns its new value.
@@ -164,6 +197,11 @@ class SessionClient {
   /// Ends the sessions with these handles. Precondition: there is at least one handle.
   [[nodiscard]] Result<int64_t> Revoke(std::string_view ns, std::string_view user,
                                        std::span<const std::string> handles);
+  /// Why the session of a token has ended. nullopt: it has not, or the history does not have it.
+  [[nodiscard]] Result<std::optional<EndedSession>> Why(
+      std::string_view token, std::optional<std::string_view> ns = std::nullopt);
+  /// The ended sessions of a user that the history has, the newest first.
+  [[nodiscard]] Result<std::vector<EndedSession>> Ended(std::string_view ns, std::string_view user);
 
  private:
   [[nodiscard]] Result<ReplyPtr> Call(const std::vector<std::string>& words);

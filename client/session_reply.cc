@@ -133,6 +133,34 @@ Result<SessionView> ReadView(const redisReply& reply) {
   return out;
 }
 
+Result<BriefSession> ReadBrief(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_ARRAY || reply.elements < 2 || reply.elements % 2 != 0)
+    return Fail(Code::kVerbatim, "the server's reply is no user, version and fields");
+  BriefSession out;
+  TRY_VOID(ReadText(*reply.element[0], out.user));
+  TRY_VOID(ReadVersion(*reply.element[1], out.version));
+  for (size_t i = 2; i < reply.elements; i += 2)
+    out.fields.emplace_back(StringOf(*reply.element[i]), StringOf(*reply.element[i + 1]));
+  return out;
+}
+
+Result<EndedSession> ReadEnded(const redisReply& reply) {
+  EndedSession out;
+  TRY_VOID(EachPair(reply, [&](std::string_view name, const redisReply& value) -> Result<void> {
+    if (name == "ns") return ReadText(value, out.ns);
+    if (name == "user") return ReadText(value, out.user);
+    if (name == "handle") return ReadText(value, out.handle);
+    if (name == "reason") return ReadText(value, out.reason);
+    if (name == "by") return ReadText(value, out.by);
+    if (name == "created") return ReadNumber(value, out.created);
+    if (name == "seen") return ReadNumber(value, out.seen);
+    if (name == "ended") return ReadNumber(value, out.ended);
+    if (name == "meta") return ReadNamedValues(value, out.meta);
+    return {};
+  }));
+  return out;
+}
+
 Result<SessionPage> ReadPage(const redisReply& reply) {
   if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 2)
     return Fail(Code::kVerbatim, "the server's reply is no cursor and list");

@@ -14,6 +14,8 @@ inline namespace client_library {
 [[nodiscard]] Result<int64_t> ReadInteger(const redisReply& reply);
 [[nodiscard]] Result<MintedSession> ReadMinted(const redisReply& reply);
 [[nodiscard]] Result<SessionView> ReadView(const redisReply& reply);
+[[nodiscard]] Result<BriefSession> ReadBrief(const redisReply& reply);
+[[nodiscard]] Result<EndedSession> ReadEnded(const redisReply& reply);
 [[nodiscard]] Result<SessionPage> ReadPage(const redisReply& reply);
 
 /// Parsers for the parts of a reply, with the same errors.

@@ -160,6 +160,8 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   report.move_bytes_per_second = Number(object, "move_bytes_per_second");
   report.move_seconds_left = Number(object, "move_seconds_left");
   report.moves_stopped = Flag(object, "moves_stopped");
+  for (const json& ns : Member(object, "scattered"))
+    if (ns.is_string()) report.scattered.push_back(ns.get<std::string>());
   for (const json& warning : Member(object, "warnings"))
     if (warning.is_string()) report.warnings.push_back(warning.get<std::string>());
   return report;
@@ -201,6 +203,9 @@ std::string ClusterTables(const ClusterReport& report) {
   }
   if (report.slots_to_move > 0)
     text += fmt::format("\nslots move to other shards: {}\n", MovesText(report));
+  if (!report.scattered.empty()) text += "\n";
+  for (const std::string& ns : report.scattered)
+    text += "scattered: " + ns + " has sessions outside the slots of their users\n";
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
   return text;

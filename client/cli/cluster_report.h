@@ -47,8 +47,9 @@ struct ClusterReport {
   uint64_t slots_to_move = 0;
   uint64_t move_bytes_left = 0;
   uint64_t move_bytes_per_second = 0;
-  uint64_t move_seconds_left = 0;  // 0: not known
-  bool moves_stopped = false;      // people have stopped them
+  uint64_t move_seconds_left = 0;      // 0: not known
+  bool moves_stopped = false;          // people have stopped them
+  std::vector<std::string> scattered;  // namespaces with sessions far from their users
   std::vector<std::string> warnings;
 
   /// The node with this id, or nullptr.

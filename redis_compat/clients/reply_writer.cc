@@ -126,7 +126,7 @@ void ReplyWriter::EndForwarded(Connection& connection) {
   // A blocked command has no reply yet, so the farewell needs no lease.
   if (connection.PendingBytes() == 0) connection.leased = false;
   // A command that waits for a job, such as a login in another shard, has begun.
-  const bool has_begun = connection.client.awaited_job != 0 && !connection.client.may_leave_job;
+  const bool has_begun = connection.client.awaited_job != 0;
   connection.output.Writer(pool_).push_back(has_begun ? kRepliesLost : kFarewell);
   CloseAfterReply(connection);
 }

@@ -149,7 +149,6 @@ struct ClientState {
   size_t awaited_memory_bytes = 0;      // 0: it does not wait for memory
   uint64_t awaited_log_bytes = 0;       // space in the log; 0: it does not wait for that
   uint64_t awaited_job = 0;             // a job that it has begun, such as an image; 0: none
-  bool may_leave_job = false;           // another node may begin the command anew
   int64_t awaited_count = 0;            // what it will answer when that job has ended
   std::optional<TimeMs> wait_until_ms;  // when WAIT or a blocking command gives up
   Blocking blocking = Blocking::kNo;
@@ -173,7 +172,6 @@ struct ClientState {
     awaited_memory_bytes = 0;
     awaited_log_bytes = 0;
     awaited_job = 0;
-    may_leave_job = false;
     wait_until_ms.reset();
   }
 

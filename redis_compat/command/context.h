@@ -72,6 +72,8 @@ struct CommandContext {
   std::optional<AckLevel> ack;
   /// The policy whose `ack replicas N` this command's reply waits for, or nullptr.
   const SessionPolicy* awaited = nullptr;
+  /// Set by a handler whose row has no kEndsSessions, if this call is to wait as those do.
+  bool ends_login = false;
   /// Set by a handler that must wait. Its batch is empty, and the dispatcher drops its reply. The
   /// command runs again when the server resumes the client: see modules/await_job.h.
   bool waits = false;

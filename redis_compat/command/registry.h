@@ -87,6 +87,9 @@ enum CommandFlag : uint64_t {
   kNeverMoved = 1ULL << 52,   // is forwarded also for a cluster-aware client
   kAsksHome = 1ULL << 53,     // may ask another shard, which only a primary can
   kFriendSlots = 1ULL << 54,  // its cursor is about friend slots; goes with kHasCursor
+  // Has no key. COMMAND shows word 1 as one, because some cluster-aware libraries need a slot.
+  kShowsKey = 1ULL << 55,
+  kOfHistory = 1ULL << 56,  // all shards, also if only ended sessions are far from their users
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
@@ -141,6 +144,7 @@ enum class ReplyMerge : uint8_t {
   kAnySuccess,      // a reply that is no error, if there is one
   kSamePolicy,      // the policy of a namespace, which all shards must agree on
   kNewestSessions,  // a list of sessions, last seen first, with a cursor for each shard
+  kNewestEnded,     // the history of a user, the newest first
 };
 
 /// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL

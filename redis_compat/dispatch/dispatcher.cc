@@ -271,7 +271,8 @@ void Dispatcher::Impl::Call(ClientState& client, Args args, const Command& comma
     if (ctx.restored_clock) [[unlikely]]
       SetClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
   }
-  if ((command.spec->flags & (kEndsSessions | kOfRows)) != 0 && done) [[unlikely]]
+  if (((command.spec->flags & (kEndsSessions | kOfRows)) != 0 || ctx.ends_login) && done)
+      [[unlikely]]
     AskForSafety(ctx, start, out.size());
   if (ctx.awaited != nullptr && done) [[unlikely]]
     acks.Await(*ctx.awaited, shard.durability().promised(), start, out.size());

@@ -25,7 +25,8 @@ std::optional<Error> Redirection(const ClientState& client, Args args, const Com
                                  const ClusterControl& cluster) {
   const size_t at = FirstKeyAt(spec, args);
   const bool reads = (spec.flags & kReadonly) != 0;
-  const bool stays = (spec.flags & kNeverMoved) != 0 || (reads && client.reads_here);
+  const bool stays =
+      ((spec.flags & kNeverMoved) != 0 && !client.in_multi) || (reads && client.reads_here);
   if (at == 0 || !NeedsPrimary(spec) || stays) return std::nullopt;
   return MovedTo(
       client,

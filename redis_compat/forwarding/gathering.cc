@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include <functional>
 #include "redis_compat/resp/reply_scanner.h"
 #include "store/base/format.h"
 
@@ -31,6 +32,14 @@ std::vector<std::string_view> ElementsOf(std::string_view reply) {
     reply.remove_prefix(size);
   }
   return elements;
+}
+
+/// The value of `name` in a map, as it came.
+std::string_view ValueOf(std::string_view map, std::string_view name) {
+  const std::vector<std::string_view> items = ElementsOf(map);
+  for (size_t i = 0; i + 1 < items.size(); i += 2)
+    if (items[i].ends_with(fmt::format("\n{}\r\n", name))) return items[i + 1];
+  return ":0\r\n";
 }
 
 // A cursor behind which no session is.
@@ -145,6 +154,7 @@ std::string Gathering::Reply() const {
     return difference.empty() ? first : difference;
   }
   if (merge_ == ReplyMerge::kNewestSessions) return Newest();
+  if (merge_ == ReplyMerge::kNewestEnded) return NewestEnded();
   switch (first.front()) {
     case ':':
       return Sum(merge_ == ReplyMerge::kLeast);
@@ -240,13 +250,8 @@ std::string Gathering::Newest() const {
   std::string cursor;
   for (const Part* const part : Answers()) {
     const std::vector<std::string_view> page = ElementsOf(part->reply);
-    for (const std::string_view session : ElementsOf(page.back())) {
-      const std::vector<std::string_view> items = ElementsOf(session);
-      int64_t seen = 0;
-      for (size_t i = 0; i + 1 < items.size(); i += 2)
-        if (items[i].ends_with("\nseen\r\n")) seen = NumberOf(items[i + 1]);
-      all.push_back({seen, session});
-    }
+    for (const std::string_view session : ElementsOf(page.back()))
+      all.push_back({NumberOf(ValueOf(session, "seen")), session});
     std::string_view its = page.front().substr(page.front().find('\n') + 1);
     its.remove_suffix(2);
     if (its == "0") continue;
@@ -262,6 +267,21 @@ std::string Gathering::Newest() const {
   std::string reply;
   AppendFormat(reply, "*2\r\n${}\r\n{}\r\n", cursor.size(), cursor);
   return reply + ArrayOf(sessions);
+}
+
+/// A user's ended sessions, the newest first. One that was on its way may have ended in two shards.
+std::string Gathering::NewestEnded() const {
+  std::vector<std::string_view> all;
+  std::set<std::string_view> handles;
+  for (const Part* const part : Answers())
+    for (const std::string_view session : ElementsOf(part->reply))
+      if (handles.insert(ValueOf(session, "handle")).second) all.push_back(session);
+  std::ranges::stable_sort(all, std::greater(), [](std::string_view session) {
+    return NumberOf(ValueOf(session, "ended"));
+  });
+  constexpr size_t kListedMax = 20;  // as many as one shard keeps
+  all.resize(std::min(all.size(), kListedMax));
+  return ArrayOf(all);
 }
 
 /// Adds up the numbers that stand at the same place. Other elements are the same in all replies.

@@ -83,7 +83,8 @@ class SlotRouter {
   ShardId keyless_ = 0;
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
-  std::set<std::string, std::less<>> scattered_;  // namespaces: see kScatteredSetting
+  std::set<std::string, std::less<>> scattered_;          // namespaces: see kScatteredSetting
+  std::set<std::string, std::less<>> scattered_history_;  // see kScatteredHistorySetting
 };
 
 }  // namespace cloakroom

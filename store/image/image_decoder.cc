@@ -2,6 +2,7 @@
 
 #include <limits>
 
+#include "store/op/op_payload.h"
 #include "store/op/session_op.h"
 
 namespace cloakroom {
@@ -39,7 +40,10 @@ Result<void> ImageDecoder::Item(ItemKind kind) {
     case ItemKind::kLarge:
       return Entry(true);
     case ItemKind::kTombstone:
-      return Tombstone();
+    case ItemKind::kSpentToken:
+      return Tombstone(kind == ItemKind::kSpentToken);
+    case ItemKind::kEnded:
+      return Ended();
     case ItemKind::kUserMark:
       return UserMark();
     case ItemKind::kBytes:
@@ -148,13 +152,28 @@ std::span<const SpentToken> ImageDecoder::SpentTokens() {
   return in_.ok() ? std::span(spent_).first(count) : std::span<const SpentToken>();
 }
 
-Result<void> ImageDecoder::Tombstone() {
+Result<void> ImageDecoder::Tombstone(bool is_spent) {
   const std::string_view key = in_.Bytes(SessionKey::kBytes);
   const TimeMs until = Deadline();
+  SpentToken spent;
+  if (is_spent) {
+    ReadFixed(in_, spent.session);
+    ReadFixed(in_, spent.nonce);
+    spent.grace_until = Time();
+    spent.rotated_at = Time();
+  }
   if (!in_.ok()) return NotWellFormed();
   ++entries_;
   if (loader_ == nullptr) return {};
-  return loader_->sessions().AddTombstone(SessionKey::FromBytes(key), until);
+  return loader_->sessions().AddTombstone(SessionKey::FromBytes(key), until,
+                                          is_spent ? &spent : nullptr);
+}
+
+Result<void> ImageDecoder::Ended() {
+  const std::string_view record = in_.Sized();
+  if (!in_.ok()) return NotWellFormed();
+  ++entries_;
+  return loader_ == nullptr ? Result<void>() : loader_->sessions().AddEnded(record);
 }
 
 Result<void> ImageDecoder::UserMark() {

@@ -36,7 +36,8 @@ class ImageDecoder {
   [[nodiscard]] Result<void> Namespace();
   [[nodiscard]] Result<void> Shape();
   [[nodiscard]] Result<void> Session(bool lone);
-  [[nodiscard]] Result<void> Tombstone();
+  [[nodiscard]] Result<void> Tombstone(bool is_spent);
+  [[nodiscard]] Result<void> Ended();
   [[nodiscard]] Result<void> UserMark();
   [[nodiscard]] Result<void> Entry(bool large);
   [[nodiscard]] Result<void> Part(ItemKind kind);

@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
-  if (keys.HasRows()) return 5;
+  if (keys.HasRows() || keys.sessions().had_store_forms()) return 5;
   if (keys.HadSequences()) return 4;
   if (!origin.empty()) return 3;
   return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;
@@ -147,6 +147,25 @@ void ImageEncoder::OnTombstone(const SessionKey& key, TimeMs until) {
   Begin(ItemKind::kTombstone);
   items_ += key.view();
   Deadline(until);
+  ++end_.entries;
+  EndItem();
+}
+
+void ImageEncoder::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
+  Begin(ItemKind::kSpentToken);
+  items_ += key.view();
+  Deadline(until);
+  items_ += spent.session.view();
+  items_ += spent.nonce.view();
+  Number(static_cast<uint64_t>(spent.grace_until));
+  Number(static_cast<uint64_t>(spent.rotated_at));
+  ++end_.entries;
+  EndItem();
+}
+
+void ImageEncoder::OnEnded(std::string_view record) {
+  Begin(ItemKind::kEnded);
+  AppendSized(items_, record);
   ++end_.entries;
   EndItem();
 }

@@ -93,6 +93,8 @@ enum class ItemKind : uint8_t {
   kMember = 12,
   kTimedField = 13,
   kOrigin = 14,
+  kSpentToken = 15,
+  kEnded = 16,
 };
 
 }  // namespace cloakroom

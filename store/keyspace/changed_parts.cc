@@ -7,6 +7,7 @@
 #include "store/base/coding.h"
 #include "store/collections/collection.h"
 #include "store/collections/value_types.h"
+#include "store/op/session_history_op.h"
 #include "store/op/session_place_op.h"
 
 namespace cloakroom {
@@ -25,7 +26,7 @@ std::string StatePart::Name() const {
   std::string name(1, static_cast<char>(kind));
   AppendVarint(name, db);
   AppendSized(name, key);
-  if (kind == Kind::kElement || kind == Kind::kRevoked) name += element;
+  if (kind == Kind::kElement || kind == Kind::kRevoked || kind == Kind::kHistory) name += element;
   if (kind == Kind::kBytes) {
     AppendVarint(name, offset);
     AppendVarint(name, size_bytes);
@@ -39,7 +40,7 @@ StatePart StatePart::Of(std::string_view name) {
   ByteReader bytes(name.substr(1));
   part.db = static_cast<uint32_t>(bytes.Varint());
   part.key = bytes.Sized();
-  if (part.kind == Kind::kElement || part.kind == Kind::kRevoked)
+  if (part.kind == Kind::kElement || part.kind == Kind::kRevoked || part.kind == Kind::kHistory)
     part.element = bytes.Bytes(bytes.left());
   if (part.kind == Kind::kBytes) {
     part.offset = bytes.Varint();
@@ -69,7 +70,8 @@ ChangedParts::~ChangedParts() { keys_.RemoveChangeObserver(*this); }
 
 bool ChangedParts::Concerns(const StatePart& part) const {
   if (slots_ == nullptr) return !IsRowDb(part.db);
-  if (part.kind == Kind::kPolicy) return true;
+  if (part.kind == Kind::kPolicy || part.kind == Kind::kHistory) return true;
+  if (part.kind == Kind::kRevoked && part.key == kEveryUser) return true;
   if (part.kind == Kind::kSession) return (*slots_)[SessionKey::FromBytes(part.key).slot()];
   return (*slots_)[SlotIn(part.db, SlotOf(part.key))];
 }
@@ -180,7 +182,7 @@ void ChangedParts::NoteValue(const Op& op) {
 void ChangedParts::NoteSession(const Op& op) {
   StatePart part{.kind = Kind::kSession, .key = op.key};
   if (op.kind == kOpSessionPut || op.kind == kOpSessionSlide || op.kind == kOpSessionMerge ||
-      op.kind == kOpSessionPlace)
+      op.kind == kOpSessionPlace || op.kind == kOpSessionLogout)
     return Add(part);
   if (slots_ != nullptr && op.kind == kOpSessionPolicy)
     return Add({.kind = StatePart::Kind::kPolicy, .key = op.key});
@@ -188,6 +190,10 @@ void ChangedParts::NoteSession(const Op& op) {
     SessionMarkUserOp mark;
     CHECK(Decode(op, mark));
     return Add({.kind = StatePart::Kind::kRevoked, .key = mark.user, .element = mark.ns});
+  }
+  if (SessionForgetOp forget; slots_ != nullptr && op.kind == kOpSessionForget) {
+    CHECK(Decode(op, forget));
+    if (!forget.handle) Add({.kind = Kind::kHistory, .key = forget.user, .element = forget.ns});
   }
   if (op.kind != kOpSessionRotate) return;  // SessionEnded reports the end of sessions
   Add(part);

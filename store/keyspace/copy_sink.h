@@ -41,7 +41,7 @@ class CopySink {
   /// Removes all elements of a list but `kept`, at least one, from `first` on.
   virtual void TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) = 0;
 
-  /// Sends the present value of a session, a revocation or a policy.
+  /// Sends the present value of a session, a revocation, a policy or a user's history.
   virtual void PutSessionPart(const StatePart& part) = 0;
 
  protected:

@@ -6,6 +6,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include <map>
+#include <vector>
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
@@ -13,6 +15,7 @@
 #include "store/keyspace/keyspace_capture.h"
 #include "store/op/session_op.h"
 #include "store/sessions/capture_sink.h"
+#include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -32,7 +35,17 @@ struct Sum {
   }
 };
 
-enum class Part : char { kPolicy, kSession, kItem, kTombstone, kMark, kKey, kBytes, kElement };
+enum class Part : char {
+  kPolicy,
+  kSession,
+  kItem,
+  kTombstone,
+  kMark,
+  kKey,
+  kBytes,
+  kElement,
+  kEnded
+};
 
 /// The bytes that are hashed: numbers and sized texts in a row.
 class Form {
@@ -60,7 +73,13 @@ class Form {
 
 class DigestSink final : public CaptureSink {
  public:
-  [[nodiscard]] const Sum& sum() const { return sum_; }
+  [[nodiscard]] Sum sum() const {
+    Sum all = sum_;
+    for (const auto& [user, records] : ended_)
+      for (const std::string& record : records)
+        all += Form().Begin(Part::kEnded).Text(record).sum();
+    return all;
+  }
 
   void OnSerial(uint64_t /*serial*/) override {}
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
@@ -76,6 +95,20 @@ class DigestSink final : public CaptureSink {
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override {
     sum_ += form_.Begin(Part::kTombstone).Text(key.view()).Time(until).sum();
+  }
+  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override {
+    sum_ += form_.Begin(Part::kTombstone)
+                .Text(key.view())
+                .Time(until)
+                .Text(spent.session.view())
+                .Text(spent.nonce.view())
+                .sum();
+  }
+  void OnEnded(std::string_view record) override {
+    const EndedSession read = ViewEnded(record);
+    std::vector<std::string>& records = ended_[{std::string(read.ns), std::string(read.user)}];
+    records.emplace_back(record);
+    if (records.size() > SessionHistory::kUserRecordsMax) KeepNewest(records);
   }
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
     sum_ += form_.Begin(Part::kMark).Text(names_.at(ns)).Text(user).Time(at).Time(until).sum();
@@ -142,6 +175,8 @@ class DigestSink final : public CaptureSink {
   Form form_;
   std::unordered_map<uint32_t, std::string> names_;  // of namespaces
   std::unordered_map<uint64_t, Large> large_;        // by their numbers
+  // By namespace and user. Which records count is known only when all have come.
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> ended_;
 };
 
 void DigestSink::OnSession(const CapturedSession& session) {
@@ -153,7 +188,7 @@ void DigestSink::OnSession(const CapturedSession& session) {
       .Text(view.handle().view())
       .Number(view.flags & SessionView::kByPut)
       .Number(view.version)
-      .Number(view.forgotten)
+      .Number(uint64_t{view.logged_out} << 32 | view.forgotten)
       .Time(session.deadline)
       .Time(view.created)
       .Time(view.seen)
@@ -201,7 +236,7 @@ bool KeyspaceDigest::Step(size_t budget) {
 
 std::string KeyspaceDigest::Text() const {
   CHECK(impl_->done);
-  const Sum& sum = impl_->sink.sum();
+  const Sum sum = impl_->sink.sum();
   return fmt::format("{:016x}{:016x}", sum.high, sum.low);
 }
 

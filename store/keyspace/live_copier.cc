@@ -55,6 +55,7 @@ void LiveCopier::WalkAll() {
     return;
   }
   walks_.push_back({.of = Walk::Of::kRevocations});
+  walks_.push_back({.of = Walk::Of::kHistory});  // has the sessions that were freed meanwhile
   for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
     if ((*options_.slots)[slot]) total_ += keys_.EntriesIn(slot);
 }
@@ -82,6 +83,13 @@ void LiveCopier::Scan(TimeMs now) {
     walk.cursor = sessions.ScanSlots(*slots, walk.cursor, [&](const SessionKey& key) {
       note({.kind = PartKind::kSession, .key = key.view()});
     });
+  } else if (walk.of == Walk::Of::kHistory) {
+    walk.cursor = sessions.history().Scan(walk.cursor, [&](std::string_view record) {
+      const SessionKey key = ViewEnded(record).key;
+      if (!(*slots)[key.slot()]) return;
+      note({.kind = PartKind::kSession, .key = key.view()});
+      ++total_;
+    });
   } else {
     walk.cursor =
         sessions.users().ScanRevoked(*slots, walk.cursor, now, [&](const UserRevokedOp& revoked) {
@@ -104,7 +112,7 @@ bool LiveCopier::TakeFound(std::string& name) {
 bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
   const StatePart part = StatePart::Of(name);
   if (part.kind == PartKind::kSession || part.kind == PartKind::kRevoked ||
-      part.kind == PartKind::kPolicy) {
+      part.kind == PartKind::kPolicy || part.kind == PartKind::kHistory) {
     sink.PutSessionPart(part);
     return true;
   }

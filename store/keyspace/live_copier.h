@@ -36,7 +36,7 @@ class LiveCopier {
   };
   /// A scan of one table.
   struct Walk {
-    enum class Of : uint8_t { kKeys, kSessions, kRevocations };
+    enum class Of : uint8_t { kKeys, kSessions, kRevocations, kHistory };
     Of of = Of::kKeys;
     uint32_t db = 0;
     uint64_t cursor = 0;

@@ -39,8 +39,11 @@ struct PastLogins {
 PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
   PastLogins logins;
   ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
-    if (found.entry == nullptr || found.view.anonymous() || found.view.own_handle == nullptr)
-      return;
+    if (found.entry == nullptr || found.view.own_handle == nullptr) return;
+    for (size_t i = 0; i < found.view.spent_count(); ++i)  // one may be a ticket: see far_login.h
+      if (sessions.Find(found.view.spent_key(i), now).nonce.chosen())
+        logins.arrived[WithoutSlot(found.view.spent_key(i))] = key;
+    if (found.view.anonymous()) return;
     logins.at[found.view.handle()] = found.view.abs_start;
     logins.arrived[WithoutSlot(key)] = key;
   });
@@ -50,8 +53,9 @@ PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
 /// Whether a later source than that of a live session knows that it has ended.
 bool HasEndedSince(const SessionSpace& sessions, const SessionView& session, TimeMs as_of,
                    const PastLogins& logins, TimeMs now) {
+  const Namespace& ns = sessions.NamespaceOf(session);
+  if (sessions.users().RevokedAt(ns, kEveryUser, now) > as_of) return true;
   if (!session.anonymous()) {
-    const Namespace& ns = sessions.NamespaceOf(session);
     return sessions.users().RevokedAt(ns, session.user, now) > as_of ||
            sessions.users().RevokedAt(ns, SharedRevocationName(session.user), now) > as_of;
   }
@@ -73,7 +77,7 @@ void SettleMergedSessions(const SessionSpace& sessions, TimeMs now,
     if (found.entry == nullptr) {  // it may have ended while it waited
       const auto arrived = logins.arrived.find(WithoutSlot(key));
       if (age.is_current && arrived != logins.arrived.end()) ended.push_back(arrived->second);
-    } else if (found.view.anonymous() && IsLeaving(sessions, found, now)) {
+    } else if (IsLeaving(sessions, found, now)) {
       waiting.push_back(LeavingOf(sessions, found, now));
     } else if (!age.is_current && HasEndedSince(sessions, found.view, age.as_of, logins, now)) {
       ended.push_back(key);

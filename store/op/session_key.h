@@ -10,6 +10,7 @@
 
 #include "store/base/coding.h"
 #include "store/base/position.h"
+#include "store/base/time.h"
 
 namespace cloakroom {
 
@@ -68,9 +69,13 @@ inline constexpr size_t kHandleChars = 16;
 void PutHandleText(char* out, const SessionHandle& handle);
 
 /// The successor of a rotated token is computed from that token and this nonce. The nonce is the
-/// successor's slot (u16), then random bits.
+/// successor's slot (u16), then random bits. If a client has chosen the successor, it is
+///
+///   slot u16, with kChosen and perhaps kLeaves | ends_ms u32 | 10 bytes of the successor's hash
 struct SessionNonce {
   static constexpr size_t kBytes = 16;
+  static constexpr uint16_t kChosen = 0x8000;
+  static constexpr uint16_t kLeaves = 0x4000;
 
   std::array<char, kBytes> bytes{};
 
@@ -81,7 +86,39 @@ struct SessionNonce {
   }
   [[nodiscard]] std::string_view view() const { return {bytes.data(), kBytes}; }
 
+  /// The nonce of a token whose successor is `id`.
+  ///   ends_ms  for how long after the rotation a DESTROY of the token ends the session
+  ///   leaves   the session waits, because `id` belongs to another shard
+  [[nodiscard]] static SessionNonce Chosen(const SessionKey& id, TimeMs ends_ms,
+                                           bool leaves = false) {
+    SessionNonce nonce;
+    StoreInt(nonce.bytes.data(),
+             static_cast<uint16_t>(id.slot() | kChosen | (leaves ? kLeaves : 0)));
+    nonce.set_ends_ms(ends_ms);
+    std::memcpy(nonce.bytes.data() + kHashAt, id.bytes.data() + kEndsAt, kBytes - kHashAt);
+    return nonce;
+  }
+  /// The slot of the successor.
+  [[nodiscard]] uint16_t slot() const { return head() % kSlotCount; }
+  /// Whether no successor can be computed from the nonce.
+  [[nodiscard]] bool chosen() const { return (head() & kChosen) != 0; }
+  [[nodiscard]] bool leaves() const { return (head() & kLeaves) != 0; }
+  /// Whether `id` was chosen as the successor.
+  [[nodiscard]] bool Names(const SessionKey& id) const {
+    return *this == Chosen(id, ends_ms(), leaves());
+  }
+  [[nodiscard]] TimeMs ends_ms() const {
+    return chosen() ? LoadInt<uint32_t>(bytes.data() + kEndsAt) : 0;
+  }
+  /// Precondition: chosen().
+  void set_ends_ms(TimeMs ms) { StoreInt(bytes.data() + kEndsAt, static_cast<uint32_t>(ms)); }
+
   friend bool operator==(const SessionNonce&, const SessionNonce&) = default;
+
+ private:
+  static constexpr size_t kEndsAt = 2;
+  static constexpr size_t kHashAt = 6;
+  [[nodiscard]] uint16_t head() const { return LoadInt<uint16_t>(bytes.data()); }
 };
 
 }  // namespace cloakroom

@@ -75,6 +75,18 @@ size_t ReadWords(ByteReader& bytes, uint64_t parts, std::vector<std::string_view
   return static_cast<size_t>(count * parts);
 }
 
+void AppendAccount(std::string& out, std::string_view by) {
+  if (!by.empty()) AppendSized(out, by);
+}
+
+/// Reads what AppendAccount has written, which ends a payload. Returns what Done does.
+bool ReadAccount(ByteReader& bytes, std::string_view& by) {
+  by = {};
+  if (Done(bytes)) return true;
+  by = bytes.Sized();
+  return Done(bytes) && !by.empty();
+}
+
 }  // namespace
 
 void Add(WriteBatch& batch, const SessionPutOp& op) {
@@ -161,15 +173,16 @@ void Add(WriteBatch& batch, const SessionEndOp& op) {
   std::string payload;
   AppendVarint(payload, static_cast<uint64_t>(op.reason));
   AppendTimes(payload, {op.tombstone_until});
+  AppendAccount(payload, op.by);
   batch.Add(kOpSessionEnd, 0, op.key.ref(), payload);
 }
 
 bool Decode(const Op& op, SessionEndOp& out) {
   if (!ReadKey(op, out.key)) return false;
   ByteReader bytes(op.payload);
-  out.reason = static_cast<SessionEnd>(ReadEnum(bytes, 2));  // expiries are never logged
+  out.reason = static_cast<SessionEnd>(ReadEnum(bytes, 4));
   out.tombstone_until = ReadTime(bytes);
-  return Done(bytes);
+  return ReadAccount(bytes, out.by) && out.reason != SessionEnd::kExpired;  // is never logged
 }
 
 void Add(WriteBatch& batch, const SessionRotateOp& op) {
@@ -179,6 +192,7 @@ void Add(WriteBatch& batch, const SessionRotateOp& op) {
   AppendTimes(payload, {op.grace_until, op.tombstone_ms});
   AppendSized(payload, op.user);
   AppendTimes(payload, {op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms, op.version});
+  if (op.disarms || op.nonce.chosen()) AppendVarint(payload, op.disarms ? 1 : 0);
   batch.Add(kOpSessionRotate, 0, op.key.ref(), payload);
 }
 
@@ -196,7 +210,24 @@ bool Decode(const Op& op, SessionRotateOp& out) {
   out.idle_ms = ReadTime(bytes);
   out.abs_ms = ReadTime(bytes);
   out.version = ReadU32(bytes);
+  out.disarms = bytes.left() > 0 && ReadEnum(bytes, 1) != 0;
   return Done(bytes) && out.next.slot() < kSlotCount;
+}
+
+void Add(WriteBatch& batch, const SessionLogoutOp& op) {
+  std::string payload(op.handle.view());
+  AppendTimes(payload, {op.idle_ms, op.abs_ms, op.version});
+  batch.Add(kOpSessionLogout, 0, op.key.ref(), payload);
+}
+
+bool Decode(const Op& op, SessionLogoutOp& out) {
+  if (!ReadKey(op, out.key)) return false;
+  ByteReader bytes(op.payload);
+  ReadFixed(bytes, out.handle);
+  out.idle_ms = ReadTime(bytes);
+  out.abs_ms = ReadTime(bytes);
+  out.version = ReadU32(bytes);
+  return Done(bytes);
 }
 
 void Add(WriteBatch& batch, const SessionMarkUserOp& op) {
@@ -204,6 +235,7 @@ void Add(WriteBatch& batch, const SessionMarkUserOp& op) {
   AppendSized(payload, op.ns);
   AppendSized(payload, op.has_except ? op.except.view() : std::string_view());
   AppendTimes(payload, {op.until, op.tombstone_until});
+  AppendAccount(payload, op.by);
   batch.Add(kOpSessionMarkUser, 0, NameRef(op.user), payload);
 }
 
@@ -217,7 +249,7 @@ bool Decode(const Op& op, SessionMarkUserOp& out) {
   if (out.has_except) out.except = SessionKey::FromBytes(except);
   out.until = ReadTime(bytes);
   out.tombstone_until = ReadTime(bytes);
-  return Done(bytes);
+  return ReadAccount(bytes, out.by);
 }
 
 void Add(WriteBatch& batch, const SessionTrimUserOp& op) {
@@ -242,6 +274,7 @@ bool Decode(const Op& op, SessionTrimUserOp& out) {
 void Add(WriteBatch& batch, const SessionMarkNamespaceOp& op) {
   std::string payload;
   AppendTimes(payload, {op.tombstone_until});
+  AppendAccount(payload, op.by);
   batch.Add(kOpSessionMarkNamespace, 0, NameRef(op.ns), payload);
 }
 
@@ -249,7 +282,7 @@ bool Decode(const Op& op, SessionMarkNamespaceOp& out) {
   ByteReader bytes(op.payload);
   out.ns = op.key;
   out.tombstone_until = ReadTime(bytes);
-  return Done(bytes);
+  return ReadAccount(bytes, out.by);
 }
 
 void AppendPolicy(std::string& out, const SessionPolicy& policy) {
@@ -260,9 +293,11 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             policy.strict_login ? 1 : 0, policy.ack_timeout_ms, static_cast<TimeMs>(policy.preset),
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
-  if (!policy.quota.any()) return;  // builds without quotas can read such a policy
+  // Builds without quotas, or without a history, can read a policy that has none.
+  if (!policy.quota.any() && policy.history_ms == 0) return;
   AppendVarint(out, policy.quota.sessions);
   AppendVarint(out, policy.quota.bytes);
+  if (policy.history_ms != 0) AppendTimes(out, {policy.history_ms});
 }
 
 bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
@@ -284,11 +319,14 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   policy.ack = static_cast<PolicyAck>(ReadEnum(bytes, 4));
   policy.ack_replicas = policy.ack == PolicyAck::kReplicas ? ReadU32(bytes) : 0;
   SessionQuota& quota = policy.quota = {};
+  policy.history_ms = 0;
   if (Done(bytes)) return true;
   quota.sessions = bytes.Varint();
   quota.bytes = bytes.Varint();
-  return Done(bytes) && quota.any() && quota.sessions <= kQuotaSessionsMax &&
-         quota.bytes <= kQuotaBytesMax;
+  const bool has_history = bytes.left() > 0;
+  if (has_history) policy.history_ms = ReadTime(bytes);
+  return Done(bytes) && (has_history ? policy.history_ms != 0 : quota.any()) &&
+         quota.sessions <= kQuotaSessionsMax && quota.bytes <= kQuotaBytesMax;
 }
 
 void Add(WriteBatch& batch, const SessionPolicyOp& op) {

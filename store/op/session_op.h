@@ -26,12 +26,27 @@ inline constexpr auto kOpSessionMarkUser = static_cast<OpKind>(69);
 inline constexpr auto kOpSessionMarkNamespace = static_cast<OpKind>(70);
 inline constexpr auto kOpSessionPolicy = static_cast<OpKind>(71);
 inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
+inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
+
+/// The first build of a node that knows logouts, chosen tokens and the history. See kNodeBuild.
+inline constexpr uint32_t kFirstBuildForStores = 6;
+
+/// The name of no user. Its mark tells when all sessions of a namespace were revoked. It belongs to
+/// no slot: each shard has it.
+inline constexpr std::string_view kEveryUser = "";
 
 /// Names and values in turn: name, value, name, value, ...
 using WordSpan = std::span<const std::string_view>;
 
-/// Why a session ended. The numbers are logged: never reuse one.
-enum class SessionEnd : uint8_t { kDestroyed = 0, kEvicted = 1, kRevoked = 2, kExpired = 3 };
+/// Why a session ended. The numbers are logged: never reuse one. kReused is a kind of
+/// kRevoked. Only namespaces with a history have it in their ops, and the account `by`.
+enum class SessionEnd : uint8_t {
+  kDestroyed = 0,
+  kEvicted = 1,
+  kRevoked = 2,
+  kExpired = 3,
+  kReused = 4
+};
 
 /// Creates the session `key`. If it is live, replaces the parts that the op has. A new user or a
 /// later `auth_at` is a login, which ends the grace of the session's earlier tokens.
@@ -75,16 +90,17 @@ struct SessionMergeOp {
 };
 
 /// Ends a live session. Its key is refused until `tombstone_until`.
-///   reason u8 | tombstone_until
+///   reason u8 | tombstone_until | by sized, unless empty
 struct SessionEndOp {
   SessionKey key;
   SessionEnd reason = SessionEnd::kDestroyed;
   TimeMs tombstone_until = 0;
+  std::string_view by{};
 };
 
 /// Moves a live session from `key` to `next`. The session remembers `key` as spent.
 ///   next 18 B | nonce 16 B | grace_until | tombstone | user sized | seen | auth_at | abs_start |
-///   idle | abs | version
+///   idle | abs | version | disarms, if it is set or the nonce is a chosen one
 struct SessionRotateOp {
   SessionKey key;
   SessionKey next;
@@ -98,11 +114,23 @@ struct SessionRotateOp {
   TimeMs idle_ms = 0;
   TimeMs abs_ms = 0;
   uint32_t version = 0;
+  bool disarms = false;  // no earlier token can end the session any more: see SessionNonce
+};
+
+/// Ends the login of a live session, and the grace of its earlier tokens. The key goes on with a
+/// visitor's session that begins at the record's time, and has the fields and meta of the old one.
+///   handle 12 B | idle | abs | version
+struct SessionLogoutOp {
+  SessionKey key;
+  SessionHandle handle;
+  TimeMs idle_ms = 0;
+  TimeMs abs_ms = 0;
+  uint32_t version = 0;
 };
 
 /// Ends all sessions of a user that earlier ops made, except `except`. The time of this mark is
-/// remembered until `until`. The op's key is the user.
-///   ns sized | except 18 B, or empty | until | tombstone_until
+/// remembered until `until`. The op's key is the user, or kEveryUser.
+///   ns sized | except 18 B, or empty | until | tombstone_until | by sized, unless empty
 struct SessionMarkUserOp {
   std::string_view ns;
   std::string_view user;
@@ -110,6 +138,7 @@ struct SessionMarkUserOp {
   SessionKey except;
   TimeMs until = 0;
   TimeMs tombstone_until = 0;
+  std::string_view by{};
 };
 
 /// Ends the least recently used sessions of a user who has more than the limit allows. These are
@@ -125,15 +154,17 @@ struct SessionTrimUserOp {
 };
 
 /// Ends all sessions of a namespace that earlier ops made. The op's key is the namespace.
-///   tombstone_until
+///   tombstone_until | by sized, unless empty
 struct SessionMarkNamespaceOp {
   std::string_view ns;
   TimeMs tombstone_until = 0;
+  std::string_view by{};
 };
 
 /// Sets the whole policy of a namespace. The op's key is the namespace.
 ///   the numbers of SessionPolicy in order, then strict_login, ack_timeout, preset and ack;
-///   after kReplicas, how many replicas; if there is a quota, its sessions and its bytes
+///   after kReplicas, how many replicas; if there is a quota or a history, the quota's
+///   sessions and bytes; the history, if there is one
 struct SessionPolicyOp {
   std::string_view ns;
   SessionPolicy policy;
@@ -144,6 +175,7 @@ void Add(WriteBatch& batch, const SessionSlideOp& op);
 void Add(WriteBatch& batch, const SessionMergeOp& op);
 void Add(WriteBatch& batch, const SessionEndOp& op);
 void Add(WriteBatch& batch, const SessionRotateOp& op);
+void Add(WriteBatch& batch, const SessionLogoutOp& op);
 void Add(WriteBatch& batch, const SessionMarkUserOp& op);
 void Add(WriteBatch& batch, const SessionTrimUserOp& op);
 void Add(WriteBatch& batch, const SessionMarkNamespaceOp& op);
@@ -161,6 +193,7 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy);
 [[nodiscard]] bool Decode(const Op& op, SessionSlideOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionEndOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionRotateOp& out);
+[[nodiscard]] bool Decode(const Op& op, SessionLogoutOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionMarkUserOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionTrimUserOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionMarkNamespaceOp& out);

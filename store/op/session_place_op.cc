@@ -43,6 +43,7 @@ void AppendSession(std::string& out, const SessionPlaceOp& op) {
   }
   AppendVarint(out, op.tokens.size());
   for (const PlacedToken& token : op.tokens) AppendToken(out, token);
+  if (op.logged_out != 0) AppendVarint(out, op.logged_out);
 }
 
 void ReadSession(ByteReader& bytes, SessionPlaceOp& out, PlacedParts& parts) {
@@ -69,6 +70,7 @@ void ReadSession(ByteReader& bytes, SessionPlaceOp& out, PlacedParts& parts) {
   }
   for (uint64_t left = bytes.Varint(); left > 0 && bytes.ok(); --left)
     parts.tokens.push_back(ReadToken(bytes));
+  if (bytes.left() > 0) out.logged_out = ReadU32(bytes);
   out.meta = parts.meta;
   out.fields = parts.fields;
   out.tokens = parts.tokens;

@@ -40,7 +40,7 @@ struct PlacedToken {
 ///   kSession  ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle |
 ///             abs | version | forgotten | by_put u8 | meta: count, then name and value, both sized
 ///             | fields: count, then name sized, version, deleted u8, value sized | spent tokens:
-///             count, then key 18 B, nonce 16 B, grace_until, rotated_at
+///             count, then key 18 B, nonce 16 B, grace_until, rotated_at | logged_out, unless 0
 struct SessionPlaceOp {
   enum class Form : uint8_t {
     kEmpty = 0,    // nothing. A session that is here has gone to another shard
@@ -67,6 +67,7 @@ struct SessionPlaceOp {
   TimeMs abs_ms = 0;
   uint32_t version = 0;
   uint32_t forgotten = 0;
+  uint32_t logged_out = 0;  // see SessionView
   bool by_put = false;
   WordSpan meta{};
   std::span<const PlacedField> fields{};

@@ -54,6 +54,7 @@ struct SessionPolicy {
   TimeMs ack_timeout_ms = kSecondMs;  // for replicas; 0: no limit
   PolicyPreset preset = PolicyPreset::kNone;
   SessionQuota quota{};
+  TimeMs history_ms = 0;  // how long ended sessions of users are remembered
 
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };

@@ -160,6 +160,14 @@ void DumpScan::OnTombstone(const SessionKey& key, TimeMs until) {
   if (image_ != nullptr) image_->OnTombstone(key, until);
 }
 
+void DumpScan::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
+  if (image_ != nullptr) image_->OnSpentToken(key, until, spent);
+}
+
+void DumpScan::OnEnded(std::string_view record) {
+  if (image_ != nullptr) image_->OnEnded(record);
+}
+
 void DumpScan::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
   if (image_ != nullptr) image_->OnUserRevoked(ns, user, at, until);
 }

@@ -80,6 +80,8 @@ class DumpScan final : private CaptureSink {
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override;
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
+  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override;
+  void OnEnded(std::string_view record) override;
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override;
   void OnEntry(uint32_t db, const Entry& entry) override;
   void OnLarge(const LargeEntry& entry) override;

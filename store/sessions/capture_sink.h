@@ -51,6 +51,10 @@ class CaptureSink {
   virtual void OnSession(const CapturedSession& session) = 0;
   /// The token of an ended session, which no new session may have until `until`.
   virtual void OnTombstone(const SessionKey& key, TimeMs until) = 0;
+  /// A token whose chosen successor is not listed with it, because it has gone to another shard.
+  virtual void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) = 0;
+  /// The record of an ended session: see EncodeEnded. A user may have more than count.
+  virtual void OnEnded(std::string_view record) = 0;
   /// All sessions of a user were revoked at `at`, which is remembered until `until`.
   virtual void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) = 0;
   /// A key whose value is stored in its entry: a string, or a small collection.

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include <set>
 #include "store/base/function_ref.h"
 #include "store/base/hash.h"
 #include "store/base/time.h"
@@ -53,6 +54,7 @@ struct Revocation {
   TimeMs time = 0;
   TimeMs tombstone_until = 0;
   SeenSerial last = kAll;
+  std::string by{};  // the account, for the history
 };
 
 /// What a process has found out about a namespace for its quota. None of it is state.
@@ -86,6 +88,7 @@ struct Namespace {
   // Sessions in memory that no revocation covers. They include dead ones that are not freed yet.
   SessionCounts counts;
   mutable SessionCounters counters;
+  uint64_t strays = 0;  // sessions in memory that have a user, and are not in that user's slot
 
   // Oldest first. The user revocations are those of users who had many sessions.
   std::vector<Revocation> revocations;
@@ -129,6 +132,11 @@ class Namespaces {
   /// The policy that waits for the most replicas.
   [[nodiscard]] const SessionPolicy& MostReplicas() const;
 
+  /// Counts a session that comes into memory (+1) or leaves it (-1), if it is a stray.
+  void CountStray(const SessionView& session, int change);
+  /// The names of the namespaces that have strays.
+  [[nodiscard]] const std::set<std::string>& with_strays() const { return with_strays_; }
+
   /// How long a session of `ns` that expires at `deadline` stays a tombstone.
   [[nodiscard]] TimeMs TombstoneAt(const Namespace& ns, TimeMs deadline) const;
   /// Forgets the tombstone times that no session needs any more. Call it when everything that
@@ -157,6 +165,7 @@ class Namespaces {
   std::vector<std::unique_ptr<Namespace>> by_id_;  // nullptr: free
   std::vector<uint32_t> free_;
   SessionShapes shapes_;
+  std::set<std::string> with_strays_;
   SessionCounters freed_counters_;
   bool has_past_tombstones_ = false;
   bool has_acks_ = false;

@@ -5,6 +5,7 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
+#include "store/sessions/ended_sessions.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
@@ -16,6 +17,7 @@ SessionCapture::SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& si
       sink_(sink),
       table_(&space.table()),
       expected_(table_->size()),
+      history_(&space.history()),
       session_sink_(*this),
       user_sink_(*this) {
   sink.OnSerial(serial_);
@@ -24,9 +26,20 @@ SessionCapture::SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& si
   });
   sessions_ = std::make_unique<TableCapture>(space.table(), session_sink_);
   users_ = space.users().index().Capture(user_sink_);
+  history_->BeginCapture([this](std::string_view record) {
+    if (ViewEnded(record).until > time_) sink_.OnEnded(record);
+  });
+}
+
+SessionCapture::~SessionCapture() {
+  if (history_ != nullptr) history_->EndCapture();
 }
 
 bool SessionCapture::Step(size_t& budget) {
+  if (history_ != nullptr) {
+    if (!history_->StepCapture(budget)) return false;
+    std::exchange(history_, nullptr)->EndCapture();
+  }
   if (users_ != nullptr && users_->Step(budget)) users_.reset();
   if (users_ == nullptr && sessions_ != nullptr && sessions_->Step(budget)) sessions_.reset();
   return sessions_ == nullptr;
@@ -35,13 +48,16 @@ bool SessionCapture::Step(size_t& budget) {
 void SessionCapture::TakeEntry(const Entry& entry) {
   const SessionKey key = SessionKey::FromBytes(entry.key());
   if (entry.type() == ValueType::kTombstone) {
-    const bool listed = SpentToken::HasSession(entry);
-    if (!listed && entry.LiveAt(time_)) sink_.OnTombstone(key, entry.deadline());
-    return;
+    if (SpentToken::HasSession(entry) || !entry.LiveAt(time_)) return;
+    if (entry.value_size() > 0 && SpentToken::Read(entry).nonce.chosen())
+      return sink_.OnSpentToken(key, entry.deadline(), SpentToken::Read(entry));
+    return sink_.OnTombstone(key, entry.deadline());
   }
   const Namespaces& namespaces = space_.NamespacesOf(*table_);
-  const SessionView view = ViewSession(entry, namespaces.shapes());
+  const SessionView view = ViewSession(entry, namespaces.shapes(), space_.compressed());
   if (const auto ending = EndingOf(namespaces, entry, view, time_, serial_)) {
+    if (const auto record = RecordOf(namespaces, *table_, view, *ending, time_))
+      sink_.OnEnded(*record);
     if (ending->tombstone_until <= time_ || InjectBug(Bug::kLosesTombstones)) return;
     sink_.OnTombstone(key, ending->tombstone_until);
     for (size_t i = 0; i < view.spent_count(); ++i)

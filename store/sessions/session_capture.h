@@ -11,14 +11,15 @@
 namespace cloakroom {
 
 /// Hands out what a SessionSpace holds at one moment. It is a part of KeyspaceCapture. A session
-/// that had ended by then, by time or by a revocation, is handed out as its tombstones. The spent
-/// tokens of a session come with it. So whoever changes a spent token, or the shape of a session,
-/// first calls Table::WillChange for the session. FLUSHALL keeps its tables and namespaces until
-/// the capture is done with them.
+/// that had ended by then, by time or by a revocation, is handed out as its tombstones and its
+/// record. The spent tokens of a session come with it. So whoever changes a spent token, or the
+/// shape of a session, first calls Table::WillChange for the session. FLUSHALL keeps its tables and
+/// namespaces until the capture is done with them.
 class SessionCapture {
  public:
   /// Begins a capture of the state as of `time`. Hands out the namespaces at once: O(namespaces).
   SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& sink);
+  ~SessionCapture();
   SessionCapture(const SessionCapture&) = delete;
   SessionCapture& operator=(const SessionCapture&) = delete;
 
@@ -53,6 +54,7 @@ class SessionCapture {
   CaptureSink& sink_;
   const Table* table_;  // the space's, or one that was flushed since
   size_t expected_;
+  SessionHistory* history_;  // as table_; nullptr once it is done
   SessionSink session_sink_;
   UserSink user_sink_;
   std::unique_ptr<TableCapture> sessions_;  // nullptr once it is done

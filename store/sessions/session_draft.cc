@@ -233,7 +233,7 @@ void SessionDraft::AppendShape(SessionShapes& shapes, FieldNames& names, std::st
 size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const {
   const TimeMs deadline = head.deadline();
   DCHECK(head.created <= deadline && deadline - head.created < TimeMs{1} << (8 * kU40));
-  const bool versions = head.forgotten != 0 ||
+  const bool versions = head.forgotten != 0 || head.logged_out != 0 ||
                         std::any_of(fields.all().begin(), fields.all().end(), [](const auto& item) {
                           return item.deleted || item.version != 1;
                         });
@@ -262,7 +262,7 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
     out += static_cast<char>(spent.size() / SessionKey::kBytes);
     out += spent;
   }
-  if (versions) AppendVarint(out, head.forgotten);
+  if (versions) AppendVarint(out, uint64_t{head.logged_out} << 32 | head.forgotten);
   const size_t head_bytes = out.size();
   size_t room = 0;
   for (const SessionItem& item : meta.all()) room += ValueRoom(item);

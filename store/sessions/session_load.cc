@@ -30,6 +30,7 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   if (!named_.insert(ns.id).second) return Fail(Code::kDamaged, "a namespace comes twice");
   namespaces_[id] = ns.id + 1;
   if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
+  if (policy != nullptr && policy->history_ms != 0) space_.NoteStoreForm();
   return {};
 }
 
@@ -106,6 +107,7 @@ Result<void> SessionLoader::Add(const Session& session) {
   if (body->spent.size() != session.spent.size() * SessionKey::kBytes)
     return Fail(Code::kDamaged, "a session lacks some of its spent tokens");
   TRY_VOID(CheckPlace(session.key));
+  if (body->is_logged_out) space_.NoteStoreForm();
 
   value_.clear();
   value_ += static_cast<char>(flags);
@@ -138,11 +140,22 @@ Result<void> SessionLoader::AddSpent(const Session& session, std::string_view ke
   return {};
 }
 
-Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until) {
+Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
+                                         const SpentToken* spent) {
   if (until <= time_ || until > kDeadlineMax)
     return Fail(Code::kDamaged, "a tombstone stands until {}", until);
   TRY_VOID(CheckPlace(key));
-  space_.AddTombstone(key, until);
+  if (spent != nullptr && (spent->session.slot() >= kSlotCount || spent->session == key))
+    return Fail(Code::kDamaged, "a spent token leads nowhere");
+  space_.AddTombstone(key, until, spent);
+  return {};
+}
+
+Result<void> SessionLoader::AddEnded(std::string_view record) {
+  if (EndedSession read; !DecodeEnded(record, read) || read.until <= time_)
+    return Fail(Code::kDamaged, "the record of an ended session is not well formed");
+  space_.NoteStoreForm();
+  space_.history().Add(std::string(record));
   return {};
 }
 

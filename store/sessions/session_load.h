@@ -57,7 +57,9 @@ class SessionLoader {
   /// Takes about 400 ns, mostly to wait for the index. It takes less if the keys come in the order
   /// of their slots.
   [[nodiscard]] Result<void> Add(const Session& session);
-  [[nodiscard]] Result<void> AddTombstone(const SessionKey& key, TimeMs until);
+  [[nodiscard]] Result<void> AddTombstone(const SessionKey& key, TimeMs until,
+                                          const SpentToken* spent = nullptr);
+  [[nodiscard]] Result<void> AddEnded(std::string_view record);
   [[nodiscard]] Result<void> AddUserRevoked(uint32_t ns, std::string_view user, TimeMs at,
                                             TimeMs until);
 

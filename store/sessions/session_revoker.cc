@@ -23,7 +23,10 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
         writer_.Renumber(key);
         continue;
       }
-      End(key, {SessionEnd::kRevoked, op.tombstone_until}, header.time_ms);
+      End(key,
+          {SessionEnd::kRevoked, op.tombstone_until, EndCause::kRevoked, header.time_ms, serial,
+           op.by},
+          header.time_ms);
     }
   } else {
     if (op.has_except) {
@@ -33,8 +36,9 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
       users_.index().AddBytes(ns.id, op.user, 0, sessions_.BytesOf(spared));
       writer_.Renumber(op.except);
     }
-    ns.counters.revoked +=
-        RevokeMany(ns, op.user, {serial, header.time_ms, op.tombstone_until}, {});
+    ns.counters.revoked += RevokeMany(
+        ns, op.user,
+        {serial, header.time_ms, op.tombstone_until, Revocation::kAll, std::string(op.by)}, {});
     if (op.has_except) CHECK(writer_.AddToIndex(op.except, sessions_.At(op.except)));
   }
   users_.index().NoteRevoked(ns.id, op.user, header.time_ms, op.until);
@@ -51,7 +55,8 @@ void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserO
       if (session.order() <= last) keys.push_back(SessionKey::FromBytes(session.key));
     });
     for (const SessionKey& key : keys)
-      End(key, {SessionEnd::kEvicted, op.tombstone_until}, header.time_ms);
+      End(key, {SessionEnd::kEvicted, op.tombstone_until, EndCause::kCap, header.time_ms, serial},
+          header.time_ms);
     return;
   }
   // Few sessions stay. They are taken out of the order and put into a new one.
@@ -102,7 +107,8 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   });
   ns.counters.revoked += ns.counts.live - dead;
   QuotaLedger::UncountAll(ns);
-  ns.revocations.push_back({serial, header.time_ms, op.tombstone_until});
+  ns.revocations.push_back(
+      {serial, header.time_ms, op.tombstone_until, Revocation::kAll, std::string(op.by)});
   if (walking_) return;  // the present walk starts the next at its end
   walking_ = true;
   walk_cursor_ = 0;

@@ -5,14 +5,19 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include <set>
+#include <utility>
 #include "store/base/check.h"
 #include "store/base/format.h"
 #include "store/base/prefetch.h"
 #include "store/op/session_op.h"
 #include "store/op/session_place_op.h"
+#include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
 namespace {
+
+constexpr size_t kFreedAtOnce = 4096;
 
 std::string SessionLine(const SessionKey& key, const Entry& entry, const SessionView& view,
                         const Namespace& ns) {
@@ -24,6 +29,7 @@ std::string SessionLine(const SessionKey& key, const Entry& entry, const Session
       HexText(view.handle().view()), view.created, view.seen, view.auth_at, view.idle_ms,
       view.abs_start, view.abs_ms, view.version, view.flags & SessionView::kByPut, entry.deadline(),
       view.forgotten, HexText(view.spent));
+  if (view.logged_out != 0) line += fmt::format(" (logged out by {})", view.logged_out);
   ForEachMeta(view, *ns.names, [&](const SessionItem& item) {
     line += fmt::format(" {}={}", HexText(item.name), HexText(item.value));
   });
@@ -59,11 +65,15 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
   } else if (op.kind == kOpSessionEnd) {
     SessionEndOp end;
     CHECK(Decode(op, end));
-    writer_.Free(end.key.ref(), At(end.key), {end.reason, end.tombstone_until}, header.time_ms);
+    writer_.End(header.time_ms, end);
   } else if (op.kind == kOpSessionRotate) {
     SessionRotateOp rotate;
     CHECK(Decode(op, rotate));
     writer_.Rotate(header, rotate);
+  } else if (op.kind == kOpSessionLogout) {
+    SessionLogoutOp logout;
+    CHECK(Decode(op, logout));
+    writer_.Logout(header.time_ms, logout);
   } else if (op.kind == kOpSessionMarkUser) {
     SessionMarkUserOp revocation;
     CHECK(Decode(op, revocation));
@@ -80,7 +90,9 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     SessionPlaceOp place;
     PlacedParts parts;
     CHECK(Decode(op, place, parts));
-    writer_.Place(header.time_ms, place);
+    Place(header.time_ms, place);
+  } else if (op.kind == kOpSessionEnded || op.kind == kOpSessionForget) {
+    ApplyToHistory(header.time_ms, op);
   } else if (op.kind == kOpUserRevoked) {
     UserRevokedOp revoked;
     CHECK(Decode(op, revoked));
@@ -89,9 +101,65 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
   } else {
     SessionPolicyOp policy;
     CHECK(op.kind == kOpSessionPolicy && Decode(op, policy));
-    quotas_.SetPolicy(policy, header.time_ms);
+    SetPolicy(header.time_ms, policy);
   }
   EndSpentTokens(header.time_ms);
+}
+
+void SessionSpace::ApplyToHistory(TimeMs time, const Op& op) {
+  if (SessionForgetOp forget; op.kind == kOpSessionForget) {
+    CHECK(Decode(op, forget));
+    FreeDeadOf(forget.ns, forget.user, time);
+    return history().Forget(forget);
+  }
+  EndedSession record;
+  CHECK(Decode(op, record));
+  NoteStoreForm();
+  FreeDeadOf(record.ns, record.user, time);
+  history().Add(std::string(op.payload));
+}
+
+void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
+  const bool may_have_record = had_store_forms() && !op.user.empty();
+  if (may_have_record) FreeDeadOf(op.ns, op.user, time);
+  writer_.Place(time, op);
+  // An earlier copy of the session may have expired here, while the session was used elsewhere.
+  if (may_have_record) history().Forget({op.ns, op.user, op.handle});
+}
+
+void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
+  const TimeMs before_ms = PolicyOf(FindNamespace(op.ns)).history_ms;
+  if (op.policy.history_ms != before_ms) {
+    NoteStoreForm();
+    while (!FreeDue(time, kFreedAtOnce)) continue;
+    FreeRevoked(time);
+  }
+  quotas_.SetPolicy(op, time);
+  if (op.policy.history_ms >= before_ms) return;
+  const SessionPolicy& changed = PolicyOf(FindNamespace(op.ns));
+  history().Shorten(op.policy.history_ms,
+                    [&](std::string_view ns) { return &PolicyOf(FindNamespace(ns)) == &changed; });
+}
+
+void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now) {
+  const Namespace* const found = FindNamespace(ns);
+  if (found == nullptr || PolicyOf(found).history_ms == 0) return;
+  // The index lacks the covered sessions of a user who has got many others since.
+  if (!found->revocations.empty() && users_.ManyOf(*found, user) != nullptr) FreeRevoked(now);
+  for (const SessionKey& key : users_.DeadOf(*found, user, now)) {
+    Entry* const entry = At(key);
+    const std::optional<SessionEnding> ending = EndOf(*entry, View(*entry), now);
+    CHECK(ending.has_value());
+    writer_.Free(key.ref(), entry, *ending, now);
+  }
+  EndSpentTokens(now);
+}
+
+void SessionSpace::FreeRevoked(TimeMs now) {
+  for (bool done = false; !done; EndSpentTokens(now)) {
+    size_t budget = kFreedAtOnce;
+    done = revoker_.Sweep(now, budget);
+  }
 }
 
 void SessionSpace::FlushAll() {
@@ -110,7 +178,7 @@ const Namespaces& SessionSpace::NamespacesOf(const Table& entries) const {
 
 // Freeing
 
-bool SessionSpace::Sweep(TimeMs now, size_t budget) {
+bool SessionSpace::FreeDue(TimeMs now, size_t budget) {
   const bool fired = table().FireDue(now, budget, [&](const KeyRef& key, Entry* entry) {
     if (entry->type() == ValueType::kTombstone) return EraseTombstone(key, entry);
     const auto ending = EndOf(*entry, View(*entry), now);
@@ -118,8 +186,13 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
     writer_.Free(key, entry, *ending, now);
   });
   EndSpentTokens(now);
+  return fired;
+}
+
+bool SessionSpace::Sweep(TimeMs now, size_t budget) {
+  const bool fired = FreeDue(now, budget);
   if (fired) namespaces().ForgetPastTombstones(now);
-  const bool forgotten = users_.index().Sweep(now, budget);
+  const bool forgotten = users_.index().Sweep(now, budget) && history().Sweep(now, budget);
   size_t left = budget;
   const bool done = revoker_.Sweep(now, left) && SweepFlushed(left) && quotas_.FindVisitors(left);
   EndSpentTokens(now);
@@ -139,7 +212,7 @@ bool SessionSpace::SweepFlushed(size_t& budget) {
     const size_t slice = budget;
     budget = 0;
     if (!old.sessions.table->Drain(slice, [](Entry*) {}) || !old.visitors->Drain(slice) ||
-        !old.users.Drain(slice))
+        !old.users.Drain(slice) || !old.sessions.history->Sweep(kDeadlineMax, slice))
       return false;
     flushed_.erase(at);
   }
@@ -152,10 +225,7 @@ void SessionSpace::MarkStablePages() {
 }
 
 TimeMs SessionSpace::NextDue() const {
-  const TimeMs sessions = table().NextDue();
-  const TimeMs users = users_.index().NextDue();
-  if (sessions == kNoDeadline) return users;
-  return users == kNoDeadline ? sessions : std::min(sessions, users);
+  return Earlier(Earlier(table().NextDue(), users_.index().NextDue()), history().NextDue());
 }
 
 // Memory
@@ -167,15 +237,15 @@ Table::Memory SessionSpace::memory() const {
   for (const FlushedSpace& old : flushed_) {
     sum += old.sessions.table->memory();
     sum += old.users.index->memory();
-    sum.index_bytes += old.visitors->bytes();
+    sum.index_bytes += old.visitors->bytes() + old.sessions.history->bytes();
   }
-  sum.index_bytes += namespaces().bytes() + quotas_.bytes();
+  sum.index_bytes += namespaces().bytes() + quotas_.bytes() + history().bytes();
   return sum;
 }
 
 SessionSpace::Parts SessionSpace::MemoryParts() const {
   Parts parts = {table().memory(), users_.index().memory(), namespaces().bytes()};
-  parts.user_index.index_bytes += quotas_.bytes();
+  parts.user_index.index_bytes += quotas_.bytes() + history().bytes();
   return parts;
 }
 
@@ -183,9 +253,10 @@ MemoryUse SessionSpace::Use() const {
   MemoryUse use;
   for (const FlushedSpace& old : flushed_)
     use.freeing += old.sessions.table->memory().InUse() + old.users.index->memory().InUse() +
-                   old.visitors->bytes();
+                   old.visitors->bytes() + old.sessions.history->bytes();
   const Table::Memory sessions = table().memory();
-  use.used = use.freeing + sessions.InUse() + users_.index().memory().InUse() + quotas_.bytes();
+  use.used = use.freeing + sessions.InUse() + users_.index().memory().InUse() + quotas_.bytes() +
+             history().bytes();
   use.freeing += sessions.freeing_bytes + users_.SetAsideBytes();
   return use;
 }
@@ -313,6 +384,7 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
   });
 
   users_.Describe(now, emit);
+  DescribeHistory(now, emit);
 
   namespaces().ForEach([&](const Namespace& ns) {
     const SessionCounts counts = CountsOf(&ns, now);
@@ -329,10 +401,33 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
                      static_cast<int>(policy.on_reuse), policy.strict_login,
                      static_cast<int>(policy.ack), policy.ack_replicas, policy.ack_timeout_ms,
                      static_cast<int>(policy.preset)));
+    if (policy.history_ms != 0)
+      emit(fmt::format("history ns={} {}", HexText(ns.name), policy.history_ms));
     if (policy.quota.any())
       emit(fmt::format("quota ns={} {} {}", HexText(ns.name), policy.quota.sessions,
                        policy.quota.bytes));
   });
+}
+
+void SessionSpace::DescribeHistory(TimeMs now,
+                                   FunctionRef<void(std::string_view line)> emit) const {
+  if (!had_store_forms()) return;
+  std::set<std::pair<std::string_view, std::string_view>> users;
+  ForEachEntry([&](const Entry& entry) {
+    if (entry.type() != ValueType::kSession) return;
+    const SessionView session = View(entry);
+    users.emplace(NamespaceOf(session).name, session.user);
+  });
+  uint64_t cursor = 0;
+  do {
+    cursor = history().Scan(cursor, [&users](std::string_view bytes) {
+      const EndedSession record = ViewEnded(bytes);
+      users.emplace(record.ns, record.user);
+    });
+  } while (cursor != 0);
+  for (const auto& [ns, user] : users)
+    for (const std::string& record : EndedOfUser(*this, ns, user, now))
+      emit("record " + HexText(record));
 }
 
 std::vector<std::string> SessionSpace::Inconsistencies() const {

@@ -115,10 +115,22 @@ class SessionSpace final : public SessionTable {
     UserSessions::Flushed users;
     std::unique_ptr<VisitorOrder> visitors;
     [[nodiscard]] bool captured() const {
-      return sessions.table->captured() || users.index->captured();
+      return sessions.table->captured() || users.index->captured() || sessions.history->captured();
     }
   };
   bool SweepFlushed(size_t& budget);
+  /// Frees about `budget` entries that are due. False: more are due.
+  bool FreeDue(TimeMs now, size_t budget);
+
+  // Roles differ in which ended sessions they have freed, and so in the records that they have. An
+  // op that changes records first frees the sessions that would add to them.
+
+  void ApplyToHistory(TimeMs time, const Op& op);
+  void Place(TimeMs time, const SessionPlaceOp& op);
+  void SetPolicy(TimeMs time, const SessionPolicyOp& op);
+  void FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now);
+  void FreeRevoked(TimeMs now);
+  void DescribeHistory(TimeMs now, FunctionRef<void(std::string_view line)> emit) const;
 
   UserSessions users_{*this};
   QuotaLedger quotas_{*this};

@@ -37,10 +37,16 @@ std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry&
   const TimeMs deadline = entry.deadline();
   // Whatever came first has ended the session. It may have expired before the revocation.
   if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
-    return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until};
+    return SessionEnding{SessionEnd::kRevoked,
+                         revocation->tombstone_until,
+                         revocation->last == Revocation::kAll ? EndCause::kRevoked : EndCause::kCap,
+                         revocation->time,
+                         revocation->serial,
+                         revocation->by};
   if (now < deadline) [[likely]]
     return std::nullopt;
-  return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline)};
+  return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline),
+                       deadline == session.abs() ? EndCause::kAbsolute : EndCause::kIdle, deadline};
 }
 
 SessionTable::SessionTable(uint64_t hash_seed, CompressedValues* compressed)
@@ -51,7 +57,8 @@ SessionTable::SessionTable(uint64_t hash_seed, CompressedValues* compressed)
 
 SessionTable::Flushed SessionTable::Flush() {
   tombstones_ = 0;
-  return {std::exchange(table_, MakeSessionTable(compressed_)), namespaces_.Flush()};
+  return {std::exchange(table_, MakeSessionTable(compressed_)), namespaces_.Flush(),
+          std::exchange(history_, std::make_unique<SessionHistory>())};
 }
 
 // Tokens
@@ -98,6 +105,14 @@ void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) con
   found.nonce = spent.nonce;
   found.old_token = now < spent.grace_until && session.state == TokenState::kLive;
   if (!found.old_token) found.state = TokenState::kSpent;
+}
+
+std::optional<SpentToken> SessionTable::SpentAt(const SessionKey& key, TimeMs now) const {
+  const Entry* const entry = table_->Find(key.ref());
+  if (entry == nullptr || entry->type() != ValueType::kTombstone || entry->value_size() == 0 ||
+      !entry->LiveAt(now))
+    return std::nullopt;
+  return SpentToken::Read(*entry);
 }
 
 const Entry* SessionTable::FindLive(const SessionKey& key, TimeMs now) const {
@@ -258,6 +273,7 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
   out.op.abs_ms = view.abs_ms;
   out.op.version = view.version;
   out.op.forgotten = view.forgotten;
+  out.op.logged_out = view.logged_out;
   out.op.by_put = (view.flags & SessionView::kByPut) != 0;
   // The visits unpack values into a buffer of their own, so the values are copied.
   size_t count = view.meta_count + size_t{view.field_count};
@@ -293,12 +309,14 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
 void SessionTable::AddSpent(const SessionKey& key, const SpentToken& spent) {
   spent.Write(
       *table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, SpentToken::kBytes));
+  if (spent.nonce.chosen()) NoteStoreForm();
 }
 
 void SessionTable::AddTombstone(const SessionKey& key, TimeMs until, const SpentToken* spent) {
   Entry* const entry = table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain,
                                       spent != nullptr ? SpentToken::kBytes : 0);
   if (spent != nullptr) spent->Write(*entry);
+  if (spent != nullptr && spent->nonce.chosen()) NoteStoreForm();
   table_->SetDeadline(key.ref(), entry, until);
   ++tombstones_;
 }

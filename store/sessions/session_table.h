@@ -21,6 +21,7 @@
 #include "store/op/session_policy.h"
 #include "store/sessions/namespaces.h"
 #include "store/sessions/session_counts.h"
+#include "store/sessions/session_history.h"
 #include "store/sessions/session_value.h"
 #include "store/sessions/spent_token.h"
 #include "store/table/table.h"
@@ -31,6 +32,11 @@ namespace cloakroom {
 struct SessionEnding {
   SessionEnd reason = SessionEnd::kExpired;
   TimeMs tombstone_until = 0;
+  // For the history: see EndedSession.
+  EndCause cause = EndCause::kIdle;
+  TimeMs at = 0;
+  uint64_t serial = 0;
+  std::string_view by{};
 };
 
 /// How the session in `entry` has ended by `now`. Without a value, it is live. Ignores revocations
@@ -73,6 +79,8 @@ class SessionTable {
   };
   /// Finds the session of a token. O(1): one lookup, or two for an old token.
   [[nodiscard]] Found Find(const SessionKey& token, TimeMs now) const;
+  /// What a rotation has left at `key`, whether or not the session is in this shard.
+  [[nodiscard]] std::optional<SpentToken> SpentAt(const SessionKey& key, TimeMs now) const;
   /// The live session at `key`, or nullptr. Slots of other shards have none.
   [[nodiscard]] const Entry* FindLive(const SessionKey& key, TimeMs now) const;
   /// The session at `key`, dead or alive. Precondition: there is one.
@@ -140,6 +148,9 @@ class SessionTable {
     return namespaces_.PolicyOf(ns);
   }
 
+  /// The records of the sessions that have been freed. See ended_sessions.h for all of them.
+  [[nodiscard]] const SessionHistory& history() const { return *history_; }
+
   // Slots.
 
   /// See Keyspace::SetOwnSlots.
@@ -198,6 +209,7 @@ class SessionTable {
   [[nodiscard]] Table& table() { return *table_; }
   [[nodiscard]] const Table& table() const { return *table_; }
   [[nodiscard]] Namespaces& namespaces() { return namespaces_; }
+  [[nodiscard]] SessionHistory& history() { return *history_; }
   [[nodiscard]] CompressedValues* compressed() const { return compressed_; }
   [[nodiscard]] uint64_t hash_seed() const { return seed_; }
 
@@ -207,6 +219,11 @@ class SessionTable {
   [[nodiscard]] uint64_t serial() const { return serial_; }
   uint64_t NextSerial() { return ++serial_; }
   void set_serial(uint64_t serial) { serial_ = serial; }
+
+  /// Whether there was a chosen token, a logged-out session or a history since the start. Builds
+  /// before kFirstBuildForStores cannot read those.
+  [[nodiscard]] bool had_store_forms() const { return had_store_forms_; }
+  void NoteStoreForm() { had_store_forms_ = true; }
 
   /// Adds a spent token that its session lists. Precondition: `key` is absent.
   void AddSpent(const SessionKey& key, const SpentToken& spent);
@@ -227,6 +244,7 @@ class SessionTable {
   struct Flushed {
     std::unique_ptr<Table> table;
     std::unique_ptr<Namespaces> namespaces;  // with which the sessions are read
+    std::unique_ptr<SessionHistory> history;
   };
   /// Hands over all entries, and goes on with none. Policies stay. O(namespaces).
   [[nodiscard]] Flushed Flush();
@@ -241,10 +259,12 @@ class SessionTable {
   std::unique_ptr<Table> table_;
   size_t tombstones_ = 0;  // of ended sessions; without spent tokens of live ones
   uint64_t serial_ = 0;
+  bool had_store_forms_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_spent_;  // key, tombstone's end
   Namespaces namespaces_;
+  std::unique_ptr<SessionHistory> history_ = std::make_unique<SessionHistory>();
   mutable std::set<Reuse> reused_elsewhere_;  // no state, so that readers may change it
 };
 

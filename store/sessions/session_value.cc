@@ -141,7 +141,11 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   session.auth_at = session.anonymous() ? 0 : session.abs_start;
   if ((flags & SessionView::kAuthAt) != 0) session.auth_at = in.Time();
   if ((flags & SessionView::kSpent) != 0) session.spent = in.Bytes(in.Bits(1) * SessionKey::kBytes);
-  if ((flags & SessionView::kVersions) != 0) session.forgotten = static_cast<uint32_t>(in.Varint());
+  if ((flags & SessionView::kVersions) != 0) {
+    const uint64_t both = in.Varint();
+    session.forgotten = static_cast<uint32_t>(both);
+    session.logged_out = static_cast<uint32_t>(both >> 32);
+  }
   session.values = in.at();
   if (entry.compressed()) [[unlikely]] {
     session.compressed_entry = &entry;
@@ -168,7 +172,7 @@ std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body
     well_formed = well_formed && count > 0 && count <= SpentToken::kMax;
     out.spent = in.Bytes(count * SessionKey::kBytes);
   }
-  if (has(SessionView::kVersions)) well_formed = well_formed && in.Varint() <= UINT32_MAX;
+  if (has(SessionView::kVersions)) out.is_logged_out = in.Varint() > UINT32_MAX;
   for (uint64_t left = uint64_t{meta_count} + field_count; left > 0 && in.ok(); --left) {
     const bool is_field = left <= field_count;
     if (is_field && has(SessionView::kVersions))

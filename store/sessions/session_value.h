@@ -40,9 +40,10 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   kAbsStart  abs_start u48             else: created
 ///   kAuthAt    auth_at u48               else: abs_start, or 0 if the session is anonymous
 ///   kSpent     count u8, 18 B a key      the spent tokens
-///   kVersions  `forgotten` varint        else: each field has version 1, and none is deleted
+///   kVersions  varint                    else: each field has version 1, and none is deleted
 ///
-/// With kVersions, the value of each field follows the field's version, a varint.
+/// The varint of kVersions is `forgotten` + 2^32 * `logged_out`. With kVersions, the value of each
+/// field follows the field's version, a varint.
 ///
 /// All before the values is the head. It stays as it is when the entry is compressed.
 ///
@@ -75,8 +76,9 @@ struct SessionView {
   const char* own_handle = nullptr;  // nullptr: derived from the key
   TimeMs abs_start = 0;
   TimeMs auth_at = 0;
-  uint32_t forgotten = 0;  // the latest version among deletions that were dropped
-  std::string_view spent;  // their keys, SessionKey::kBytes each, oldest first
+  uint32_t forgotten = 0;   // the latest version among deletions that were dropped
+  uint32_t logged_out = 0;  // the version that ended its login; 0: none since the last login
+  std::string_view spent;   // their keys, SessionKey::kBytes each, oldest first
   uint32_t meta_count = 0;
   uint32_t field_count = 0;      // including deleted ones
   std::string_view description;  // of the shape
@@ -117,6 +119,7 @@ struct SessionBody {
   std::string_view user;
   std::string_view spent;  // as in SessionView
   size_t options_at = 0;   // where a description would be
+  bool is_logged_out = false;
 };
 /// Checks the body of a session with these flags and numbers of items. No value: it is malformed.
 /// O(items).

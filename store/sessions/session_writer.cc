@@ -4,12 +4,18 @@
 #include <cstring>
 #include <vector>
 
+#include <utility>
 #include "store/base/check.h"
+#include "store/sessions/ended_sessions.h"
 #include "store/sessions/spent_token.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
 namespace {
+
+// Replaces the nonces of earlier tokens where a session may come into yet another slot. The slot of
+// such a nonce would then tell that the session waits for another shard: see IsLeaving.
+const SessionNonce kNoSuccessor = SessionNonce::Chosen({}, 0);
 
 SessionChange ChangeOf(SessionEnd reason) {
   switch (reason) {
@@ -18,11 +24,19 @@ SessionChange ChangeOf(SessionEnd reason) {
     case SessionEnd::kEvicted:
       return SessionChange::kEvicted;
     case SessionEnd::kRevoked:
+    case SessionEnd::kReused:
       return SessionChange::kRevoked;
     case SessionEnd::kExpired:
       break;
   }
   return SessionChange::kExpired;
+}
+
+/// Why an op has ended the session of a user. Only caps evict those.
+EndCause CauseOf(SessionEnd reason) {
+  if (reason == SessionEnd::kDestroyed) return EndCause::kLogout;
+  if (reason == SessionEnd::kEvicted) return EndCause::kCap;
+  return reason == SessionEnd::kReused ? EndCause::kReuse : EndCause::kRevoked;
 }
 
 }  // namespace
@@ -56,7 +70,9 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   Entry* const entry = table.Insert(key.ref(), ValueType::kSession, Encoding::kPlain, value.size());
   std::memcpy(entry->value_data(), value.data(), value.size());
   table.SetDeadline(key.ref(), entry, deadline);
-  quotas_.Count(*entry, sessions_.View(*entry));
+  const SessionView session = sessions_.View(*entry);
+  quotas_.Count(*entry, session);
+  sessions_.namespaces().CountStray(session, +1);
   return entry;
 }
 
@@ -117,11 +133,17 @@ bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
 bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
                              const SessionView& session) {
   const uint64_t bytes = quotas_.Uncount(entry, session);
+  sessions_.namespaces().CountStray(session, -1);
   if (session.anonymous())
     quotas_.RemoveVisitor(session);
   else
     users_.Remove(key, session, bytes);
   return bytes != 0;
+}
+
+void SessionWriter::Remember(const SessionView& session, const SessionEnding& ending, TimeMs now) {
+  if (auto record = RecordOf(sessions_.namespaces(), sessions_.table(), session, ending, now))
+    sessions_.history().Add(*std::move(record));
 }
 
 void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {
@@ -132,13 +154,15 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   if (changes_ != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
     changes_->SessionEnded(session_key);
   Namespace& ns = sessions_.namespaces().At(session.ns);
+  if (sessions_.PolicyOf(&ns).history_ms != 0) [[unlikely]]
+    Remember(session, ending, now);
   const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
   else if (counted) {  // revocations have counted what they cover
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
-    if (ending.reason == SessionEnd::kRevoked) ++ns.counters.revoked;
+    if (ChangeOf(ending.reason) == SessionChange::kRevoked) ++ns.counters.revoked;
   }
   for (size_t i = 0; i < session.spent_count(); ++i)
     sessions_.EndSpentLater(session.spent_key(i), ending.tombstone_until);
@@ -159,15 +183,22 @@ void SessionWriter::Renumber(const SessionKey& key) {
 
 // Ops
 
-void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
-  sessions_.table().WillChange(key.ref());  // its spent tokens change with it
-  for (size_t i = 0; i < session.spent_count(); ++i) {
-    Entry* const entry = sessions_.table().Find(session.spent_key(i).ref());
+void SessionWriter::ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change) {
+  for (; !keys.empty(); keys.remove_prefix(SessionKey::kBytes)) {
+    Entry* const entry = sessions_.table().Find(SessionKey::FromBytes(keys).ref());
     CHECK(entry != nullptr);
     SpentToken spent = SpentToken::Read(*entry);
-    spent.grace_until = std::min(spent.grace_until, now);
+    change(spent);
     spent.Write(*entry);
   }
+}
+
+void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
+  sessions_.table().WillChange(key.ref());  // its spent tokens change with it
+  ChangeSpent(session.spent, [now](SpentToken& spent) {
+    spent.grace_until = std::min(spent.grace_until, now);
+    if (spent.nonce.chosen()) spent.nonce.set_ends_ms(0);
+  });
 }
 
 void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
@@ -212,7 +243,9 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   draft_.SetItems(op);
   const bool slid = entry != nullptr && !new_owner && old.seen != op.seen &&
                     (old.flags & SessionView::kOrdered) != 0;
+  const bool gets_user = entry != nullptr && new_owner;
   entry = Store(op.key, entry);
+  if (gets_user) sessions_.namespaces().CountStray(sessions_.View(*entry), +1);
   if (new_owner) CHECK(AddToIndex(op.key, entry));
   if (slid) users_.index().SetSeen(ns.id, op.user, op.handle, op.seen);
   if (is_event && observer_ != nullptr) [[unlikely]]
@@ -260,6 +293,15 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
                                dictionary);
 }
 
+void SessionWriter::End(TimeMs time, const SessionEndOp& op) {
+  Entry* const entry = sessions_.At(op.key);
+  SessionEnding ending{op.reason, op.tombstone_until, CauseOf(op.reason), time, 0, op.by};
+  if (sessions_.had_store_forms() &&
+      sessions_.PolicyOf(&sessions_.NamespaceOf(sessions_.View(*entry))).history_ms != 0)
+    ending.serial = sessions_.NextSerial();
+  Free(op.key.ref(), entry, ending, time);
+}
+
 void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op) {
   sessions_.table().WillChange(op.key.ref());  // its spent tokens change with it
   Entry* old_entry = sessions_.At(op.key);
@@ -281,15 +323,12 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
       ns.quota_notes.TombstonesOf(op.user.empty()).Add(1, until, header.time_ms);
     draft_.spent.erase(0, SessionKey::kBytes);
   }
-  for (size_t at = 0; at < draft_.spent.size(); at += SessionKey::kBytes) {
-    Entry* const entry = sessions_.table().Find(
-        SessionKey::FromBytes(std::string_view(draft_.spent).substr(at)).ref());
-    CHECK(entry != nullptr);
-    SpentToken spent = SpentToken::Read(*entry);
+  ChangeSpent(draft_.spent, [&op](SpentToken& spent) {
     spent.session = op.next;
     spent.grace_until = std::min(spent.grace_until, op.grace_until);
-    spent.Write(*entry);
-  }
+    if (op.nonce.chosen() && !spent.nonce.chosen()) spent.nonce = kNoSuccessor;
+    if (op.disarms && spent.nonce.chosen()) spent.nonce.set_ends_ms(0);
+  });
   draft_.spent += op.key.view();
   draft_.own_handle = old.handle();
 
@@ -297,8 +336,11 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   if (old.user != op.user) {
     CHECK(old.anonymous());
     head.serial = sessions_.NextSerial();
+    head.logged_out = 0;
   }
-  head.flags = static_cast<uint8_t>(head.flags & ~SessionView::kByPut);  // the new token is ours
+  head.flags = static_cast<uint8_t>((head.flags & ~SessionView::kByPut) |
+                                    (op.nonce.chosen() ? SessionView::kByPut : 0));
+  if (op.nonce.chosen()) sessions_.NoteStoreForm();
   head.user = op.user;
   head.seen = op.seen;
   head.auth_at = op.auth_at;
@@ -317,6 +359,40 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
   SpentToken{op.next, op.nonce, op.grace_until, header.time_ms}.Write(*old_entry);
   sessions_.table().SetDeadline(op.key.ref(), old_entry, kNoDeadline);
+}
+
+void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
+  Entry* entry = sessions_.At(op.key);
+  const SessionView old = sessions_.View(*entry);
+  Namespace& ns = sessions_.namespaces().At(old.ns);
+  EndGraces(op.key, old, time);
+  ChangeSpent(old.spent, [](SpentToken& spent) { spent.nonce = kNoSuccessor; });
+  sessions_.NoteStoreForm();
+  const uint64_t serial = sessions_.NextSerial();
+  Remember(old, {SessionEnd::kDestroyed, time, EndCause::kLogout, time, serial}, time);
+  Report(old, SessionChange::kDestroyed);
+  ++ns.counters.destroyed;
+  ++ns.counters.created;
+  sessions_.namespaces().CountStray(old, -1);
+  if (old.anonymous())
+    quotas_.RemoveVisitor(old);
+  else
+    users_.Remove(op.key, old, sessions_.BytesOf(*entry));
+
+  draft_.Load(old, *ns.names);
+  draft_.own_handle = op.handle;
+  SessionView& head = draft_.head;
+  head.flags &= SessionView::kByPut;
+  head.serial = serial;
+  head.user = {};
+  head.created = head.seen = head.abs_start = time;
+  head.auth_at = 0;
+  head.idle_ms = op.idle_ms;
+  head.abs_ms = op.abs_ms;
+  head.version = head.logged_out = op.version;
+  entry = Store(op.key, entry);
+  CHECK(AddToIndex(op.key, entry));
+  Report(sessions_.View(*entry), SessionChange::kCreated);
 }
 
 // Moves
@@ -404,6 +480,8 @@ void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   head.abs_ms = op.abs_ms;
   head.version = op.version;
   head.forgotten = op.forgotten;
+  head.logged_out = op.logged_out;
+  if (op.logged_out != 0) sessions_.NoteStoreForm();
   if (op.handle != DerivedHandle(op.key)) draft_.own_handle = op.handle;
   draft_.SetItems(op);
   for (const PlacedToken& token : op.tokens) draft_.spent += token.key.view();

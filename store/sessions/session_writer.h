@@ -36,7 +36,9 @@ class SessionWriter {
   void Put(const RecordHeader& header, const SessionPutOp& op);
   void Slide(const SessionSlideOp& op);
   void Merge(const SessionMergeOp& op);
+  void End(TimeMs time, const SessionEndOp& op);
   void Rotate(const RecordHeader& header, const SessionRotateOp& op);
+  void Logout(TimeMs time, const SessionLogoutOp& op);
   void Place(TimeMs time, const SessionPlaceOp& op);
 
   /// Frees the session in `entry`: updates counts, index and names, and leaves a tombstone until
@@ -64,8 +66,13 @@ class SessionWriter {
   void Recount(const Entry& entry, uint64_t bytes_before);
   /// Takes a session out of the counts and the indexes. False: a revocation covers it.
   bool Withdraw(const SessionKey& key, const Entry& entry, const SessionView& session);
-  /// Ends the grace of all earlier tokens of the session at `key`, as each login does.
+  /// Adds an ended session to the history, if its namespace has one.
+  void Remember(const SessionView& session, const SessionEnding& ending, TimeMs now);
+  /// Ends the grace of all earlier tokens of the session at `key`, as each login does. None
+  /// of them can end the session afterwards.
   void EndGraces(const SessionKey& key, const SessionView& session, TimeMs now);
+  /// Calls `change` for each of `keys`, which are the spent tokens of a session.
+  void ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change);
 
   // Sessions that go from one shard to another.
   void PlaceSession(TimeMs time, const SessionPlaceOp& op);

@@ -144,6 +144,31 @@ std::optional<SessionKey> UserSessions::FindHandle(const Namespace& ns, std::str
   return key;
 }
 
+std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view user,
+                                          TimeMs now) const {
+  std::set<SessionKey> dead;
+  const auto take = [&](const Entry& entry, const SessionView& session) {
+    if (session.ns == ns.id && session.user == user && sessions_.EndOf(entry, session, now))
+      dead.insert(SessionKey::FromBytes(session.key));
+  };
+  const auto take_all = [&](const ManySessions& many) {
+    many.OldestFirst([&](const UserSession& session) {
+      const Entry* const entry = sessions_.table().Find(session.key.ref());
+      if (entry != nullptr && entry->type() == ValueType::kSession)
+        take(*entry, sessions_.View(*entry));
+      return true;
+    });
+  };
+  ForEachFew(ns, user, take);
+  if (ManyOf(ns, user) != nullptr)
+    sessions_.ForEachUnswept(now, take);
+  else if (const ManySessions* const covered = index_->Find(ns.id, user).many)
+    take_all(*covered);
+  for (const Detached& aside : set_aside_)
+    if (aside.ns == ns.id && aside.user == user) take_all(*aside.sessions);
+  return dead;
+}
+
 TimeMs UserSessions::RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const {
   const UserIndex::User found = index_->Find(ns.id, user);
   return found.revoked_at != 0 && now < found.revoked_until ? found.revoked_at : 0;

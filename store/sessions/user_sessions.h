@@ -47,6 +47,10 @@ class UserSessions {
   [[nodiscard]] std::optional<SessionKey> FindHandle(const Namespace& ns, std::string_view user,
                                                      const SessionHandle& handle, TimeMs now) const;
 
+  /// The sessions of a user that have ended and are still in memory, in any slot.
+  [[nodiscard]] std::set<SessionKey> DeadOf(const Namespace& ns, std::string_view user,
+                                            TimeMs now) const;
+
   /// When all sessions of the user were last revoked. 0: never, or longer ago than is kept.
   [[nodiscard]] TimeMs RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const;
   /// About how much memory the times of RevokedAt take for all users of a namespace.

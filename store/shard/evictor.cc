@@ -51,7 +51,6 @@ int64_t Evictor::TurnUs() const {
 Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Commit commit) {
   budget_.Measured(keys_.Use());
   const size_t before = budget_.Counted();
-  const bool may_end = options_.policy != EvictionPolicy::kNone;
   // One eviction may take long if sessions must be searched.
   const bool walks = options_.policy == EvictionPolicy::kSessionsAnonymousFirst;
   const uint32_t clock_each = walks ? 1 : kClockEach;
@@ -68,6 +67,8 @@ Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Com
       outcome = freed >= bytes ? Outcome::kEnough : Outcome::kPart;
       break;
     }
+    const bool may_end =
+        options_.policy != EvictionPolicy::kNone || !keys_.sessions().history().empty();
     log_refuses = may_end && !may_log();
     if (!may_end || log_refuses || !EvictOne(now, commit)) {
       if (budget_.promised() == 0) {
@@ -85,6 +86,12 @@ Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Com
 }
 
 bool Evictor::EvictOne(TimeMs now, Commit commit) {
+  if (const SessionHistory& history = keys_.sessions().history(); !history.empty()) {
+    const EndedSession first = history.First();
+    Add(batch_, SessionForgetOp{first.ns, first.user, first.handle});
+    commit(batch_);
+    return true;
+  }
   switch (options_.policy) {
     case EvictionPolicy::kNone:
       return false;

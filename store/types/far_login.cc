@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include <set>
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/types/logout_quota.h"
@@ -17,8 +18,7 @@ using Form = SessionPlaceOp::Form;
 
 constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // messages between shards are never so late
 
-/// The slot of the token that `nonce` leads to.
-uint16_t SlotOfNonce(const SessionNonce& nonce) { return LoadInt<uint16_t>(nonce.bytes.data()); }
+constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // a command has reached all shards by then
 
 SessionKey InSlot(SessionKey key, uint16_t slot) {
   StoreInt(key.bytes.data(), slot);
@@ -31,19 +31,43 @@ std::optional<SessionKey> LastSpent(const SessionView& session) {
   return count == 0 ? std::nullopt : std::optional(session.spent_key(count - 1));
 }
 
+/// Checks that a session may arrive under a chosen token.
+Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& described,
+                         const ArrivalRequest& request, TimeMs now) {
+  TRY_VOID(CheckUnused(space, *request.to, now));
+  // A revocation that has been here already would miss the session in both shards.
+  if (!request.knows_revocation && WasJustRevoked(space, described, now))
+    return Fail(Code::kVerbatim, "TRYAGAIN Sessions are being revoked");
+  const Namespace* const ns = space.FindNamespace(described.ns);
+  if (ns != nullptr && space.users().FindHandle(*ns, described.user, described.handle, now))
+    return Fail(Code::kVerbatim, "TRYAGAIN The id's slot has come to the shard of the session");
+  return {};
+}
+
+/// Whether `changes` change a field or the meta of `session`.
+bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& session) {
+  const std::set<std::string_view> deleted(changes.deleted.begin(), changes.deleted.end());
+  return !changes.meta.empty() || !changes.fields.empty() ||
+         std::ranges::any_of(session.fields, [&](const PlacedField& field) {
+           return !field.deleted && deleted.contains(field.name);
+         });
+}
+
 }  // namespace
 
 bool IsLeaving(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
   if (found.entry == nullptr) return false;
   const std::optional<SessionKey> last = LastSpent(found.view);
-  return last && SlotOfNonce(space.Find(*last, now).nonce) != found.key.slot();
+  if (!last) return false;
+  const SessionNonce nonce = space.Find(*last, now).nonce;
+  return nonce.chosen() ? nonce.leaves() : nonce.slot() != found.key.slot();
 }
 
 LeavingSession LeavingOf(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
   const SessionKey before = *LastSpent(found.view);
   return {.before = before,
           .parked = found.key,
-          .next = InSlot(found.key, SlotOfNonce(space.Find(before, now).nonce))};
+          .next = InSlot(found.key, space.Find(before, now).nonce.slot())};
 }
 
 Result<LeavingSession> BeginLeaving(const SessionSpace& space, const ShownToken& token,
@@ -51,22 +75,35 @@ Result<LeavingSession> BeginLeaving(const SessionSpace& space, const ShownToken&
                                     std::string& new_token, WriteBatch& batch) {
   TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
   const SessionView& view = opened.found.view;
-  if (!view.anonymous()) return Fail(Code::kUserMismatch, "the session belongs to another user");
-  if (const Namespace& ns = space.NamespaceOf(view); space.PolicyOf(&ns).quota.any()) {
+  if (!view.anonymous() && !request.to)
+    return Fail(Code::kUserMismatch, "the session belongs to another user");
+  TRY_VOID(CheckRotation(opened.found, request));
+  TRY_VOID(MergeOf(space, opened.found, request.changes));
+  const Namespace& ns = space.NamespaceOf(view);
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  if (policy.quota.any()) {
     // The old tokens stay here. If the login is refused, the new one stays in the other shard.
-    TRY_VOID(FitTombstones(space, ns, false, now, batch));
-    ns.quota_notes.of_users.Add(1 + view.spent_count(), now + std::max(view.idle_ms, kRefusedMs),
-                                now);
+    const bool stays_visitor = view.anonymous() && !request.user;
+    TRY_VOID(FitTombstones(space, ns, stays_visitor, now, batch));
+    ns.quota_notes.TombstonesOf(stays_visitor)
+        .Add(1 + view.spent_count(), now + std::max(view.idle_ms, kRefusedMs), now);
   }
   const std::string_view user = request.user.value_or("");
   SessionRotateOp op;
   op.key = opened.found.key;
-  op.nonce = MintNonce(SlotOf(user), random);
-  new_token = LoginToken(request.login_key, token.text, op.nonce, user);
-  const SessionKey next = KeyOfToken(new_token);
+  if (request.to) {
+    op.nonce = SessionNonce::Chosen(request.to->key, EndsMs(request.IsLogin(), policy), true);
+    new_token = request.to->text;
+  } else {
+    op.nonce = MintNonce(SlotOf(user), random);
+    new_token = LoginToken(request.login_key, token.text, op.nonce, user);
+  }
+  const SessionKey next = KeyOfToken(request.to ? MintToken(op.nonce.slot(), random) : new_token);
+  op.disarms = Disarms(space, view, request, now);
+  op.user = view.user;
   op.next = InSlot(next, op.key.slot());
   op.grace_until = now;
-  op.tombstone_ms = space.PolicyOf(&space.NamespaceOf(view)).tombstone_ms;
+  op.tombstone_ms = policy.tombstone_ms;
   op.seen = view.seen;
   op.auth_at = view.auth_at;
   op.abs_start = view.abs_start;
@@ -95,7 +132,7 @@ void EndLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeMs
     SessionPlaceOp op;
     op.key = token.key;
     op.form = Form::kSpent;
-    op.until = now + session.op.idle_ms;
+    op.until = now + std::max(session.op.idle_ms, token.nonce.ends_ms());
     op.spent = token;
     op.spent.key = leaving.next;
     Add(batch, op);
@@ -116,13 +153,21 @@ void UndoLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeM
   Add(batch, session.op);
 }
 
-Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& described,
+bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session, TimeMs now) {
+  const Namespace* const ns = space.FindNamespace(session.ns);
+  if (ns == nullptr) return false;
+  const TimeMs at = std::max(space.users().RevokedAt(*ns, session.user, now),
+                             space.users().RevokedAt(*ns, kEveryUser, now));
+  return at >= std::max(session.abs_start, now - kRevokingMs);
+}
+
+Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp& described,
                                  const ArrivalRequest& request, TimeMs now, WriteBatch& batch) {
   MintedSession minted;
   minted.handle = described.handle;
   SessionSpace::Found found = space.Find(described.key, now);
   if (InjectBug(Bug::kInsertsSuccessorTwice) && found.entry != nullptr) found = {};
-  if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
+  if (found.entry != nullptr && (request.to || found.key == described.key)) {
     minted.version = found.view.version;
     minted.deadline = found.view.deadline();
     minted.abs = found.view.abs();
@@ -131,28 +176,53 @@ Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& desc
   if (found.state != SessionSpace::TokenState::kUnknown) return NoSession();
   const Namespace* const ns = space.FindNamespace(described.ns);
   const SessionPolicy& policy = space.PolicyOf(ns);
-  TRY(described.auth_at, CheckAuthAt(space, ns, request.user, request.auth_at, now, now));
-  TRY(minted.evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
-  described.user = request.user;
+  PlacedToken ticket{.key = described.key, .nonce = {}, .grace_until = 0, .rotated_at = now};
+  SessionPlaceOp op = described;
+  if (request.to) {
+    TRY_VOID(CheckChosen(space, described, request, now));
+    ticket.nonce = SessionNonce::Chosen(*request.to, EndsMs(request.is_login, policy));
+    op.key = *request.to;
+    op.tokens = {&ticket, 1};
+  }
+  const bool gets_user = op.user.empty() && !request.user.empty();
+  if (gets_user) {
+    op.user = request.user;
+    op.idle_ms = policy.idle_ms;
+    op.abs_ms = policy.abs_ms;
+    op.logged_out = 0;
+  }
+  if (request.is_login) {
+    TRY(op.auth_at, CheckAuthAt(space, ns, op.user, request.auth_at, now, now));
+    op.abs_start = now;
+  }
+  if (gets_user || request.cap) {
+    TRY(minted.evicted, MakeRoom(space, ns, op.user, request.cap, nullptr, now, batch));
+  }
+  const SetSessionRequest& changes = request.changes;
+  const bool merges = ChangesItems(changes, op);
+  if (gets_user || merges) ++op.version;
+  const SessionMergeOp merge = {op.key, op.version, changes.deleted, changes.meta, changes.fields};
   if (policy.quota.any())
-    TRY_VOID(FitQuota(space, {ns, nullptr, minted.evicted}, described, now, batch));
-  described.seen = described.abs_start = now;
-  described.idle_ms = policy.idle_ms;
-  described.abs_ms = policy.abs_ms;
-  CutToPreset(policy, described.idle_ms, described.abs_ms);
-  described.by_put = false;
-  ++described.version;
-  minted.version = described.version;
-  minted.abs = now + described.abs_ms;
-  minted.deadline = std::min(now + described.idle_ms, minted.abs);
-  Add(batch, described);
+    TRY_VOID(
+        FitQuota(space, {ns, nullptr, minted.evicted, merges ? &merge : nullptr}, op, now, batch));
+  op.seen = now;
+  SetLifetimes(changes, policy, now, op);
+  op.by_put = request.to.has_value();
+  minted.version = op.version;
+  minted.abs = op.abs_start + op.abs_ms;
+  minted.deadline = std::min(now + op.idle_ms, minted.abs);
+  Add(batch, op);
+  if (merges) Add(batch, merge);
   return minted;
 }
 
 void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now,
                    WriteBatch& batch) {
   const SessionSpace::Found found = space.Find(next, now);
-  if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
+  if (found.entry != nullptr && found.nonce.chosen()) {
+    // Only the ticket is refused from now on. The chosen token may be tried again.
+    Add(batch, SessionPlaceOp{.key = found.key, .until = now + kRefusedMs});
+  } else if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
     const TimeMs tombstone_ms = space.PolicyOf(&space.NamespaceOf(found.view)).tombstone_ms;
     Add(batch,
         SessionEndOp{next, SessionEnd::kDestroyed, now + std::max(tombstone_ms, kRefusedMs)});

@@ -18,12 +18,17 @@ namespace cloakroom {
 // this shard, and its new token is in the user's slot. Until the other shard has the session, it
 // waits here under a key that no token has: the slot of the old token with the hash of the new one.
 // So the state alone tells which sessions wait, and where they were to go.
+//
+// A session whose new token a client has chosen goes the same way, with or without a user. That
+// token may be in use, and may be tried again. So the shards do not speak of it but of a ticket, a
+// random key in its slot. The session arrives under the chosen token, with the ticket as a spent
+// one.
 
 /// A session that waits, and the keys it has had and will have.
 struct LeavingSession {
   SessionKey before;  // of the visitor's token
   SessionKey parked;  // where the session waits
-  SessionKey next;    // of the new token
+  SessionKey next;    // of the new token, or the ticket
 };
 
 /// Whether `found` was found by the token of a session that waits. The token gives no access now.
@@ -33,8 +38,9 @@ struct LeavingSession {
 [[nodiscard]] LeavingSession LeavingOf(const SessionSpace& space, const SessionSpace::Found& found,
                                        TimeMs now);
 
-/// Has a visitor's session wait, and makes its new token.
-///   errors  kNoSession; kUserMismatch: it has a user
+/// Has a session wait, and makes its new token.
+///   errors  kNoSession, kVersionConflict, kTooBig
+///           kUserMismatch  it has another user, or any if the request has no chosen token
 [[nodiscard]] Result<LeavingSession> BeginLeaving(const SessionSpace& space,
                                                   const ShownToken& token,
                                                   const RotateRequest& request, TimeMs now,
@@ -52,15 +58,23 @@ void UndoLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeM
 
 /// What the other shard is told besides the session.
 struct ArrivalRequest {
-  std::string_view user;
+  std::string_view user;  // empty: the session keeps its own, or stays a visitor's
   std::optional<AuthTime> auth_at;
   std::optional<SessionCap> cap;
+  std::optional<SessionKey> to{};  // the chosen token
+  bool is_login = true;
+  bool knows_revocation = false;  // what WasJustRevoked says in the shard that it leaves
+  SetSessionRequest changes{};
 };
+/// Whether the user's sessions were revoked so lately that other shards may not know of it yet.
+[[nodiscard]] bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session,
+                                  TimeMs now);
 /// Stores a session that another shard has described, as one of the user's. If it is here already,
 /// nothing changes.
 ///   errors  kNoSession     its token was refused earlier, or the session has ended
-///           kRevoked, kSessionLimit, and that of FitQuota
-[[nodiscard]] Result<MintedSession> AddArrived(const SessionSpace& space, SessionPlaceOp& described,
+///           kRevoked, kSessionLimit, and those of FitQuota and CheckUnused
+[[nodiscard]] Result<MintedSession> AddArrived(const SessionSpace& space,
+                                               const SessionPlaceOp& described,
                                                const ArrivalRequest& request, TimeMs now,
                                                WriteBatch& batch);
 /// Ends a session that has arrived, or refuses its token in case it arrives late.

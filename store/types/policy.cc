@@ -68,14 +68,15 @@ constexpr std::array kNumbers = {
     Number<&SessionPolicy::ack_timeout_ms, Kind::kMilliseconds>("ack-timeout-ms", 0, kDayMs),
     OfQuota<&SessionQuota::sessions>("max-sessions", Kind::kCount, kQuotaSessionsMax),
     OfQuota<&SessionQuota::bytes>("max-memory", Kind::kBytes, kQuotaBytesMax),
+    Number<&SessionPolicy::history_ms, Kind::kSeconds>("history", 0, kSpanSecondsMax),
 };
 
 // Clients may read the items by their positions, so new ones come last.
-constexpr std::array<std::string_view, 17> kOrder = {
+constexpr std::array<std::string_view, 18> kOrder = {
     "idle",         "abs",          "anon-idle",  "anon-abs",       "max",
     "on-limit",     "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
     "on-reuse",     "strict-login", "ack",        "ack-timeout-ms", "preset",
-    "max-sessions", "max-memory"};
+    "max-sessions", "max-memory",   "history"};
 
 constexpr std::array<std::string_view, 2> kOnLimit = {"evict", "reject"};
 constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include <type_traits>
 #include "store/sessions/session_draft.h"
 #include "store/sessions/spent_token.h"
 #include "store/types/far_login.h"
@@ -130,6 +131,9 @@ Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std:
     if (change.old != nullptr) draft.Load(change.old->view, *change.ns->names);
     draft.head.user = user;
     draft.SetItems(op);
+    if constexpr (std::is_same_v<ItemsOp, SessionPlaceOp>)
+      for (const PlacedToken& token : op.tokens) draft.spent += token.key.view();
+    if (change.merge != nullptr) draft.SetItems(*change.merge);
     return draft.CountedBytes();
   };
   return Fit(space, change, user, bytes, now, batch);
@@ -156,7 +160,14 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
   const auto bytes = [&] {
     const SessionView& old = change.old->view;
     const size_t spent = std::min<size_t>(old.spent_count() + 1, SpentToken::kMax);
-    return space.BytesOf(*change.old->entry) + CountedHeadBytes(op.user.size(), spent) -
+    uint64_t whole = space.BytesOf(*change.old->entry);
+    if (change.merge != nullptr) {
+      SessionDraft draft;
+      draft.Load(old, *change.ns->names);
+      draft.SetItems(*change.merge);
+      whole = draft.CountedBytes();
+    }
+    return whole + CountedHeadBytes(op.user.size(), spent) -
            CountedHeadBytes(old.user.size(), old.spent_count());
   };
   return Fit(space, change, op.user, bytes, now, batch);

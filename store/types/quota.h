@@ -22,6 +22,7 @@ struct QuotaChange {
   const Namespace* ns = nullptr;             // nullptr: the namespace does not exist yet
   const SessionSpace::Found* old = nullptr;  // the session that changes; nullptr: it is new
   std::span<const SessionHandle> evicted{};  // what the cap of the op's user has ended in the batch
+  const SessionMergeOp* merge = nullptr;     // follows a rotation or an arrival in the batch
 };
 
 ///   errors  kVerbatim  QUOTA. The batch is cleared, so that the cap ends nothing either

@@ -139,8 +139,13 @@ struct SetSessionRequest {
   WordSpan deleted;
   WordSpan meta;
   WordSpan fields;
+  std::optional<TimeMs> idle_ms{};  // in [1, kSpanMsMax]
+  std::optional<TimeMs> abs_ms{};   // in [1, kSpanMsMax]; counts from the login
+  bool logout = false;              // the session goes on as a visitor's
 };
-/// Merges fields and meta into a session, and records its use. Returns the new version.
+/// Merges fields and meta into a session, and records its use. Returns the new version. After a
+/// logout, a change must name a version that is not older than the logout. So must PutSession and
+/// RotateSession.
 ///   errors  kNoSession, kVersionConflict, kTooBig
 [[nodiscard]] Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
                                           const SetSessionRequest& request, TimeMs now,
@@ -165,19 +170,27 @@ struct RotateRequest {
   std::optional<AuthTime> auth_at;  // implies `reauth`
   std::optional<TimeMs> grace_ms;   // in [0, kGraceMsMax]; 0 after a login
   std::optional<SessionCap> cap;
-  std::string_view login_key;  // this node's key for LoginToken
+  std::string_view login_key;      // this node's key for LoginToken
+  std::optional<ShownToken> to{};  // the new token, if the caller chooses it
+  SetSessionRequest changes{};     // without `since` and `logout`
 
   /// Whether a password was checked for this rotation.
   [[nodiscard]] bool IsLogin() const { return user || reauth || auth_at; }
 };
 /// Gives the session a new token. A client that repeats the rotation with its old token within the
 /// grace gets the same new token again. So does a client that has never received the new token (see
-/// NoteUndeliveredRotation).
-///   errors  kNoSession, kUserMismatch, kRevoked, kSessionLimit
+/// NoteUndeliveredRotation), and one that has chosen the token and names the same one again.
+///   errors  kNoSession, kUserMismatch, kRevoked, kSessionLimit, kVersionConflict, kTooBig
+///           kVerbatim  EXISTS: the chosen token is known already
 [[nodiscard]] Result<MintedSession> RotateSession(const SessionSpace& space,
                                                   const ShownToken& token,
                                                   const RotateRequest& request, TimeMs now,
                                                   Random& random, WriteBatch& batch);
+
+/// Where a DESTROY of `token` is to end a session, if a rotation to a chosen token has replaced it
+/// a short while ago, and no login has followed. The key may be in another shard, and spent there.
+[[nodiscard]] std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token,
+                                               TimeMs now);
 
 /// Ends the sessions of `tokens`. Returns how many were live.
 [[nodiscard]] size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> tokens,

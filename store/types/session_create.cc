@@ -58,6 +58,8 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   const bool login = old.anonymous() && !request.user.empty();
   if (!login && old.user != request.user)
     return Fail(Code::kUserMismatch, "the session belongs to another user");
+  if (login && old.logged_out != 0)
+    return Fail(Code::kUserMismatch, "the session was logged out: log in with SESSION.ROTATE");
   if (login && policy.strict_login)
     return Fail(Code::kUserMismatch, "strict-login: give the session its user with SESSION.ROTATE");
 
@@ -132,11 +134,8 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
   if (exists ? condition.only_new : condition.only_existing) return PutSessionResult{};
   if (exists && space.NamespaceOf(found.view).name != request.ns)
     return Fail(Code::kUserMismatch, "the session belongs to another namespace");
-  const uint32_t version = exists ? found.view.version : 0;
-  if (condition.version && *condition.version != version) {
-    if (!exists) return NoSession();
-    return Fail(Code::kVersionConflict, "{}", version);
-  }
+  if (exists) TRY_VOID(CheckVersion(found.view, condition.version));
+  if (!exists && condition.version.value_or(0) != 0) return NoSession();
 
   const Namespace* const ns = space.FindNamespace(request.ns);
   TRY(SessionPutOp op,

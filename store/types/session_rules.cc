@@ -76,13 +76,15 @@ FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may
   const Namespace& ns = space.NamespaceOf(found.view);
   space.CountReuse(ns);
   if (may_write && space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
-    AddEnd(space, ns, found.key, SessionEnd::kRevoked, now, batch);
+    AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
   return found;
 }
 
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
-            SessionEnd reason, TimeMs now, WriteBatch& batch) {
-  Add(batch, SessionEndOp{key, reason, now + space.PolicyOf(&ns).tombstone_ms});
+            SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by) {
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  if (reason == SessionEnd::kReused && policy.history_ms == 0) reason = SessionEnd::kRevoked;
+  Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, LoggedAccount(policy, by)});
 }
 
 Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::string_view user,
@@ -95,6 +97,10 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
       revoked = std::max(revoked, space.users().RevokedAt(*ns, SharedRevocationName(user), now));
     if (revoked != 0 && given->earliest <= revoked)
       return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
+                  revoked - given->earliest);
+    revoked = space.users().RevokedAt(*ns, kEveryUser, now);
+    if (revoked != 0 && given->earliest <= revoked)
+      return Fail(Code::kRevoked, "AUTHAT is {} ms before the last REVOKEALL, not after it",
                   revoked - given->earliest);
   }
   return std::min(given->at, now);
@@ -181,6 +187,15 @@ Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Nam
     evicted.push_back(oldest.handle);
   }
   return evicted;
+}
+
+Result<void> CheckVersion(const SessionView& session, std::optional<int64_t> wanted) {
+  const bool fits = session.logged_out == 0
+                        ? !wanted || *wanted == session.version
+                        : wanted && *wanted >= session.logged_out && *wanted <= session.version;
+  if (fits) [[likely]]
+    return {};
+  return Fail(Code::kVersionConflict, "{}", session.version);
 }
 
 Result<void> CheckSize(uint64_t bytes, const SessionPolicy& policy) {

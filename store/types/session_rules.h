@@ -3,6 +3,8 @@
 #include <string_view>
 #include <vector>
 
+#include <algorithm>
+#include "store/types/policy.h"
 #include "store/types/session.h"
 
 namespace cloakroom {
@@ -36,12 +38,18 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
                                   bool may_write, TimeMs now, WriteBatch& batch,
                                   std::string_view only_ns = {});
 
-/// Adds the end of the live session `key` to `batch`.
+/// Adds the end of the live session `key` to `batch`. `by` is the account that revokes it.
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
-            SessionEnd reason, TimeMs now, WriteBatch& batch);
+            SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});
+
+/// What an op says of the account `by`: only a history needs it, and older builds cannot read it.
+[[nodiscard]] inline std::string_view LoggedAccount(const SessionPolicy& policy,
+                                                    std::string_view by) {
+  return policy.history_ms == 0 ? std::string_view() : by;
+}
 
 /// When the user has logged in: `given`, but at most `now`. Without `given` it is `otherwise`.
-///   errors  kRevoked  the login is not after the user's last REVOKE ... ALL
+///   errors  kRevoked  the login is not after the user's last REVOKE ... ALL, or the last REVOKEALL
 [[nodiscard]] Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns,
                                          std::string_view user, std::optional<AuthTime> given,
                                          TimeMs otherwise, TimeMs now);
@@ -54,6 +62,48 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
 [[nodiscard]] Result<std::vector<SessionHandle>> MakeRoom(
     const SessionSpace& space, const Namespace* ns, std::string_view user,
     std::optional<SessionCap> cap, const SessionKey* self, TimeMs now, WriteBatch& batch);
+
+/// Checks that a session has the version `wanted`, if there is one. A session that was logged out
+/// needs one, and any from that of the logout on will do.
+///   errors  kVersionConflict
+[[nodiscard]] Result<void> CheckVersion(const SessionView& session, std::optional<int64_t> wanted);
+
+/// The op for what `request` changes in the fields and meta of a live session, with the next
+/// version. No value: it changes nothing.
+///   errors  kTooBig
+[[nodiscard]] Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
+                                                            const SessionSpace::Found& found,
+                                                            const SetSessionRequest& request);
+
+/// Gives `op` the lifetimes that `request` names, cut to the preset. An absolute end that has
+/// passed becomes `now`, because nodes differ in how much of the past they have freed.
+template <typename SessionOp>
+void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy, TimeMs now,
+                  SessionOp& op) {
+  op.idle_ms = request.idle_ms.value_or(op.idle_ms);
+  op.abs_ms = request.abs_ms.value_or(op.abs_ms);
+  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  op.abs_ms = std::max(op.abs_ms, now - op.abs_start);
+}
+
+/// Checks that the live session that a token has opened may be rotated, here or to another shard.
+///   errors  kNoSession, kUserMismatch, kVersionConflict
+[[nodiscard]] Result<void> CheckRotation(const SessionSpace::Found& found,
+                                         const RotateRequest& request);
+/// Whether a rotation to the chosen token `id` has been made already. `found` is what its old token
+/// leads to, which is a session.
+[[nodiscard]] bool IsRepeated(const SessionSpace::Found& found, const SessionKey& id,
+                              std::optional<std::string_view> user);
+/// For how long a DESTROY of a token ends the session after its rotation to a chosen one.
+[[nodiscard]] inline TimeMs EndsMs(bool is_login, const SessionPolicy& policy) {
+  return is_login ? 0 : policy.tombstone_ms;
+}
+/// Whether a rotation must keep the session's earlier tokens from ending it.
+[[nodiscard]] bool Disarms(const SessionSpace& space, const SessionView& session,
+                           const RotateRequest& request, TimeMs now);
+/// Checks that no session has or had a token that a client has chosen.
+///   errors  kVerbatim  EXISTS
+[[nodiscard]] Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs now);
 
 [[nodiscard]] inline tl::unexpected<Error> NoSession() {
   return Fail(Code::kNoSession, "no such session");

@@ -45,10 +45,9 @@ void Slide(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBa
 Result<void> CheckVersions(const SessionView& session, const FieldNames& names,
                            const SetSessionRequest& request) {
   const auto conflict = [&] { return Fail(Code::kVersionConflict, "{}", session.version); };
-  if (request.if_version && *request.if_version != session.version) return conflict();
-  if (!request.since) return {};
+  if (!request.since) return CheckVersion(session, request.if_version);
   const int64_t since = *request.since;
-  if (since > session.version) return conflict();
+  if (since > session.version || since < session.logged_out) return conflict();
   // Old deletions are not known one by one, but only by the latest version among them. So this may
   // report a conflict too often, but never too seldom.
   std::set<std::string_view> unknown(request.unchanged.begin(), request.unchanged.end());
@@ -105,7 +104,50 @@ bool AnyPresent(const SessionView& session, const FieldNames& names, WordSpan wa
   return any;
 }
 
+/// The op that logs a session out. The visitor gets another handle, because the old one has ended.
+SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionRequest& request,
+                         const SessionPolicy& policy) {
+  SessionKey seed = found.key;
+  const SessionHandle old = found.view.handle();
+  std::ranges::copy(old.bytes, seed.bytes.end() - SessionHandle::kBytes);
+  SessionLogoutOp op{.key = found.key,
+                     .handle = DerivedHandle(seed),
+                     .idle_ms = request.idle_ms.value_or(policy.anon_idle_ms),
+                     .abs_ms = request.abs_ms.value_or(policy.anon_abs_ms),
+                     .version = found.view.version + 1};
+  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  return op;
+}
+
+/// Adds the use of a session, with the lifetimes that `request` names.
+void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessionRequest& request,
+               TimeMs now, WriteBatch& batch) {
+  if (!request.idle_ms && !request.abs_ms) [[likely]]
+    return Slide(space, opened, now, batch);
+  const SessionView& view = opened.found.view;
+  SessionPutOp op = UnchangedPut(space, opened.found);
+  SetLifetimes(request, space.PolicyOf(&space.NamespaceOf(view)), now, op);
+  if (op.idle_ms == view.idle_ms && op.abs_ms == view.abs_ms)
+    return Slide(space, opened, now, batch);
+  NoteUse(opened, now);
+  op.seen = now;
+  Add(batch, op);
+}
+
 }  // namespace
+
+Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
+                                              const SessionSpace::Found& found,
+                                              const SetSessionRequest& request) {
+  const Namespace& ns = space.NamespaceOf(found.view);
+  if (request.meta.empty() && request.fields.empty() &&
+      !AnyPresent(found.view, *ns.names, request.deleted))
+    return std::nullopt;
+  const SessionMergeOp op = {found.key, found.view.version + 1, request.deleted, request.meta,
+                             request.fields};
+  TRY_VOID(CheckMerged(found, *ns.names, op, space.PolicyOf(&ns)));
+  return op;
+}
 
 Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token, bool slide,
                                   bool may_write, TimeMs now, WriteBatch& batch, bool note_use) {
@@ -129,15 +171,18 @@ Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
   const SessionView& view = opened.found.view;
   const Namespace& ns = space.NamespaceOf(view);
   TRY_VOID(CheckVersions(view, *ns.names, request));
-  if (request.meta.empty() && request.fields.empty() &&
-      !AnyPresent(view, *ns.names, request.deleted)) {
-    Slide(space, opened, now, batch);
-    return view.version;
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request));
+  if (merge && policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found}, *merge, now, batch));
+  if (request.logout) [[unlikely]] {
+    ForgetUndeliveredRotation(space, opened.found, now, batch);
+    Add(batch, LogoutOf(opened.found, request, policy));
+  } else {
+    SlideWith(space, opened, request, now, batch);
   }
-  const SessionMergeOp op = {opened.found.key, view.version + 1, request.deleted, request.meta,
-                             request.fields};
-  TRY_VOID(AddMerge(space, ns, opened, op, now, batch));
-  return op.version;
+  if (merge) Add(batch, *merge);
+  return view.version + (merge || request.logout ? 1 : 0);
 }
 
 Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& token,
@@ -178,6 +223,19 @@ Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
   return opened.deadline - now;
 }
 
+std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token, TimeMs now) {
+  std::optional<SessionKey> heir;
+  // Tokens may be used again when they are forgotten, so the way might be a circle.
+  for (size_t steps = 0; steps < 2 * SpentToken::kMax; ++steps) {
+    const std::optional<SpentToken> spent = space.SpentAt(heir.value_or(token), now);
+    if (!spent) return heir;
+    if (spent->nonce.ends_ms() == 0 || now >= spent->rotated_at + spent->nonce.ends_ms()) break;
+    heir = spent->session;
+    if (!space.Owns(heir->slot())) return heir;
+  }
+  return std::nullopt;
+}
+
 size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> tokens, TimeMs now,
                        WriteBatch& batch) {
   // An old and a new token may name one session, and a token may be given twice.
@@ -185,10 +243,13 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
   size_t lived = 0;
   for (const ShownToken& token : tokens) {
     const FoundSession found = FindSession(space, token.key, now, token.ns);
-    if (found.elsewhere) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+    const std::optional<SessionKey> heir =
+        found.state == TokenState::kLive ? std::nullopt : HeirOf(space, token.key, now);
+    if (found.elsewhere && !heir) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
     if (found.entry == nullptr) continue;
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
-                      IsLeaving(space, found, now);
+                      IsLeaving(space, found, now) ||
+                      (found.state == TokenState::kSpent && heir == found.key);
     const bool spent = !live && found.state == TokenState::kSpent;
     const Namespace& ns = space.NamespaceOf(found.view);
     if (spent) space.CountReuse(ns);
@@ -202,7 +263,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
     if (found.view.anonymous() && SparesTombstone(space, ns, now))
       Add(batch, SessionEndOp{found.key, reason, now});
     else
-      AddEnd(space, ns, found.key, reason, now, batch);
+      AddEnd(space, ns, found.key, live ? reason : SessionEnd::kReused, now, batch);
     if (live) ++lived;
   }
   return lived;

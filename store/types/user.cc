@@ -66,7 +66,7 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
 }
 
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
-                  const NamedSession& except, TimeMs now, WriteBatch& batch) {
+                  const NamedSession& except, TimeMs now, WriteBatch& batch, std::string_view by) {
   const Namespace* const found = space.FindNamespace(ns);
   size_t ended = found == nullptr ? 0 : space.users().Count(*found, user, now);
   if (except.live) --ended;
@@ -78,6 +78,7 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   op.except = except.live.value_or(SessionKey{});
   op.until = now + policy.abs_ms;
   op.tombstone_until = now + policy.tombstone_ms;
+  op.by = LoggedAccount(policy, by);
   if (found != nullptr && SharesRevocation(space, *found, user, now)) [[unlikely]] {
     const std::string shared = SharedRevocationName(user);
     SessionMarkUserOp of_slot = op;
@@ -99,7 +100,7 @@ bool IsKnownUser(const SessionSpace& space, std::string_view ns, std::string_vie
 
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,
                      std::span<const std::string_view> handles, const NamedSession& except,
-                     TimeMs now, WriteBatch& batch) {
+                     TimeMs now, WriteBatch& batch, std::string_view by) {
   const Namespace* const found = space.FindNamespace(ns);
   if (found == nullptr) return 0;
   std::set<SessionKey> done;
@@ -111,19 +112,32 @@ size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string
     if (!handle) continue;
     const auto session = space.users().FindHandle(*found, user, *handle, now);
     if (!session || !done.insert(*session).second) continue;
-    AddEnd(space, *found, *session, SessionEnd::kRevoked, now, batch);
+    AddEnd(space, *found, *session, SessionEnd::kRevoked, now, batch, by);
     ++ended;
   }
   return ended;
 }
 
 uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs now,
-                         WriteBatch& batch) {
+                         WriteBatch& batch, std::string_view by) {
   const Namespace* const found = space.FindNamespace(ns);
+  const SessionPolicy& policy = space.PolicyOf(found);
+  Add(batch, SessionMarkUserOp{.ns = ns,
+                               .user = kEveryUser,
+                               .has_except = false,
+                               .except = {},
+                               .until = now + policy.abs_ms,
+                               .tombstone_until = now});
   if (found == nullptr || found->counts.live == 0) return 0;
   const uint64_t ended = space.OwnCountsOf(found, now).live;
-  Add(batch, SessionMarkNamespaceOp{ns, now + space.PolicyOf(found).tombstone_ms});
+  Add(batch, SessionMarkNamespaceOp{ns, now + policy.tombstone_ms, LoggedAccount(policy, by)});
   return ended;
+}
+
+void ForgetUser(const SessionSpace& space, std::string_view ns, std::string_view user,
+                WriteBatch& batch) {
+  if (space.PolicyOf(space.FindNamespace(ns)).history_ms != 0)
+    Add(batch, SessionForgetOp{ns, user});
 }
 
 }  // namespace cloakroom

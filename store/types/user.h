@@ -14,7 +14,8 @@
 
 namespace cloakroom {
 
-/// Functions that work on all sessions of a user, or of a namespace.
+/// Functions that work on all sessions of a user, or of a namespace. `by` is the account that
+/// revokes sessions, for the history.
 
 /// One page of a list of sessions.
 struct SessionPage {
@@ -45,7 +46,8 @@ struct NamedSession {
 /// the namespace's abs has passed, no login can use an authentication from before this. Returns how
 /// many sessions ended.
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
-                  const NamedSession& except, TimeMs now, WriteBatch& batch);
+                  const NamedSession& except, TimeMs now, WriteBatch& batch,
+                  std::string_view by = {});
 
 /// Whether the user has live sessions, or a mark that RevokeUser would only renew.
 [[nodiscard]] bool IsKnownUser(const SessionSpace& space, std::string_view ns,
@@ -54,10 +56,15 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
 /// Ends the sessions of a user that `handles` name, except `except`. Returns how many ended.
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,
                      std::span<const std::string_view> handles, const NamedSession& except,
-                     TimeMs now, WriteBatch& batch);
+                     TimeMs now, WriteBatch& batch, std::string_view by = {});
 
-/// Ends all sessions of a namespace by one mark. Returns how many ended.
+/// Ends all sessions of a namespace by one mark, which is remembered as that of RevokeUser is.
+/// Returns how many ended.
 uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs now,
-                         WriteBatch& batch);
+                         WriteBatch& batch, std::string_view by = {});
+
+/// Erases what is remembered of the ended sessions of a user, also of those that `batch` ends.
+void ForgetUser(const SessionSpace& space, std::string_view ns, std::string_view user,
+                WriteBatch& batch);
 
 }  // namespace cloakroom

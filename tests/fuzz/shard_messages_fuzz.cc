@@ -10,6 +10,7 @@
 #include "store/cluster/rows/row_message.h"
 #include "store/cluster/slots/slot_message.h"
 #include "store/op/op_reader.h"
+#include "store/op/session_history_op.h"
 #include "store/op/session_place_op.h"
 #include "store/rows/user_row.h"
 
@@ -82,6 +83,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
           CHECK(its_place.key == place.key && its_place.user == place.user);
         }
         if (op.kind == kOpUserRevoked) static_cast<void>(Decode(op, revoked));
+        if (EndedSession record; op.kind == kOpSessionEnded && Decode(op, record))
+          CHECK(ViewEnded(EncodeEnded(record)).order() == record.order());
+        if (SessionForgetOp forget; op.kind == kOpSessionForget)
+          static_cast<void>(Decode(op, forget));
       }
     }
   }

@@ -297,8 +297,12 @@ RandomCommands::Words RandomCommands::MakeSession() {
       if (Chance(40)) words.insert(words.end(), {"USER", User()});
       if (Chance(20)) words.emplace_back("REAUTH");
       if (Chance(30)) words.insert(words.end(), {"GRACE", Number(4000)});
+      if (Chance(30)) words.insert(words.end(), {"TO", OwnToken()});
+      if (Chance(10)) words.insert(words.end(), {"IFVER", Number(4)});
       AddCap(words);
-      return words;
+      if (Chance(70)) return words;
+      AddSpans(words);
+      break;
     default:
       words = {"SESSION.CREATE", Namespace(), User()};
       AddSpans(words);
@@ -320,10 +324,12 @@ RandomCommands::Words RandomCommands::UseSession() {
     case 3:
       return {"SESSION.GET", Token()};
     case 4:
-      return {"SESSION.LIST", Namespace(), User()};
+      return {Chance(70) ? "SESSION.LIST" : "SESSION.ENDED", Namespace(), User()};
     default:
       words = {"SESSION.SET", Token()};
       if (Chance(30)) words.insert(words.end(), {"DEL", "1", Any(kNames)});
+      if (Chance(10)) words.emplace_back("LOGOUT");
+      if (Chance(15)) AddSpans(words);
       AddPairs(words, "META");
       AddPairs(words, "FIELDS");
       return words;
@@ -355,7 +361,7 @@ RandomCommands::Words RandomCommands::Policy() {
   Words words = {"SESSION.POLICY", Namespace(), "SET"};
   switch (random_.Below(8)) {
     case 0:
-      words.insert(words.end(), {"tombstone", Number(30)});
+      words.insert(words.end(), {"tombstone", Number(30), "history", Number(60)});
       break;
     case 1:
       words.insert(words.end(),

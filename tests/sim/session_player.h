@@ -123,6 +123,8 @@ class SessionPlayer {
     request.fields = field_views;
     request.meta = meta_views;
     request.deleted = deleted_views;
+    request.logout = Below(10) == 0;
+    if (Below(10) == 0) request.abs_ms = Span();
     (void)SetSession(space(), AnyToken(), request, log_.now, log_.batch);
   }
   void Rotate() {
@@ -130,6 +132,8 @@ class SessionPlayer {
     RotateRequest request;
     if (Below(4) == 0) request.user = user;
     request.reauth = Below(6) == 0;
+    const std::string id = "chosen-elsewhere-0000000" + std::to_string(Below(2000));
+    if (Below(3) == 0) request.to = id;
     if (Below(2) == 0) request.grace_ms = static_cast<TimeMs>(Below(30'000));
     // Rotates the newest token often, so that its session gets too many spent ones.
     const std::string token = Below(2) == 0 || tokens_.empty() ? AnyToken() : tokens_.back();
@@ -164,6 +168,7 @@ class SessionPlayer {
     policy.max = Below(2) == 0 ? 0 : static_cast<uint32_t>(30 + Below(100));
     policy.on_reuse = Below(3) == 0 ? OnReuse::kRevoke : OnReuse::kCount;
     policy.preset = static_cast<PolicyPreset>(Below(4));
+    policy.history_ms = static_cast<TimeMs>(Below(3)) * kMinuteMs;
     const uint64_t limited = Below(6);
     policy.quota = {limited == 0 ? 20 + Below(300) : 0, limited == 1 ? 2000 + Below(50'000) : 0};
     Add(log_.batch, SessionPolicyOp{ns, policy});

@@ -240,7 +240,11 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
       {"move_bytes_left", moves.bytes},
       {"move_bytes_per_second", moves.bytes_per_second},
       {"move_seconds_left", moves.seconds},
+      {"scattered", Json::array()},
       {"warnings", Json::array()}};
+  for (const auto& [name, value] : topology.settings)
+    if (name.starts_with(kScatteredSetting))
+      status["scattered"].push_back(JsonText(name.substr(kScatteredSetting.size())));
   for (const NodeId id : topology.voters) status["voters"].push_back(JsonId(id));
   for (const TopologyNode& node : topology.nodes) status["nodes"].push_back(NodeJson(view, node));
   for (const TopologyShard& shard : topology.shards)

@@ -191,6 +191,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckRoomToRevoke(ctx, args[1], args[2]));
   WaitAsPolicySays(ctx, args[1]);
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch);
+  ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
   return reply.Integer(old.exists() ? 1 : 0);
 }
 
@@ -232,7 +233,7 @@ constexpr CommandSpec WithSecrets(CommandSpec spec,
 
 constexpr CommandSpec UserDeleteCommand() {
   CommandSpec spec =
-      RowCommand("user.delete", 3, kWrite | kFast | kOfUserAnywhere, "user", 2, UserOf,
+      RowCommand("user.delete", 3, kWrite | kFast | kOfUserAnywhere | kOfHistory, "user", 2, UserOf,
                  "Deletes a user, and ends all of the user's sessions", "ns user-id", UserDelete);
   spec.merge = ReplyMerge::kSumOfAttempts;
   return spec;

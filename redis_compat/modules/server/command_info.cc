@@ -61,9 +61,10 @@ void WriteCommandInfo(const Command& command, Reply& reply) {
   const std::vector<std::string_view> flags = FlagNames(command);
   static_cast<void>(reply.Set(flags.size()));
   for (const std::string_view flag : flags) static_cast<void>(reply.Simple(flag));
-  static_cast<void>(reply.Integer(spec.keys.first));
-  static_cast<void>(reply.Integer(spec.keys.last));
-  static_cast<void>(reply.Integer(spec.keys.step));
+  const KeyRange& shown = (spec.flags & kShowsKey) != 0 ? kFirstKey : spec.keys;
+  static_cast<void>(reply.Integer(shown.first));
+  static_cast<void>(reply.Integer(shown.last));
+  static_cast<void>(reply.Integer(shown.step));
   const std::vector<std::string_view> categories = CategoriesOf(command);
   static_cast<void>(reply.Set(categories.size()));
   for (const std::string_view category : categories)

@@ -1,6 +1,7 @@
-// The table of the SESSION.* family. The handlers are in session_make.cc, session_use.cc and
-// session_list.cc. They call the functions of store/types.
+// The table of the SESSION.* family. The handlers are in session_make.cc, session_use.cc,
+// session_list.cc and session_ended.cc. They call the functions of store/types.
 
+#include <string>
 #include "redis_compat/command/registry.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -15,7 +16,7 @@ constexpr uint64_t kShrink = kWrite | kFast;
 constexpr uint64_t kEnd = kShrink | kEndsSessions;
 
 // Clients that route by slot take tokens and users for keys. A minted token has the slot of its
-// user.
+// user. Many libraries do not know these commands, and do not follow MOVED for them in a pipeline.
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};
 
@@ -35,7 +36,7 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.handler = handler;
   row.merge = merge;
   row.redact = RedactSession;
-  if (keys.first != 0) row.flags |= kSessionKeys;
+  if (keys.first != 0) row.flags |= kSessionKeys | kNeverMoved;
   return row;
 }
 
@@ -54,9 +55,10 @@ bool FindDestroyed(Args args, std::vector<size_t>& keys) {
 }
 
 constexpr CommandSpec DestroyRow() {
-  CommandSpec row = TokenRow(
-      "session.destroy", -2, kEnd | kUserSessions | kMovableKeys | kSplitsKeys, kTokens,
-      "Logs out: ends the sessions of these tokens", "token [token ...] [NS ns]", SessionDestroy);
+  CommandSpec row = TokenRow("session.destroy", -2,
+                             kEnd | kUserSessions | kMovableKeys | kSplitsKeys | kEndsWhereBegun,
+                             kTokens, "Logs out: ends the sessions of these tokens",
+                             "token [token ...] [NS ns]", SessionDestroy);
   row.find_keys = FindDestroyed;
   return row;
 }
@@ -67,6 +69,14 @@ constexpr CommandSpec Dangerous(CommandSpec row) {
   return row;
 }
 
+/// For the commands that came with version 0.2.0.
+constexpr CommandSpec Newer(CommandSpec row) {
+  row.since = "0.2.0";
+  return row;
+}
+
+Result<void> SessionHelp(CommandContext& ctx, Args args, Reply& reply);
+
 constexpr CommandSpec kSession[] = {
     SessionRow("session.create", -3, kGrow | kUserSessions, kSecond,
                "Logs a user in: creates a session and returns its token",
@@ -74,7 +84,7 @@ constexpr CommandSpec kSession[] = {
                "[MAX n <EVICT | REJECT>] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
                SessionCreate),
-    SessionRow("session.anon", -2, kGrow, kNoKeys,
+    SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys,
                "Creates a session for a visitor who is not logged in",
                "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
@@ -87,24 +97,28 @@ constexpr CommandSpec kSession[] = {
              SessionPut),
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds] [NS ns]",
+             "[MAXAUTHAGE seconds | BRIEF] [NS ns]",
              SessionGet),
-    TokenRow("session.set", -2, kShrink | kMayGrow, kFirstKey,
-             "Sets and deletes fields of a session, and sets its meta",
-             "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
-             "[DEL n field [field ...]] [META n name value [name value ...]] "
-             "[FIELDS n field value [field value ...]] [NS ns]",
-             SessionSet),
+    TokenRow(
+        "session.set", -2, kShrink | kMayGrow, kFirstKey,
+        "Sets and deletes fields of a session, and sets its meta",
+        "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
+        "[DEL n field [field ...]] [META n name value [name value ...]] "
+        "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] [NS ns]",
+        SessionSet),
     TokenRow("session.incr", -4, kGrow, kFirstKey, "Adds to an integer field of a session",
              "token field increment [NS ns]", SessionIncr),
     TokenRow("session.touch", -2, kShrink, kFirstKey,
              "Keeps a session alive, and returns the milliseconds that are left",
              "token [IDLE seconds] [NS ns]", SessionTouch),
-    TokenRow("session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun,
-             kFirstKey, "Gives a session a new token",
-             "token [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
-             "[MAX n <EVICT | REJECT>] [NS ns]",
-             SessionRotate),
+    TokenRow(
+        "session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun, kFirstKey,
+        "Gives a session a new token",
+        "token [TO id] [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
+        "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
+        "[DEL n field [field ...]] [META n name value [name value ...]] "
+        "[FIELDS n field value [field value ...]] [NS ns]",
+        SessionRotate),
     DestroyRow(),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
                "Lists a user's sessions, last seen first, without their tokens",
@@ -116,19 +130,41 @@ constexpr CommandSpec kSession[] = {
     SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke),
-    Dangerous(SessionRow("session.revokeall", 2, kEnd | kAsksAllShards, kNoKeys,
+    Dangerous(SessionRow("session.revokeall", 2, kEnd | kAsksAllShards | kShowsKey, kNoKeys,
                          "Ends all sessions of a namespace", "ns", SessionRevokeAll,
                          ReplyMerge::kSumOfAttempts)),
-    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards, kNoKeys,
-               "Shows or sets the rules of a namespace", "ns [SET name value [name value ...]]",
-               SessionPolicyCommand, ReplyMerge::kSamePolicy),
+    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards | kShowsKey,
+               kNoKeys, "Shows or sets the rules of a namespace",
+               "ns [SET name value [name value ...]]", SessionPolicyCommand,
+               ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
                "Lists the namespaces that have sessions or a policy", "", SessionNamespaces,
                ReplyMerge::kSortedUnion),
     SessionRow("session.stats", -1, kReadonly | kAsksAllShards, kNoKeys,
                "Counts the sessions of one namespace, or of all", "[ns]", SessionStats,
                ReplyMerge::kEachSum),
+    Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
+                   "Tells why the session of a token has ended", "token [NS ns]", SessionWhy)),
+    Newer(SessionRow("session.ended", 3, kReadonly | kOfUserAnywhere | kOfHistory, kSecond,
+                     "Lists a user's ended sessions, the newest first", "ns user", SessionEnded,
+                     ReplyMerge::kNewestEnded)),
+    Newer(SessionRow("session.help", 1, kAnytime, kNoKeys, "Prints this help", "", SessionHelp)),
 };
+
+/// SESSION.HELP -> a line with the form, and two lines for each command.
+Result<void> SessionHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
+  TRY_VOID(reply.Array(1 + 2 * std::size(kSession)));
+  TRY_VOID(reply.Simple("SESSION.<command> [<arg> [value] [opt] ...]. Commands are:"));
+  for (const CommandSpec& row : kSession) {
+    std::string usage(row.name);
+    for (char& letter : usage)
+      if (letter != '.') letter = static_cast<char>(letter - 'a' + 'A');
+    if (!row.syntax.empty()) usage.append(" ").append(row.syntax);
+    TRY_VOID(reply.Simple(usage));
+    TRY_VOID(reply.Simple("    " + std::string(row.summary) + "."));
+  }
+  return {};
+}
 
 }  // namespace
 

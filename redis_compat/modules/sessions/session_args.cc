@@ -4,6 +4,7 @@
 #include <array>
 #include <limits>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
@@ -76,6 +77,7 @@ constexpr std::array kRows = {
     TextRow("CURSOR", kOptCursor, &O::cursor),
     TextRow("CURRENT", kOptCurrent, &O::token),
     TextRow("EXCEPT", kOptExcept, &O::token),
+    TextRow("TO", kOptTo, &O::token),
     TextRow("NS", kOptNs, &O::ns),
     TextRow("STATE", kOptState, &O::state),
     OptionRow{"ASK", kOptAsk, Form::kFlag},
@@ -85,6 +87,8 @@ constexpr std::array kRows = {
     OptionRow{"NOTOUCH", kOptNoTouch, Form::kFlag},
     OptionRow{"REAUTH", kOptReauth, Form::kFlag},
     OptionRow{"ALL", kOptAll, Form::kFlag},
+    OptionRow{"LOGOUT", kOptLogout, Form::kFlag},
+    OptionRow{"BRIEF", kOptBrief, Form::kFlag},
 };
 
 /// Options that exclude each other.
@@ -98,6 +102,7 @@ constexpr std::array kExclusions = {
     Exclusion{kOptNames, kOptNoData, "FIELDS and NODATA exclude each other"},
     Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE exclude each other"},
     Exclusion{kOptNx, kOptIfVer, "NX and IFVER exclude each other"},
+    Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE exclude each other"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE exclude each other"},
 };
 
@@ -141,7 +146,7 @@ Result<WordSpan> ReadWords(Args args, size_t i, const OptionRow& row) {
 /// The error for args[i], which is no option of `taken`. The count of the option before it may be
 /// too small.
 ///   counted  index of that option if it has a count, or 0
-tl::unexpected<Error> UnknownOption(Args args, size_t i, uint32_t taken, size_t counted) {
+tl::unexpected<Error> UnknownOption(Args args, size_t i, uint64_t taken, size_t counted) {
   if (counted != 0)
     return Fail(Code::kInvalid,
                 "unknown option '{}' after {} {}, which takes {} of the {} words that came",
@@ -195,12 +200,12 @@ Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOpti
 struct ShownWords {
   std::string_view command;
   std::string_view first;   // a letter for each word before the options: kOpen, or hidden
-  uint32_t options = 0;     // options with words that may be shown
+  uint64_t options = 0;     // options with words that may be shown
   bool has_secrets = true;  // false: all other words may be shown
 };
 constexpr char kOpen = 'o';
-constexpr uint32_t kData = kOptMeta | kOptFields;
-constexpr uint32_t kOptTokens = kOptCurrent | kOptExcept;
+constexpr uint64_t kData = kOptMeta | kOptFields;
+constexpr uint64_t kOptTokens = kOptCurrent | kOptExcept | kOptTo;
 constexpr ShownWords kShown[] = {
     {"CREATE", "oo", kData},
     {"ANON", "o", kData},
@@ -209,7 +214,7 @@ constexpr ShownWords kShown[] = {
     {"SET", "-", kData | kOptDel | kOptUnchanged | kOptNs},
     {"INCR", "---", kOptNs},
     {"TOUCH", "-", kOptNs},
-    {"ROTATE", "-", kOptUser | kOptNs},
+    {"ROTATE", "-", kData | kOptDel | kOptUser | kOptNs},
     {"DESTROY", "", kOptNs},  // the tokens before it are hidden
     {"LIST", "oo", kOptCursor},
     {"SCAN", "o", kOptCursor},
@@ -217,6 +222,8 @@ constexpr ShownWords kShown[] = {
     {"REVOKEALL", "o"},
     {"POLICY", "", 0, false},
     {"STATS", "o"},
+    {"WHY", "-", kOptNs},
+    {"ENDED", "oo"},
 };
 
 static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
@@ -227,7 +234,7 @@ void Redact(std::string& word, bool open) {
 
 /// Redacts the option at the beginning of `words`. Returns the number of its words. Words that do
 /// not have the right form are hidden.
-size_t RedactOption(std::span<std::string> words, uint32_t shown) {
+size_t RedactOption(std::span<std::string> words, uint64_t shown) {
   const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
     const bool tells_words = each.words != nullptr || each.text != nullptr;
     return EqualsIgnoreCase(words[0], each.word) &&
@@ -267,7 +274,7 @@ std::string_view Shown(std::string_view word) {
   return word.size() >= kTokenBytesMin ? kRedacted : word;
 }
 
-Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t taken) {
+Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint64_t taken) {
   SessionOptions out;
   size_t counted = 0;
   for (size_t i = from; i < args.size(); ++i) {
@@ -288,6 +295,27 @@ Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t take
   if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
   if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
   return out;
+}
+
+SetSessionRequest ChangesOf(const SessionOptions& options) {
+  return {.if_version = options.get(kOptIfVer, options.if_version),
+          .since = options.get(kOptSince, options.since),
+          .unchanged = options.unchanged,
+          .deleted = options.deleted,
+          .meta = options.meta,
+          .fields = options.fields,
+          .idle_ms = options.get(kOptIdle, options.idle_ms),
+          .abs_ms = options.get(kOptAbs, options.abs_ms),
+          .logout = options.has(kOptLogout)};
+}
+
+Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what) {
+  const ClusterControl* const cluster = ctx.server.cluster;
+  if (cluster == nullptr || cluster->topology() == nullptr) return {};
+  if (const TopologyNode* const old = NodeBefore(*cluster->topology(), kFirstBuildForStores))
+    return Fail(Code::kUnavailable, "{} needs version 0.2.0 on all nodes: upgrade {}:{}", what,
+                old->host, old->port);
+  return {};
 }
 
 Result<void> CheckNamespace(std::string_view ns) {
@@ -332,7 +360,7 @@ void RedactSession(std::span<std::string> words) {
     RedactOptions(rest, shown.options);
 }
 
-void RedactOptions(std::span<std::string> words, uint32_t shown) {
+void RedactOptions(std::span<std::string> words, uint64_t shown) {
   while (!words.empty()) words = words.subspan(RedactOption(words, shown));
 }
 

@@ -17,7 +17,7 @@ namespace cloakroom {
 
 /// The options of the commands on sessions and rows, as bits. Each command names the options that
 /// it takes.
-enum SessionOption : uint32_t {
+enum SessionOption : uint64_t {
   kOptIdle = 1 << 0,         // IDLE seconds
   kOptAbs = 1 << 1,          // ABS seconds
   kOptAuthAt = 1 << 2,       // AUTHAT unix milliseconds
@@ -49,11 +49,14 @@ enum SessionOption : uint32_t {
   kOptAsk = 1 << 28,         // ASK
   kOptSinceTime = 1 << 29,   // SINCE unix milliseconds
   kOptState = 1 << 30,       // STATE name
+  kOptTo = 1ULL << 31,       // TO id
+  kOptLogout = 1ULL << 32,   // LOGOUT
+  kOptBrief = 1ULL << 33,    // BRIEF
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
 struct SessionOptions {
-  uint32_t given = 0;
+  uint64_t given = 0;
   TimeMs idle_ms = 0;
   TimeMs abs_ms = 0;
   TimeMs auth_at = 0;
@@ -73,7 +76,7 @@ struct SessionOptions {
   std::string_view user;
   std::string_view cursor = "0";
   size_t count = kCountDefault;
-  std::string_view token;  // CURRENT, EXCEPT
+  std::string_view token;  // CURRENT, EXCEPT, TO
   std::string_view ns;     // empty: any namespace
 
   static constexpr size_t kCountDefault = 100;
@@ -90,13 +93,20 @@ struct SessionOptions {
 /// occur once. An error names the option, and tells whether it is unknown, repeated, without a
 /// value, not a number, out of range, or excluded by another one. If a count does not fit the words
 /// after it, the error tells how many words came.
-[[nodiscard]] Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint32_t taken);
+[[nodiscard]] Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint64_t taken);
 
 /// Whether the client may use the command on sessions of `ns`. If not, that is logged.
 [[nodiscard]] bool CheckMayUse(const CommandContext& ctx, std::string_view ns);
 /// Makes `token` unknown if its session is in a namespace that the client may not use.
 ///   precondition  the client has `rights`
 void ConfineToken(const CommandContext& ctx, ShownToken& token);
+
+/// Checks that all nodes of the cluster, if there is one, have kFirstBuildForStores.
+///   what  names what needs that
+[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what);
+
+/// What the options of SET or ROTATE change in a session, and on which condition.
+[[nodiscard]] SetSessionRequest ChangesOf(const SessionOptions& options);
 
 /// Checks that the client may run CONFIG SET. An application must not raise its own quota.
 [[nodiscard]] Result<void> CheckMayChangeQuota(const CommandContext& ctx);
@@ -130,7 +140,7 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 /// names of fields and numbers stay.
 void RedactSession(std::span<std::string> words);
 /// Does so for the options of a command. Only those in `shown` are taken for options with words.
-void RedactOptions(std::span<std::string> words, uint32_t shown);
+void RedactOptions(std::span<std::string> words, uint64_t shown);
 
 /// Checks that there is memory for the mark that ends all sessions of a user. A known user needs
 /// none, but users can have any number of names.

@@ -35,6 +35,19 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
   return {};
 }
 
+/// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers
+/// of all shards are added up, so only the owner of one slot does.
+bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
+  const ClusterControl* const cluster = ctx.server.cluster;
+  if (cluster == nullptr || cluster->topology() == nullptr) return false;
+  if (!ctx.keys.sessions().Owns(0)) return false;
+  const auto& settings = cluster->topology()->settings;
+  const std::string name = std::string(kScatteredSetting) += ns;
+  const auto first = settings.lower_bound(name);
+  return first != settings.end() &&
+         (ns.empty() ? first->first.starts_with(name) : first->first == name);
+}
+
 /// Writes a session of a list. The token is never shown.
 void WriteListed(const CommandContext& ctx, const SessionView& session, const SessionHandle& handle,
                  TimeMs deadline, const FieldNames& names, bool with_user, bool current,
@@ -145,8 +158,9 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   WaitAsPolicySays(ctx, args[1]);
   const size_t ended =
       options.has(kOptAll)
-          ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch)
-          : RevokeHandles(space, args[1], args[2], options.handles, except, ctx.now, ctx.batch);
+          ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch, ctx.client.user)
+          : RevokeHandles(space, args[1], args[2], options.handles, except, ctx.now, ctx.batch,
+                          ctx.client.user);
   return reply.Integer(static_cast<int64_t>(ended));
 }
 
@@ -154,7 +168,8 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   WaitAsPolicySays(ctx, args[1]);
-  const uint64_t ended = RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch);
+  const uint64_t ended =
+      RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.user);
   return reply.Integer(static_cast<int64_t>(ended));
 }
 
@@ -188,6 +203,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     TRY_VOID(SetPolicyItems(policy, items));
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
+    if (policy.history_ms != 0) TRY_VOID(CheckNodesKnow(ctx, "history"));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.dispatcher.shard().durability().has_journal())
       return Fail(
@@ -223,7 +239,7 @@ Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply)
 }
 
 /// SESSION.STATS [ns] -> live, anonymous, bytes; and since this process started created, destroyed,
-/// expired, evicted, revoked, reuse and refused.
+/// expired, evicted, revoked, reuse and refused; scattered.
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2)
     return Fail(Code::kInvalid, "unknown option '{}', a namespace is all it takes", Shown(args[2]));
@@ -239,16 +255,18 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     counts = space.OwnCountsOf(ns, ctx.now);
     counters = space.CountersOf(ns);
   }
-  const std::pair<std::string_view, uint64_t> rows[] = {{"live", counts.live},
-                                                        {"anonymous", counts.anonymous},
-                                                        {"bytes", counts.bytes},
-                                                        {"created", counters.created},
-                                                        {"destroyed", counters.destroyed},
-                                                        {"expired", counters.expired},
-                                                        {"evicted", counters.evicted},
-                                                        {"revoked", counters.revoked},
-                                                        {"reuse", counters.reuse},
-                                                        {"refused", counters.refused}};
+  const std::pair<std::string_view, uint64_t> rows[] = {
+      {"live", counts.live},
+      {"anonymous", counts.anonymous},
+      {"bytes", counts.bytes},
+      {"created", counters.created},
+      {"destroyed", counters.destroyed},
+      {"expired", counters.expired},
+      {"evicted", counters.evicted},
+      {"revoked", counters.revoked},
+      {"reuse", counters.reuse},
+      {"refused", counters.refused},
+      {"scattered", TellsScattered(ctx, args.size() == 2 ? args[1] : "") ? 1 : 0}};
   reply.Map(std::size(rows));
   for (const auto& [name, value] : rows) {
     reply.Bulk(name);

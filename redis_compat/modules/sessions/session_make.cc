@@ -14,6 +14,13 @@ namespace {
 
 constexpr size_t kTokenBytesMax = 1024;
 
+/// Checks the length of a token that a client has made.
+Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
+  if (token.size() >= kForeignTokenCharsMin && token.size() <= kTokenBytesMax) return {};
+  return Fail(Code::kOutOfRange, "{} has {} characters, must be {} to {}", name, token.size(),
+              kForeignTokenCharsMin, kTokenBytesMax);
+}
+
 /// The time that AUTHAT gives.
 std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (!options.has(kOptAuthAt)) return std::nullopt;
@@ -102,9 +109,7 @@ Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.PUT ns token user|"" [options] -> version, deadline; nil if NX or XX prevents it.
 Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  if (args[2].size() < kForeignTokenCharsMin || args[2].size() > kTokenBytesMax)
-    return Fail(Code::kOutOfRange, "token has {} characters, must be {} to {}", args[2].size(),
-                kForeignTokenCharsMin, kTokenBytesMax);
+  TRY_VOID(CheckOwnToken("token", args[2]));
   if (!args[3].empty()) TRY_VOID(CheckUser(args[3]));
   TRY(const SessionOptions options,
       ParseSessionOptions(
@@ -133,8 +138,16 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 2,
-                          kOptUser | kOptReauth | kOptAuthAt | kOptGrace | kOptMax | kOptNs));
+                          kOptUser | kOptReauth | kOptAuthAt | kOptGrace | kOptMax | kOptNs |
+                              kOptTo | kOptIfVer | kOptIdle | kOptAbs | kOptDel | kOptMeta |
+                              kOptFields));
   RotateRequest request;
+  if (options.has(kOptTo)) {
+    TRY_VOID(CheckOwnToken("TO", options.token));
+    TRY_VOID(CheckNodesKnow(ctx, "TO"));
+    request.to = options.token;
+  }
+  request.changes = ChangesOf(options);
   request.user = options.get(kOptUser, options.user);
   request.reauth = options.has(kOptReauth);
   request.auth_at = AuthTimeOf(ctx, options);
@@ -144,10 +157,11 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);
   const ShownToken token = TokenAt(ctx, args, 1, options.ns);
+  const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
   if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
     if (ctx.waits) return {};
     if (!*far) return tl::unexpected(far->error());
-    return WriteMinted(ctx, **far, kLoggedIn, reply);
+    return WriteMinted(ctx, **far, undelivered, reply);
   }
   auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
@@ -155,7 +169,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   if (!agree) return {};
   others.AddEvicted(*rotated);
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
-  return WriteMinted(ctx, *rotated, request.IsLogin() ? kLoggedIn : kRotated, reply);
+  return WriteMinted(ctx, *rotated, undelivered, reply);
 }
 
 }  // namespace cloakroom

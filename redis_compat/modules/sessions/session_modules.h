@@ -31,4 +31,8 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionNamespaces(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
 
+// session_ended.cc: commands on the history
+Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
+
 }  // namespace cloakroom

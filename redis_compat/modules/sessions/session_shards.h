@@ -3,6 +3,8 @@
 #include <optional>
 #include <string_view>
 
+#include <string>
+#include <vector>
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
@@ -12,6 +14,7 @@
 namespace cloakroom {
 
 class ClusterControl;
+class CrossShardLogins;
 
 /// The part that other shards of a cluster have in a command that gives a user a session. It lives
 /// for one run of the handler. Without other shards it agrees to everything.
@@ -39,15 +42,25 @@ class OtherShards {
 
   /// Has the client get the outcome of the login that it repeats with `token`, if there was one.
   void FindEarlierLogin(std::string_view token);
-  /// Logs a visitor in whose user belongs to another shard, if that is so. The client waits for it.
+  /// Logs a visitor in whose user belongs to another shard, or gives a session a chosen token of
+  /// another shard, if that is so. The client waits for it.
   ///   returns  no value: RotateSession can do it here, or must refuse it
   [[nodiscard]] std::optional<Result<MintedSession>> LogInFar(const ShownToken& token,
                                                               const RotateRequest& request);
 
+  /// Ends the sessions that have gone from `tokens` to other shards: see HeirOf. The client waits
+  /// for it, except in a transaction.
+  ///   returns  how many have ended
+  [[nodiscard]] Result<size_t> EndHeirs(WordSpan tokens);
+
  private:
+  [[nodiscard]] CrossShardLogins* logins() const;
+  [[nodiscard]] std::vector<std::string> AllowedNamespaces() const;
+  [[nodiscard]] Result<void> StartFar(const ShownToken& token, const RotateRequest& request,
+                                      const SessionSpace::Found& found);
   [[nodiscard]] Result<bool> Agree(std::string_view ns, std::string_view user,
                                    std::optional<SessionHandle> self);
-  [[nodiscard]] Result<bool> AnnounceScattered(std::string_view ns);
+  [[nodiscard]] bool Admit(std::string_view ns, std::string_view user, uint16_t slot);
   [[nodiscard]] bool IsScattered(std::string_view ns) const;
   [[nodiscard]] bool Wait();
 

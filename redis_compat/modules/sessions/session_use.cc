@@ -6,18 +6,27 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_shards.h"
 #include "store/types/session.h"
 #include "store/types/token.h"
 
 namespace cloakroom {
 namespace {
 
-void WriteFields(const SessionView& session, const FieldNames& names, Reply& reply) {
+/// Writes what comes before so many fields: the head of a map, or the beginning of a brief reply.
+void BeginFields(const SessionView& session, bool brief, size_t count, Reply& reply) {
+  if (!brief) return static_cast<void>(reply.Map(count));
+  reply.Array(2 + 2 * count);
+  reply.Bulk(session.user);
+  reply.Integer(session.version);
+}
+
+void WriteFields(const SessionView& session, const FieldNames& names, bool brief, Reply& reply) {
   size_t live = session.field_count;
   if (session.may_have_deleted())
     ForEachStoredField(session, names,
                        [&](const SessionItem& item) { live -= item.deleted ? 1 : 0; });
-  reply.Map(live);
+  BeginFields(session, brief, live, reply);
   ForEachField(session, names, [&](const SessionItem& item) {
     if (item.deleted) return;
     reply.Pair(item.name, item.value);
@@ -26,7 +35,7 @@ void WriteFields(const SessionView& session, const FieldNames& names, Reply& rep
 
 /// Writes the existing fields among `wanted`, in the session's order.
 void WriteWantedFields(const SessionView& session, const FieldNames& names, WordSpan wanted,
-                       Reply& reply) {
+                       bool brief, Reply& reply) {
   std::vector<std::string_view> sorted(wanted.begin(), wanted.end());
   std::sort(sorted.begin(), sorted.end());
   const auto is_wanted = [&](const SessionItem& item) {
@@ -35,20 +44,39 @@ void WriteWantedFields(const SessionView& session, const FieldNames& names, Word
   size_t found = 0;
   ForEachStoredField(session, names,
                      [&](const SessionItem& item) { found += is_wanted(item) ? 1 : 0; });
-  reply.Map(found);
+  BeginFields(session, brief, found, reply);
   ForEachField(session, names, [&](const SessionItem& item) {
     if (is_wanted(item)) reply.Pair(item.name, item.value);
   });
 }
 
+/// Writes the names, numbers and times of a session. `data`: meta and fields follow.
+void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
+               bool data, bool reauth, Reply& reply) {
+  const SessionView& session = opened.found.view;
+  reply.Map(data ? 12 : 10);
+  reply.Pair("ns", ns.name);
+  reply.Pair("user", session.user);
+  WriteHandle(session.handle(), reply);
+  reply.NamedInteger("version", session.version);
+  reply.NamedInteger("created", ctx.ToWall(session.created));
+  reply.NamedInteger("seen", ctx.ToWall(opened.seen));
+  reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
+  reply.NamedInteger("deadline", ctx.ToWall(opened.deadline));
+  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
+  reply.NamedInteger("reauth", reauth ? 1 : 0);
+}
+
 }  // namespace
 
 /// SESSION.GET token [options] -> nil, or ns, user, handle, version, created, seen, auth_at,
-/// deadline, abs, reauth and, if the options do not exclude them, meta and fields.
+/// deadline, abs, reauth and, if the options do not exclude them, meta and fields. With BRIEF:
+/// nil, or the user, the version, and the fields with their values.
 Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
-      ParseSessionOptions(
-          args, 2, kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge | kOptNs));
+      ParseSessionOptions(args, 2,
+                          kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
+                              kOptNs | kOptBrief));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened =
       OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
@@ -61,46 +89,37 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
       !options.has(kOptNoData) && (!options.has(kOptIfNewer) || session.version > options.if_newer);
   const bool reauth =
       options.has(kOptMaxAuthAge) && ctx.now - session.auth_at > options.max_auth_age_ms;
-  reply.Map(data ? 12 : 10);
-  reply.Pair("ns", ns.name);
-  reply.Pair("user", session.user);
-  WriteHandle(session.handle(), reply);
-  reply.NamedInteger("version", session.version);
-  reply.NamedInteger("created", ctx.ToWall(session.created));
-  reply.NamedInteger("seen", ctx.ToWall(opened->seen));
-  reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
-  reply.NamedInteger("deadline", ctx.ToWall(opened->deadline));
-  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
-  reply.NamedInteger("reauth", reauth ? 1 : 0);
+  const bool brief = options.has(kOptBrief);
+  if (!brief) WriteHead(ctx, *opened, ns, data, reauth, reply);
+  if (brief && !data) BeginFields(session, brief, 0, reply);
   if (!data) return {};
   if (session.compressed_entry != nullptr && !options.has(kOptNoTouch)) [[unlikely]]
     ctx.NoteRead(*session.compressed_entry);
-  reply.Bulk("meta");
-  WriteMeta(session, *ns.names, reply);
-  reply.Bulk("fields");
+  if (!brief) {
+    reply.Bulk("meta");
+    WriteMeta(session, *ns.names, reply);
+    reply.Bulk("fields");
+  }
   if (options.has(kOptNames))
-    WriteWantedFields(session, *ns.names, options.fields, reply);
+    WriteWantedFields(session, *ns.names, options.fields, brief, reply);
   else
-    WriteFields(session, *ns.names, reply);
+    WriteFields(session, *ns.names, brief, reply);
   return {};
 }
 
 /// SESSION.SET token [options] -> the version.
 Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
-      ParseSessionOptions(
-          args, 2,
-          kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields | kOptNs));
-  SetSessionRequest request;
-  request.if_version = options.get(kOptIfVer, options.if_version);
-  request.since = options.get(kOptSince, options.since);
-  request.unchanged = options.unchanged;
-  request.deleted = options.deleted;
-  request.meta = options.meta;
-  request.fields = options.fields;
-  const auto version = SetSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options.ns), request,
-                                  ctx.now, ctx.batch);
+      ParseSessionOptions(args, 2,
+                          kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields |
+                              kOptNs | kOptIdle | kOptAbs | kOptLogout));
+  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
+  if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT"));
+  const auto version =
+      SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
   if (!version) return Refuse(ctx, version.error(), reply);
+  ctx.ends_login = options.has(kOptLogout);
+  if (ctx.ends_login) WaitAsPolicySays(ctx, token);
   return reply.Integer(*version);
 }
 
@@ -127,6 +146,11 @@ Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const size_t end = DestroyedEnd(args);
   TRY(const SessionOptions options, ParseSessionOptions(args, end, kOptNs));
+  size_t elsewhere = 0;
+  if (ctx.keys.sessions().had_store_forms()) {
+    TRY(elsewhere, OtherShards(ctx, options).EndHeirs(args.words().subspan(1, end - 1)));
+    if (ctx.waits) return {};
+  }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);
   for (size_t i = 1; i < end; ++i) tokens.push_back(TokenAt(ctx, args, i, options.ns));
@@ -137,7 +161,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   else
     for (const ShownToken& token : tokens) WaitAsPolicySays(ctx, token);
   const size_t lived = DestroySessions(ctx.keys.sessions(), tokens, ctx.now, ctx.batch);
-  return reply.Integer(static_cast<int64_t>(lived));
+  return reply.Integer(static_cast<int64_t>(lived + elsewhere));
 }
 
 }  // namespace cloakroom

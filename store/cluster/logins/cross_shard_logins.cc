@@ -64,17 +64,17 @@ void CrossShardLogins::StepWinding() {
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
 }
 
-Result<void> CrossShardLogins::CheckSize(const SessionKey& key) const {
+Result<void> CrossShardLogins::CheckSize(const SessionKey& key, size_t more_bytes) const {
   SessionSpace::Placed described;
   if (!std::as_const(shard_).keys().sessions().PlaceOf(key, shard_.now(), SlotSet(), described))
     return {};
   WriteBatch op;
   Add(op, described.op);
-  if (op.bytes().size() <= kSessionBytesMax) return {};
+  if (op.bytes().size() + more_bytes <= kSessionBytesMax) return {};
   return Fail(Code::kTooBig,
               "{} bytes are the most that a session may have whose user belongs to another shard, "
               "not {}",
-              kSessionBytesMax, op.bytes().size());
+              kSessionBytesMax, op.bytes().size() + more_bytes);
 }
 
 uint64_t CrossShardLogins::Start(Request request) {
@@ -84,17 +84,41 @@ uint64_t CrossShardLogins::Start(Request request) {
   return last_;
 }
 
+uint64_t CrossShardLogins::Repeat(Request request, const SessionKey& next) {
+  Job& job = jobs_[Start(std::move(request))];
+  job.stage = Stage::kRepeats;
+  job.leaving.next = next;
+  return last_;
+}
+
+uint64_t CrossShardLogins::End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces) {
+  Job& job = jobs_[Start({.token = {}, .user = {}, .namespaces = std::move(namespaces)})];
+  job.stage = Stage::kEnds;
+  job.heirs = std::move(heirs);
+  job.leaving.next = job.heirs.back();
+  return last_;
+}
+
+std::optional<Result<size_t>> CrossShardLogins::EndedBy(uint64_t number) const {
+  const std::optional<Result<MintedSession>> outcome = OutcomeOf(number);
+  if (!outcome) return std::nullopt;
+  if (!*outcome) return tl::unexpected(outcome->error());
+  return (*outcome)->evicted.size();
+}
+
 std::string CrossShardLogins::NameOf(std::string_view token, std::string_view user) {
   std::string name(token);
   name += '\0';
   return name += user;
 }
 
-uint64_t CrossShardLogins::Find(std::string_view token, std::string_view user,
+uint64_t CrossShardLogins::Find(std::string_view token, std::string_view user, std::string_view to,
                                 FunctionRef<bool(std::string_view ns)> may_use) const {
   for (const auto& [number, job] : jobs_)
-    if (!job.outcome && job.request.token == token && job.request.user == user)
+    if (!job.outcome && job.stage != Stage::kRepeats && job.request.token == token &&
+        job.request.user == user && job.request.to == to)
       return may_use(job.request.ns) ? number : 0;
+  if (!to.empty()) return 0;
   const auto found = succeeded_.find(NameOf(token, user));
   return found != succeeded_.end() && may_use(ended_.at(found->second).ns) ? found->second : 0;
 }
@@ -117,7 +141,8 @@ void CrossShardLogins::PutAway() {
     ended.ns = job.request.ns;
     ended.outcome = std::move(job.outcome);
     ended.ended_us = now_us;
-    if (*ended.outcome) succeeded_[ended.name] = number;
+    if (*ended.outcome && job.request.to.empty() && !job.request.user.empty())
+      succeeded_[ended.name] = number;
     return true;
   });
   while (!ended_.empty() && now_us - ended_.begin()->second.ended_us > kRememberedUs) {
@@ -150,7 +175,6 @@ void CrossShardLogins::SendAgain() {
 }
 
 bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
-  // The next owner would learn too late that a namespace is scattered.
   if (searches_ && (unsearched_ & slots).any()) return true;
   const int64_t now_us = clock_.MonotonicUs();
   return std::any_of(jobs_.begin(), jobs_.end(), [&slots, now_us](const auto& each) {
@@ -188,6 +212,11 @@ void CrossShardLogins::Advance(uint64_t number, Job& job, uint64_t safe) {
   if (job.stage == Stage::kReports) {
     if (is_late) return GoTo(job, Stage::kOver);
     return Send(number, job);
+  }
+  if (job.stage == Stage::kRepeats || job.stage == Stage::kEnds) {
+    if (!is_late) return Send(number, job);
+    Settle(job, TryAgain("the shard of the session's new id has not answered"));
+    return GoTo(job, Stage::kOver);
   }
   // The next owner of the slot will find the session.
   if (!events_.owns(job.leaving.parked.slot())) {
@@ -229,14 +258,25 @@ void CrossShardLogins::Park(Job& job) {
   if (!events_.serves(token.key.slot()) || !shard_.durability().CanAccept(kRecordBytes) ||
       shard_.durability().MakeLogRoom(kRecordBytes) != LogRoom::kYes)
     return;
-  if (Result<void> fits = CheckSize(token.key); !fits) {
+  if (Result<void> fits = CheckSize(token.key, job.request.merge.size()); !fits) {
     Settle(job, tl::unexpected(std::move(fits).error()));
     return GoTo(job, Stage::kOver);
   }
   ShownToken shown(token.text, token.key);
   shown.ns = job.request.ns;
   RotateRequest request;
-  request.user = job.request.user;
+  if (!job.request.user.empty()) request.user = job.request.user;
+  if (!job.request.to.empty()) request.to = job.request.to;
+  request.reauth = job.request.is_login;
+  request.changes.if_version = job.request.if_version;
+  std::vector<std::string_view> words;
+  if (Op op; OpReader(job.request.merge).Next(op)) {
+    SessionMergeOp merge;
+    CHECK(Decode(op, merge, words));
+    request.changes.deleted = merge.deleted;
+    request.changes.meta = merge.meta;
+    request.changes.fields = merge.fields;
+  }
   request.login_key = job.request.login_key;
   batch_.Clear();
   Result<LeavingSession> leaving =
@@ -262,27 +302,45 @@ void CrossShardLogins::Send(uint64_t number, Job& job) {
   message.verb =
       job.stage == Stage::kReports ? LoginMessage::Verb::kReuse : LoginMessage::Verb::kRefuse;
   if (job.stage == Stage::kReports) message.only_ns = job.request.ns;
+  if (job.stage == Stage::kRepeats || job.stage == Stage::kEnds) {
+    message.verb =
+        job.stage == Stage::kEnds ? LoginMessage::Verb::kEnd : LoginMessage::Verb::kRepeat;
+    message.namespaces = job.request.namespaces;
+  }
+  message.user = job.request.user;
+  if (!job.request.to.empty()) message.to = KeyOfToken(job.request.to);
+  std::string ops;
   if (job.stage == Stage::kArrives) {
-    SessionSpace::Placed described;
     // It may have ended here since the other shard was asked to make it.
-    if (!DescribeLeaving(std::as_const(shard_).keys().sessions(), job.leaving, shard_.now(),
-                         described)) {
+    if (!DescribeArrival(job, message)) {
       Settle(job, Fail(Code::kNoSession, "the session has ended"));
       GoTo(job, Stage::kRefuses);
       return Send(number, job);
     }
-    batch_.Clear();
-    Add(batch_, described.op);
-    message.verb = LoginMessage::Verb::kArrive;
-    message.user = job.request.user;
-    message.now = shard_.now();
-    message.auth = job.request.auth_at;
-    message.auth_wall = job.request.auth_wall;
-    message.cap = job.request.cap;
-    message.op = batch_.bytes();
+    message.op = ops.assign(batch_.bytes()) += job.request.merge;
   }
   job.sent_us = now_us;
   events_.send(job.leaving.next.slot(), Encode(message));
+}
+
+/// Fills a message of the verb kArrive, and puts the session into the batch. Returns false if the
+/// session has ended.
+bool CrossShardLogins::DescribeArrival(const Job& job, LoginMessage& message) {
+  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  SessionSpace::Placed described;
+  if (!DescribeLeaving(sessions, job.leaving, shard_.now(), described)) return false;
+  batch_.Clear();
+  Add(batch_, described.op);
+  message.verb = LoginMessage::Verb::kArrive;
+  message.now = shard_.now();
+  message.auth = job.request.auth_at;
+  message.auth_wall = job.request.auth_wall;
+  message.cap = job.request.cap;
+  message.is_login = job.request.is_login;
+  message.knows_revocation = message.to && WasJustRevoked(sessions, described.op, shard_.now());
+  message.idle_ms = job.request.idle_ms;
+  message.abs_ms = job.request.abs_ms;
+  return true;
 }
 
 void CrossShardLogins::Take(std::string_view bytes) {
@@ -292,9 +350,38 @@ void CrossShardLogins::Take(std::string_view bytes) {
   if (found == jobs_.end()) return;
   Job& job = found->second;
   if (job.stage == Stage::kReports) return GoTo(job, Stage::kOver);
+  if (job.stage == Stage::kRepeats || job.stage == Stage::kEnds)
+    return AnsweredQuestion(job, *answer);
   // While the slot is held, nothing may change. The message will be sent again.
   if (!events_.serves(job.leaving.parked.slot())) return;
   Answered(job, *answer);
+}
+
+MintedSession CrossShardLogins::MintedOf(const LoginAnswer& answer,
+                                         const std::string& token) const {
+  MintedSession minted = answer.made;
+  minted.token = token;
+  minted.deadline += shard_.now();
+  minted.abs += shard_.now();
+  return minted;
+}
+
+void CrossShardLogins::AnsweredQuestion(Job& job, const LoginAnswer& answer) {
+  if (job.stage == Stage::kRepeats) {
+    if (answer.refusal) Settle(job, tl::unexpected(*answer.refusal));
+    Settle(job, MintedOf(answer, job.request.to));
+    return GoTo(job, Stage::kOver);
+  }
+  if (answer.state != LoginAnswer::State::kEnded || answer.asked != job.leaving.next) return;
+  if (answer.has_ended) job.minted.evicted.emplace_back();
+  job.heirs.pop_back();
+  if (answer.heir) job.heirs.push_back(*answer.heir);
+  if (job.heirs.empty()) {
+    Settle(job, job.minted);
+    return GoTo(job, Stage::kOver);
+  }
+  job.leaving.next = job.heirs.back();
+  GoTo(job, Stage::kEnds);
 }
 
 void CrossShardLogins::Answered(Job& job, const LoginAnswer& answer) {
@@ -318,10 +405,7 @@ void CrossShardLogins::Answered(Job& job, const LoginAnswer& answer) {
   batch_.Clear();
   EndLeaving(sessions, job.leaving, shard_.now(), batch_);
   job.record = Commit();
-  job.minted = answer.made;
-  job.minted.token = job.new_token;
-  job.minted.deadline += shard_.now();
-  job.minted.abs += shard_.now();
+  job.minted = MintedOf(answer, job.new_token);
   GoTo(job, Stage::kEnding);
 }
 
@@ -341,10 +425,6 @@ void CrossShardLogins::Search() {
   cursor_ = sessions.ScanSlots(unsearched_, cursor_, [&](const SessionKey& key) {
     const SessionSpace::Found found = sessions.Find(key, shard_.now());
     if (found.entry == nullptr || found.key != key || !sessions.Owns(key.slot())) return;
-    const SessionView& view = found.view;
-    const bool by_put = (view.flags & SessionView::kByPut) != 0 && !view.anonymous();
-    if (by_put && SlotOf(view.user) != key.slot())
-      scattered_.insert(std::string(sessions.NamespaceOf(view).name));
     if (IsLeaving(sessions, found, shard_.now()))
       lost.push_back(LeavingOf(sessions, found, shard_.now()));
   });

@@ -4,7 +4,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -22,8 +21,9 @@
 
 namespace cloakroom {
 
-/// Logs visitors in whose users belong to other shards: SESSION.ROTATE with USER. A job brings the
-/// session there, and ends by itself, whether the client waits or not.
+/// Logs visitors in whose users belong to other shards: SESSION.ROTATE with USER. Also gives
+/// sessions a chosen token that belongs to another shard. A job brings the session there, and ends
+/// by itself, whether the client waits or not.
 class CrossShardLogins {
  public:
   struct Request {
@@ -34,6 +34,13 @@ class CrossShardLogins {
     std::optional<SessionCap> cap{};
     std::string login_key{};
     std::optional<TimeMs> auth_wall{};  // `auth_at`, as the client has given it
+    std::string to{};                   // the chosen token; with one, `user` may be empty
+    bool is_login = true;
+    std::optional<int64_t> if_version{};
+    std::optional<TimeMs> idle_ms{};
+    std::optional<TimeMs> abs_ms{};
+    std::string merge{};                    // a SessionMergeOp with what changes, or empty
+    std::vector<std::string> namespaces{};  // for Repeat and End: see LoginMessage
   };
   struct Events {
     /// Sends a message to the primary of the shard that owns `slot`. It may be lost.
@@ -48,6 +55,8 @@ class CrossShardLogins {
     std::function<void()> wound_down;
     /// Whether all nodes know LoginMessage::only_ns.
     std::function<bool()> all_know_namespaces;
+    /// See ScatteredNamespaces::Admit.
+    std::function<bool(std::string_view ns)> admit;
   };
 
   CrossShardLogins(Clock& clock, Random& random, Shard& shard, Events events)
@@ -67,17 +76,26 @@ class CrossShardLogins {
   /// Whether no job may be started now. The event `settled` tells when that has ended.
   [[nodiscard]] bool winds_down() const { return winding_.has_value(); }
 
-  /// Whether the user's sessions belong to another shard.
-  [[nodiscard]] bool IsFar(std::string_view user) const { return !events_.owns(SlotOf(user)); }
-  /// Checks that the session at `key` fits into a message.
+  /// See ScatteredNamespaces::Admit.
+  [[nodiscard]] bool Admit(std::string_view ns) const { return events_.admit(ns); }
+  /// Whether a chosen token, or the sessions of a user, belong to another shard.
+  [[nodiscard]] bool IsFar(std::string_view name) const { return !events_.owns(SlotOf(name)); }
+  /// Checks that the session at `key` fits into a message, with `more_bytes`.
   ///   errors  kTooBig
-  [[nodiscard]] Result<void> CheckSize(const SessionKey& key) const;
+  [[nodiscard]] Result<void> CheckSize(const SessionKey& key, size_t more_bytes) const;
   /// Begins a job, and returns its number, which is never 0.
   [[nodiscard]] uint64_t Start(Request request);
+  /// Begins a job that asks what an earlier rotation to `request.to` has led to. Its old token
+  /// leads to `next`.
+  [[nodiscard]] uint64_t Repeat(Request request, const SessionKey& next);
+  /// Begins a job that ends sessions in other shards, by keys that HeirOf has found.
+  [[nodiscard]] uint64_t End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces);
+  /// How many sessions a job of End has ended. No value: it is under way.
+  [[nodiscard]] std::optional<Result<size_t>> EndedBy(uint64_t number) const;
   /// The job that has logged in, or does so, the visitor with this token as this user. 0: there was
   /// none in the last minute. A client that repeats its command gets the same answer, if it
-  /// `may_use` the session's namespace.
-  [[nodiscard]] uint64_t Find(std::string_view token, std::string_view user,
+  /// `may_use` the session's namespace. With a chosen token `to`, only jobs under way are found.
+  [[nodiscard]] uint64_t Find(std::string_view token, std::string_view user, std::string_view to,
                               FunctionRef<bool(std::string_view ns)> may_use) const;
   /// The new session, with the times of this shard. No value: the job is under way.
   ///   errors  those of RotateSession
@@ -93,9 +111,6 @@ class CrossShardLogins {
   bool Step(uint64_t safe);
   /// Sends all messages again, because slots may have other owners.
   void SendAgain();
-  /// The namespaces in which PUT has made sessions in other shards than those of their users, as
-  /// far as they were found.
-  [[nodiscard]] const std::set<std::string>& scattered() const { return scattered_; }
   /// Whether a login is under way from one of these slots, or they are not searched yet. They must
   /// not move meanwhile.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const;
@@ -110,6 +125,8 @@ class CrossShardLogins {
     kEnding,   // the old tokens lead there; the client gets the answer when that is safe
     kRefuses,  // the other shard is asked to refuse it
     kReports,  // the other shard is told that an old token was used
+    kRepeats,  // the other shard is asked for a session that has arrived there earlier
+    kEnds,     // other shards are asked to end sessions
     kOver,
   };
   struct Job {
@@ -120,7 +137,8 @@ class CrossShardLogins {
     uint64_t record = 0;  // that must be safe
     int64_t began_us = 0;
     int64_t sent_us = 0;
-    MintedSession minted;
+    MintedSession minted;  // kEnds: `evicted` has an element for each session that has ended
+    std::vector<SessionKey> heirs;  // kEnds: those that are left
     std::optional<Result<MintedSession>> outcome;
   };
   /// A job that is over, for a client that asks late, or repeats its command.
@@ -136,8 +154,11 @@ class CrossShardLogins {
   void Advance(uint64_t number, Job& job, uint64_t safe);
   void Park(Job& job);
   void Send(uint64_t number, Job& job);
+  [[nodiscard]] bool DescribeArrival(const Job& job, LoginMessage& message);
   void Take(std::string_view answer);
   void Answered(Job& job, const LoginAnswer& answer);
+  void AnsweredQuestion(Job& job, const LoginAnswer& answer);
+  [[nodiscard]] MintedSession MintedOf(const LoginAnswer& answer, const std::string& token) const;
   void Settle(Job& job, Result<MintedSession> outcome);
   void GoTo(Job& job, Stage stage);
   void Undo(Job& job);
@@ -163,7 +184,6 @@ class CrossShardLogins {
   bool searches_ = false;
   SlotSet unsearched_;
   uint64_t cursor_ = 0;
-  std::set<std::string> scattered_;
   std::vector<std::string> answers_;  // that have come since the last step
   WriteBatch batch_;
 };

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include <vector>
 #include "store/types/far_login.h"
 #include "store/types/session_rules.h"
 
@@ -11,6 +12,15 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kArrivalsMax = 4096;  // the senders ask again
+
+/// The session that a message names, if it is of a namespace that the message allows.
+FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& message, TimeMs now) {
+  const FoundSession found = FindSession(sessions, message.next, now);
+  const bool is_allowed =
+      found.entry == nullptr || message.namespaces.empty() ||
+      std::ranges::count(message.namespaces, sessions.NamespaceOf(found.view).name) > 0;
+  return is_allowed ? found : FoundSession();
+}
 
 }  // namespace
 
@@ -65,15 +75,24 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
     const Namespace& ns = sessions.NamespaceOf(found.view);
     sessions.CountReuse(ns);
     if (sessions.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
-      AddEnd(sessions, ns, found.key, SessionEnd::kRevoked, shard_.now(), batch_);
+      AddEnd(sessions, ns, found.key, SessionEnd::kReused, shard_.now(), batch_);
+  } else if (message.verb == LoginMessage::Verb::kEnd) {
+    if (!End(message, answer)) return std::nullopt;
   } else {
+    const bool arrives = message.verb == LoginMessage::Verb::kArrive;
     const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr;
     Result<MintedSession> made = Fail(Code::kNoMemory, "");
-    if (!is_full || !is_new) made = Arrive(message);
+    if (!arrives) {
+      made = Repeat(message);
+    } else if (!is_full || !is_new) {
+      std::optional<Result<MintedSession>> arrived = Arrive(message);
+      if (!arrived) return std::nullopt;
+      made = *std::move(arrived);
+    }
     if (!made) {
       // The message may come twice, and the next time there may be no reason to refuse.
       batch_.Clear();
-      RefuseArrival(sessions, message.next, shard_.now(), batch_);
+      if (arrives) RefuseArrival(sessions, message.next, shard_.now(), batch_);
       answer.refusal = made.error();
     } else {
       answer.state = LoginAnswer::State::kMade;
@@ -85,19 +104,61 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
   return answer;
 }
 
-Result<MintedSession> LoginArrivals::Arrive(const LoginMessage& message) {
+bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
+  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  answer.state = LoginAnswer::State::kEnded;
+  answer.asked = message.next;
+  const std::optional<SessionKey> heir = HeirOf(sessions, message.next, shard_.now());
+  if (heir && !owns_(heir->slot())) {
+    answer.heir = heir;
+  } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
+             found.entry != nullptr) {
+    if (!serves_(found.key.slot())) return false;
+    const ShownToken token({}, message.next);
+    answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
+  }
+  return true;
+}
+
+Result<MintedSession> LoginArrivals::Repeat(const LoginMessage& message) const {
+  const FoundSession found =
+      FindAllowed(std::as_const(shard_).keys().sessions(), message, shard_.now());
+  const SessionView& view = found.view;
+  if (found.entry == nullptr || found.key != message.to ||
+      (found.key != message.next && !found.nonce.Names(found.key)) ||
+      (!message.user.empty() && message.user != view.user))
+    return NoSession();
+  return MintedSession{{}, view.handle(), view.version, view.deadline(), view.abs(), {}};
+}
+
+std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& message) {
   OpReader reader(message.op);
   Op op;
   SessionPlaceOp described;
   PlacedParts parts;
-  const bool is_good = reader.Next(op) && op.kind == kOpSessionPlace &&
-                       Decode(op, described, parts) && described.key == message.next &&
-                       described.form == SessionPlaceOp::Form::kSession && !message.user.empty();
-  if (!is_good) return Fail(Code::kUnavailable, "the shards do not understand each other");
+  const bool is_good =
+      reader.Next(op) && op.kind == kOpSessionPlace && Decode(op, described, parts) &&
+      described.key == message.next && described.form == SessionPlaceOp::Form::kSession &&
+      (message.to ? message.to->slot() == message.next.slot() : !message.user.empty());
+  SessionMergeOp merge;
+  std::vector<std::string_view> words;
+  if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, words))))
+    return Fail(Code::kUnavailable, "the shards do not understand each other");
+  const std::string_view user = described.user.empty() ? message.user : described.user;
+  if (!user.empty() && SlotOf(user) != message.next.slot() && !admit_(described.ns))
+    return std::nullopt;
   const TimeMs shift = shard_.now() - message.now;
   ShiftTimes(described, shift);
   described.tokens = {};
   ArrivalRequest request{.user = message.user, .auth_at = std::nullopt, .cap = message.cap};
+  request.to = message.to;
+  request.is_login = message.is_login;
+  request.knows_revocation = message.knows_revocation;
+  request.changes.deleted = merge.deleted;
+  request.changes.meta = merge.meta;
+  request.changes.fields = merge.fields;
+  request.changes.idle_ms = message.idle_ms;
+  request.changes.abs_ms = message.abs_ms;
   if (message.auth_wall)
     request.auth_at = AuthTime::OfWall(*message.auth_wall, shard_.wall_offset_ms(),
                                        shard_.largest_wall_offset_ms());

@@ -20,14 +20,17 @@ class LoginArrivals {
  public:
   using Answer = std::function<void(NodeId to, std::string_view payload)>;
   using Asks = std::function<bool(uint32_t slot)>;
+  using Admit = std::function<bool(std::string_view ns)>;
 
   ///   owns    whether the shard owns a slot
   ///   serves  whether clients may use a slot here now
-  LoginArrivals(Shard& shard, Answer answer, Asks owns, Asks serves)
+  ///   admit   see ScatteredNamespaces::Admit
+  LoginArrivals(Shard& shard, Answer answer, Asks owns, Asks serves, Admit admit)
       : shard_(shard),
         answer_(std::move(answer)),
         owns_(std::move(owns)),
-        serves_(std::move(serves)) {}
+        serves_(std::move(serves)),
+        admit_(std::move(admit)) {}
 
   /// Takes a message of the kind kLogin.
   void OnMessage(const NodeMessage& message);
@@ -50,12 +53,17 @@ class LoginArrivals {
     std::string payload;
   };
   [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
-  [[nodiscard]] Result<MintedSession> Arrive(const LoginMessage& message);
+  /// No value: the session cannot be taken yet. The sender will ask again.
+  [[nodiscard]] std::optional<Result<MintedSession>> Arrive(const LoginMessage& message);
+  [[nodiscard]] Result<MintedSession> Repeat(const LoginMessage& message) const;
+  /// Returns false if the session cannot be ended yet.
+  [[nodiscard]] bool End(const LoginMessage& message, LoginAnswer& answer);
 
   Shard& shard_;
   const Answer answer_;
   const Asks owns_;
   const Asks serves_;
+  const Admit admit_;
   std::deque<Asked> queue_;
   std::deque<Done> done_;
   WriteBatch batch_;

@@ -13,6 +13,11 @@ namespace {
 constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
 constexpr uint64_t kHasAuthWall = 4;  // it stands behind the op, where build 1 passes over it
+constexpr uint64_t kHasTo = 8;
+constexpr uint64_t kHasIdle = 16;
+constexpr uint64_t kHasAbs = 32;
+constexpr uint64_t kIsNoLogin = 64;
+constexpr uint64_t kKnowsRevocation = 128;
 
 // The refusals that clients know by their own error words. Their numbers are part of the protocol.
 constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},   {2, Code::kSessionLimit},
@@ -25,6 +30,13 @@ uint64_t NumberOf(Code code) {
   return 4;
 }
 
+SessionKey ReadKey(ByteReader& in) {
+  const std::string_view bytes = in.Bytes(SessionKey::kBytes);
+  const SessionKey key = in.ok() ? SessionKey::FromBytes(bytes) : SessionKey();
+  if (key.slot() >= kSlotCount) in.Fail();
+  return key;
+}
+
 }  // namespace
 
 std::string Encode(const LoginMessage& message) {
@@ -34,11 +46,22 @@ std::string Encode(const LoginMessage& message) {
   AppendVarint(out, message.number);
   out += message.next.view();
   if (!message.only_ns.empty()) AppendSized(out, message.only_ns);
+  if (message.verb == LoginMessage::Verb::kRepeat) {
+    out += message.to.value_or(SessionKey()).view();
+    AppendSized(out, message.user);
+  }
+  for (const std::string& ns : message.namespaces) AppendSized(out, ns);
   if (message.verb != LoginMessage::Verb::kArrive) return out;
   AppendSized(out, message.user);
   AppendVarint(out, static_cast<uint64_t>(message.now));
   AppendVarint(out, (message.auth ? kHasAuth : 0) | (message.cap ? kHasCap : 0) |
-                        (message.auth_wall ? kHasAuthWall : 0));
+                        (message.auth_wall ? kHasAuthWall : 0) | (message.to ? kHasTo : 0) |
+                        (message.idle_ms ? kHasIdle : 0) | (message.abs_ms ? kHasAbs : 0) |
+                        (message.is_login ? 0 : kIsNoLogin) |
+                        (message.knows_revocation ? kKnowsRevocation : 0));
+  if (message.to) out += message.to->view();
+  if (message.idle_ms) AppendVarint(out, static_cast<uint64_t>(*message.idle_ms));
+  if (message.abs_ms) AppendVarint(out, static_cast<uint64_t>(*message.abs_ms));
   if (message.auth) {
     AppendVarint(out, static_cast<uint64_t>(message.auth->at));
     AppendVarint(out, static_cast<uint64_t>(message.auth->earliest));
@@ -61,6 +84,12 @@ std::string Encode(const LoginAnswer& answer) {
     if (answer.refusal) AppendSized(out, answer.refusal->message);
     return out;
   }
+  if (answer.state == LoginAnswer::State::kEnded) {
+    out += answer.asked.view();
+    AppendVarint(out, answer.has_ended ? 1 : 0);
+    if (answer.heir) out += answer.heir->view();
+    return out;
+  }
   out += answer.made.handle.view();
   AppendVarint(out, answer.made.version);
   AppendVarint(out, static_cast<uint64_t>(answer.made.deadline));
@@ -77,17 +106,28 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   message.epoch = in.Varint();
   message.number = in.Varint();
   const std::string_view next = in.Bytes(SessionKey::kBytes);
-  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 3)
+  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 5)
     return Fail(Code::kDamaged, "a malformed message about a login");
   message.verb = static_cast<LoginMessage::Verb>(verb[0]);
   message.from = static_cast<ShardId>(from);
   message.next = SessionKey::FromBytes(next);
   if (message.next.slot() >= kSlotCount) in.Fail();
   if (message.verb == LoginMessage::Verb::kReuse && in.left() > 0) message.only_ns = in.Sized();
+  if (message.verb == LoginMessage::Verb::kRepeat) {
+    message.to = ReadKey(in);
+    message.user = in.Sized();
+  }
+  while (message.verb >= LoginMessage::Verb::kEnd && in.ok() && in.left() > 0)
+    message.namespaces.emplace_back(in.Sized());
   if (message.verb == LoginMessage::Verb::kArrive) {
     message.user = in.Sized();
     message.now = ReadTime(in);
     const uint64_t parts = in.Varint();
+    if ((parts & kHasTo) != 0) message.to = ReadKey(in);
+    if ((parts & kHasIdle) != 0) message.idle_ms = ReadTime(in);
+    if ((parts & kHasAbs) != 0) message.abs_ms = ReadTime(in);
+    message.is_login = (parts & kIsNoLogin) == 0;
+    message.knows_revocation = (parts & kKnowsRevocation) != 0;
     if ((parts & kHasAuth) != 0) {
       const TimeMs at = ReadTime(in);
       message.auth = AuthTime(at, ReadTime(in));
@@ -126,6 +166,11 @@ Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes) {
     if (refusal > std::size(kRefusals)) in.Fail();
     if (refusal != 0 && in.ok())
       answer.refusal = Error{kRefusals[refusal - 1].second, std::string(in.Sized())};
+  } else if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kEnded)) {
+    answer.state = LoginAnswer::State::kEnded;
+    answer.asked = ReadKey(in);
+    answer.has_ended = in.Varint() != 0;
+    if (in.left() > 0) answer.heir = ReadKey(in);
   } else {
     in.Fail();
   }

@@ -22,6 +22,9 @@ struct LoginMessage {
     kArrive = 1,  // make the session
     kRefuse = 2,  // end the session, and refuse its token from now on
     kReuse = 3,   // somebody has shown a token that the session had before
+    // For kFirstBuildForStores and later.
+    kEnd = 4,     // a DESTROY has named a token whose heir is `next`: see HeirOf
+    kRepeat = 5,  // tell of the session, if `next` has been rotated to `to`
   };
   Verb verb{};
   ShardId from = kNoShard;
@@ -38,13 +41,24 @@ struct LoginMessage {
   /// `auth`, as the client has given it. With it, the time that the message takes does not count.
   std::optional<TimeMs> auth_wall{};
   std::optional<SessionCap> cap;
-  std::string_view op{};  // one SessionPlaceOp
+  std::string_view op{};  // a SessionPlaceOp, and perhaps a SessionMergeOp that is to follow
+
+  // kArrive, for kFirstBuildForStores and later: see ArrivalRequest. kRepeat has `to` and `user`.
+  std::optional<SessionKey> to{};
+  bool is_login = true;
+  bool knows_revocation = false;
+  std::optional<TimeMs> idle_ms{};
+  std::optional<TimeMs> abs_ms{};
+
+  /// kEnd, kRepeat: the session must be of one of these namespaces. Empty: of any.
+  std::vector<std::string> namespaces{};
 };
 
 struct LoginAnswer {
   enum class State : uint8_t {
     kMade = 1,     // the session is there, and no failover can lose it
     kRefused = 2,  // it is not there, and will never be
+    kEnded = 3,    // the answer to kEnd
   };
   uint64_t epoch = 0;   // as in LoginMessage
   uint64_t number = 0;  // as in LoginMessage
@@ -52,6 +66,11 @@ struct LoginAnswer {
   /// kMade: times count from the answer. No failure: the sender has asked for kRefuse or kReuse.
   MintedSession made{};
   std::optional<Error> refusal{};
+
+  // kEnded.
+  SessionKey asked{};                // LoginMessage::next
+  bool has_ended = false;            // a session, by this message
+  std::optional<SessionKey> heir{};  // the session has gone on to yet another shard
 };
 
 [[nodiscard]] std::string Encode(const LoginMessage& message);

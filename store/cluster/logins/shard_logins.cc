@@ -11,25 +11,28 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
                          const SlotMoves& moves, const std::function<void()>& settled)
     : member_(member),
       moves_(moves),
-      cross_shard_(clock, random, shard,
-                   {.send =
-                        [this](uint32_t slot, std::string_view payload) {
-                          if (const TopologyShard* const owner = member_.topology()->OwnerOf(slot))
-                            Post(owner->primary, NodeMessageKind::kLogin, payload);
-                        },
-                    .serves = [this](uint32_t slot) { return Serves(slot); },
-                    .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
-                    .settled = settled,
-                    .wound_down = [this] { member_.Consider(); },
-                    .all_know_namespaces =
-                        [this] { return NodeBefore(*member_.topology(), 4) == nullptr; }}),
+      scattered_(clock, shard),
+      cross_shard_(
+          clock, random, shard,
+          {.send =
+               [this](uint32_t slot, std::string_view payload) {
+                 if (const TopologyShard* const owner = member_.topology()->OwnerOf(slot))
+                   Post(owner->primary, NodeMessageKind::kLogin, payload);
+               },
+           .serves = [this](uint32_t slot) { return Serves(slot); },
+           .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
+           .settled = settled,
+           .wound_down = [this] { member_.Consider(); },
+           .all_know_namespaces = [this] { return NodeBefore(*member_.topology(), 4) == nullptr; },
+           .admit = [this](std::string_view ns) { return Admit(ns); }}),
       arrivals_(
           shard,
           [this](NodeId to, std::string_view payload) {
             Post(to, NodeMessageKind::kLoginAnswer, payload);
           },
           [this](uint32_t slot) { return moves_.own()[slot]; },
-          [this](uint32_t slot) { return Serves(slot); }),
+          [this](uint32_t slot) { return Serves(slot); },
+          [this](std::string_view ns) { return Admit(ns); }),
       checks_(clock, shard,
               {.send =
                    [this](ShardId to, std::string_view payload) {
@@ -65,12 +68,14 @@ void ShardLogins::OnTopologyChanged() {
   answers_.OnTopologyChanged(member_.shard(), OwnersNumber(*newest));
 }
 
-bool ShardLogins::Change(Topology& next) const {
-  bool changes = false;
-  for (const std::string& ns : cross_shard_.scattered())
-    if (next.settings.try_emplace(std::string(kScatteredSetting) + ns, "yes").second)
-      changes = true;
-  return changes;
+bool ShardLogins::Change(Topology& next) {
+  return epoch_ != 0 && scattered_.Change(next, member_.shard());
+}
+
+bool ShardLogins::Admit(std::string_view ns) {
+  if (epoch_ == 0 || scattered_.Admit(*member_.topology(), member_.shard(), ns)) return true;
+  member_.Consider();
+  return false;
 }
 
 void ShardLogins::Stop() {

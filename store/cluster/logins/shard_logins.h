@@ -7,6 +7,7 @@
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/login_arrivals.h"
+#include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/logins/user_answers.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/slots/slot_moves.h"
@@ -30,7 +31,7 @@ class ShardLogins {
   /// Called when the topology has changed, and when this node begins to serve.
   void OnTopologyChanged();
   /// Adds to `next` what all nodes must know: see ClusterMember::Events::change.
-  [[nodiscard]] bool Change(Topology& next) const;
+  [[nodiscard]] bool Change(Topology& next);
   /// Called when this node ceases to serve.
   void Stop();
   /// Takes a message of the kinds kLogin and kUser, or an answer to one. Others are ignored.
@@ -49,12 +50,14 @@ class ShardLogins {
 
  private:
   void Post(NodeId to, NodeMessageKind kind, std::string_view payload);
+  [[nodiscard]] bool Admit(std::string_view ns);
   [[nodiscard]] bool Serves(uint32_t slot) const {
     return moves_.own()[slot] && !moves_.held()[slot];
   }
 
   ClusterMember& member_;
   const SlotMoves& moves_;
+  ScatteredNamespaces scattered_;
   CrossShardLogins cross_shard_;
   LoginArrivals arrivals_;
   UserChecks checks_;

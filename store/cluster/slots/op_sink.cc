@@ -3,6 +3,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/collections/value_types.h"
+#include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
 
@@ -58,6 +59,11 @@ void OpSink::PutSessionPart(const StatePart& part) {
   if (part.kind == StatePart::Kind::kPolicy) {
     const Namespace* const ns = sessions.FindNamespace(part.key);
     if (ns != nullptr && ns->policy) Add(out_, SessionPolicyOp{ns->name, *ns->policy});
+  } else if (part.kind == StatePart::Kind::kHistory) {
+    Add(out_, SessionForgetOp{part.element, part.key});
+    for (const std::string& bytes : EndedOfUser(sessions, part.element, part.key, now_))
+      if (const EndedSession record = ViewEnded(bytes); slots_[record.key.slot()])
+        Add(out_, record);
   } else if (const Namespace* const ns = sessions.FindNamespace(part.element); ns != nullptr) {
     const UserRevokedOp revoked = sessions.users().RevocationOf(*ns, part.key, now_);
     if (revoked.at != 0) Add(out_, revoked);
@@ -65,6 +71,9 @@ void OpSink::PutSessionPart(const StatePart& part) {
 }
 
 void OpSink::PutSession(const SessionKey& key) {
+  if (keys_.sessions().had_store_forms())
+    for (const std::string& bytes : EndedOfToken(keys_.sessions(), key, now_))
+      if (const EndedSession record = ViewEnded(bytes); record.key == key) Add(out_, record);
   if (!keys_.sessions().PlaceOf(key, now_, slots_, placed_)) return;
   if (placed_.op.form == SessionPlaceOp::Form::kEnded && InjectBug(Bug::kLeavesTombstones)) return;
   Add(out_, placed_.op);

@@ -8,6 +8,7 @@
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/keyspace/idle_compressor.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -16,6 +17,18 @@ constexpr size_t kQueueMax = 64;
 constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
 // Two wall clocks count as the same if a message that took so long could explain the difference.
 constexpr TimeMs kSameClockMs = 50;
+
+/// Whether `op` brings a session that lives in a slot of this shard, because ROTATE ... TO is
+/// moving it between the same two shards. The op would erase it there.
+bool IsHereToo(const SessionSpace& sessions, const Op& op, TimeMs now) {
+  SessionPlaceOp place;
+  PlacedParts parts;
+  if (op.kind != kOpSessionPlace || sessions.OwnsAll() || !Decode(op, place, parts) ||
+      place.user.empty() || !(place.by_put || sessions.had_store_forms()))
+    return false;
+  const Namespace* const ns = sessions.FindNamespace(place.ns);
+  return ns != nullptr && sessions.users().FindHandle(*ns, place.user, place.handle, now);
+}
 
 }  // namespace
 
@@ -212,10 +225,11 @@ bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs sh
 bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
   // A shard with slots gets each policy from the client, and so may have a newer one.
   if (op.kind == kOpSessionPolicy && has_slots_) return true;
+  if (IsHereToo(std::as_const(shard_).keys().sessions(), op, shard_.now())) return false;
   batch_.Clear();
   if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
     return false;
-  shard_.Commit(batch_);
+  if (!batch_.empty()) shard_.Commit(batch_);
   return true;
 }
 

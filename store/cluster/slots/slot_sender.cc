@@ -16,10 +16,14 @@ SlotSender::SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed,
       slots_(slots),
       copier_(keys, {.hash_seed = hash_seed, .slots = &slots, .holds_back_deadlines = true}) {
   copier_.WalkAll();
-  if (!with_policies) return;
-  for (const auto& each : keys.sessions().CountByName(0, SIZE_MAX))
-    if (each.ns->policy)
-      copier_.changes().Add({.kind = StatePart::Kind::kPolicy, .key = each.ns->name});
+  keys.sessions().namespaces().ForEachByName([&](const Namespace& ns) {
+    if (with_policies && ns.policy)
+      copier_.changes().Add({.kind = StatePart::Kind::kPolicy, .key = ns.name});
+    if (keys.sessions().users().RevokedAt(ns, kEveryUser, keys.applied_time()) != 0)
+      copier_.changes().Add(
+          {.kind = StatePart::Kind::kRevoked, .key = kEveryUser, .element = ns.name});
+    return true;
+  });
 }
 
 void SlotSender::Fill(TimeMs now, size_t bytes, WriteBatch& out) {

@@ -15,14 +15,16 @@ bool SlotSweeper::Step() {
     SweepKeys(databases_[stage_]);
   else if (stage_ == databases_.size())
     SweepSessions();
-  else
+  else if (stage_ == databases_.size() + 1)
     SweepRevoked();
+  else
+    SweepHistory();
   if (!batch_.empty()) {
     has_found_ = steps_ = true;
     shard_.Commit(batch_);
     steps_ = false;
   }
-  if (cursor_ != 0 || ++stage_ < databases_.size() + 2) return true;
+  if (cursor_ != 0 || ++stage_ < databases_.size() + 3) return true;
   // A session that is removed may leave its spent tokens where the pass has been.
   if (has_found_) due_ |= passing_;
   passing_.reset();
@@ -61,8 +63,18 @@ void SlotSweeper::SweepRevoked() {
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   cursor_ = sessions.users().ScanRevoked(
       passing_, cursor_, shard_.now(), [this](const UserRevokedOp& revoked) {
-        cloakroom::Add(batch_, UserRevokedOp{.ns = revoked.ns, .user = revoked.user});
+        if (revoked.user != kEveryUser)
+          cloakroom::Add(batch_, UserRevokedOp{.ns = revoked.ns, .user = revoked.user});
       });
+}
+
+void SlotSweeper::SweepHistory() {
+  const SessionHistory& history = std::as_const(shard_).keys().sessions().history();
+  cursor_ = history.Scan(cursor_, [this](std::string_view bytes) {
+    const EndedSession record = ViewEnded(bytes);
+    if (passing_[record.key.slot()])
+      cloakroom::Add(batch_, SessionForgetOp{record.ns, record.user, record.handle});
+  });
 }
 
 }  // namespace cloakroom

@@ -42,6 +42,7 @@ class SlotSweeper {
   void SweepKeys(uint32_t db);
   void SweepSessions();
   void SweepRevoked();
+  void SweepHistory();
 
   Shard& shard_;
   SlotSet due_;

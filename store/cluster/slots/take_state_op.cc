@@ -6,6 +6,7 @@
 
 #include "store/collections/value_types.h"
 #include "store/op/session_place_op.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -22,7 +23,8 @@ void TakeCollectionOp(const Op& op, const KeyRef& key, TimeMs shift, WriteBatch&
 }
 
 /// Takes an op of a session: see TakeStateOp.
-bool TakeSessionOp(const SlotSet& slots, const Op& op, TimeMs shift, WriteBatch& out) {
+bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slots, const Op& op,
+                   TimeMs shift, WriteBatch& out) {
   if (op.kind == kOpSessionPlace) {
     SessionPlaceOp place;
     PlacedParts parts;
@@ -35,7 +37,23 @@ bool TakeSessionOp(const SlotSet& slots, const Op& op, TimeMs shift, WriteBatch&
     UserRevokedOp revoked;
     if (!Decode(op, revoked)) return false;
     ShiftTimes(revoked, shift);
-    Add(out, revoked);
+    const Namespace* const ns = sessions.FindNamespace(revoked.ns);
+    const bool is_known = revoked.user == kEveryUser && ns != nullptr &&
+                          sessions.users().RevokedAt(*ns, kEveryUser, now) != 0;
+    // A shard that has a mark has got each later REVOKEALL from the client.
+    if (!is_known) Add(out, revoked);
+    return true;
+  }
+  if (EndedSession record; op.kind == kOpSessionEnded) {
+    if (!Decode(op, record) || !slots[record.key.slot()]) return false;
+    for (TimeMs* const time : {&record.created, &record.seen, &record.ended, &record.until})
+      *time = ShiftedTime(*time, shift);
+    Add(out, record);
+    return true;
+  }
+  if (SessionForgetOp forget; op.kind == kOpSessionForget) {
+    if (!Decode(op, forget)) return false;
+    Add(out, forget);
     return true;
   }
   SessionPolicyOp policy;
@@ -48,7 +66,7 @@ bool TakeSessionOp(const SlotSet& slots, const Op& op, TimeMs shift, WriteBatch&
 
 bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const Op& op, TimeMs shift,
                  WriteBatch& out) {
-  if (op.ForSessions()) return TakeSessionOp(slots, op, shift, out);
+  if (op.ForSessions()) return TakeSessionOp(keys.sessions(), now, slots, op, shift, out);
   const KeyRef key = keys.Ref(op.key);
   if (!HasDatabase(op.db, keys.databases()) || !slots[SlotIn(op.db, key.position.slot)])
     return false;

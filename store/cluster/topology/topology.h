@@ -28,7 +28,9 @@ inline constexpr ClusterId kNoCluster = 0;
 ///   3  policies with quotas
 ///   4  zones, addresses for other nodes, and nodes that avoid the primary's role
 ///   5  lists and sorted sets
-///   6  ids, users and friendships; shards that are dedicated to friendships
+///   6  ids, users and friendships; shards that are dedicated to friendships; chosen tokens,
+///   logouts
+///      and the history of sessions
 inline constexpr uint32_t kNodeBuild = 6;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
@@ -162,9 +164,11 @@ struct Topology {
 
 inline constexpr size_t kVotersMax = 7;
 
-/// With the name of a namespace behind it, a setting that says that SESSION.PUT has made sessions
-/// there in other shards than those of their users.
+/// With the name of a namespace behind it, a setting that says that it has sessions in other slots
+/// than those of their users. See ScatteredNamespaces.
 inline constexpr std::string_view kScatteredSetting = "scattered:";
+/// As kScatteredSetting, for the records of such sessions that have ended.
+inline constexpr std::string_view kScatteredHistorySetting = "scattered-history:";
 
 /// With the name of a user behind it, a setting that has the user's rules. Empty: it was removed.
 inline constexpr std::string_view kUserSetting = "user:";

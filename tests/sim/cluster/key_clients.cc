@@ -256,8 +256,9 @@ void WriteFixtures(World& world, RespClient& client) {
                                                 {"safe", "ack", "replicas 1"},
                                                 {"put", "ack", "replicas 1"},
                                                 {"cap", "max", "2"}}) {
-    Words& words = commands.emplace_back(
-        Words{"SESSION.POLICY", policy[0], "SET", "tombstone", "3600", "ack-timeout-ms", "1500"});
+    Words& words =
+        commands.emplace_back(Words{"SESSION.POLICY", policy[0], "SET", "tombstone", "3600",
+                                    "history", "3600", "ack-timeout-ms", "1500"});
     words.insert(words.end(), policy.begin() + 1, policy.end());
   }
   for (size_t i = 0; i < kResting; ++i)

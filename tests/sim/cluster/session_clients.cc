@@ -17,6 +17,7 @@ struct Session {
   bool is_promised = false;  // it must live until it is ended
   int64_t requests = 0;      // that a field is promised to count
   bool was_found = false;    // by the command that has ended it
+  std::string before{};      // its last token, if ROTATE ... TO has replaced that without a login
 };
 
 /// The only client of some users.
@@ -30,9 +31,10 @@ class Site {
   void Run() {
     using Act = void (Site::*)();
     const std::vector<Act> acts = {
-        &Site::LogIn,    &Site::LogIn,    &Site::LogInVisitor, &Site::LogInVisitor, &Site::Visit,
-        &Site::Visit,    &Site::Rotate,   &Site::LogOut,       &Site::Revoke,       &Site::TryEnded,
-        &Site::TryEnded, &Site::TryEnded, &Site::LogInCapped};
+        &Site::LogIn,       &Site::LogIn,    &Site::LogInVisitor, &Site::LogInVisitor,
+        &Site::Visit,       &Site::Visit,    &Site::Rotate,       &Site::LogOut,
+        &Site::Revoke,      &Site::TryEnded, &Site::TryEnded,     &Site::TryEnded,
+        &Site::LogInCapped, &Site::Choose,   &Site::Choose,       &Site::Leave};
     while (world_.is_open()) (this->*(live_.empty() ? &Site::LogIn : world_.Any(acts)))();
     CheckAll();
   }
@@ -53,6 +55,16 @@ class Site {
     for (const Session& session : ended_)
       CheckEnded(session, client_.Insist({"SESSION.GET", session.token}));
     for (const Session& visitor : in_doubt_) CheckNotDoubled(visitor);
+    for (const auto& [token, id] : chosen_in_doubt_)
+      if (!client_.Insist({"SESSION.GET", token}).is_null() &&
+          !client_.Insist({"SESSION.GET", id}).is_null())
+        world_.Problem("the session {} is there as {}, too", token, id);
+    for (const Session& session : left_) {
+      const RespValue brief = client_.Insist({"SESSION.GET", session.token, "BRIEF"});
+      if (brief.ok() && !brief.is_null() && !brief.elements.at(0).text.empty())
+        world_.Problem("the session {} is logged in again", session.token);
+      CheckRemembered(session);
+    }
   }
 
   [[nodiscard]] bool LosesNothing() const { return world_.weather != World::Weather::kFaults; }
@@ -77,6 +89,15 @@ class Site {
     if (!session.is_promised) return world_.Count("unpromised losses");
     world_.Problem("the promised session {} of '{}' in {} is lost at {}", session.token,
                    session.user, session.ns, client_.node());
+  }
+  /// Checks that the history has a logout. A user with more sessions may have lost it.
+  void CheckRemembered(const Session& session) {
+    const RespValue why = client_.Insist({"SESSION.WHY", session.token});
+    const RespValue all = client_.Insist({"SESSION.ENDED", session.ns, session.user});
+    if (!why.ok() || !all.ok() || all.elements.size() >= 20) return;
+    world_.Count("logouts in the history");
+    if (why.is_null() || why.elements.at(7).text != "logout" || all.elements.empty())
+      world_.Problem("the history lacks the logout of {} in {}", session.token, session.ns);
   }
   void CheckEnded(const Session& session, const RespValue& reply) {
     if (!reply.ok() || reply.is_null()) return;
@@ -132,7 +153,43 @@ class Site {
     live_.push_back(session);
     live_.back().token = reply.elements.at(1).text;
     live_.back().is_promised = true;
+    live_.back().before.clear();
     return true;
+  }
+
+  /// Gives a session a token in any slot. Only `put` is scattered by that.
+  void Choose() {
+    Session session{"put", ""};
+    if (live_.back().ns == "put")
+      session = TakeLive();
+    else if (!Make(session))
+      return;
+    if (session.ns != "put") return live_.push_back(std::move(session));
+    const std::string id = fmt::format("a-chosen-session-id-{:016x}", world_.random().Draw());
+    Words words = {"SESSION.ROTATE", session.token, "TO", id};
+    const bool logs_in = session.user.empty() && world_.Chance(60);
+    if (logs_in) {
+      session.user = user_;
+      words.insert(words.end(), {"USER", user_, "FIELDS", "1", "cart", "3"});
+    }
+    if (!Rotated(session, client_.Use(words, "NOSESSION")))
+      return static_cast<void>(chosen_in_doubt_.emplace_back(session.token, id));
+    world_.Count("chosen tokens");
+    if (!logs_in) live_.back().before = session.token;
+    if (world_.Chance(30) && client_.Use(words, "NOSESSION").Says("NOSESSION"))
+      world_.Problem("the rotation of {} to {} cannot be repeated", session.token, id);
+  }
+
+  /// Logs out, and goes on as a visitor.
+  void Leave() {
+    Session session = TakeLive();
+    const RespValue reply = client_.Use({"SESSION.SET", session.token, "LOGOUT"}, "NOSESSION");
+    if (reply.Says("NOSESSION")) Missed(session);
+    const bool has_history = session.ns == "safe" || session.ns == "put";
+    if (!reply.ok() || session.user.empty() || !has_history) return;
+    if (client_.Use({"SESSION.ROTATE", session.token, "USER", session.user}, "VERCONFLICT").ok())
+      world_.Problem("a late request logs {} in again", session.token);
+    left_.push_back(std::move(session));
   }
 
   /// A login that has no clear outcome has left the visitor's session or the user's, but not both.
@@ -156,10 +213,13 @@ class Site {
 
   void LogOut() {
     Session session = TakeLive();
-    const RespValue count = client_.Use({"SESSION.DESTROY", session.token});
+    // A request that is repeated between the shards may find that the session has ended already.
+    const bool is_slow = !session.before.empty() && world_.Chance(50);
+    const RespValue count =
+        client_.Use({"SESSION.DESTROY", is_slow ? session.before : session.token});
     if (!count.ok()) return;
     session.was_found = count.number() == 1;
-    if (!session.was_found) Missed(session);
+    if (!session.was_found && !is_slow) Missed(session);
     world_.Count("logouts");
     ended_.push_back(std::move(session));
   }
@@ -168,6 +228,7 @@ class Site {
   /// may still come, so the name is not used again.
   void Revoke() {
     const Session some = live_[Recent(live_)];
+    if (some.user.empty()) return;
     const bool of_all = some.ns == own_ && world_.Chance(50);
     const RespValue reply =
         client_.Use(of_all ? Words{"SESSION.REVOKEALL", some.ns}
@@ -182,7 +243,7 @@ class Site {
       return NewUser();
     }
     world_.Count(of_all ? "REVOKEALL" : "REVOKE");
-    if (!of_all) revoked_.push_back(some);
+    revoked_.push_back(some);
   }
 
   void TryEnded() {
@@ -218,6 +279,8 @@ class Site {
   std::vector<Session> ended_;
   std::vector<Session> revoked_;   // one session of each user who was logged out everywhere
   std::vector<Session> in_doubt_;  // visitors, with the users that they were to become
+  std::vector<std::pair<std::string, std::string>> chosen_in_doubt_;  // old and new tokens
+  std::vector<Session> left_;                                         // by SET ... LOGOUT
 };
 
 }  // namespace

@@ -205,5 +205,46 @@ TEST(LinkTest, NamesThePlaceThatDoesNotAnswer) {
             "cannot connect to /nowhere/cloakroom.sock: No such file or directory");
 }
 
+TEST_F(SessionClientTest, RotateAndSetSendWhatALoginAndALogoutChange) {
+  server.WillReply(Array({"token", "id"}));
+  EXPECT_TRUE(client.Rotate("tok", {.user = "ana",
+                                    .to = "id",
+                                    .if_version = 2,
+                                    .idle = Seconds{60},
+                                    .abs = Seconds{90},
+                                    .remove = {"a"},
+                                    .meta = {{"ip", "::1"}},
+                                    .fields = {{"b", "1"}}}));
+  EXPECT_EQ(server.Received(),
+            "SESSION.ROTATE tok TO id USER ana IFVER 2 IDLE 60 ABS 90 DEL 1 a META 1 ip ::1 FIELDS "
+            "1 b 1");
+  server.WillReply(":4\r\n");
+  EXPECT_EQ(client.Set("id", {.idle = Seconds{5}, .logout = true}).value(), 4U);
+  EXPECT_EQ(server.Received(), "SESSION.SET id IDLE 5 LOGOUT");
+}
+
+TEST_F(SessionClientTest, GetBriefReadsUserVersionAndFields) {
+  server.WillReply("*4\r\n" + Bulk("ana") + ":7\r\n" + Bulk("cart") + Bulk("3"));
+  const BriefSession got = client.GetBrief("tok", {.ns = "shop"}).value().value_or(BriefSession());
+  EXPECT_EQ(server.Received(), "SESSION.GET tok NS shop BRIEF");
+  EXPECT_EQ(got.user, "ana");
+  EXPECT_EQ(got.version, 7U);
+  EXPECT_EQ(got.fields, (NamedValues{{"cart", "3"}}));
+  server.WillReply(Array({"ana"}));
+  EXPECT_FALSE(client.GetBrief("tok"));
+}
+
+TEST_F(SessionClientTest, WhyAndEndedReadTheHistory) {
+  const std::string record = Array({"reason", "revoked", "by", "support", "ended", "15"});
+  server.WillReply(record);
+  EXPECT_EQ(client.Why("tok", "shop").value().value_or(EndedSession()).by, "support");
+  EXPECT_EQ(server.Received(), "SESSION.WHY tok NS shop");
+  server.WillReply("*1\r\n" + record);
+  const EndedSession ended = client.Ended("shop", "ana").value().at(0);
+  EXPECT_EQ(server.Received(), "SESSION.ENDED shop ana");
+  EXPECT_EQ(ended.reason, "revoked");
+  EXPECT_EQ(ended.ended, 15);
+}
+
 }  // namespace
 }  // namespace cloakroom

@@ -62,7 +62,9 @@ TEST(SessionOpTest, AQuotaFollowsTheRestOfThePolicy) {
   EXPECT_TRUE(ReadPolicy(without, read) && read == SessionPolicy());
   EXPECT_FALSE(ReadPolicy(without + std::string(2, '\0'), read)) << "a policy has one encoding";
   EXPECT_FALSE(ReadPolicy(without + '\1', read));
-  EXPECT_FALSE(ReadPolicy(with + '\1', read));
+  EXPECT_FALSE(ReadPolicy(with + '\0', read)) << "no history is no number";
+  policy.history_ms = 1;
+  EXPECT_TRUE(ReadPolicy(with + '\1', read) && read == policy);
 }
 
 /// Whether an op of any kind can be read.

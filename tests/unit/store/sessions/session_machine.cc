@@ -1,6 +1,8 @@
 // The draw, the comparison of all that can be seen, and what is done with many sessions.
 
 #include "tests/unit/store/sessions/session_machine.h"
+#include <functional>
+#include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
 
@@ -12,16 +14,20 @@ void SessionMachine::Step() {
     Put();
   } else if (roll < 400) {
     Get();
-  } else if (roll < 560) {
+  } else if (roll < 540) {
     Set();
+  } else if (roll < 560) {
+    LogOut();
   } else if (roll < 600) {
     Touch();
   } else if (roll < 740) {
     Rotate();
   } else if (roll < 790) {
     Destroy();
-  } else if (roll < 850) {
+  } else if (roll < 830) {
     List();
+  } else if (roll < 850) {
+    Ended();
   } else if (roll < 870) {
     RevokeHandle();
   } else if (roll < 873) {
@@ -89,6 +95,33 @@ void SessionMachine::List() {
   ASSERT_EQ(at, expected.size());
 }
 
+void SessionMachine::Ended() {
+  const std::string ns = AnyNamespace();
+  const std::string user = AnyUser();
+  model_.RememberExpired();
+  std::vector<SessionModel::Record> expected;
+  for (const SessionModel::Record& record : model_.history)
+    if (record.ns == ns && record.user == user) expected.push_back(record);
+  std::ranges::sort(expected, std::greater(), &SessionModel::Record::ended);
+  const std::vector<std::string> records = EndedOfUser(shard_.space, ns, user, shard_.now);
+  ASSERT_EQ(records.size(), std::min(expected.size(), SessionHistory::kUserRecordsMax));
+  for (size_t i = 0; i < records.size(); ++i) {
+    const EndedSession record = ViewEnded(records[i]);
+    ASSERT_EQ(record.ended, expected[i].ended);
+    const auto same = std::ranges::find(expected, record.handle, &SessionModel::Record::handle);
+    ASSERT_NE(same, expected.end());
+    ASSERT_EQ(record.cause, same->cause);
+    ASSERT_EQ(record.until, same->until);
+    ASSERT_EQ(std::ranges::count(EndedOfToken(shard_.space, KeyOfToken(same->token), shard_.now),
+                                 records[i]),
+              1);
+  }
+  if (Chance(95)) return;
+  ForgetUser(shard_.space, ns, user, shard_.batch);
+  std::erase_if(model_.history,
+                [&](const auto& each) { return each.ns == ns && each.user == user; });
+}
+
 void SessionMachine::RevokeHandle() {
   const SessionModel::Found found = model_.Find(AnyToken());
   if (found.session == nullptr || found.session->user.empty()) return;
@@ -97,7 +130,7 @@ void SessionMachine::RevokeHandle() {
   ASSERT_EQ(RevokeHandles(shard_.space, found.session->ns, found.session->user, handles, {},
                           shard_.now, shard_.batch),
             1U);
-  model_.End(*found.session);
+  model_.End(*found.session, EndCause::kRevoked);
 }
 
 void SessionMachine::RevokeAll() {
@@ -117,11 +150,10 @@ void SessionMachine::RevokeAll() {
   size_t ended = 0;
   for (SessionModel::Session* session : all) {
     if (session == spared) continue;
-    if (model_.Live(*session)) model_.End(*session);
+    if (model_.Live(*session)) model_.End(*session, EndCause::kRevoked);
     ++ended;
   }
-  model_.revocations[{ns, user}] = {model_.now, std::max(model_.revocations[{ns, user}].second,
-                                                         model_.now + model_.Policy(ns).abs_ms)};
+  NoteRevocation(ns, user);
   ASSERT_EQ(RevokeUser(shard_.space, ns, user, except, shard_.now, shard_.batch), ended);
 }
 
@@ -130,9 +162,10 @@ void SessionMachine::RevokeEveryone() {
   uint64_t ended = 0;
   for (auto& session : model_.sessions) {
     if (session.ns != ns || !model_.Live(session)) continue;
-    model_.End(session);
+    model_.End(session, EndCause::kRevoked);
     ++ended;
   }
+  NoteRevocation(ns, kEveryUser);
   ASSERT_EQ(RevokeNamespace(shard_.space, ns, shard_.now, shard_.batch), ended);
 }
 
@@ -145,6 +178,7 @@ void SessionMachine::ChangePolicy() {
   policy.max = Chance(70) ? 0 : static_cast<uint32_t>(30 + dice_.Below(200));
   policy.on_reuse = Chance(30) ? OnReuse::kRevoke : OnReuse::kCount;
   policy.strict_login = Chance(30);
+  policy.history_ms = static_cast<TimeMs>(dice_.Below(5)) * 100 * kSecondMs;
   policy.preset = static_cast<PolicyPreset>(Chance(60) ? 0 : dice_.Below(4));
   Add(shard_.batch, SessionPolicyOp{ns, policy});
   model_.SetPolicy(ns, policy);
@@ -156,6 +190,7 @@ void SessionMachine::FlushAll() {
   model_.sessions.clear();
   model_.plain_tombstones.clear();
   model_.revocations.clear();
+  model_.history.clear();
 }
 
 void SessionMachine::Advance() {

@@ -114,9 +114,16 @@ class SessionMachine {
     }
   }
   bool Refused(const std::string& ns, const std::string& user, std::optional<AuthTime> auth_at) {
-    const auto revocation = model_.revocations.find({ns, user});
-    return auth_at && revocation != model_.revocations.end() &&
-           model_.now < revocation->second.second && auth_at->at <= revocation->second.first;
+    return auth_at && std::ranges::any_of(model_.revocations, [&](const auto& each) {
+             const auto& [of, times] = each;
+             return of.first == ns && (of.second == user || of.second == kEveryUser) &&
+                    model_.now < times.second && auth_at->at <= times.first;
+           });
+  }
+  void NoteRevocation(const std::string& ns, std::string_view user) {
+    auto& [at, until] = model_.revocations[{ns, std::string(user)}];
+    at = model_.now;
+    until = std::max(until, model_.now + model_.Policy(ns).abs_ms);
   }
   SessionCap CapOf(const SessionRequest& request) {
     const SessionPolicy& policy = model_.Policy(std::string(request.ns));
@@ -127,10 +134,12 @@ class SessionMachine {
   void Put();
   void Get();
   void Set();
+  void LogOut();
   void Touch();
   void Rotate();
   void Destroy();
   void List();
+  void Ended();
   void RevokeHandle();
   void RevokeAll();
   void RevokeEveryone();
@@ -146,7 +155,7 @@ class SessionMachine {
   void Reuse(const SessionModel::Found& found) {
     if (found.state == State::kSpent &&
         model_.Policy(found.session->ns).on_reuse == OnReuse::kRevoke)
-      model_.End(*found.session);
+      model_.End(*found.session, EndCause::kReuse);
   }
 
   SessionShard shard_;

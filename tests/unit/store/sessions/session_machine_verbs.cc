@@ -1,8 +1,84 @@
 // The verbs of one session, against the model.
 
+#include <utility>
+
 #include "tests/unit/store/sessions/session_machine.h"
 
 namespace cloakroom {
+
+namespace {
+
+/// Changes fields and meta as `request` says, by the next version. Returns whether any changes.
+bool Merge(SessionModel::Session& session, const SetSessionRequest& request) {
+  bool changes = !request.fields.empty() || !request.meta.empty();
+  const uint32_t version = session.version + 1;
+  for (const std::string_view name : request.deleted) {
+    const auto it = session.fields.find(std::string(name));
+    if (it == session.fields.end() || it->second.deleted) continue;
+    it->second = {"", version, true};
+    changes = true;
+  }
+  for (size_t i = 0; i < request.meta.size(); i += 2)
+    session.meta[std::string(request.meta[i])] = request.meta[i + 1];
+  for (size_t i = 0; i < request.fields.size(); i += 2)
+    session.fields[std::string(request.fields[i])] = {std::string(request.fields[i + 1]), version};
+  return changes;
+}
+
+/// Gives a session the lifetimes that `request` names. Returns whether they are other ones.
+bool Prolong(SessionModel& model, SessionModel::Session& session,
+             const SetSessionRequest& request) {
+  const std::pair before(session.idle_ms, session.abs_ms);
+  session.idle_ms = request.idle_ms.value_or(session.idle_ms);
+  session.abs_ms = request.abs_ms.value_or(session.abs_ms);
+  model.Cut(session);
+  session.abs_ms = std::max(session.abs_ms, model.now - session.abs_start);
+  return before != std::pair(session.idle_ms, session.abs_ms);
+}
+
+/// What a SET does to a session that allows it.
+void Change(SessionModel& model, SessionModel::Session& session, const SetSessionRequest& request) {
+  model.Cut(session);
+  if (Merge(session, request)) ++session.version;
+  if (Prolong(model, session, request)) session.seen = model.now;
+  model.Slide(session);
+}
+
+/// Gives a session the token `next`.
+void Replace(SessionModel& model, SessionModel::Session& session, const RotateRequest& request,
+             const std::string& next) {
+  const SessionPolicy& policy = model.Policy(session.ns);
+  const bool checked = request.IsLogin();
+  const TimeMs grace = model.now + (checked ? 0 : request.grace_ms.value_or(policy.grace_ms));
+  if (checked) model.EndGraces(session);
+  for (SessionModel::Spent& spent : session.spent) {
+    spent.grace_until = std::min(spent.grace_until, grace);
+    if (request.to) spent.chosen = true;
+  }
+  if (session.spent.size() == 8) {
+    model.plain_tombstones[session.spent[0].token] =
+        session.spent[0].rotated_at + policy.tombstone_ms;
+    session.spent.erase(session.spent.begin());
+  }
+  session.spent.push_back({session.token, next, grace, model.now, request.to.has_value(),
+                           request.to && !checked ? model.now + policy.tombstone_ms : 0});
+  session.token = next;
+  model.Cut(session);
+  if (checked) session.auth_at = session.abs_start = model.now;
+  const bool login = request.user && session.user.empty();
+  if (login) {
+    session.user = *request.user;
+    session.serial = ++model.serials;
+    session.idle_ms = policy.idle_ms;
+    session.abs_ms = policy.abs_ms;
+    session.logged_out = 0;
+  }
+  if (Merge(session, request.changes) || login) ++session.version;
+  Prolong(model, session, request.changes);
+  session.seen = model.now;
+}
+
+}  // namespace
 
 void SessionMachine::Create() {
   SessionRequest request;
@@ -100,6 +176,10 @@ void SessionMachine::Put() {
   }
   SessionModel::Session& session = *found.session;
   const bool login = session.user.empty() && !user.empty();
+  if (session.ns == ns && session.logged_out != 0) {
+    ASSERT_EQ(put.error().code, Code::kVersionConflict);
+    return;
+  }
   if (session.ns != ns || (!login && session.user != user) ||
       (login && (model_.Policy(ns).strict_login || found.old != nullptr))) {
     ASSERT_FALSE(put.has_value());
@@ -116,8 +196,7 @@ void SessionMachine::Put() {
   session.user = user;
   session.seen = model_.now;
   if (login) {
-    for (SessionModel::Spent& spent : session.spent)
-      spent.grace_until = std::min(spent.grace_until, model_.now);
+    model_.EndGraces(session);
     session.serial = ++model_.serials;
     session.auth_at = session.abs_start = model_.now;
     session.idle_ms = model_.Policy(ns).idle_ms;
@@ -182,6 +261,8 @@ void SessionMachine::Set() {
   request.fields = field_views;
   request.meta = meta_views;
   if (Chance(30)) request.deleted = name_views;
+  if (Chance(10)) request.idle_ms = AnySpan();
+  if (Chance(10)) request.abs_ms = AnySpan();
   const int64_t version = found.session == nullptr ? 1 : found.session->version;
   const int64_t wanted = std::max<int64_t>(0, version - static_cast<int64_t>(dice_.Below(3)));
   if (Chance(20)) {
@@ -196,32 +277,47 @@ void SessionMachine::Set() {
     return Reuse(found);
   }
   SessionModel::Session& session = *found.session;
-  bool conflict = request.if_version && *request.if_version != session.version;
+  bool conflict = request.since ? *request.since < session.logged_out
+                                : !SessionModel::Allows(session, request.if_version);
   for (const std::string_view name : request.unchanged) {
     const auto it = session.fields.find(std::string(name));
     if (it != session.fields.end() && it->second.version > *request.since) conflict = true;
   }
   ASSERT_EQ(set.has_value(), !conflict);
   if (conflict) return;
-  model_.Cut(session);
-  bool deletes = false;
-  for (const std::string_view name : request.deleted) {
-    const auto it = session.fields.find(std::string(name));
-    if (it != session.fields.end() && !it->second.deleted) deletes = true;
-  }
-  if (deletes || !fields.empty() || !meta.empty()) {
-    ++session.version;
-    for (const std::string_view name : request.deleted) {
-      const auto it = session.fields.find(std::string(name));
-      if (it != session.fields.end() && !it->second.deleted)
-        it->second = {"", session.version, true};
-    }
-    for (size_t i = 0; i < meta.size(); i += 2) session.meta[meta[i]] = meta[i + 1];
-    for (size_t i = 0; i < fields.size(); i += 2)
-      session.fields[fields[i]] = {fields[i + 1], session.version, false};
-  }
-  model_.Slide(session);
+  Change(model_, session, request);
   ASSERT_EQ(*set, session.version);
+}
+
+void SessionMachine::LogOut() {
+  const std::string token = AnyToken();
+  const SessionModel::Found found = model_.Show(token);
+  const auto fields = AnyWords(1);
+  const auto field_views = Views(fields);
+  SetSessionRequest request{};
+  request.fields = field_views;
+  request.logout = true;
+  const auto set = SetSession(shard_.space, token, request, shard_.now, shard_.batch);
+  ASSERT_EQ(set.has_value(), found.state == State::kLive && found.session->logged_out == 0);
+  if (!set) return Reuse(found);
+  SessionModel::Session& session = *found.session;
+  model_.Remember(session, EndCause::kLogout, model_.now);
+  model_.EndGraces(session);
+  for (SessionModel::Spent& spent : session.spent) spent.successor.clear();
+  Merge(session, request);
+  session.remembered = false;
+  session.logged_out = ++session.version;
+  session.user.clear();
+  session.created = session.seen = session.abs_start = model_.now;
+  session.auth_at = 0;
+  session.idle_ms = model_.Policy(session.ns).anon_idle_ms;
+  session.abs_ms = model_.Policy(session.ns).anon_abs_ms;
+  model_.Cut(session);
+  ASSERT_EQ(*set, session.version);
+  Commit();
+  const SessionHandle handle =
+      shard_.space.Find(KeyOfToken(session.token), shard_.now).view.handle();
+  ASSERT_NE(std::exchange(session.handle, handle), handle);
 }
 
 void SessionMachine::Touch() {
@@ -252,6 +348,16 @@ void SessionMachine::Rotate() {
   if (Chance(20)) request.user = user;
   request.reauth = Chance(15);
   if (Chance(60)) request.grace_ms = static_cast<TimeMs>(dice_.Below(60'000));
+  const std::string id = Chance(10) ? AnyToken() : "chosen-" + std::to_string(dice_.Draw());
+  const bool repeats = found.old != nullptr && found.old->successor == id;
+  if (Chance(30) && !repeats) request.to = id;
+  const auto fields = AnyWords(Chance(30) ? 2 : 0);
+  const auto field_views = Views(fields);
+  request.changes.fields = field_views;
+  if (Chance(10)) request.changes.idle_ms = AnySpan();
+  if (Chance(10)) request.changes.abs_ms = AnySpan();
+  if (found.session != nullptr && Chance(30))
+    request.changes.if_version = found.session->version - dice_.Below(2);
   const auto rotated =
       RotateSession(shard_.space, token, request, shard_.now, shard_.random, shard_.batch);
   if (found.state != State::kLive) {
@@ -264,9 +370,18 @@ void SessionMachine::Rotate() {
     ASSERT_EQ(rotated.error().code, Code::kUserMismatch);
     return;
   }
+  const bool is_replaced = found.old != nullptr && (found.old->chosen || (request.to && !checked));
+  const bool is_allowed = SessionModel::Allows(session, request.changes.if_version);
+  if (is_replaced || !is_allowed || (request.to && model_.Find(id).state != State::kUnknown)) {
+    ASSERT_FALSE(rotated.has_value());
+    ASSERT_EQ(rotated.error().code, is_replaced  ? Code::kNoSession
+                                    : is_allowed ? Code::kVerbatim
+                                                 : Code::kVersionConflict);
+    return;
+  }
   if (found.old != nullptr && !checked) {
-    model_.Cut(session);
-    model_.Slide(session);
+    Change(model_, session, request.changes);
+    ASSERT_EQ(rotated->version, session.version);
     ASSERT_EQ(rotated->token, found.old->successor);
     ASSERT_EQ(rotated->deadline, session.deadline());
     return;
@@ -281,27 +396,12 @@ void SessionMachine::Rotate() {
     ASSERT_EQ(rotated->evicted, *evicted);
   }
   ASSERT_TRUE(rotated.has_value());
-  model_.Cut(session);
-  const TimeMs grace = model_.now + (checked ? 0 : request.grace_ms.value_or(policy.grace_ms));
-  for (SessionModel::Spent& spent : session.spent)
-    spent.grace_until = std::min(spent.grace_until, grace);
-  if (session.spent.size() == 8) {
-    model_.plain_tombstones[session.spent[0].token] =
-        session.spent[0].rotated_at + policy.tombstone_ms;
-    session.spent.erase(session.spent.begin());
+  // The token may have been that of a session which is forgotten.
+  for (SessionModel::Session& other : model_.sessions) {
+    if (other.token == rotated->token) other.token += " (forgotten)";
+    std::erase_if(other.spent, [&](const auto& spent) { return spent.token == rotated->token; });
   }
-  session.spent.push_back({session.token, rotated->token, grace, model_.now});
-  session.token = rotated->token;
-  if (checked) session.auth_at = session.abs_start = model_.now;
-  if (login) {
-    session.user = user;
-    session.serial = ++model_.serials;
-    session.idle_ms = policy.idle_ms;
-    session.abs_ms = policy.abs_ms;
-    ++session.version;
-    model_.Cut(session);
-  }
-  session.seen = model_.now;
+  Replace(model_, session, request, rotated->token);
   ASSERT_EQ(rotated->handle, session.handle);
   ASSERT_EQ(rotated->version, session.version);
   ASSERT_EQ(rotated->deadline, session.deadline());
@@ -320,8 +420,8 @@ void SessionMachine::Destroy() {
   for (const std::string& token : tokens) found.push_back(model_.Show(token));
   for (const SessionModel::Found& each : found) {
     if (each.session == nullptr || each.session->ended) continue;
-    if (each.state == State::kLive) {
-      model_.End(*each.session);
+    if (each.state == State::kLive || model_.now < each.old->ends_until) {
+      model_.End(*each.session, EndCause::kLogout);
       ++lived;
     } else {
       Reuse(each);

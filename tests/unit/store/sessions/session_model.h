@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/op/session_history_op.h"
 #include "store/op/session_op.h"
 #include "store/types/policy.h"
 #include "store/types/session.h"
@@ -26,6 +27,8 @@ class SessionModel {
     std::string successor;
     TimeMs grace_until = 0;
     TimeMs rotated_at = 0;
+    bool chosen = false;    // the successor is not told to whoever repeats the rotation
+    TimeMs ends_until = 0;  // until then a DESTROY of the token ends the session
   };
   struct Session {
     std::string ns, user, token;
@@ -38,9 +41,17 @@ class SessionModel {
     std::vector<Spent> spent;
     bool ended = false;
     TimeMs tombstone_until = 0;
+    uint32_t logged_out = 0;
+    bool remembered = false;  // its end is in `history`, if it belongs there
 
     [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
     [[nodiscard]] TimeMs deadline() const { return std::min(seen + idle_ms, abs()); }
+  };
+  struct Record {
+    std::string ns, user, token;
+    SessionHandle handle;
+    EndCause cause{};
+    TimeMs ended = 0, until = 0;
   };
   enum class State { kUnknown, kEnded, kSpent, kLive };
   struct Found {
@@ -56,6 +67,7 @@ class SessionModel {
   // By namespace and user: when all sessions were revoked, and until when that is remembered.
   std::map<std::pair<std::string, std::string>, std::pair<TimeMs, TimeMs>> revocations;
   std::map<std::string, SessionPolicy> policies;
+  std::vector<Record> history;  // without the limit for each user
   std::map<std::string, std::vector<std::pair<TimeMs, TimeMs>>> past;  // until, tombstone_ms
 
   const SessionPolicy& Policy(const std::string& ns) {
@@ -64,6 +76,9 @@ class SessionModel {
   }
   void SetPolicy(const std::string& ns, const SessionPolicy& policy) {
     past[ns].emplace_back(now, Policy(ns).tombstone_ms);
+    RememberExpired();
+    for (Record& record : history)
+      if (record.ns == ns) record.until = std::min(record.until, record.ended + policy.history_ms);
     policies[ns] = policy;
   }
 
@@ -111,7 +126,34 @@ class SessionModel {
     return true;
   }
 
-  void End(Session& session) {
+  void Remember(Session& session, EndCause cause, TimeMs at) {
+    if (std::exchange(session.remembered, true) || session.user.empty()) return;
+    history.push_back({session.ns, session.user, session.token, session.handle, cause, at,
+                       at + Policy(session.ns).history_ms});
+  }
+  void RememberExpired() {
+    for (Session& session : sessions) {
+      const TimeMs at = session.deadline();
+      if (!Live(session))
+        Remember(session, at == session.abs() ? EndCause::kAbsolute : EndCause::kIdle, at);
+    }
+    std::erase_if(history, [this](const Record& record) { return record.until <= now; });
+  }
+
+  /// Whether a change may be made by somebody who names the version `wanted`.
+  static bool Allows(const Session& session, std::optional<int64_t> wanted) {
+    if (session.logged_out == 0) return !wanted || *wanted == session.version;
+    return wanted && *wanted >= session.logged_out && *wanted <= session.version;
+  }
+  void EndGraces(Session& session) const {
+    for (Spent& spent : session.spent) {
+      spent.grace_until = std::min(spent.grace_until, now);
+      spent.ends_until = 0;
+    }
+  }
+
+  void End(Session& session, EndCause cause) {
+    Remember(session, cause, now);
     session.ended = true;
     session.tombstone_until = now + Policy(session.ns).tombstone_ms;
   }
@@ -144,7 +186,7 @@ class SessionModel {
     for (size_t i = live.size(); i-- > 0 && count > cap.max;) {
       if (live[i] == self) continue;
       evicted.push_back(live[i]->handle);
-      End(*live[i]);
+      End(*live[i], EndCause::kCap);
       --count;
     }
     return evicted;
@@ -158,6 +200,7 @@ class SessionModel {
 
   /// Forgets sessions that nothing can name any more, to keep the walks short.
   void Prune() {
+    RememberExpired();
     std::erase_if(sessions, [&](const Session& session) {
       return !Live(session) && TombstoneUntil(session) + kDayMs < now;
     });

@@ -197,7 +197,7 @@ TEST_F(SessionModuleTest, RevokeCountsWhatItEnded) {
 
 TEST_F(SessionModuleTest, PolicyAndStatsAreMaps) {
   const std::string shown = h.Run("SESSION.POLICY", "shop");
-  EXPECT_EQ(shown.substr(0, 5), "*34\r\n");
+  EXPECT_EQ(shown.substr(0, 5), "*36\r\n");
   EXPECT_EQ(After(shown, "idle"), ":1800\r\n");
   EXPECT_EQ(h.Records(), 0U);
   h.Run("SESSION.POLICY", "default", "SET", "idle", "60");
@@ -212,7 +212,7 @@ TEST_F(SessionModuleTest, PolicyAndStatsAreMaps) {
   Create("ana");
   h.Run("SESSION.ANON", "shop");
   const std::string stats = h.Run("SESSION.STATS", "shop");
-  EXPECT_EQ(stats.substr(0, 5), "*20\r\n");
+  EXPECT_EQ(stats.substr(0, 5), "*22\r\n");
   EXPECT_EQ(After(stats, "live"), ":2\r\n");
   EXPECT_EQ(After(stats, "anonymous"), ":1\r\n");
   EXPECT_EQ(After(stats, "created"), ":2\r\n");

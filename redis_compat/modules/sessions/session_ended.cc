@@ -1,0 +1,65 @@
+// SESSION.WHY and ENDED: the history of ended sessions.
+
+#include <array>
+#include <string>
+#include <vector>
+
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_map.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "store/base/coding.h"
+#include "store/sessions/ended_sessions.h"
+
+namespace cloakroom {
+namespace {
+
+void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
+  constexpr std::array<std::string_view, 6> kCauses = {"logout", "revoked", "cap",
+                                                       "reuse",  "idle",    "absolute"};
+  reply.Map(9);
+  reply.Pair("ns", record.ns);
+  reply.Pair("user", record.user);
+  WriteHandle(record.handle, reply);
+  reply.Pair("reason", kCauses[static_cast<size_t>(record.cause)]);
+  reply.Pair("by", record.by);
+  reply.NamedInteger("created", ctx.ToWall(record.created));
+  reply.NamedInteger("seen", ctx.ToWall(record.seen));
+  reply.NamedInteger("ended", ctx.ToWall(record.ended));
+  reply.Bulk("meta");
+  std::vector<std::string_view> words;
+  for (ByteReader meta(record.meta); meta.left() > 0;) words.push_back(meta.Sized());
+  reply.Map(words.size() / 2);
+  for (const std::string_view word : words) reply.Bulk(word);
+}
+
+}  // namespace
+
+/// SESSION.WHY token [NS ns] -> nil, or ns, user, handle, reason, by, created, seen, ended, meta.
+Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptNs));
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionKey token = KeyOfToken(args[1]);
+  const SessionSpace::Found found = space.Find(token, ctx.now);
+  if (found.state == SessionSpace::TokenState::kLive && !found.view.anonymous())
+    return reply.Null();
+  for (const std::string& bytes : EndedOfToken(space, token, ctx.now)) {
+    const EndedSession record = ViewEnded(bytes);
+    if ((options.has(kOptNs) && record.ns != options.ns) || !CheckMayUse(ctx, record.ns)) continue;
+    WriteEnded(ctx, record, reply);
+    return {};
+  }
+  return reply.Null();
+}
+
+/// SESSION.ENDED ns user -> the ended sessions as SESSION.WHY tells them, the newest first.
+Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  const std::vector<std::string> records =
+      EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
+  reply.Array(records.size());
+  for (const std::string& record : records) WriteEnded(ctx, ViewEnded(record), reply);
+  return {};
+}
+
+}  // namespace cloakroom

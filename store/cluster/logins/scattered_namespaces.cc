@@ -1,0 +1,87 @@
+#include "store/cluster/logins/scattered_namespaces.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <vector>
+
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+// The value of a setting is "yes", or the OwnersNumber and the shards without strays: "815:[0][2]".
+
+std::string MarkOf(ShardId shard) { return fmt::format("[{}]", shard); }
+
+bool IsMarked(const std::string& value, ShardId shard) {
+  return value.find(MarkOf(shard)) != std::string::npos;
+}
+
+/// Has the setting `name` stand, without the mark of `self`. Returns whether that is a change.
+bool Keep(Topology& next, const std::string& name, ShardId self) {
+  const auto [at, is_new] = next.settings.try_emplace(name, "yes");
+  if (!IsMarked(at->second, self)) return is_new;
+  at->second.erase(at->second.find(MarkOf(self)), MarkOf(self).size());
+  return true;
+}
+
+/// Marks the setting `name` for `self`, or removes it if all other shards have done so. Returns
+/// whether that is a change.
+bool Release(Topology& next, const std::string& name, ShardId self) {
+  std::string& value = next.settings.at(name);
+  const std::string owners = fmt::format("{}:", OwnersNumber(next));
+  if (!value.starts_with(owners)) value = owners;
+  if (IsMarked(value, self)) return false;
+  value += MarkOf(self);
+  const auto is_marked = [&value](const SlotRange& range) { return IsMarked(value, range.shard); };
+  if (std::ranges::all_of(next.slots, is_marked)) next.settings.erase(name);
+  return true;
+}
+
+}  // namespace
+
+bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, std::string_view ns) {
+  const std::string name = std::string(kScatteredSetting) += ns;
+  wanted_us_[name] = clock_.MonotonicUs();
+  const auto setting = newest.settings.find(name);
+  const auto proposed = proposed_.find(name);
+  return setting != newest.settings.end() && !IsMarked(setting->second, self) &&
+         (proposed == proposed_.end() || proposed->second < newest.version);
+}
+
+bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
+  const int64_t now_us = clock_.MonotonicUs();
+  std::erase_if(wanted_us_,
+                [now_us](const auto& each) { return now_us - each.second > kWantedUs; });
+  std::erase_if(proposed_, [&next](const auto& each) { return each.second < next.version; });
+  const SessionSpace& sessions = shard_.keys().sessions();
+  const bool all_know = NodeBefore(next, kFirstBuildForStores) == nullptr;
+  std::set<std::string> needed;
+  for (const auto& [name, since_us] : wanted_us_) needed.insert(name);
+  for (const std::string& ns : sessions.namespaces().with_strays())
+    needed.insert(std::string(kScatteredSetting) + ns);
+  for (const auto& [ns, records] : sessions.history().strays())
+    needed.insert(std::string(kScatteredHistorySetting) + ns);
+  bool changes = false;
+  // A later version voids the proposal, even one that changes nothing.
+  for (const std::string& name : needed)
+    if (Keep(next, name, self) || proposed_.contains(name)) changes = true;
+
+  const auto hands_over = [](const TopologyShard& each) { return each.transfer.to != kNoShard; };
+  if (!all_know || std::ranges::any_of(next.shards, hands_over)) return changes;
+  std::vector<std::string> unneeded;
+  for (const auto& [name, value] : next.settings)
+    if ((name.starts_with(kScatteredSetting) || name.starts_with(kScatteredHistorySetting)) &&
+        !needed.contains(name))
+      unneeded.push_back(name);
+  for (const std::string& name : unneeded) {
+    if (!Release(next, name, self)) continue;
+    proposed_[name] = next.version;
+    changes = true;
+  }
+  return changes;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "store/cluster/topology/topology.h"
+#include "store/env/clock.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Keeps the settings of the topology that name scattered namespaces, for the primary of one shard.
+/// README.md has the rules.
+class ScatteredNamespaces {
+ public:
+  /// How long a shard does not say that it has no strays after it was asked to admit one.
+  static constexpr int64_t kWantedUs = 1'000'000;
+
+  ScatteredNamespaces(Clock& clock, const Shard& shard) : clock_(clock), shard_(shard) {}
+
+  /// Whether this shard may get a session of `ns` that is not in the slot of its user. If not,
+  /// Change sees to it, and the caller asks again.
+  [[nodiscard]] bool Admit(const Topology& newest, ShardId self, std::string_view ns);
+  /// Adds to `next` what the other nodes must know. Returns whether `next` is to be proposed.
+  [[nodiscard]] bool Change(Topology& next, ShardId self);
+
+ private:
+  Clock& clock_;
+  const Shard& shard_;
+  // Both by the name of the setting.
+  std::map<std::string, int64_t> wanted_us_;  // when Admit was called last
+  // The version from which this shard has proposed that it has no strays. Until there is a later
+  // one, that proposal may still be accepted.
+  std::map<std::string, uint64_t> proposed_;
+};
+
+}  // namespace cloakroom
