@@ -165,10 +165,10 @@ set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 # The session stores. Those with the label `frameworks` run only in `./dev test all`.
 set(stores ${CMAKE_CURRENT_SOURCE_DIR}/stores)
 set(client ${PROJECT_SOURCE_DIR}/client)
-foreach(app express django recipe)
+foreach(app express django)
   cloakroom_script(stores_${app} stores ${stores}/run.py ${app})
 endforeach()
-foreach(app flask php laravel rack rails)
+foreach(app flask php laravel rack rails recipe)
   cloakroom_script(stores_${app} frameworks ${stores}/run.py ${app})
 endforeach()
 cloakroom_script(stores_install frameworks ${stores}/install_test.py)
@@ -188,8 +188,8 @@ cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
 set(cost 100)
 foreach(test e2e_differential e2e_cluster_nodes e2e_cluster_moves cluster_sim_test e2e_cluster_shards
         e2e_replication e2e_dump_file e2e_memory e2e_durability replication_sim_test e2e_diverged
-        stores_express stores_django stores_recipe
-        e2e_install e2e_cluster_cables e2e_follow e2e_cluster_blocking store/cluster e2e_docs
+        stores_express stores_django e2e_install
+        e2e_cluster_cables e2e_follow e2e_cluster_blocking store/cluster e2e_docs
         e2e_bench e2e_full_disk e2e_append_only e2e_cluster_import table_test e2e_cluster_cli)
   math(EXPR cost "${cost} - 1")
   set_tests_properties(${test} PROPERTIES COST ${cost})

@@ -104,7 +104,13 @@ class Shards(Place):
                 return name
 
     def mend(self) -> None:
-        wait_for(lambda: is_level(self.node, 3) and len(self.members(role="replica")) == 3, 60)
+        try:
+            wait_for(lambda: is_level(self.node, 3) and len(self.members(role="replica")) == 3, 60)
+        except AssertionError as error:
+            error.add_note(str(self.node.status()))
+            for node in self.nodes:
+                error.add_note(node.server.log()[-3000:])
+            raise
 
     def trouble(self, user: str) -> None:
         with self.crashed(user):

@@ -71,7 +71,8 @@ class ClusterSessions(ShardsCase):
         self.check(send)
         for node in client.get_nodes():  # replicas too
             client.execute_command("SESSION.ANON", "spread", target_nodes=node)
-        stats = client.execute_command("SESSION.STATS", "spread", target_nodes=client.RANDOM)
-        self.assertEqual(named(stats)["live"], 6)
+        for node in client.get_nodes():
+            stats = client.execute_command("SESSION.STATS", "spread", target_nodes=node)
+            self.assertEqual(named(stats)["live"], 6)
         pages = client.execute_command("SESSION.SCAN", "spread", target_nodes=client.PRIMARIES)
         self.assertEqual([len(page) for _, page in pages.values()], [2, 2, 2])
