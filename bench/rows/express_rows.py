@@ -17,7 +17,8 @@ from turns import Measured
 
 MODULES = peers.ROOT / "client" / "node" / "node_modules"
 USERS = 1000
-PAGES = 1000  # of a turn
+AT_ONCE = 10
+PAGES = 500  # of a turn, for each way to ask
 TURNS = 9
 WARMING_TURNS = 8  # until V8 has compiled the path of a page
 
@@ -34,27 +35,39 @@ class Site:
                    str(store.port), "cloakroom" if store.peer.has_sessions else "connect-redis"]
         folder = tempfile.mkdtemp(prefix="cloakroom-bench-")
         stack.enter_context(servers.Server(command, port, folder, True))
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
-        stack.callback(self.connection.close)
+        self.connections = [http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+                            for _ in range(AT_ONCE)]
+        stack.callback(self.disconnect)
         self.cookies = [self.get(f"/login?user={user}")[1] for user in range(users)]
 
-    def get(self, path: str, cookie: str = "") -> tuple[str, str]:
+    def disconnect(self) -> None:
+        for connection in self.connections:
+            connection.close()
+
+    def get(self, path: str) -> tuple[bytes, str]:
         """The body, and the cookie that was set."""
-        self.connection.request("GET", path, headers={"Cookie": cookie})
-        response = self.connection.getresponse()
-        return response.read().decode(), response.getheader("Set-Cookie", "").partition(";")[0]
+        self.connections[0].request("GET", path)
+        response = self.connections[0].getresponse()
+        return response.read(), response.getheader("Set-Cookie", "").partition(";")[0]
 
     def totals_us(self) -> dict[str, float]:
         return {"cpu_us": cpu_s([self.store]) * 1e6, "middleware_us": float(self.get("/spent")[0])}
 
-    def turn(self, pages: int) -> dict[str, float]:
-        self.connection.close()  # Node has closed it if the other turns were long
+    def read(self, pages: int, at_once: int) -> dict[str, float]:
         before = self.totals_us()
-        for page in range(pages):
-            user = page % len(self.cookies)
-            if (body := self.get("/page", self.cookies[user])[0]) != str(user):
-                raise RuntimeError(f"the page of user {user} is {body!r}")
+        for first in range(0, pages, at_once):
+            users = [page % len(self.cookies) for page in range(first, pages)[:at_once]]
+            for user, connection in zip(users, self.connections):
+                connection.request("GET", "/page", headers={"Cookie": self.cookies[user]})
+            for user, connection in zip(users, self.connections):
+                if (body := connection.getresponse().read()) != b"%d" % user:
+                    raise RuntimeError(f"the page of user {user} is {body!r}")
         return {metric: (us - before[metric]) / pages for metric, us in self.totals_us().items()}
+
+    def turn(self, pages: int) -> dict[str, float]:
+        self.disconnect()  # as Node may have done during the turns of the others
+        alone = {f"alone_{metric}": us for metric, us in self.read(pages, 1).items()}
+        return self.read(pages, AT_ONCE) | alone
 
 
 def run_pages(context: Context) -> tuple[dict, dict]:
@@ -90,12 +103,15 @@ def versions() -> dict[str, str]:
 
 
 ROWS = [
-    Row("express-page", f"an Express page reads a session of five keys; {USERS:,} users, one "
-        "request at a time. cloakroom-session on Cloakroom, connect-redis on the others", run_pages,
+    Row("express-page", f"an Express page reads a session of five keys; {USERS:,} users, {AT_ONCE} "
+        "requests at once. cloakroom-session on Cloakroom, connect-redis on the others", run_pages,
         {"cpu_us": "CPU of the store's server, us a page",
-         "middleware_us": "time in the session middleware, us a page"},
+         "middleware_us": "time in the session middleware, us a page",
+         "alone_cpu_us": "one request at a time: CPU of the server, us a page",
+         "alone_middleware_us": "one request at a time: time in the middleware, us a page"},
         [Goal("cpu_us", "ratio", 0.6, "CPU of the server, to Valkey", "valkey"),
          Goal("middleware_us", "ratio", 0.8, "time in the middleware, to Valkey", "valkey")],
-        note="No server keeps a log. The time includes the waits for the server, and writing "
-        "the response.", tools=versions),
+        note="No server keeps a log. The time includes writing the response, and the waits for "
+        "the server, during which Node serves other requests.",
+        shown=("alone_cpu_us", "alone_middleware_us"), tools=versions),
 ]

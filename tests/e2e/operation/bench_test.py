@@ -481,7 +481,7 @@ class Orchestrator(unittest.TestCase):
             stored = json.loads((report.parent / "express-page.json").read_text("utf-8"))
             self.assertRegex(report.read_text("utf-8"), r"(?s)ratio ≤ 0\.6.*ratio ≤ 0\.8")
         for peer in ("cloakroom", "valkey"):
-            for metric in ("cpu_us", "middleware_us"):
+            for metric in ("cpu_us", "middleware_us", "alone_cpu_us", "alone_middleware_us"):
                 self.assertGreater(stored["measured"][peer][metric][0], 0)
 
     def test_an_import_is_measured_without_postgresql_too(self):
