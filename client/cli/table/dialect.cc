@@ -33,6 +33,7 @@ struct Evidence {
   Place bare_backslash;  // outside of quotes
 
   Place quoted;
+  Place bare_value;     // without quotes, and not NULL
   Place needed_quotes;  // around a separator, a quote, a line break or nothing
   Place quoted_comma;   // as Excel writes it between tabs
   Place stray_quote;    // which a writer of quotes would have doubled
@@ -58,7 +59,7 @@ Place& KindOfBackslash(std::string_view text, size_t at, char separator, Evidenc
 void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& found) {
   const std::string& text = cell.text;
   if (cell.form == Cell::Form::kNull) found.null_mark.Note(here);
-  if (cell.form == Cell::Form::kBadlyQuoted) ++found.faults;
+  if (cell.form == Cell::Form::kBadlyQuoted || cell.form == Cell::Form::kUnclosed) ++found.faults;
   if (cell.form == Cell::Form::kQuoted) {
     found.quoted.Note(here);
     if (separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
@@ -66,8 +67,9 @@ void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& fo
       found.needed_quotes.Note(here);
   } else if (text == "NULL") {
     found.null_word.Note(here);
-  } else if (text.find('"') != text.npos) {
-    found.stray_quote.Note(here);
+  } else if (!text.empty()) {
+    found.bare_value.Note(here);
+    if (text.find('"') != text.npos) found.stray_quote.Note(here);
   }
   for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
     KindOfBackslash(text, at, separator, found).Note(here);
@@ -84,7 +86,7 @@ class Judge {
   Result<void> Settle() {
     const TextFile::Marks& marks = file_.marks();
     const bool is_csv = dialect_.separator != '\t' && dialect_.separator != '|';
-    if (marks.backslash || (!is_csv && (marks.quote || marks.null_word))) {
+    if (marks.backslash || marks.null_word || (!is_csv && marks.quote)) {
       TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
     }
     if (!options_.quotes && !is_csv && !layout_.has_quoted_header) TRY_VOID(SettleQuotes());
@@ -130,6 +132,11 @@ class Judge {
         (!found_.stray_quote || layout_.has_crlf))
       dialect_.quotes =
           found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
+    if (!dialect_.quotes && found_.faults < bare.faults) {
+      // More rows have the header's width with quotes, unless escapes give them that too.
+      TRY(const Evidence dump, Weigh(/*quotes=*/false, options_.escapes.value_or(true)));
+      dialect_.quotes = found_.faults < dump.faults;
+    }
     if (!dialect_.quotes) {
       if (found_.quoted)
         Tell(found_.quoted, "quotes are taken for text; --quotes yes removes them");
@@ -173,10 +180,12 @@ class Judge {
     return false;
   }
 
-  /// `mysql --batch` writes NULL. Programs that write \N, quotes or lone backslashes do not.
+  /// `mysql --batch` writes NULL, and so does phpMyAdmin, which quotes all else. Programs that
+  /// write \N do not, nor those that write lone backslashes between tabs.
   void SettleNullWord() {
-    if (!found_.null_word || !HasBareTabs() || found_.null_mark || found_.no_escape) return;
-    if (dialect_.escapes || (MayBeDump() && !found_.bare_backslash)) {
+    if (!found_.null_word || found_.null_mark) return;
+    if (HasBareTabs() ? dialect_.escapes || (MayBeDump() && !found_.bare_backslash)
+                      : found_.quoted && !found_.bare_value) {
       dialect_.null_word = "NULL";
       Tell(found_.null_word, "NULL is taken for no value; --null '' keeps it as text");
     } else {

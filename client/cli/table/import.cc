@@ -1,5 +1,7 @@
 #include <algorithm>
 #include <array>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -22,6 +24,12 @@ std::string NameOfSource(const ImportOptions& options) {
   return options.path == "-" ? "stdin" : options.path;
 }
 
+/// Empty: refused rows are not written.
+std::string PathOfRefused(const ImportOptions& options) {
+  if (options.only_checks) return "";
+  return options.refused_path.empty() ? NameOfSource(options) + ".refused" : options.refused_path;
+}
+
 tl::unexpected<Error> InSource(const ImportOptions& options, const Error& error) {
   return Fail(error.code, "{}: {}", NameOfSource(options), error.message);
 }
@@ -35,10 +43,7 @@ class Importer {
         file_(file),
         meter_(meter),
         jobs_(options.file.kind, target.ns, options.updates, file.layout()),
-        refused_(NameOfSource(options),
-                 options.refused_path.empty() ? NameOfSource(options) + ".refused"
-                                              : options.refused_path,
-                 file.layout(), meter) {}
+        refused_(NameOfSource(options), PathOfRefused(options), file.layout(), meter) {}
 
   Result<Outcome> Run() {
     if (const Result<void> checked = CheckRows(); !checked)
@@ -46,9 +51,12 @@ class Importer {
     for (const std::string& note : file_.layout().notes)
       meter_.Say(fmt::format("{}: note: {}", NameOfSource(options_), note));
     if (!options_.only_checks) TRY_VOID(RaiseSequence(target_, largest_id_));
-    if (const Result<void> written = WriteRows(); !written)
+    if (const Result<void> written = WriteRows(); !written) {
+      std::string_view why = written.error().message;
+      if (why.ends_with('.')) why.remove_suffix(1);
       return Fail(written.error().code, "{}. The import is not complete, and can be run again",
-                  written.error().message);
+                  why);
+    }
     TRY_VOID(refused_.Close());
     return Outcome{Summary(), refused_.count() == 0};
   }
@@ -123,10 +131,9 @@ class Importer {
     if (count(What::kUpdated) > 0) text += fmt::format(", updated {}", count(What::kUpdated));
     if (count(What::kWasThere) > 0)
       text += fmt::format(", {} there already", count(What::kWasThere));
-    if (refused_.count() > 0)
-      text +=
-          fmt::format(", refused {}: see {}", Counted(refused_.count(), "row"), refused_.path());
-    return text;
+    if (refused_.count() == 0) return text;
+    text += ", refused " + Counted(refused_.count(), "row");
+    return options_.only_checks ? text : fmt::format("{}: see {}", text, refused_.path());
   }
 
   const Target& target_;
@@ -142,6 +149,13 @@ class Importer {
 };
 
 Result<TableFile> OpenSource(const ImportOptions& options, Meter& meter) {
+  const std::string source = options.path == "-" ? "/dev/stdin" : options.path;
+  const std::string refused = PathOfRefused(options);
+  std::error_code missing;
+  if (std::filesystem::equivalent(source, refused, missing) ||
+      std::filesystem::equivalent(source, refused + ".partial", missing))
+    return Fail(Code::kInvalid,
+                "refused rows would overwrite it; name another file with --refused");
   meter.Begin("reading");
   TRY(FilePtr bytes, OpenForPasses(options.path));
   TRY(TextFile text, TextFile::Open(std::move(bytes), options.file.encoding));

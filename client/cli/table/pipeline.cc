@@ -126,7 +126,8 @@ tl::unexpected<Error> ServerRefuses(const redisReply& reply) {
   if (reply.type != REDIS_REPLY_ERROR)
     return Fail(Code::kUnavailable, "the server's reply does not have the expected form");
   if (TextIn(reply).starts_with("MOVED"))
-    return Fail(Code::kUnavailable, "this is a cluster-client-port; use the main port of the node");
+    return Fail(Code::kUnavailable,
+                "this is a cluster-client-port; use the main port of the node, its setting `port`");
   return Fail(Code::kVerbatim, "{}", TextIn(reply));
 }
 

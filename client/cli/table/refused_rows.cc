@@ -36,6 +36,7 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
   std::string printable;
   AppendPrintable(printable, reason);
   if (++count_ <= kToldRowsMax) meter_.Say(fmt::format("{}: {}", source_, printable));
+  if (path().empty()) return {};
   if (!file_.is_open()) {
     if (const Result<void> opened = file_.Open(); !opened)
       return Fail(Code::kIo, "{}; --refused names another file", opened.error().message);

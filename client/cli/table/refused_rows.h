@@ -15,7 +15,8 @@ namespace cloakroom::tables {
 /// comment stands above each line.
 class RefusedRows {
  public:
-  /// `source` is the name of the imported file. `layout` and `meter` must outlive this.
+  /// `source` is the name of the imported file. With an empty `path`, no file is touched.
+  /// `layout` and `meter` must outlive this.
   RefusedRows(std::string source, std::string path, const Layout& layout, const Meter& meter);
 
   ///   text    the row as the imported file has it

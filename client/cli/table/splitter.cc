@@ -83,11 +83,12 @@ std::optional<size_t> Splitter::Split(std::string_view text, bool is_all, Record
 
 size_t Splitter::ReadCell(std::string_view text, bool is_all, Cell& cell) {
   if (!dialect_.quotes || !text.starts_with('"')) return ReadPlain(text, cell);
+  cell.form = Cell::Form::kUnclosed;
   const std::optional<size_t> quoted =
-      dialect_.escapes ? ReadQuotedWithEscapes(text, is_all, cell) : ReadQuoted(text, is_all, cell);
-  if (quoted) return *quoted;
+      dialect_.escapes ? ReadQuotedWithEscapes(text, cell) : ReadQuoted(text, cell);
+  if (quoted && (!is_all || cell.form == Cell::Form::kQuoted)) return *quoted;
   const size_t size = ReadPlain(text, cell);
-  cell.form = Cell::Form::kBadlyQuoted;
+  cell.form = quoted ? Cell::Form::kUnclosed : Cell::Form::kBadlyQuoted;
   return size;
 }
 
@@ -109,9 +110,8 @@ size_t Splitter::ReadPlain(std::string_view text, Cell& cell) const {
 }
 
 // libcsv gets one cell at a time. With a whole file, one stray quote would cost all later rows.
-std::optional<size_t> Splitter::ReadQuoted(std::string_view text, bool is_all, Cell& cell) {
-  cell.form = Cell::Form::kPlain;
-  std::optional<size_t> size = is_all ? std::nullopt : std::optional(text.size());
+std::optional<size_t> Splitter::ReadQuoted(std::string_view text, Cell& cell) {
+  std::optional<size_t> size = text.size();
   for (size_t fed = 0, quote = 0;
        (quote = text.find('"', std::max<size_t>(fed, 1))) != text.npos;) {
     const std::string_view part = text.substr(fed, quote + 2 - fed);
@@ -131,22 +131,22 @@ std::optional<size_t> Splitter::ReadQuoted(std::string_view text, bool is_all, C
   return size;
 }
 
-std::optional<size_t> Splitter::ReadQuotedWithEscapes(std::string_view text, bool is_all,
-                                                      Cell& cell) const {
+std::optional<size_t> Splitter::ReadQuotedWithEscapes(std::string_view text, Cell& cell) const {
   cell.text.clear();
-  cell.form = Cell::Form::kQuoted;
   for (size_t at = 1; at < text.size(); ++at) {
     const bool is_last = at + 1 == text.size();
-    if (text[at] != '"')
+    if (text[at] != '"') {
       cell.text += text[at] == '\\' && !is_last ? Unescaped(text[++at]) : text[at];
-    else if (is_last || text[at + 1] == '\r' || EndsCell(text, at + 1))
+    } else if (is_last || text[at + 1] == '\r' || EndsCell(text, at + 1)) {
+      cell.form = Cell::Form::kQuoted;
       return at + 1;
-    else if (text[++at] == '"')
+    } else if (text[++at] == '"') {
       cell.text += '"';
-    else
+    } else {
       return std::nullopt;
+    }
   }
-  return is_all ? std::nullopt : std::optional(text.size());
+  return text.size();
 }
 
 }  // namespace cloakroom::tables

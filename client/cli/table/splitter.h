@@ -26,6 +26,7 @@ struct Cell {
     kPlain,
     kQuoted,
     kBadlyQuoted,  // begins with a quote that does not enclose it, and is taken as it stands
+    kUnclosed,     // the same, because the text ends before a closing quote
     kNull,         // `text` is empty
     kExact,        // a string of JSON, which no spreadsheet has touched
   };
@@ -66,8 +67,8 @@ class Splitter {
   // if the cell may go on. Nothing: the first quote does not enclose a cell.
   [[nodiscard]] size_t ReadCell(std::string_view text, bool is_all, Cell& cell);
   [[nodiscard]] size_t ReadPlain(std::string_view text, Cell& cell) const;
-  [[nodiscard]] std::optional<size_t> ReadQuoted(std::string_view text, bool is_all, Cell& cell);
-  [[nodiscard]] std::optional<size_t> ReadQuotedWithEscapes(std::string_view text, bool is_all,
+  [[nodiscard]] std::optional<size_t> ReadQuoted(std::string_view text, Cell& cell);
+  [[nodiscard]] std::optional<size_t> ReadQuotedWithEscapes(std::string_view text,
                                                             Cell& cell) const;
   [[nodiscard]] bool EndsCell(std::string_view text, size_t at) const;
 

@@ -1,5 +1,7 @@
 #include "client/cli/table/table_file.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -33,10 +35,33 @@ Result<TableFile> TableFile::Open(TextFile text, FileOptions options) {
 }
 
 Result<void> TableFile::Check(Take take) {
+  if (!layout_.is_json) LookForUniqueFields();
   TRY_VOID(Read(take));
+  for (const auto& [meant, column] : nearly_unique_)
+    layout_.notes.push_back(
+        fmt::format("{} is not a unique field; to make it one, name it {}", column, meant));
+  if (has_fields_ && !has_unique_field_ && nearly_unique_.empty())
+    layout_.notes.emplace_back(
+        "no column is a unique field, by which USER.FIND finds a user; those are named email, "
+        "username or unique:...");
   if (words_ > 0 && words_ < numbers_ && !options_.any_ids)
     layout_.notes.push_back(first_word_ + " is taken for an id, though most ids are numbers");
   return options_.times.order == DateOrder::kUnknown ? SettleDateOrder() : Result<void>();
+}
+
+void TableFile::LookForUniqueFields() {
+  for (const size_t column : layout_.columns.fields) {
+    const std::string& name = layout_.columns.names[column];
+    std::string meant = Folded(name);
+    std::erase_if(meant, [](char c) { return !absl::ascii_isalnum(c); });
+    if (meant == "mail" || meant == "emailaddress") meant = "email";
+    const bool is_known = meant == "email" || meant == "username";
+    has_fields_ = true;
+    if (name.starts_with("unique:") || (is_known && name == meant))
+      has_unique_field_ = true;
+    else if (is_known)
+      nearly_unique_.try_emplace(meant, layout_.columns.Describe(column));
+  }
 }
 
 Result<void> TableFile::SettleDateOrder() {
@@ -100,6 +125,10 @@ tl::unexpected<Error> TableFile::Fault(size_t column, std::string_view what) con
 
 Result<void> TableFile::CheckCells(const Record& record) const {
   const std::vector<std::string>& names = layout_.columns.names;
+  for (size_t i = 0; i < record.cells.size(); ++i)
+    if (record.cells[i].form == Cell::Form::kUnclosed)
+      return Fault(
+          i, "its quote is not closed, as if the file was cut off; --quotes no takes it for text");
   if (record.cells.size() < names.size())
     return Fault(record.cells.size(), fmt::format("the row ends after {} of {} columns",
                                                   record.cells.size(), names.size()));
@@ -129,6 +158,7 @@ Result<void> TableFile::ReadJsonRow(Record& record, Row& row) {
     if (!read) return Fail(Code::kInvalid, ": {}", read.error().message);
     columns = *std::move(read);
     json_names_ = std::move(json->names);
+    LookForUniqueFields();
   }
   record.cells = std::move(json->cells);
   return ReadRow(record, row);

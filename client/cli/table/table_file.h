@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -59,11 +60,16 @@ class TableFile {
   [[nodiscard]] tl::unexpected<Error> Fault(size_t column, std::string_view what) const;
   [[nodiscard]] bool RepeatsHeader(const Record& record) const;
   [[nodiscard]] Result<void> SettleDateOrder();
+  void LookForUniqueFields();
 
   TextFile text_;
   FileOptions options_;
   Layout layout_;
   std::vector<std::string> json_names_;  // from which `layout_.columns` were made
+  // What the names of columns show. Those of an export are exact, and do not count.
+  bool has_fields_ = false;
+  bool has_unique_field_ = false;
+  std::map<std::string, std::string> nearly_unique_;  // "email" -> "column 2 (e-mail)"
   // What this pass has met.
   std::array<std::string, 5> first_dates_;  // place and text, by OrderShown
   uint64_t numbers_ = 0;                    // among the ids

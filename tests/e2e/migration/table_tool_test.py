@@ -137,6 +137,61 @@ class OneServer(TableCase):
                           {"email": "c@x.org", "bio": "C:\\new"}, {"email": "d@x.org"}])
         self.assertFalse((self.folder / "in.csv.refused").exists())
 
+    def test_a_dry_run_touches_no_file(self) -> None:
+        self.load("users", "id\n1.0\n", code=1)
+        refused = (self.folder / "in.csv.refused").read_bytes()
+        for row, code in (("1", 0), ("2.0", 1)):
+            self.assertNotIn(".refused", self.load("users", f"id\n{row}\n", "--dry-run", code=code))
+            self.assertEqual((self.folder / "in.csv.refused").read_bytes(), refused)
+
+    def test_refused_rows_do_not_overwrite_the_input(self) -> None:
+        (self.folder / "link").symlink_to("in.csv")
+        for path in ("./in.csv", "link"):
+            self.assertIn("overwrite", self.load("users", "id\n1\n2.0\n", "--refused", path, code=1))
+            self.assertEqual((self.folder / "in.csv").read_text(), "id\n1\n2.0\n")
+        self.assertIsNone(self.user(1))
+
+    def test_the_width_of_rows_decides_on_quotes_between_tabs(self) -> None:
+        self.load("users", 'id\tusername\tbio\n1\tann\t"l1\nl2"\n2\tbo\t\\N\n')
+        self.assertEqual([self.user(1)["bio"], self.user(2)], ["l1\nl2", {"username": "bo"}])
+        self.load("users", 'id\tbio\n3\t"l1\\\nl2"\n4\t\\N\n')  # as MySQL escapes a line break
+        self.assertEqual(self.user(3), {"bio": '"l1\nl2"'})
+
+    def test_null_is_no_value_only_among_quoted_cells(self) -> None:
+        self.load("users", '"id","username"\n"1",NULL\n"2",NULL\n"3","NULL"')
+        self.assertIn("--null NULL", self.load("users", 'id,name\n4,NULL\n5,"a, b"\n'))
+        self.assertEqual([self.user(i) for i in (2, 3, 4)],
+                         [{}, {"username": "NULL"}, {"name": "NULL"}])
+
+    def test_a_row_that_is_cut_off_in_quotes_is_refused(self) -> None:
+        for words in ((), ("--escapes", "yes")):
+            said = self.load("users", 'id,email,bio\n1,a@x,"x"\n2,b@x,"cut off', *words, code=1)
+            self.assertIn("line 3, column 3 (bio): its quote is not closed", said)
+            self.assertEqual([self.user(1)["bio"], self.user(2)], ["x", None])
+
+    def test_numbers_of_json_stay_as_written(self) -> None:
+        fields = {"a": "1.10", "b": "12345678901234567890123", "c": r'[-0,"\"5",{"7":1E2}]'}
+        self.load("users", '{"id":9' + "".join(f',"{k}":{v}' for k, v in fields.items()) + "}")
+        self.assertEqual(self.user(9), fields)
+        self.assertIn("not one JSON object", self.load("users", '{"id":1,"a":1.2.3}', code=1))
+
+    def test_a_short_number_is_not_a_time_in_1970(self) -> None:
+        text = "a,b,since\n1,2,20240131\n1,3,2024\n1,4,20241331\n"
+        self.assertIn("refused 2 rows", self.load("friends", text, code=1))
+        self.assertEqual(json.loads(self.exported("friends")[0])["since"][:10], "2024-01-31")
+        self.load("friends", text, "--time-unit", "s", ns="other")
+
+    def test_a_note_tells_of_fields_that_are_not_unique(self) -> None:
+        for text, note in (("id,name\n1,a\n", "no column is a unique field"),
+                           ("id,E-Mail,username\n1,a,b\n", r"\(e-mail\) .* name it email"),
+                           ('{"id":1,"User Name":"a"}', r"\(user name\) .* name it username"),
+                           ("id,Email\n1,a\n", "^1 row can be read")):
+            self.assertRegex(self.load("users", text, "--dry-run"), note)
+
+    def test_an_error_of_the_server_keeps_one_full_stop(self) -> None:
+        self.client.call("CONFIG", "SET", "maxmemory", 1)
+        self.assertIn("'maxmemory'. The import", self.load("users", "id\nana\n", code=1))
+
     def test_an_update_changes_only_the_columns_of_its_file(self) -> None:
         self.load("users", "id,a,b,c\n1,x,y,z\n")
         for _ in range(2):
@@ -222,6 +277,11 @@ class Shards(TableCase, ShardsCase):
         self.nodes[2].start()
         self.assertEqual(tool.wait(), 0)
         self.assertEqual(len(self.exported("users")), 5000)
+
+    def test_a_redirection_names_the_port_to_use(self) -> None:
+        self.load("users", users_csv(50))
+        self.options = ["-p", str(self.nodes[0].client_port)]
+        self.assertIn("use the main port", self.load("users", users_csv(50), code=1))
 
     def finds(self, user: str) -> bool:
         return self.client.call("USER.FIND", "web", "email", f"u{user}@example.org") is not None
