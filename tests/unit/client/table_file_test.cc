@@ -104,6 +104,8 @@ TEST(TableFileTest, TheWholeFileDecidesTheDialect) {
   EXPECT_EQ(RowsOf("id\tv\r\n1\tNULL\r\n2\tCORP\\nina\r\n"), "<1 v=NULL><2 v=CORP\\nina>");
   EXPECT_EQ(RowsOf("1\t\"a\n2\t\\N\n3\tb\\\\\"\n", {.columns = {"id", "v"}}),
             "<1 v=\"a><2><3 v=b\\\">");
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\nb\"\n2\tC:\\new\n3\t\\N\n4\tend\\\n"),  // psql's CSV with tabs
+            "<1 v=a\nb><2 v=C:\\new><3><4 v=end\\>");
   EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));
 }
 
