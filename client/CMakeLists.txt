@@ -56,10 +56,6 @@ add_library(cloakroom_tables STATIC ${tables})
 target_compile_options(cloakroom_tables PRIVATE ${cold}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
 target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_store ${CSV})
-if(CLOAKROOM_TESTS)
-  cmake_language(DEFER DIRECTORY ${PROJECT_SOURCE_DIR}
-                 CALL target_link_libraries client_test PRIVATE cloakroom_tables)
-endif()
 
 # The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)

@@ -104,7 +104,7 @@ cloakroom_test(contract_test store unit contract/*.cc)
 cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_report.cc
                ../client/cli/reply_text.cc ../client/cli/ring_draw.cc
                ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
-target_link_libraries(client_test PRIVATE cloakroom_server)
+target_link_libraries(client_test PRIVATE cloakroom_server cloakroom_tables)
 if(CLOAKROOM_BENCH)
   cloakroom_test(load_test store unit unit/bench/*.cc)
   target_link_libraries(load_test PRIVATE cloakroom_load_options)
