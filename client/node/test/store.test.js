@@ -34,7 +34,10 @@ async function site(t, { kind, passport = 'passport', middleware, ...options } =
     // eslint-disable-next-line no-unused-vars -- Express counts the parameters
     .use((error, req, res, next) => res.status(500).json(error.code ?? error.message))
     .listen(0, '127.0.0.1');
-  t.after(() => server.close().closeAllConnections());
+  t.after(() => {
+    server.close();
+    server.closeAllConnections();
+  });
   await once(server, 'listening');
   const browser = (cookie = '') => ({
     cookie,
