@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "store/base/coding.h"
+#include "store/base/hash.h"
 #include "store/base/position.h"
 #include "store/base/time.h"
 

@@ -98,6 +98,10 @@ class UpgradeTest(ShardsCase):
                     ("USER.FIND", "web", "email", "a@b"), ("FRIEND.ADD", "web", 1, 2),
                     ("FRIEND.LIST", "web", 1), ("ACL", "SETUSER", "ana", "+@friend"),
                     ("ACL", "SETUSER", "ben", "+@all", "-user.scan")]
+        token, chosen = "a-token-of-a-framework-1", "a-token-of-a-framework-2"
+        last.insist("SESSION.PUT", "shop", token, "ana")
+        commands += [("SESSION.POLICY", "shop", "SET", "history", 60),
+                     ("SESSION.ROTATE", token, "TO", chosen), ("SESSION.SET", chosen, "LOGOUT")]
         for is_stopped in (False, True):  # it could come back as it is
             if is_stopped:
                 last.server.stop()

@@ -27,12 +27,12 @@ def now_ms() -> int:
 class Cases(unittest.TestCase):
     client: Connection
 
-    def call(self, name: str, *words: typing.Any) -> typing.Any:
+    def call(self, name: typing.Any, *words: typing.Any) -> typing.Any:
         return self.client.call(f"SESSION.{name}", *words)
 
-    def refused(self, error: str, name: str, *words: typing.Any) -> None:
+    def refused(self, error: str, *words: typing.Any) -> None:
         with self.assertRaisesRegex(ReplyError, f"^{error}"):
-            self.call(name, *words)
+            self.call(*words)
 
     def put(self, ns: str, user: str, *options: typing.Any) -> str:
         token = new_id()
