@@ -147,7 +147,8 @@ class OneServer(TableCase):
     def test_refused_rows_do_not_overwrite_the_input(self) -> None:
         (self.folder / "link").symlink_to("in.csv")
         for path in ("./in.csv", "link"):
-            self.assertIn("overwrite", self.load("users", "id\n1\n2.0\n", "--refused", path, code=1))
+            self.assertIn("overwrite",
+                          self.load("users", "id\n1\n2.0\n", "--refused", path, code=1))
             self.assertEqual((self.folder / "in.csv").read_text(), "id\n1\n2.0\n")
         self.assertIsNone(self.user(1))
 
