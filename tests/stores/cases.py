@@ -286,6 +286,7 @@ class Cases(unittest.TestCase):
         for app in (keep, move):
             self.check_six_at_once(plain, app)
             self.check_logouts_last(plain, app)
+        self.check_late_old_worker(plain, keep)
         self.check_overtaking(plain, keep, move)
         self.check_overtaking(plain, move, keep)
         moved, unmoved = (self.login(app=plain).copy(move) for _ in range(2))
@@ -325,6 +326,17 @@ class Cases(unittest.TestCase):
             self.assertIsNone(old.copy(app).user, f"{app.mode}: taken over again after {way}")
             if way != "/end":
                 self.assertIsNone(old.user, f"{app.mode}: the old key has outlived {way}")
+
+    def check_late_old_worker(self, plain: App, keep: App) -> None:
+        """It has loaded the old key before the move, and saves it after the end of the session."""
+        for way in ("/logout", "/end"):
+            name = self.place.new_user()
+            old = self.login(name, app=plain)
+            with old.copy().slow("/set", key="cart", value="4"):
+                browser = old.copy(keep)
+                handle = browser.get("/devices")[0]["handle"]
+                (self.login(name, app=keep) if way == "/end" else browser).get(way, handle=handle)
+            self.assertIsNone(old.copy(keep).user, f"an old worker has undone {way}")
 
     def check_overtaking(self, plain: App, slow: App, fast: App) -> None:
         """Another worker takes the session over between any two commands of the first."""

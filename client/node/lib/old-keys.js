@@ -6,11 +6,12 @@ const { isIoredis, promising } = require('./link');
 
 /** @import * as api from '../index' */
 
-// connect-redis saves this key of a session like any other. The value depends on the id, because
-// applications copy sessions when they renew them.
-const MOVED = 'movedToCloakroom';
-/** @param {string} id */
-const markOf = (id) => createHash('sha256').update(id).digest('base64url').slice(0, 12);
+// Workers with connect-redis prolong a kept key, so its mark lives longer by this.
+const STAGE_SECONDS = 30 * 86400;
+
+/** The mark of a key that has moved. Those workers can write the key again, also after a logout, so
+ * the mark is a key of its own, and nothing deletes it. @param {string} key */
+const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;
 
 class OldKeys {
   #client;
@@ -37,17 +38,21 @@ class OldKeys {
     const key = this.#prefix + id;
     const text = await this.#client.get(key);
     if (!text) return false;
-    const { [MOVED]: mark, ...data } = await this.#serializer.parse(String(text));
-    if (mark !== markOf(id)) {
+    if (!await this.#client.get(markOf(key))) {
+      const data = await this.#serializer.parse(String(text));
       await put(data);
-      if (this.#keep) {
-        const flags = isIoredis(this.#client) ? ['XX', 'KEEPTTL'] : [{ XX: true, KEEPTTL: true }];
-        const marked = this.#serializer.stringify({ ...data, [MOVED]: markOf(id) });
-        await this.#client.set(key, marked, ...flags);
-      }
+      if (this.#keep) await this.#mark(key, data.cookie?.originalMaxAge ?? 0);
     }
     if (!this.#keep) await this.delete(id);
     return true;
+  }
+
+  /** @param {string} key @param {number} maxAge of the cookie, in milliseconds */
+  async #mark(key, maxAge) {
+    const left = Number(await this.#client.ttl(key));
+    const seconds = Math.ceil(Math.max(left, maxAge / 1000)) + STAGE_SECONDS;
+    const end = isIoredis(this.#client) ? ['EX', seconds] : [{ EX: seconds }];
+    await this.#client.set(markOf(key), '1', ...(left === -1 ? [] : end));
   }
 
   /** @param {string} id */

@@ -93,6 +93,8 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.equal(await store.endAll(1), 1);
     assert.equal(await call(store, 'get', 'short'), null);
     assert.equal(await promising(client).get('old:short'), null);
+    const [mark] = await send('KEYS', 'cloakroom:moved:*');
+    assert.ok(await send('TTL', mark) > 86400);
   });
 }
 

@@ -60,7 +60,7 @@ class OldKeys(Protocol):
         """Notes that the session has moved, though its key stays."""
 
     def delete(self, cookie: str) -> None:
-        """Deletes the key, and then its mark."""
+        """Deletes the key. Its mark stays, because an old worker may write the key again."""
 
 
 @dataclass
@@ -290,7 +290,6 @@ class Stored:
         """Moves a plain key here. Reads the session again in any case, since another request may
         have moved it."""
         store, old = self.store, switch.keys
-        # A logout deletes the key before the mark, so the mark is read first.
         marked = old.is_marked(token)
         data = None if marked else old.read(token)
         if data is not None and _seconds(lifetime := store.lifetime(data)) > 0:

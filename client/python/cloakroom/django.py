@@ -68,7 +68,6 @@ class _CacheKeys:
     def delete(self, cookie: str) -> None:
         if cookie.isalnum():
             self._cache.delete(KEY_PREFIX + cookie)
-            self._cache.delete(f"cloakroom.moved.{cookie}")
 
 
 def _option(name: str) -> Any:

@@ -61,7 +61,6 @@ class _FlaskSessionKeys:
 
     def delete(self, cookie: str) -> None:
         self._send("DEL", cookie)
-        self._send("DEL", cookie, mark=True)
 
 
 def _seconds(duration: timedelta | float) -> int:

@@ -154,12 +154,20 @@ def serve(path: str, query: dict[str, str], session: Session, sent_token: str) -
     return {}
 
 
+def wait_at_gate(query: dict[str, str]) -> None:
+    if "gate" in query:
+        with socket.create_connection(("127.0.0.1", int(query["gate"]))) as gate:
+            gate.recv(1)
+
+
 def serve_plain(path: str, query: dict[str, str], token: str) -> tuple[typing.Any, str]:
     data = json.loads(call("GET", f"old:{token}") or "{}")
+    wait_at_gate(query)
     if path == "/me":
         return {"user": None} | data, ""
-    call("DEL", f"old:{token}")
-    token = secrets.token_hex(16)
+    if path == "/login" or not data:
+        call("DEL", f"old:{token}")
+        token = secrets.token_hex(16)
     data |= {"user": query["user"]} if path == "/login" else {query["key"]: query["value"]}
     call("SET", f"old:{token}", json.dumps(data), "EX", AGE)
     return {}, f"{token}; Max-Age={AGE}"
@@ -174,9 +182,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return serve_plain(path, query, token)
         session = Session(token, {"agent": self.headers["User-Agent"],
                                   "ip": self.client_address[0]})
-        if "gate" in query:
-            with socket.create_connection(("127.0.0.1", int(query["gate"]))) as gate:
-                gate.recv(1)
+        wait_at_gate(query)
         return serve(path, query, session, token), session.cookie
 
     def do_GET(self) -> None:
