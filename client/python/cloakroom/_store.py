@@ -131,6 +131,7 @@ class Stored:
         self.user = ""
         self.renew = False  # whether the next save replaces the token
         self.overtaken = False  # whether another request has, so that this cookie is stale
+        self._stale: str | None = None  # the cookie's token, if it was replaced before the load
         self._minted = False  # whether this request has got the token from the server
         self._version = 0
         self._fields: dict[str, bytes] = {}
@@ -146,6 +147,8 @@ class Stored:
         if reply is not None and not _was_replaced(token, fields := named(reply[2:])):
             self.token, self.user, self._version = token, text(reply[0]), reply[1]
             self._replaced, self._fields = fields.pop(REPLACED, b""), fields
+        elif reply is not None:
+            self._stale = token
         data = self.data()
         self._named, self._lifetime = self.store.user_of(data), self.store.lifetime(data)
         return data
@@ -217,6 +220,12 @@ class Stored:
             self._fit(self.token, lifetime, made)
         elif retimed or logout:
             self._fit(self.token, lifetime)
+
+    def end_stale(self) -> None:
+        """A token in its grace gets nobody in, but a logout with it must end the session."""
+        if self._stale is not None:
+            self.store.destroy(self._stale)
+            self._stale = None
 
     def increment(self, key: str, by: int) -> int:
         assert self.token is not None

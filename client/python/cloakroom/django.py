@@ -160,6 +160,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
+        if session_key is None:
+            self._stored.end_stale()
         if token := session_key or self._session_key:
             _store().destroy(token)
 

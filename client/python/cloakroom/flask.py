@@ -88,6 +88,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._stored.renew = self.modified = True
 
     def clear(self) -> None:
+        self._stored.end_stale()
         super().clear()
         self.renew()
 
@@ -237,7 +238,13 @@ def _save_login(app: Flask, **_: Any) -> None:
         current_session._write(login=True)
 
 
+def _end_stale(app: Flask, **_: Any) -> None:
+    if isinstance(current_session, CloakroomSession):
+        current_session._stored.end_stale()
+
+
 # Flask-Login is optional, and before Flask 2.3 so are signals.
 with contextlib.suppress(ImportError, RuntimeError):
-    from flask_login import user_logged_in
+    from flask_login import user_logged_in, user_logged_out
     user_logged_in.connect(_save_login)
+    user_logged_out.connect(_end_stale)

@@ -139,6 +139,16 @@ class DjangoTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(stored(session.session_key), {auth.SESSION_KEY: "1", "cart": 4})
         self.assertEqual((stored(old), session.exists(old)), ({}, False))
 
+    def test_a_logout_with_a_replaced_token_ends_the_session(self):
+        session = saved(**{auth.SESSION_KEY: "1"})
+        request = request_with(SessionStore(session.session_key))
+        session.cycle_key()
+        session.save()
+        request.user = auth.get_user(request)
+        self.assertEqual((request.user.pk, len(cloakroom().devices(1))), (None, 1))
+        auth.logout(request)
+        self.assertEqual(cloakroom().devices(1), [])
+
     def test_the_middleware_gives_meta_to_any_login(self):
         self.configure(META=lambda request: {"path": request.path})
 

@@ -118,6 +118,16 @@ class FlaskTest(unittest.TestCase):
         self.visit(lambda: session.clear())
         self.assertEqual(self.cookies, {})
 
+    def test_a_logout_with_a_replaced_token_ends_the_session(self):
+        for logout in (flask_login.logout_user, lambda: session.clear()):
+            self.visit(lambda: flask_login.login_user(User("ana")))
+            old = dict(self.cookies)
+            self.visit(lambda: session.renew())
+            self.cookies = old
+            self.assertEqual((self.visit(who), len(self.room.devices("ana"))), (None, 1))
+            self.visit(logout)
+            self.assertEqual(self.room.devices("ana"), [])
+
     def test_the_switch_follows_the_settings_of_flask_session(self):
         self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=self.client,
                                SESSION_KEY_PREFIX="old:", SESSION_USE_SIGNER=True)
