@@ -144,6 +144,12 @@ class Cases(unittest.TestCase):
         with browser.copy().slow("/logout"):
             browser.get("/renew")
         self.assert_out("a logout that a renewal has overtaken", browser)
+        if self.folder.name == "recipe" and self.place_type is Place:  # as if it made the ids
+            browser = self.login()
+            token = browser.cookie.partition("=")[2]
+            with browser.slow("/leave"):
+                self.place.call("SESSION.ROTATE", token, "TO", token[::-1], "GRACE", 0)
+            self.assert_out("a /leave that a renewal has overtaken")
 
     def test_05_a_logout_only_removes_the_user(self) -> None:
         browser = self.login()

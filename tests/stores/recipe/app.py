@@ -75,6 +75,8 @@ class Session:
                 kind = str(error).split()[0]
                 if kind not in ("NOSESSION", "VERCONFLICT"):
                     raise
+                if kind == "NOSESSION" and words[0] == "LOGOUT":
+                    call("SESSION.DESTROY", self.token, "NS", NS)
                 if kind == "NOSESSION" or self.user or guard:
                     return None
                 guard = ["IFVER", self.version]
