@@ -19,6 +19,7 @@
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/dispatch/queue_probe.h"
+#include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"

@@ -157,6 +157,12 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& t
       return Fail(Code::kVerbatim, "TRYAGAIN The session is getting its user in another shard");
     return NoSession();
   }
+  // A token in its grace may be in another slot than its session, and the slots move apart.
+  if (const uint16_t slot = opened.found.key.slot();
+      opened.found.old_token && slot != token.key.slot() && !space.IsOpen(slot)) [[unlikely]] {
+    if (!space.Owns(slot)) return NoSession();
+    return Fail(Code::kVerbatim, "TRYAGAIN The session is on its way to another shard");
+  }
   opened.seen = opened.found.view.seen;
   opened.deadline =
       opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
@@ -243,10 +249,12 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
   size_t lived = 0;
   for (const ShownToken& token : tokens) {
     const FoundSession found = FindSession(space, token.key, now, token.ns);
-    const std::optional<SessionKey> heir =
-        found.state == TokenState::kLive ? std::nullopt : HeirOf(space, token.key, now);
+    const std::optional<SessionKey> heir = found.state == TokenState::kLive && !found.old_token
+                                               ? std::nullopt
+                                               : HeirOf(space, token.key, now);
     if (found.elsewhere && !heir) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
-    if (found.entry == nullptr) continue;
+    // The owner of the heir's slot ends the session. What is here may be a copy on its way.
+    if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
                       IsLeaving(space, found, now) ||
                       (found.state == TokenState::kSpent && heir == found.key);

@@ -227,7 +227,7 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
     std::vector<SessionKey> heirs;
     for (const std::string_view token : tokens)
       if (const std::optional<SessionKey> heir = HeirOf(sessions, KeyOfToken(token), ctx_.now))
-        if (!sessions.Owns(heir->slot())) heirs.push_back(*heir);
+        if (!sessions.IsOpen(heir->slot())) heirs.push_back(*heir);
     if (heirs.empty()) return 0;
     const uint64_t started = logins()->End(std::move(heirs), AllowedNamespaces());
     if (ctx_.client.in_exec) return 0;
