@@ -87,6 +87,8 @@ export class CloakroomStore extends Store {
 
   /** Adds to an integer of the session, and loses nothing of what other requests add. */
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
+  /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+  reauth(req: IncomingMessage): Promise<void>;
   /** The user's sessions. A visitor has none. */
   devices(who: Who): Promise<Device[]>;
   /** Logs out one device. Tells whether it was logged in. */

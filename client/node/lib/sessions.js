@@ -26,6 +26,7 @@ const { OldKeys } = require('./old-keys');
  * @property {Fields} fields
  * @property {number} [seconds]
  * @property {Word[]} meta the option `META`
+ * @property {boolean} [isReauth] the user's password has been checked again
  */
 
 const SECONDS_MAX = 315360000;
@@ -219,7 +220,7 @@ class Sessions {
       await this.#write(stored, 'SET', id, 'LOGOUT');
       stored.user = '';
     }
-    const isLogin = wanted.user !== '' && stored.user === '';
+    const isLogin = wanted.user !== '' && (stored.user === '' || (isRenewal && wanted.isReauth));
     const isLonger = isLogin || Number(wanted.seconds) > (stored.seconds ?? 0);
     if (isLogin) changes.push(...this.#lifetime(wanted), 'USER', wanted.user);
     else if (isLogout || wanted.seconds !== stored.seconds) changes.push(...idle(wanted.seconds));

@@ -154,6 +154,11 @@ class CloakroomStore extends Store {
     return this.#visit(req).increment(key, by);
   }
 
+  /** @type {api.CloakroomStore['reauth']} */
+  async reauth(req) {
+    return this.#visit(req).reauth();
+  }
+
   /** @param {any} who @returns {Promise<{user: string, token?: string}>} */
   async #identify(who) {
     if (typeof who !== 'object') return { user: text(who) };

@@ -46,12 +46,12 @@ class Visit {
   }
 
   /** A save that fails takes its changes back, so that an error page can use the session.
-   * @param {any} session */
-  save(session) {
+   * @param {any} session @param {boolean} [isReauth] */
+  save(session, isReauth) {
     return this.#enqueue(async () => {
       if (session !== this.#req.session && this.#req.session) return; // it was regenerated
       try {
-        await this.#save(this.#name(session));
+        await this.#save({ ...this.#name(session), isReauth });
       } catch (error) {
         this.#restore(session);
         throw error;
@@ -97,6 +97,15 @@ class Visit {
       }
       return session[key];
     });
+  }
+
+  async reauth() {
+    await this.flush();
+    if (!this.stored.user || this.#isLate) return;
+    if (!this.#canSetCookie()) throw new Error('reauth must come before the headers are sent');
+    const { session } = this.#req;
+    session.id = this.#req.sessionID = newId(this.stored.user);
+    await this.save(session, true);
   }
 
   /** Ends the stored session. */

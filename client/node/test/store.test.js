@@ -8,7 +8,7 @@ const { CloakroomStore } = require('cloakroom-session');
 const express = require('express');
 const session = require('express-session');
 const { newId, slotOf } = require('../lib/ids');
-const { promising, sender } = require('../lib/link');
+const { promising, record, sender } = require('../lib/link');
 const { CLIENTS, connect } = require('./server');
 
 const call = (object, method, ...args) => promisify(object[method]).call(object, ...args);
@@ -214,6 +214,23 @@ test('a new password ends all logins, and begins one', async (t) => {
   await phone.run((req) => store.endAll(req).then(() => call(req, 'login', 'ana')));
   assert.deepEqual([await phone.run(read), await tablet.run(read)],
     [{ passport: { user: 'ana' } }, {}]);
+});
+
+test('reauth starts the login anew on the same device, and undoes no logout', async (t) => {
+  const { store, browser, send } = await site(t);
+  const device = async () => record((await send('SESSION.LIST', 'shop', 'ana'))[1][0]);
+  const ana = browser();
+  await ana.run((req) => store.reauth(req));
+  assert.equal(ana.cookie, '');
+  await ana.run((req) => call(req, 'login', 'ana'));
+  const [before, old] = [await device(), browser(ana.cookie)];
+  await ana.run((req) => call(req, 'login', 'ana').then(() => store.reauth(req)));
+  const after = await device();
+  assert.deepEqual([after.handle, after.auth_at > before.auth_at, after.abs > before.abs],
+    [before.handle, true, true]);
+  assert.deepEqual([await old.run(read), await ana.run(read)], [{}, { passport: { user: 'ana' } }]);
+  await ana.run((req) => store.endAll('ana').then(() => store.reauth(req)));
+  assert.deepEqual([ana.status, await store.devices('ana')], [200, []]);
 });
 
 test('the options and methods of express-session', async (t) => {

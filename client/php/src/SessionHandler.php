@@ -77,6 +77,13 @@ final class SessionHandler implements
         $this->retimed = true;
     }
 
+    /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+    public function reauth(): void
+    {
+        $this->opened()->reauth = true;
+        session_regenerate_id();
+    }
+
     /** Adds to the integer `$_SESSION[$key]` so that requests at the same time all count. Returns the sum. */
     public function increment(string $key, int $amount = 1): int
     {

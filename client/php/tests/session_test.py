@@ -103,6 +103,20 @@ class Pages(unittest.TestCase):
     def stored(self) -> dict[str, typing.Any]:
         return named(self.place.call("SESSION.GET", self.id()))
 
+    def check_reauth(self, login: str, reauth: str, who: str) -> None:
+        self.page(login)
+        before, old = self.listed(), self.browser.copy()
+        self.page(login + reauth)
+        after = self.listed()
+        self.assertEqual(after["handle"], before["handle"])
+        for name in ("auth_at", "abs"):
+            self.assertGreater(after[name], before[name], name)
+        self.assertEqual([self.page(who, each) for each in (old, self.browser)], [None, "ana"])
+
+    def listed(self) -> dict[str, typing.Any]:
+        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
+        return named(device)
+
 
 class Php(Pages):
     frame, query = PHP, {"strict": "0"}
@@ -238,6 +252,10 @@ class Php(Pages):
         self.assertEqual(session["deadline"] - session["seen"], 900_000)
         self.assertEqual(session["abs"] - session["created"], 30 * DAY * 1000)
 
+    def test_reauth_starts_the_login_anew(self) -> None:
+        self.check_reauth(self.LOGIN, "$store->reauth();",
+                          "start(); return $_SESSION['user'] ?? null;")
+
     def test_a_cut_is_logged_once(self) -> None:
         self.policy("preset", "aal3")
         before = self.app.log().count("preset")
@@ -319,6 +337,10 @@ class Laravel(Pages):
         self.page("return null;")
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
         self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
+
+    def test_reauth_starts_the_login_anew(self) -> None:
+        self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
+                          "return Auth::id();")
 
     def test_a_flash_lasts_for_one_request(self) -> None:
         self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")

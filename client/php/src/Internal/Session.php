@@ -17,6 +17,8 @@ final class Session
     public ?string $id = null;
     /** The id that the next save is to give it. */
     public ?string $nextId = null;
+    /** That renewal follows a password check. */
+    public bool $reauth = false;
     /** Who is logged in, according to the server. */
     public string $user = '';
     /** The session ended while this request had it. Nothing of it may be saved any more. */
@@ -186,7 +188,7 @@ final class Session
     public function forget(): void
     {
         $this->id = $this->nextId = $this->chosenLifetime = null;
-        [$this->user, $this->fields, $this->lost] = ['', [], false];
+        [$this->user, $this->fields, $this->lost, $this->reauth] = ['', [], false, false];
     }
 
     /** @param array<string> $fields */
@@ -263,7 +265,11 @@ final class Session
     {
         $grace = $this->user === '' ? 0 : $this->site->grace * 1000;
         try {
-            $this->rotate($next, $this->user, $fields, 'GRACE', $grace, ...$idle);
+            if ($this->reauth && $this->user !== '') {
+                $this->prolong($this->rotate($next, $this->user, $fields, 'REAUTH', ...$idle));
+            } else {
+                $this->rotate($next, $this->user, $fields, 'GRACE', $grace, ...$idle);
+            }
         } catch (StoreException $e) {
             // If another renewal was first, the old id still takes the changes.
             if ($grace && $e->is('NOSESSION') && ($changes = $this->changes($fields))) {
@@ -326,6 +332,7 @@ final class Session
     {
         ['version' => $this->version, 'deadline' => $deadline] = Connection::map($reply);
         [$this->id, $this->nextId, $this->user, $this->fields] = [$id, null, $user, $fields];
+        $this->reauth = false;
         return $deadline;
     }
 

@@ -49,6 +49,13 @@ final class Store extends \Illuminate\Session\Store
         unset($this->attributes[self::COOKIE_SENT]);
     }
 
+    /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+    public function reauth(): void
+    {
+        $this->session->reauth = true;
+        $this->migrate();
+    }
+
     /** The seconds that rememberFor() has set. */
     public function rememberedFor(): ?int
     {
