@@ -68,7 +68,7 @@ export interface Device extends Login {
 
 export interface EndedLogin extends Login {
   user: string;
-  reason: 'logout' | 'revoked' | 'cap' | 'memory' | 'reuse' | 'idle' | 'absolute';
+  reason: 'logout' | 'revoked' | 'cap' | 'reuse' | 'idle' | 'absolute';
   /** With `revoked`: the server's account that did it. */
   by: string;
   ended: Date;

@@ -8,7 +8,7 @@ namespace Cloakroom;
 final class Ended
 {
     /**
-     * @param string $reason `logout`, `revoked`, `cap`, `memory`, `reuse`, `idle` or `absolute`
+     * @param string $reason `logout`, `revoked`, `cap`, `reuse`, `idle` or `absolute`
      * @param string $by the account of the store that has revoked the session, or empty
      * @param array<string, string> $meta `agent` and `ip`
      */
