@@ -56,8 +56,8 @@ class UpgradeTest(ShardsCase):
         self.assertEqual(site.end(), {})
         self.assertEqual(nodes[3].call("GET", "old"), b"value")
 
-    def test_lists_and_sorted_sets_wait_for_the_last_old_node(self) -> None:
-        """It could not read them in the log."""
+    def upgrade_all_but_one(self):
+        """Returns an old replica, and two upgraded nodes of which one is the primary."""
         nodes = self.form_old(3)
         last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
         for node in others:
@@ -66,6 +66,11 @@ class UpgradeTest(ShardsCase):
             wait_for(lambda: is_whole(last, 3))
         wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
                  and primary_of(nodes) is not last)
+        return last, others
+
+    def test_lists_and_sorted_sets_wait_for_the_last_old_node(self) -> None:
+        """It could not read them in the log."""
+        last, others = self.upgrade_all_but_one()
         last.insist("SADD", "set", 1)
         writes = [("RPUSH", "list", 1), ("ZADD", "zset", 1, 1), ("SORT", "set", "STORE", "sorted"),
                   ("ZUNIONSTORE", "union", 1, "set"), ("RESTORE", "restored", 0, dumps.WHOLE[-1]),
@@ -85,14 +90,8 @@ class UpgradeTest(ShardsCase):
 
     def test_tables_wait_for_the_last_old_node(self) -> None:
         """It could read neither their rows, nor friend slots, nor rules that name them."""
-        nodes = self.form_old(3)
-        last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
-        for node in others:
-            node.server.stop()
-            node.start()
-            wait_for(lambda: is_whole(last, 3))
-        wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
-                 and primary_of(nodes) is not last)
+        last, others = self.upgrade_all_but_one()
+        nodes = [last, *others]
         last.insist("SET", "key", 1)
         commands = [("ID.NEXT", "web"), ("USER.CREATE", "web", 1, "FIELDS", 1, "email", "a@b"),
                     ("USER.FIND", "web", "email", "a@b"), ("FRIEND.ADD", "web", 1, 2),
