@@ -33,8 +33,7 @@ struct ClusterArguments {
   std::string shard;
   std::string weight;
   std::string table;
-  std::string replicas;
-  std::string shards;
+  ClusterRules rules;
   bool stops = false;
   bool json = false;
   LocalClusterOptions local;
@@ -268,9 +267,15 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
           "The file's name in each backup-dir; %Y %m %d %H %M %S and %F are the time in UTC")
       ->required();
   CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
-  set->add_option("--replicas", arguments.replicas, "How many replicas each shard has");
-  set->add_option("--shards", arguments.shards,
+  set->add_option("--replicas", arguments.rules.replicas, "How many replicas each shard has");
+  set->add_option("--shards", arguments.rules.shards,
                   "How many shards there are at most; 0: as many as there are nodes for");
+  set->add_option("--role", arguments.rules.role,
+                  "master: each node calls itself one in INFO and HELLO; true: only primaries do");
+  set->add_option("--multi", arguments.rules.multi,
+                  "split: each shard runs its part of a MULTI over several slots; or refuse");
+  set->add_option("--events", arguments.rules.events,
+                  "own: cluster-client-port has the key events of the node's shard; or all");
   CLI::App* const secret =
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
   CLI::App* const local = AddLocalCommand(app, arguments.local);
@@ -300,7 +305,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   if (dedicate->parsed()) text = Dedicate(endpoint, arguments.shard, arguments.table);
   if (rebalance->parsed()) text = Rebalance(endpoint, arguments.stops);
   if (backup->parsed()) text = BackUp(endpoint, arguments.name);
-  if (set->parsed()) text = SetRules(endpoint, arguments.replicas, arguments.shards);
+  if (set->parsed()) text = SetRules(endpoint, arguments.rules);
   if (secret->parsed()) text = Secret();
   if (!text) {
     fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);

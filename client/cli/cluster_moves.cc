@@ -135,16 +135,25 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
               text.empty() ? "" : ". These files were saved, and are no whole backup:\n", text);
 }
 
-Result<std::string> SetRules(const Endpoint& endpoint, const std::string& replicas,
-                             const std::string& shards) {
-  if (replicas.empty() && shards.empty())
-    return Fail(Code::kInvalid, "name --replicas or --shards");
+Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules) {
+  const std::pair<std::string_view, const std::string&> words[] = {{"role", rules.role},
+                                                                   {"multi", rules.multi},
+                                                                   {"events", rules.events},
+                                                                   {"replicas", rules.replicas},
+                                                                   {"shards", rules.shards}};
+  if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
+    return Fail(Code::kInvalid, "name --replicas, --shards, --role, --multi or --events");
   TRY(Link link, Link::Open(endpoint));
-  if (!replicas.empty()) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "REPLICAS", replicas}));
-  if (!shards.empty()) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "SHARDS", shards}));
+  std::string text;
+  for (const auto& [word, value] : words) {
+    if (value.empty()) continue;
+    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", word, value}));
+    if (word != "replicas" && word != "shards") text += fmt::format("{} is {}\n", word, value);
+  }
+  if (rules.replicas.empty() && rules.shards.empty()) return text;
   TRY_VOID(AwaitMoves(endpoint));
   TRY(const ClusterReport report, AskReport(link));
-  return fmt::format("the cluster has {} shards\n", report.shards.size());
+  return text + fmt::format("the cluster has {} shards\n", report.shards.size());
 }
 
 }  // namespace cloakroom

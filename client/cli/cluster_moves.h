@@ -25,8 +25,15 @@ namespace cloakroom {
 [[nodiscard]] Result<std::string> Rebalance(const Endpoint& endpoint, bool stops);
 /// Saves a backup of each shard under `name` at its primary, while no slot moves.
 [[nodiscard]] Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern);
-/// Changes how many replicas a shard has, and how many shards there are at most. Empty: as before.
-[[nodiscard]] Result<std::string> SetRules(const Endpoint& endpoint, const std::string& replicas,
-                                           const std::string& shards);
+
+/// Values for CLUSTER SET. An empty one stays as it is.
+struct ClusterRules {
+  std::string replicas;
+  std::string shards;
+  std::string role;
+  std::string multi;
+  std::string events;
+};
+[[nodiscard]] Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules);
 
 }  // namespace cloakroom

@@ -90,6 +90,9 @@ enum CommandFlag : uint64_t {
   // Has no key. COMMAND shows word 1 as one, because some cluster-aware libraries need a slot.
   kShowsKey = 1ULL << 55,
   kOfHistory = 1ULL << 56,  // all shards, also if only ended sessions are far from their users
+  // Its two keys may be in two slots, outside of transactions and scripts. It belongs to the shard
+  // of the first, which sends the value on.
+  kSendsValue = 1ULL << 57,
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.

@@ -200,7 +200,9 @@ const CommandSpec kClusterSubcommands[] = {
     Row("saveconfig", 2, kChange, "3.0.0", "Writes the state of the cluster to disk.", "",
         InCluster<Unneeded<kNothingInstead>>),
     Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes the rules for all shards.",
-        "<REPLICAS count | SHARDS count | MOVES <YES | NO>>", InCluster<ClusterSet>),
+        "<REPLICAS count | SHARDS count | MOVES <YES | NO> | ROLE <MASTER | TRUE> | "
+        "MULTI <SPLIT | REFUSE> | EVENTS <OWN | ALL>>",
+        InCluster<ClusterSet>),
     Row("set-config-epoch", 3, kChange, "3.0.0", "Sets the epoch of a new node.", "config-epoch",
         InCluster<Unneeded<kEpochInstead>>),
     Row("setslot", -4, kChange, "3.0.0", "Sets what becomes of a slot.",

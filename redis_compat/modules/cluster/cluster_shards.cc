@@ -1,10 +1,14 @@
-// CLUSTER ABANDON, REWEIGH, DEDICATE and SET: how the slots are shared between shards.
+// CLUSTER ABANDON, REWEIGH, DEDICATE and SET: how the slots are shared between shards, and the
+// rules for clients.
+
+#include <absl/strings/match.h>
 
 #include <charconv>
 #include <cmath>
 #include <string_view>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_job.h"
@@ -43,6 +47,18 @@ Result<Weight> ReadWeight(std::string_view text) {
     return Fail(Code::kInvalid, "Invalid weight {}, must be 0 or at least {}", text,
                 1.0 / kWeightOne);
   return static_cast<Weight>(std::lround(weight * kWeightOne));
+}
+
+Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args args) {
+  const bool is_on = absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.on));
+  if (!is_on && !absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.off)))
+    return Fail(Code::kInvalid, "Invalid value {}, must be {} or {}", args[3], rule.on, rule.off);
+  if (const Topology* const topology = cluster.topology(); topology != nullptr && is_on)
+    if (const TopologyNode* const old = NodeBefore(*topology, ClusterSwitch::kFirstBuild))
+      return Fail(Code::kUnavailable,
+                  "CLUSTER SET {} needs version 0.2.0 on all nodes: upgrade {}:{}", rule.word,
+                  old->host, old->port);
+  return cluster.requests().Set(rule.name, is_on ? rule.on : rule.off);
 }
 
 }  // namespace
@@ -86,7 +102,11 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
                                                    : "yes";
       return ctx.server.cluster->requests().Set(setting.name, value);
     }
-    return Fail(Code::kInvalid, "Unknown setting {}, must be REPLICAS, SHARDS or MOVES", args[2]);
+    for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
+      if (args.Is(2, rule.word)) return Switch(*ctx.server.cluster, rule, args);
+    return Fail(Code::kInvalid,
+                "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI or EVENTS",
+                args[2]);
   });
 }
 

@@ -31,7 +31,9 @@ inline constexpr ClusterId kNoCluster = 0;
 ///   6  ids, users and friendships; shards that are dedicated to friendships; chosen tokens,
 ///   logouts
 ///      and the history of sessions
-inline constexpr uint32_t kNodeBuild = 6;
+///   7  values that go to keys of other shards; scripts, key events and rules for clients that hold
+///      in the whole cluster
+inline constexpr uint32_t kNodeBuild = 7;
 
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.

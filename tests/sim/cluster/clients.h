@@ -44,4 +44,12 @@ void RushLogins(World& world);
 /// of a row is found.
 void UseRows(World& world);
 
+/// Renames and copies keys, and moves members, across slots. A value stands under exactly one name,
+/// and a target that was deleted never returns.
+void UseRenames(World& world);
+/// Sends transactions with keys of several slots. No part is executed twice or by halves.
+void UseSplitTransactions(World& world);
+/// Sends a script once, and from then on calls it by its hash in all shards.
+void UseScripts(World& world);
+
 }  // namespace cloakroom

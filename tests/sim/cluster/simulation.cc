@@ -95,7 +95,12 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   const bool by_seed = options.clients == Clients::kBySeed;
   if (by_seed) SpawnClients(world);
   if (options.clients == Clients::kOnlyRows || (by_seed && seed % 5 == 3)) UseRows(world);
-  if (options.clients != Clients::kOnlyRows && world.weather != World::Weather::kFaults)
+  if (options.clients == Clients::kOnlyRenames || (by_seed && seed % 5 == 1)) UseRenames(world);
+  if (options.clients == Clients::kOnlyTransactions || (by_seed && seed % 5 == 2))
+    UseSplitTransactions(world);
+  if (options.clients == Clients::kOnlyScripts || (by_seed && seed % 5 == 4)) UseScripts(world);
+  if ((by_seed || options.clients == Clients::kOnlySharedKeys) &&
+      world.weather != World::Weather::kFaults)
     UseSharedKeys(world);
   world.Spawn([&world] { Operate(world); });
   world.Spawn([&world] { TidyNodes(world); });

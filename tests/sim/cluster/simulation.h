@@ -20,7 +20,14 @@ struct ClusterOptions {
   bool trace = false;
   /// The only kind of fault, by its name in nemesis.cc, or kNoFault. Empty: the seed decides.
   std::string_view fault{};
-  enum class Clients : uint8_t { kBySeed, kOnlySharedKeys, kOnlyRows };
+  enum class Clients : uint8_t {
+    kBySeed,
+    kOnlySharedKeys,
+    kOnlyRows,
+    kOnlyRenames,
+    kOnlyTransactions,
+    kOnlyScripts
+  };
   Clients clients = Clients::kBySeed;
 };
 

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+/// A rule for clients that CLUSTER SET switches on and off. It is a setting of the topology, and
+/// off in a new cluster.
+struct ClusterSwitch {
+  /// The first build that knows such rules. See kNodeBuild.
+  static constexpr uint32_t kFirstBuild = 7;
+
+  std::string_view word;  // of CLUSTER SET
+  std::string_view name;  // in the topology
+  std::string_view on;
+  std::string_view off;
+
+  /// `topology` may be nullptr: the node belongs to no cluster.
+  [[nodiscard]] bool IsOn(const Topology* topology) const {
+    if (topology == nullptr) return false;
+    const auto found = topology->settings.find(std::string(name));
+    return found != topology->settings.end() && found->second == on;
+  }
+};
+
+/// At `port`, each node calls itself a master in INFO and HELLO.
+inline constexpr ClusterSwitch kRoleMaster{"ROLE", "cluster-role", "master", "true"};
+/// Each shard executes its part of a transaction that has keys of several slots.
+inline constexpr ClusterSwitch kMultiSplit{"MULTI", "cluster-multi", "split", "refuse"};
+/// At `cluster-client-port`, a node reports only the key events of its own shard.
+inline constexpr ClusterSwitch kEventsOwn{"EVENTS", "cluster-events", "own", "all"};
+
+}  // namespace cloakroom

@@ -1,0 +1,7 @@
+#include "tests/sim/cluster/clients.h"
+
+namespace cloakroom {
+
+void UseRenames(World& /*world*/) {}
+
+}  // namespace cloakroom

@@ -1,0 +1,7 @@
+#include "tests/sim/cluster/clients.h"
+
+namespace cloakroom {
+
+void UseScripts(World& /*world*/) {}
+
+}  // namespace cloakroom
