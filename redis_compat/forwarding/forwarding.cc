@@ -194,8 +194,11 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
-      return Refuse(connection, command,
-                    "UNCERTAIN The primary was lost: the login may or may not have been made");
+      return Refuse(
+          connection, command,
+          (spec.flags & kSendsValue) != 0
+              ? "UNCERTAIN The primary was lost: the command may or may not have been executed"
+              : "UNCERTAIN The primary was lost: the login may or may not have been made");
     const bool is_blind = router_.moves() == 0 && control_.cluster->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
     if (is_blind && (NeedsPrimary(spec) || (spec.flags & (kRunsQueue | kShowsSlots)) != 0) &&
@@ -217,7 +220,8 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
   // The cluster may have got further shards, of which this node has not heard yet.
-  const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
+  SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
+  if (to.kind == Kind::kSends) to.kind = Kind::kSlot;
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command->spec->flags & (kWrite | kReadonly)) != 0;
   if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
@@ -513,6 +517,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   } else {
     if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
     to = router_.Find(spec, words, first_key);
+    if (to.kind == Kind::kSends && client.is_forwarded) to.kind = Kind::kSlot;
   }
   // A node that asks all shards first asks each for the owners. This one has asked only here.
   const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&

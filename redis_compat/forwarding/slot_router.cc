@@ -76,6 +76,7 @@ Route SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& first_
   const bool in_one =
       std::all_of(keys.begin(), keys.end(), [&](size_t key) { return SlotOf(words[key]) == slot; });
   if (in_one) return {Route::Kind::kSlot, slot};
+  if ((spec.flags & kSendsValue) != 0) return {Route::Kind::kSends, slot};
   return {(spec.flags & kSplitsKeys) != 0 ? Route::Kind::kSplit : Route::Kind::kCrossed, slot};
 }
 

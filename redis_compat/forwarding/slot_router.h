@@ -55,6 +55,7 @@ class SlotRouter {
       kSlot,     // all keys are in `slot`
       kHome,     // it has no key, and any shard can answer it
       kSplit,    // its keys are in several slots, and it can be split
+      kSends,    // it sends a value from `slot` to another: see kSendsValue
       kAll,      // all shards answer it together
       kCrossed,  // its keys are in several slots, and it cannot be split
     };
