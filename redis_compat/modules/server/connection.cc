@@ -9,6 +9,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/server/client.h"
+#include "redis_compat/modules/server/told_role.h"
 
 namespace cloakroom {
 namespace {
@@ -124,7 +125,8 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
   if (name) TRY_VOID(SetClientName(client, *name));
   client.protocol = static_cast<int>(protocol);
   reply.set_protocol(client.protocol);
-  return WriteGreeting(client, ctx.server.replication.status().is_replica, reply);
+  return WriteGreeting(client, ctx.server.replication.status().is_replica && !PosesAsMaster(ctx),
+                       reply);
 }
 
 /// Hides all words but the protocol's number, the names of options and the client's name.

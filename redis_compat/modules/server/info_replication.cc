@@ -8,6 +8,7 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/copy_state.h"
 #include "redis_compat/modules/server/info.h"
+#include "redis_compat/modules/server/told_role.h"
 
 namespace cloakroom {
 namespace {
@@ -74,8 +75,9 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
 void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
   const ReplicationStatus status = ctx.server.replication.status();
   info.Section("Replication");
-  info.Field("role", status.is_replica ? "slave" : "master");
-  if (status.is_replica) WritePrimary(ctx, status, info);
+  const bool is_replica = status.is_replica && !PosesAsMaster(ctx);
+  info.Field("role", is_replica ? "slave" : "master");
+  if (is_replica) WritePrimary(ctx, status, info);
   info.Field("connected_slaves", status.replicas.size());
   if (status.good_replicas >= 0) info.Field("min_slaves_good_slaves", status.good_replicas);
   for (size_t i = 0; i < status.replicas.size(); ++i) {
