@@ -147,7 +147,7 @@ Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules
   std::string text;
   for (const auto& [word, value] : words) {
     if (value.empty()) continue;
-    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", word, value}));
+    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", std::string(word), value}));
     if (word != "replicas" && word != "shards") text += fmt::format("{} is {}\n", word, value);
   }
   if (rules.replicas.empty() && rules.shards.empty()) return text;
