@@ -93,6 +93,7 @@ enum CommandFlag : uint64_t {
   // Its two keys may be in two slots, outside of transactions and scripts. It belongs to the shard
   // of the first, which sends the value on.
   kSendsValue = 1ULL << 57,
+  kCallsByHash = 1ULL << 58,  // word 1 is the SHA-1 of a script; goes with kRunsScripts
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.

@@ -103,11 +103,9 @@ enum class Bug : uint8_t {
   kClaimSurvivesMove,   // a command goes on with its claims although its slot has moved
   kAskerFrees,          // who hears that a row lacks a value frees the index entry itself
   // Values that go to keys of other shards.
-  kTakesValueTwice,      // the target keeps no receipt
-  kForgetsRefusedValue,  // the target refuses a value, and takes it when it is offered again
-  kSendsValueTooEarly,   // a value is offered while a failover could lose that it has left
-  kConfirmsValueEarly,   // the target answers while a failover could lose the value
-  kReadsLeavingValue,    // commands for the source do not wait
+  kKeepsNoReceipt,     // the target does not note that it has taken a value
+  kUnlocksUnasked,     // a source whose offer has got no answer stays, without asking the target
+  kReadsLeavingValue,  // commands for the source do not wait
   // Transactions and scripts in several shards.
   kRepeatsTransactionPart,  // a part of a split transaction is executed again
   kForgetsScripts,          // a node that joins or restarts does not learn the scripts

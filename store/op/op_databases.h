@@ -16,7 +16,10 @@ inline constexpr uint32_t kSequencesDb = kUsersDb + 2;
 inline constexpr uint32_t kUserOutboxDb = kUsersDb + 3;
 inline constexpr uint32_t kFriendsDb = kUsersDb + 4;
 inline constexpr uint32_t kFriendOutboxDb = kUsersDb + 5;
-inline constexpr uint32_t kRowDatabases = 6;
+// For values that go to keys of other shards: see store/cluster/rows/PROTOCOL.md.
+inline constexpr uint32_t kLocksDb = kUsersDb + 6;
+inline constexpr uint32_t kReceiptsDb = kUsersDb + 7;
+inline constexpr uint32_t kRowDatabases = 8;
 
 [[nodiscard]] constexpr bool IsRowDb(uint64_t db) { return db - kUsersDb < kRowDatabases; }
 
@@ -27,7 +30,7 @@ inline constexpr uint32_t kRowDatabases = 6;
 
 /// The slot by which an entry of `db` is owned and moved, if its key has the slot `key_slot`.
 [[nodiscard]] constexpr uint32_t SlotIn(uint32_t db, uint32_t key_slot) {
-  return db >= kFriendsDb ? kSlotCount + key_slot : key_slot;
+  return db == kFriendsDb || db == kFriendOutboxDb ? kSlotCount + key_slot : key_slot;
 }
 
 /// Checks that a keyspace of `databases` databases can apply the ops of a record. Another process,

@@ -7,6 +7,7 @@
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/data/key_words.h"
 #include "redis_compat/modules/data/listed_keys.h"
+#include "redis_compat/modules/data/send_value.h"
 #include "redis_compat/modules/long_command.h"
 #include "store/collections/value_types.h"
 #include "store/types/distinct.h"
@@ -59,6 +60,10 @@ Result<void> Type(CommandContext& ctx, Args args, Reply& reply) {
 
 /// Renames a key for RENAME and RENAMENX. Returns whether it was renamed.
 Result<bool> RenameUnless(CommandContext& ctx, Args args, bool unless_taken) {
+  TRY(const Sent sent,
+      SendValue(ctx, args,
+                {.way = ValueOffer::Way::kRename, .replaces = !unless_taken, .db = ctx.db()}));
+  if (sent != Sent::kHere) return sent == Sent::kDone;
   const KeyRef key = ctx.Ref(args[1]);
   const Entry* entry = ctx.FindForWrite(key);
   if (entry == nullptr) return Fail(Code::kInvalid, "no such key");
@@ -108,6 +113,10 @@ Result<CopyOptions> ParseCopyOptions(const CommandContext& ctx, Args args) {
 Result<void> Copy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const CopyOptions options, ParseCopyOptions(ctx, args));
   if (options.db == ctx.db() && args[1] == args[2]) return Fail(Code::kInvalid, kSameObject);
+  TRY(const Sent sent,
+      SendValue(ctx, args,
+                {.way = ValueOffer::Way::kCopy, .replaces = options.replace, .db = options.db}));
+  if (sent != Sent::kHere) return reply.Integer(sent == Sent::kDone ? 1 : 0);
   const KeyRef key = ctx.Ref(args[1]);
   const Entry* entry = ctx.FindForRead(key);
   if (entry == nullptr) return reply.Integer(0);
@@ -182,7 +191,7 @@ constexpr std::string_view kTipSum = "request_policy:multi_shard response_policy
 const CommandSpec kKeys[] = {
     {.name = "copy",
      .arity = -3,
-     .flags = kWrite | kDenyOom | kCopiesValues,
+     .flags = kWrite | kDenyOom | kCopiesValues | kToOtherShards,
      .keys = kFirstTwoKeys.As("RO access", "OW update"),
      .categories = "keyspace",
      .group = "generic",
@@ -219,7 +228,7 @@ const CommandSpec kKeys[] = {
      "request_policy:all_shards nondeterministic_output"},
     {.name = "rename",
      .arity = 3,
-     .flags = kWrite | kMayGrow,
+     .flags = kWrite | kMayGrow | kToOtherShards,
      .keys = kFirstTwoKeys.As("RW access delete", "OW update"),
      .categories = "keyspace",
      .group = "generic",
@@ -230,7 +239,7 @@ const CommandSpec kKeys[] = {
      .possible_ops = PossibleRename},
     {.name = "renamenx",
      .arity = 3,
-     .flags = kWrite | kFast | kMayGrow,
+     .flags = kWrite | kFast | kMayGrow | kToOtherShards,
      .keys = kFirstTwoKeys.As("RW access delete", "OW insert"),
      .categories = "keyspace",
      .group = "generic",

@@ -5,6 +5,7 @@
 #include "redis_compat/modules/data/collection_scan.h"
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scan_options.h"
+#include "redis_compat/modules/data/send_value.h"
 #include "redis_compat/modules/data/set_algebra.h"
 #include "store/collections/set_value.h"
 #include "store/types/set.h"
@@ -79,6 +80,8 @@ Result<void> SCard(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SMOVE source destination member -> 1, or 0 if the member is not in source.
 Result<void> SMove(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const Sent sent, SendValue(ctx, args, {.way = ValueOffer::Way::kMember, .db = ctx.db()}));
+  if (sent != Sent::kHere) return reply.Integer(sent == Sent::kDone ? 1 : 0);
   const KeyRef from = ctx.Ref(args[1]);
   const KeyRef to = ctx.Ref(args[2]);
   const Entry* source = ctx.FindForWrite(from);
@@ -183,8 +186,9 @@ constexpr CommandSpec kSets[] = {
     {"srandmember", -2, kReadonly, kFirstKey, "set", "set", "1.0.0",
      "Returns members drawn at random; with a negative count they may repeat", "key [count]",
      SRandMember, kTipVaries},
-    {"smove", 4, kSetShrink, kFirstTwoKeys.As("RW access delete", "RW insert"), "set", "set",
-     "1.0.0", "Moves a member from one set to another", "source destination member", SMove},
+    {"smove", 4, kSetShrink | kToOtherShards, kFirstTwoKeys.As("RW access delete", "RW insert"),
+     "set", "set", "1.0.0", "Moves a member from one set to another", "source destination member",
+     SMove},
     {"sinter", -2, kReadonly, kAll, "set", "set", "1.0.0", "Returns the members that all sets have",
      "key [key ...]", SInter, kTipUnordered},
     {"sunion", -2, kReadonly, kAll, "set", "set", "1.0.0",

@@ -45,10 +45,8 @@ bool StaysInSlot(std::string_view pattern, std::string_view key) {
 /// Checks that the client may read the keys of the pattern at word `i`, and that this shard has
 /// them.
 Result<void> CheckPattern(const CommandContext& ctx, Args args, size_t i, std::string_view option) {
-  const Topology* const topology =
-      ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->topology();
-  if (topology != nullptr && topology->shards.size() > 1 &&
-      args[i].find('*') != std::string_view::npos && !StaysInSlot(args[i], args[1]))
+  if (args[i].find('*') != std::string_view::npos && !StaysInSlot(args[i], args[1]) &&
+      ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kPattern))
     return Fail(
         Code::kInvalid,
         "{} option of SORT denied in Cluster mode when keys formed by the pattern may be in "

@@ -168,6 +168,8 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const bool agree, others.AgreeToRotate(token));
   if (!agree) return {};
   others.AddEvicted(*rotated);
+  if (ctx.client.in_exec && SlotOf(rotated->token) != token.key.slot())
+    static_cast<void>(ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kNested));
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
   return WriteMinted(ctx, *rotated, undelivered, reply);
 }

@@ -113,8 +113,11 @@ void RowCalls::MakeRequests() {
 void RowCalls::Make(Calls::iterator open) {
   Open& its = open->second;
   RowRequest& request = its.call.request;
-  if (its.call.until_us.value_or(INT64_MAX) <= context_.clock.MonotonicUs())
-    return Erase(open).answered({RowAnswer::Verdict::kSilent});
+  if (its.call.until_us.value_or(INT64_MAX) <= context_.clock.MonotonicUs()) {
+    const bool is_unsent = request.verb == RowRequest::Verb::kTakeValue && !its.has_left;
+    return Erase(open).answered(
+        {is_unsent ? RowAnswer::Verdict::kUnsent : RowAnswer::Verdict::kSilent});
+  }
   const uint32_t slot = request.slot();
   // A request for a held slot is not made yet: in a queue, a later command could overtake it.
   if (!MayAct(its.call) || context_.Owns(slot) != context_.Serves(slot)) return Pause(open);
@@ -126,6 +129,7 @@ void RowCalls::Make(Calls::iterator open) {
   const NodeId primary = context_.peers.primary_of(slot);
   if (primary == kNoNode) return;
   asked_.emplace(number_, open->first);
+  its.has_left = true;
   mail_.Send(primary, NodeMessageKind::kRowRequests, Encode(request),
              !request.only_asks() && !InjectBug(Bug::kSendsBeforeSafe));
 }

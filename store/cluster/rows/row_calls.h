@@ -62,6 +62,7 @@ class RowCalls {
     Due::iterator due{};
     int64_t patience_us = 0;  // for how long the next request waits for its answer
     int64_t pause_us = 0;     // the last one, after kLater or while the call could not go on
+    bool has_left = false;    // whether any request was sent
   };
   using Calls = std::map<std::string, Open>;
 

@@ -34,6 +34,9 @@ struct RowContext {
   bool may_write = true;  // false: clients are paused
   /// The clients whose commands can go on, by their ids.
   std::set<uint64_t> woken{};
+  /// Publishes a key event of a value that has left or come.
+  std::function<void(std::string_view event, uint32_t db, std::string_view key)> notify =
+      [](std::string_view, uint32_t, std::string_view) {};
 
   [[nodiscard]] const Keyspace& keys() const { return shard.keys(); }
   [[nodiscard]] bool Owns(uint32_t slot) const {
@@ -43,12 +46,11 @@ struct RowContext {
   [[nodiscard]] bool Serves(uint32_t slot) const {
     return peers.own == nullptr || ((*peers.own)[slot] && !(*peers.held)[slot]);
   }
-  /// Whether the record of one request or answer can be made now.
-  [[nodiscard]] bool MayLog() const {
-    constexpr uint64_t kRecordBytesMax = 32 << 10;
-    return may_write && shard.durability().CanAccept(kRecordBytesMax) &&
-           (shard.HasLogRoom(kRecordBytesMax) ||
-            shard.durability().MakeLogRoom(kRecordBytesMax) == LogRoom::kYes);
+  /// Whether the record of one request or answer can be made now, with `value_bytes` besides.
+  [[nodiscard]] bool MayLog(uint64_t value_bytes = 0) const {
+    const uint64_t bytes = value_bytes + (32 << 10);
+    return may_write && shard.durability().CanAccept(bytes) &&
+           (shard.HasLogRoom(bytes) || shard.durability().MakeLogRoom(bytes) == LogRoom::kYes);
   }
   /// The `at` of a user who is read now. A replica knows of no revocation after its newest record.
   [[nodiscard]] TimeMs ReadAt() const {

@@ -70,6 +70,10 @@ RowAnswer RowInbox::Fill(const RowRequest& request) {
       break;
     case RowRequest::Verb::kLookUp:
       return LookUp(request.name());
+    case RowRequest::Verb::kTakeValue:
+    case RowRequest::Verb::kHasReceipt:
+    case RowRequest::Verb::kDropReceipt:
+      return arriving_.Execute(request);
     case RowRequest::Verb::kPutRow:
       if (request.row.state != FriendState::kNone && IsFull() &&
           FindFriendRow(keys, pair).state == FriendState::kNone)

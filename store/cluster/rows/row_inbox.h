@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/rows/arriving_values.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rows/row_context.h"
 #include "store/cluster/rows/row_mail.h"
@@ -15,8 +16,8 @@ namespace cloakroom {
 /// Executes the requests of other shards, and drops those that a newer one may have overtaken.
 class RowInbox {
  public:
-  RowInbox(RowContext& context, RowMail& mail, Outbox& outbox)
-      : context_(context), mail_(mail), outbox_(outbox) {}
+  RowInbox(RowContext& context, RowMail& mail, Outbox& outbox, ArrivingValues& arriving)
+      : context_(context), mail_(mail), outbox_(outbox), arriving_(arriving) {}
 
   /// Takes requests for the next Step.
   void OnRequests(NodeId from, std::vector<RowRequest> requests);
@@ -40,6 +41,7 @@ class RowInbox {
   RowContext& context_;
   RowMail& mail_;
   Outbox& outbox_;
+  ArrivingValues& arriving_;
   std::vector<std::pair<NodeId, std::vector<RowRequest>>> queue_;
   uint64_t seen_version_ = 0;         // the highest of any request
   std::map<NodeId, uint64_t> taken_;  // the highest number of each sender in that version

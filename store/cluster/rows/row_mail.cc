@@ -12,7 +12,7 @@ void RowMail::Send(NodeId to, NodeMessageKind kind, std::string item, bool when_
 void RowMail::Pack(const Address& address, std::string_view item) {
   constexpr size_t kMessageBytes = 64 << 10;
   std::string& message = ready_[address];
-  if (message.size() >= kMessageBytes)
+  if (!message.empty() && message.size() + item.size() > kMessageBytes)
     context_.peers.post(address.first, address.second, std::exchange(message, {}));
   message += item;
 }

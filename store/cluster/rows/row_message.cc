@@ -1,6 +1,7 @@
 #include "store/cluster/rows/row_message.h"
 
 #include "store/base/coding.h"
+#include "store/op/op_reader.h"
 
 namespace cloakroom {
 namespace {
@@ -21,10 +22,35 @@ std::string BeginRowItem(const RowStamp& stamp, uint8_t kind, TimeMs time) {
   return out;
 }
 
+void AppendOffer(std::string& out, const ValueOffer& offer) {
+  for (const uint64_t number :
+       {static_cast<uint64_t>(offer.way), uint64_t{offer.replaces}, uint64_t{offer.waits},
+        uint64_t{offer.db}, static_cast<uint64_t>(offer.now), static_cast<uint64_t>(offer.wall)})
+    AppendVarint(out, number);
+  AppendSized(out, offer.key);
+  AppendSized(out, offer.ops);
+}
+
+ValueOffer ReadOffer(ByteReader& in) {
+  ValueOffer offer{.way = ReadBetween(in, ValueOffer::Way::kRename, ValueOffer::Way::kMember),
+                   .replaces = ReadBetween(in, false, true),
+                   .waits = ReadBetween(in, false, true),
+                   .db = ReadBetween<uint32_t>(in, 0, kUsersDb - 1),
+                   .now = ReadBetween<TimeMs>(in, 0, kDeadlineMax),
+                   .wall = ReadBetween<TimeMs>(in, 0, kDeadlineMax)};
+  offer.key = in.Sized();
+  offer.ops = in.Sized();
+  OpReader ops(offer.ops);
+  for (Op op; ops.Next(op);)
+    if (op.ForSessions()) in.Fail();
+  if (!ops.ok()) in.Fail();
+  return offer;
+}
+
 }  // namespace
 
 uint32_t RowRequest::slot() const {
-  if (verb == Verb::kClaim || verb == Verb::kRelease) return SlotOf(other);
+  if (verb == Verb::kClaim || verb == Verb::kRelease || is_of_value()) return SlotOf(other);
   return SlotIn(verb == Verb::kLookUp ? kUsersDb : kFriendsDb, SlotOf(user));
 }
 
@@ -34,6 +60,7 @@ std::string Encode(const RowRequest& request) {
   AppendVarint(out, static_cast<uint64_t>(request.row.state));
   for (const std::string* const text : {&request.ns, &request.user, &request.other})
     AppendSized(out, *text);
+  if (request.verb == RowRequest::Verb::kTakeValue) AppendOffer(out, request.offer);
   return out;
 }
 
@@ -48,13 +75,15 @@ Result<std::vector<RowRequest>> DecodeRowRequests(std::string_view bytes) {
   for (ByteReader in(bytes); in.left() > 0;) {
     RowRequest& request = requests.emplace_back();
     request.stamp = {in.Varint(), in.Varint()};
-    request.verb = ReadBetween(in, RowRequest::Verb::kClaim, RowRequest::Verb::kIsDelivered);
+    request.verb = ReadBetween(in, RowRequest::Verb::kClaim, RowRequest::Verb::kDropReceipt);
     request.row.since = ReadBetween<TimeMs>(in, 0, kDeadlineMax);
     request.row.state = ReadBetween(in, FriendState::kNone, FriendState::kReceived);
     for (std::string* const text : {&request.ns, &request.user, &request.other}) {
       *text = in.Sized();
-      if (text->empty()) return Fail(Code::kDamaged, "a malformed request about rows");
+      if (text->empty() != (request.is_of_value() && text != &request.other)) in.Fail();
     }
+    if (request.verb == RowRequest::Verb::kTakeValue) request.offer = ReadOffer(in);
+    if (!in.ok()) return Fail(Code::kDamaged, "a malformed request about rows");
   }
   return requests;
 }
@@ -64,7 +93,7 @@ Result<std::vector<RowAnswer>> DecodeRowAnswers(std::string_view bytes) {
   for (ByteReader in(bytes); in.left() > 0;) {
     RowAnswer& answer = answers.emplace_back();
     answer.stamp = {in.Varint(), in.Varint()};
-    answer.verdict = ReadBetween(in, RowAnswer::Verdict::kDone, RowAnswer::Verdict::kLacks);
+    answer.verdict = ReadBetween(in, RowAnswer::Verdict::kDone, RowAnswer::Verdict::kLocked);
     answer.wall = ReadBetween<TimeMs>(in, 0, kDeadlineMax);
     answer.text = in.Sized();
     if (!in.ok()) return Fail(Code::kDamaged, "a malformed answer about rows");

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/base/result.h"
+#include "store/cluster/rows/value_offer.h"
 #include "store/rows/friendship.h"
 #include "store/rows/row_key.h"
 
@@ -31,6 +32,10 @@ struct RowRequest {
     kPutRow = 4,       // set the user's row of the pair, whose home is that of the other
     kRemovePair = 5,   // end the pair, whose home is that of the user
     kIsDelivered = 6,  // tell when that pair has no outbox entry
+    // `other` is the key of a receipt, and there is no namespace or user.
+    kTakeValue = 7,    // store `offer` and the receipt, unless that exists
+    kHasReceipt = 8,   // tell whether it exists. No earlier offer is taken from now on
+    kDropReceipt = 9,  // delete it
   };
 
   Verb verb{};
@@ -39,6 +44,7 @@ struct RowRequest {
   std::string other{};
   FriendRow row{};  // kPutRow
   RowStamp stamp{};
+  ValueOffer offer{};  // kTakeValue
 
   [[nodiscard]] static RowRequest Of(Verb verb, const RowName& name) {
     return {verb, std::string(name.ns), std::string(name.user), std::string(name.rest)};
@@ -46,6 +52,7 @@ struct RowRequest {
   [[nodiscard]] RowName name() const { return {ns, user, other}; }
   /// The slot whose owner executes the request.
   [[nodiscard]] uint32_t slot() const;
+  [[nodiscard]] bool is_of_value() const { return verb >= Verb::kTakeValue; }
   /// Whether it may be executed in any order, and however late.
   [[nodiscard]] bool only_asks() const {
     return verb == Verb::kLookUp || verb == Verb::kIsDelivered;
@@ -56,12 +63,16 @@ struct RowRequest {
 
 struct RowAnswer {
   enum class Verdict : uint8_t {
-    kDone = 0,    // for kLookUp, `text` is the row
-    kLater = 1,   // ask again soon
-    kFull = 2,    // the shard has no memory for it
-    kTaken = 3,   // kClaim: the entry names the user `text`
-    kLacks = 4,   // kLookUp: the user does not have the value
-    kSilent = 5,  // is never sent: no answer has come in time
+    kDone = 0,     // for kLookUp, `text` is the row
+    kLater = 1,    // ask again soon
+    kFull = 2,     // the shard has no memory for it
+    kTaken = 3,    // kClaim: the entry names the user `text`. kTakeValue: the target exists
+    kLacks = 4,    // kLookUp: the user does not have the value. Of values: there is no receipt
+    kRefused = 5,  // kTakeValue: `text` is the error for the client
+    kLocked = 6,   // kTakeValue: the target's own value is on its way
+    // These are never sent.
+    kSilent = 7,  // no answer has come in time
+    kUnsent = 8,  // nor has any request left
   };
 
   Verdict verdict{};

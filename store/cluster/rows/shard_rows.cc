@@ -15,6 +15,7 @@ ShardRows::ShardRows(Clock& clock, Shard& shard)
 void ShardRows::EndCommand(uint64_t client) {
   claims_.EndCommand(client);
   lookups_.EndCommand(client);
+  leaving_.EndCommand(client);
   static_cast<void>(outbox_.TakeDelivery());  // a command that has failed leaves one
 }
 
@@ -31,15 +32,20 @@ void ShardRows::OnTopologyChanged(const Topology& newest) {
   lookups_.OnTopologyChanged();
   calls_.OnTopologyChanged();
   outbox_.Rescan();
+  leaving_.Rescan();
 }
 
 void ShardRows::SetServing(bool serves) {
   if (std::exchange(serves_, serves) == serves) return;
-  if (serves) return outbox_.Rescan();
+  if (serves) {
+    outbox_.Rescan();
+    return leaving_.Rescan();
+  }
   calls_.Clear();
   mail_.Clear();
   inbox_.Clear();
   outbox_.Stop();
+  leaving_.Stop();
   claims_.Clear();
   lookups_.Clear();
 }
@@ -60,8 +66,8 @@ void ShardRows::OnMessage(const NodeMessage& message) {
 
 bool ShardRows::Step(bool may_write) {
   context_.may_write = may_write;
-  const bool is_idle =
-      inbox_.idle() && calls_.idle() && claims_.idle() && outbox_.idle() && mail_.idle();
+  const bool is_idle = inbox_.idle() && calls_.idle() && claims_.idle() && outbox_.idle() &&
+                       mail_.idle() && context_.woken.empty();
   if (is_idle || !serves_) return false;
   inbox_.Step();
   calls_.HandOutAnswers();
@@ -69,7 +75,7 @@ bool ShardRows::Step(bool may_write) {
   const bool more = outbox_.Step();
   calls_.MakeRequests();
   mail_.Flush();
-  return more || calls_.IsDue(0) || !context_.woken.empty();
+  return arriving_.TakeNews() || more || calls_.IsDue(0) || !context_.woken.empty();
 }
 
 }  // namespace cloakroom

@@ -4,6 +4,8 @@
 #include <optional>
 #include <set>
 
+#include "store/cluster/rows/arriving_values.h"
+#include "store/cluster/rows/leaving_values.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rows/row_calls.h"
 #include "store/cluster/rows/row_context.h"
@@ -16,8 +18,9 @@
 
 namespace cloakroom {
 
-/// What a shard needs besides its state to serve ids, users and friendships. A server without a
-/// cluster has one, too: its state may come from a cluster, with entries in the outboxes.
+/// What a shard needs besides its state to serve ids, users and friendships, and to exchange values
+/// with other shards. A server without a cluster has one, too: its state may come from a cluster,
+/// with entries in the outboxes.
 class ShardRows {
  public:
   /// See kNodeBuild.
@@ -35,6 +38,7 @@ class ShardRows {
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   [[nodiscard]] UniqueClaims& claims() { return claims_; }
   [[nodiscard]] UserLookups& lookups() { return lookups_; }
+  [[nodiscard]] LeavingValues& leaving() { return leaving_; }
   [[nodiscard]] UuidMaker& uuids() { return uuids_; }
   /// Called when a client's command has ended in any way, or the client has gone.
   void EndCommand(uint64_t client);
@@ -42,6 +46,10 @@ class ShardRows {
   // For the server.
 
   [[nodiscard]] RowPeers& peers() { return context_.peers; }
+  /// See RowContext::notify.
+  void set_notify(decltype(RowContext::notify) notify) { context_.notify = std::move(notify); }
+  /// Whether a reply waits for another shard, so that this node should stay the primary.
+  [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || leaving_.is_awaited(); }
   /// Called when peers() tell the slots of `newest`.
   void OnTopologyChanged(const Topology& newest);
   /// Says whether this node is a primary that may change the state.
@@ -65,7 +73,9 @@ class ShardRows {
   RowMail mail_{context_};
   RowCalls calls_;
   Outbox outbox_;
-  RowInbox inbox_{context_, mail_, outbox_};
+  LeavingValues leaving_{context_, calls_};
+  ArrivingValues arriving_{context_, leaving_};
+  RowInbox inbox_{context_, mail_, outbox_, arriving_};
   UniqueClaims claims_{context_, calls_, outbox_};
   UserLookups lookups_{context_, calls_};
   UuidMaker uuids_;

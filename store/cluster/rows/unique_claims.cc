@@ -103,7 +103,10 @@ void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnsw
     case RowAnswer::Verdict::kFull:
       return End(lock, Fail(Code::kNoMemory, ""));
     case RowAnswer::Verdict::kLater:
+    case RowAnswer::Verdict::kRefused:
+    case RowAnswer::Verdict::kLocked:
     case RowAnswer::Verdict::kSilent:
+    case RowAnswer::Verdict::kUnsent:
       return End(lock, OtherShardIsSilent());
   }
 }

@@ -33,6 +33,7 @@ std::string_view FaultFor(Bug bug) {
       return "doom";
     case Bug::kLosesLoginAtHandOver:
     case Bug::kClaimSurvivesMove:
+    case Bug::kRepeatsTransactionPart:
       return ClusterOptions::kNoFault;
     default:
       return {};
@@ -74,23 +75,50 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kMovesLoginTooEarly, "MovesLoginTooEarly")),
     kName);
 
-using RowPlantedTest = PlantSearch;
-
-// A seed counts only if it passes without the bug.
-TEST_P(RowPlantedTest, IsFound) {
-  ExpectFound([](uint64_t seed) {
-    const ClusterOptions options{.fault = FaultFor(injected_bug),
-                                 .clients = ClusterOptions::Clients::kOnlyRows};
-    const std::string problem = SimulateCluster(seed, options).problem;
-    if (problem.empty()) return problem;
-    const Bug bug = std::exchange(injected_bug, Bug::kNone);
-    const bool is_its_fault = SimulateCluster(seed, options).problem.empty();
-    injected_bug = bug;
-    return is_its_fault ? problem : std::string();
-  });
-  EXPECT_NE(problem(), "") << "an invariant has stopped the search";
+/// A seed counts only if it passes without the bug.
+std::string ProblemOfBug(uint64_t seed, ClusterOptions::Clients clients) {
+  const ClusterOptions options{.fault = FaultFor(injected_bug), .clients = clients};
+  std::string problem = SimulateCluster(seed, options).problem;
+  if (problem.empty()) return problem;
+  const Bug bug = std::exchange(injected_bug, Bug::kNone);
+  const bool is_its_fault = SimulateCluster(seed, options).problem.empty();
+  injected_bug = bug;
+  return is_its_fault ? problem : std::string();
 }
 
+template <ClusterOptions::Clients kClients>
+class PlantedFor : public PlantSearch {
+ protected:
+  void Search() {
+    ExpectFound([](uint64_t seed) { return ProblemOfBug(seed, kClients); });
+    EXPECT_NE(problem(), "") << "an invariant has stopped the search";
+  }
+};
+
+using ValuePlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyRenames>;
+TEST_P(ValuePlantedTest, IsFound) { Search(); }
+INSTANTIATE_TEST_SUITE_P(Values, ValuePlantedTest,
+                         testing::Values(std::pair(Bug::kKeepsNoReceipt, "KeepsNoReceipt"),
+                                         std::pair(Bug::kUnlocksUnasked, "UnlocksUnasked"),
+                                         std::pair(Bug::kReadsLeavingValue, "ReadsLeavingValue"),
+                                         std::pair(Bug::kSendsBeforeSafe, "SendsBeforeSafe"),
+                                         std::pair(Bug::kAnswersBeforeSafe, "AnswersBeforeSafe"),
+                                         std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers")),
+                         kName);
+
+using TransactionPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyTransactions>;
+TEST_P(TransactionPlantedTest, IsFound) { Search(); }
+INSTANTIATE_TEST_SUITE_P(Transactions, TransactionPlantedTest,
+                         testing::Values(std::pair(Bug::kRepeatsTransactionPart, "RepeatsPart")),
+                         kName);
+
+using ScriptPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyScripts>;
+TEST_P(ScriptPlantedTest, IsFound) { Search(); }
+INSTANTIATE_TEST_SUITE_P(Scripts, ScriptPlantedTest,
+                         testing::Values(std::pair(Bug::kForgetsScripts, "ForgetsScripts")), kName);
+
+using RowPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyRows>;
+TEST_P(RowPlantedTest, IsFound) { Search(); }
 INSTANTIATE_TEST_SUITE_P(Rows, RowPlantedTest,
                          testing::Values(std::pair(Bug::kSendsBeforeSafe, "SendsBeforeSafe"),
                                          std::pair(Bug::kAnswersBeforeSafe, "AnswersBeforeSafe"),

@@ -34,7 +34,11 @@ constexpr const char* kExpected[] = {
     // Rows.
     "ids", "friendships", "changes of users", "TAKEN", "deleted users", "scans of users",
     "dedication", "dedication undone", "row messages lost", "row messages doubled",
-    "row messages late"};
+    "row messages late",
+    // Values that go to other shards.
+    "renames", "renames that fail", "deleted targets", "swaps", "moved members",
+    // Transactions and scripts.
+    "split transactions", "scripts called by hash"};
 
 /// Runs every second seed below `end`, and writes a line "count what" for all that they met.
 bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "store/cluster/rows/row_message.h"
+#include "store/op/write_batch.h"
 
 namespace cloakroom {
 namespace {
@@ -16,6 +17,21 @@ TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
   EXPECT_EQ(*DecodeRowRequests(bytes + bytes), std::vector(2, request));
   for (size_t size = 1; size < bytes.size(); ++size)
     EXPECT_FALSE(DecodeRowRequests(bytes.substr(0, size))) << size;
+}
+
+TEST(RowMessageTest, AnOfferMustBeWholeAndHaveWellFormedOps) {
+  WriteBatch ops;
+  ops.PutString(0, {"v", {}}, "cart", 5000);
+  RowRequest request{.verb = RowRequest::Verb::kTakeValue,
+                     .other = "receipt",
+                     .stamp = {3, 42},
+                     .offer = {ValueOffer::Way::kCopy, true, false, 2, "to", 7, 9, ops.bytes()}};
+  const std::string bytes = Encode(request);
+  EXPECT_EQ(*DecodeRowRequests(bytes + bytes), std::vector(2, request));
+  for (size_t size = 1; size < bytes.size(); ++size)
+    EXPECT_FALSE(DecodeRowRequests(bytes.substr(0, size))) << size;
+  request.offer.ops.pop_back();
+  EXPECT_FALSE(DecodeRowRequests(Encode(request)));
 }
 
 TEST(RowMessageTest, AnswersHaveTheirBytesAndNoneIsSilent) {

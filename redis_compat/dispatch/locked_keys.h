@@ -1,0 +1,26 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/client_state.h"
+#include "redis_compat/command/key_events.h"
+#include "redis_compat/command/registry.h"
+#include "store/base/result.h"
+#include "store/cluster/rows/leaving_values.h"
+
+namespace cloakroom {
+
+// What the dispatcher does about keys whose values are on their way to another shard.
+
+/// Has the client wait if its command, or the transaction that this ends, may use such a key.
+///   returns, errors  see LeavingValues::Await
+[[nodiscard]] Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
+                                           const Command& command, Args args);
+
+/// See RowContext::notify.
+void PublishValueEvent(KeyEvents& events, std::string_view event, uint32_t db,
+                       std::string_view key);
+
+}  // namespace cloakroom

@@ -1,0 +1,93 @@
+#include "redis_compat/modules/data/send_value.h"
+
+#include <array>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/await_job.h"
+#include "store/cluster/logins/cross_shard_logins.h"
+#include "store/cluster/rows/shard_rows.h"
+#include "store/collections/set_value.h"
+
+namespace cloakroom {
+namespace {
+
+Sent TryAgainSoon(CommandContext& ctx) {
+  constexpr TimeMs kPauseMs = 2;
+  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kPauseMs);
+  return Sent::kNotDone;
+}
+
+Result<Sent> AwaitSent(CommandContext& ctx) {
+  auto outcome = ctx.dispatcher.rows().leaving().TakeOutcome(ctx.client.id);
+  if (!outcome) {
+    ctx.waits = true;
+    return Sent::kNotDone;
+  }
+  ctx.client.awaited_job = 0;
+  TRY(const LeavingValues::Outcome known, *std::move(outcome));
+  if (known == LeavingValues::Outcome::kAgain) return TryAgainSoon(ctx);
+  return known == LeavingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
+}
+
+/// See ValueOffer::ops.
+std::optional<std::string> OpsToSend(const CommandContext& ctx, Args args, const Entry& source,
+                                     ValueOffer::Way way) {
+  if (way != ValueOffer::Way::kMember) return OpsOfValue(ctx.keys, source, ctx.now);
+  WriteBatch ops;
+  if (SetContains(ctx.keys.Plain(source), args[3]))
+    ops.SetAdd(0, ctx.keys.Ref("v"), std::array{args[3]});
+  return ops.bytes();
+}
+
+}  // namespace
+
+Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
+  if (ctx.client.in_exec || ctx.client.in_multi) return Sent::kHere;
+  if (ctx.client.awaited_job != 0) return AwaitSent(ctx);
+  const bool is_member = offer.way == ValueOffer::Way::kMember;
+  const KeyRef key = ctx.Ref(args[1]);
+  const Entry* const source = ctx.FindNoEffects(key);
+  const uint32_t slot = SlotOf(args[2]);
+  if (source == nullptr || slot == key.position.slot ||
+      (is_member && source->type() != ValueType::kSet))
+    return Sent::kHere;
+
+  ClusterControl* const cluster = ctx.server.cluster;
+  const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
+  if (topology == nullptr || topology->shards.size() < 2) {
+    // The memory of a value stands for its size, because that is known at once.
+    if ((is_member ? args[3].size() : ctx.keys.EntryBytes(*source)) > ValueOffer::kBytesMax)
+      static_cast<void>(ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kLargeValue));
+    return Sent::kHere;
+  }
+  // These hold for two slots of one shard, too: where slots are must not matter to a client.
+  if (const TopologyNode* const old = NodeBefore(*topology, ValueOffer::kFirstBuild))
+    return Fail(Code::kVerbatim,
+                "CROSSSLOT Keys of two slots need version 0.2.0 on all nodes: upgrade {}:{}",
+                old->host, old->port);
+  std::optional<std::string> ops = OpsToSend(ctx, args, *source, offer.way);
+  if (!ops || ops->size() + args[1].size() + args[2].size() > ValueOffer::kBytesMax)
+    return Fail(Code::kVerbatim,
+                "CROSSSLOT Keys in request don't hash to the same slot, and the value is larger "
+                "than 2 MB");
+
+  ShardRows& rows = ctx.dispatcher.rows();
+  if (rows.context().Serves(slot)) return Sent::kHere;
+  LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
+  const bool hands_over = cluster->logins() != nullptr && cluster->logins()->winds_down();
+  if (rows.context().Owns(slot) || hands_over || !rows.leaving().MayBegin(from))
+    return TryAgainSoon(ctx);
+  ctx.Touch(*source);
+  offer.key = args[2];
+  offer.ops = *std::move(ops);
+  rows.leaving().Begin(ctx.client.id, std::move(from), std::move(offer), ctx.random);
+  ctx.client.awaited_job = 1;
+  return AwaitSent(ctx);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/rows/row_context.h"
+#include "store/cluster/rows/row_message.h"
+#include "store/rows/row_key.h"
+
+namespace cloakroom {
+
+/// Takes the values that other shards offer. The record of a value also has a receipt, which stays
+/// until the sender has ended its part. So no value is taken twice, whatever becomes of its key.
+class ArrivingValues {
+ public:
+  ArrivingValues(RowContext& context, LeavingValues& leaving)
+      : context_(context), leaving_(leaving) {}
+
+  /// Executes a request about a value, and commits its change.
+  ///   precondition  this shard serves the request's slot
+  [[nodiscard]] RowAnswer Execute(const RowRequest& request);
+  /// Whether a value has come since the last call. Clients may wait for it, or for its events.
+  [[nodiscard]] bool TakeNews() { return std::exchange(has_news_, false); }
+
+ private:
+  [[nodiscard]] RowAnswer Take(const ValueOffer& offer, const RowKey& receipt);
+  void Store(const ValueOffer& offer, const RowKey& receipt, bool deletes);
+
+  RowContext& context_;
+  LeavingValues& leaving_;
+  bool has_news_ = false;
+};
+
+}  // namespace cloakroom
