@@ -1,0 +1,21 @@
+// usage: node glide_client.js PORT: sends each line, a command as a JSON list, through the client
+// of valkey-glide for a single server. The first line connects, and so does each after a refusal.
+'use strict';
+const readline = require('node:readline');
+const { GlideClient, Logger } = require('@valkey/valkey-glide');
+
+Logger.init('off');
+let client;
+
+async function send(words) {
+  client ??= await GlideClient.createClient({
+    addresses: [{ host: '127.0.0.1', port: Number(process.argv[2]) }],
+    requestTimeout: 60000,
+    advancedConfiguration: { connectionTimeout: 60000 },
+  });
+  return client.customCommand(words);
+}
+
+readline.createInterface(process.stdin).on('line', async (line) => {
+  console.log(JSON.stringify(await send(JSON.parse(line)).catch((error) => ({ error: error.message }))));
+});
