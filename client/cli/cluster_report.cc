@@ -162,6 +162,9 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   report.moves_stopped = Flag(object, "moves_stopped");
   for (const json& ns : Member(object, "scattered"))
     if (ns.is_string()) report.scattered.push_back(ns.get<std::string>());
+  for (const json& row : Member(object, "second_shard_refuses"))
+    if (row.is_object())
+      report.refusals.push_back({Text(row, "command"), Number(row, "calls"), Text(row, "remedy")});
   for (const json& warning : Member(object, "warnings"))
     if (warning.is_string()) report.warnings.push_back(warning.get<std::string>());
   return report;
@@ -206,6 +209,12 @@ std::string ClusterTables(const ClusterReport& report) {
   if (!report.scattered.empty()) text += "\n";
   for (const std::string& ns : report.scattered)
     text += "scattered: " + ns + " has sessions outside the slots of their users\n";
+  if (!report.refusals.empty()) {
+    std::vector<Row> rows = {{"a second shard would refuse", "calls", "remedy"}};
+    for (const ClusterReport::Refusal& each : report.refusals)
+      rows.push_back({each.command, std::to_string(each.calls), each.remedy});
+    text += "\n" + Table(rows);
+  }
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
   return text;

@@ -38,6 +38,12 @@ struct ClusterReport {
     bool moves = false;   // hands some slots over at this moment
     bool leaves = false;  // its slots go to others, and then it is removed
   };
+  /// A command that the only shard has executed, and that two shards would refuse.
+  struct Refusal {
+    std::string command;
+    uint64_t calls = 0;
+    std::string remedy;
+  };
 
   std::string cluster;  // empty: the node belongs to none
   uint64_t version = 0;
@@ -50,6 +56,7 @@ struct ClusterReport {
   uint64_t move_seconds_left = 0;      // 0: not known
   bool moves_stopped = false;          // people have stopped them
   std::vector<std::string> scattered;  // namespaces with sessions far from their users
+  std::vector<Refusal> refusals;
   std::vector<std::string> warnings;
 
   /// The node with this id, or nullptr.

@@ -478,7 +478,7 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
     connection.touched = true;
     touched_.push_back(&connection);
   }
-  const size_t held_bytes = connection.input().size() + connection.client.queued_bytes;
+  const size_t held_bytes = connection.input().size() + connection.client.queue.word_bytes();
   if (held_bytes > settings_.query_buffer_bytes_max) [[unlikely]] {
     Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
         connection.client.address, held_bytes);

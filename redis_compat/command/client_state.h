@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/command/multi_queue.h"
 #include "store/base/time.h"
 #include "store/table/entry.h"
 
@@ -81,6 +82,7 @@ struct ClientState {
   bool takes_end_mark = false;    // REPLCONF capa eof: a dump file may come without its size
   bool is_redis_replica = false;  // it has asked for changes as a Redis does, and was refused
   bool takes_dump = false;        // it has sent SYNC
+  bool knows_nodes = false;       // it has sent CLUSTER NODES, as `redis-cli --cluster` does
   ReplyMode reply_mode = ReplyMode::kOn;
 
   // In a cluster
@@ -97,19 +99,11 @@ struct ClientState {
 
   // MULTI
   bool in_multi = false;
-  bool multi_mixed =
-      false;  // the reason for multi_broken is that nobody can execute the whole queue
   bool multi_broken = false;  // a command was refused while queueing, so EXEC answers EXECABORT
+  bool multi_mixed = false;   // it is broken because nobody can execute the whole queue
   bool in_exec = false;
-  bool queue_denies_oom = false;  // EXEC is refused while memory is over its limit
-  bool queue_runs_scripts = false;
-  bool queue_grows = false;  // a queued command may need memory
-  std::vector<std::vector<std::string>> queued;
-  size_t queued_bytes = 0;         // bytes of the queued words
-  uint64_t queued_log_bytes = 0;   // about how much the queue adds to the log
-  bool queue_copies = false;       // the queue may log more, as a command copies other keys' values
-  size_t queued_memory_bytes = 0;  // about how much memory the queue takes
-  size_t queued_counted_bytes = 0;  // the part that the client's memory already includes
+  MultiQueue queue;
+  size_t queue_counted_bytes = 0;  // the part of its memory that the client's already includes
 
   // WATCH. WatchTable maintains these, and marks the client dirty when a watched key changes.
   struct WatchedKey {

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
@@ -89,16 +88,14 @@ Result<void> CommandGate::CheckSequences() const {
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {
   if (!AnyOf(client, args, command, Writes)) return true;
-  uint64_t bytes = client.queued_log_bytes;
+  uint64_t bytes = client.queue.log_bytes();
   for (const std::string_view word : args.words()) bytes += word.size() + kLoggedBesidesWord;
   return shard_.durability().CanAccept(bytes);
 }
 
-bool CommandGate::AnyQueued(const ClientState& client, IsSo is) const {
-  return std::any_of(client.queued.begin(), client.queued.end(), [&](const auto& queued) {
-    const std::vector<std::string_view> words(queued.begin(), queued.end());
-    const Command* const command = registry_.Resolve(Args(words));
-    return command != nullptr && is(*command->spec, words.size());
+bool CommandGate::AnyQueued(const ClientState& client, IsSo is) {
+  return std::ranges::any_of(client.queue.commands(), [is](const MultiQueue::Queued& queued) {
+    return is(*queued.command->spec, queued.words.size());
   });
 }
 

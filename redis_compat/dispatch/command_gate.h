@@ -18,10 +18,6 @@ namespace cloakroom {
 
 class ShardRows;
 
-/// About how much a record holds beside the words of a command: for each word, and for the command.
-inline constexpr uint64_t kLoggedBesidesWord = 32;
-inline constexpr uint64_t kLoggedBesidesCommand = 128;
-
 /// Whether a command of `words` words may change anything.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
   if ((spec.flags & kWrite) == 0) return false;
@@ -55,10 +51,10 @@ class CommandGate {
 
   using IsSo = bool (*)(const CommandSpec& spec, size_t words);
   /// Whether `is` holds for any queued command.
-  [[nodiscard]] bool AnyQueued(const ClientState& client, IsSo is) const;
+  [[nodiscard]] static bool AnyQueued(const ClientState& client, IsSo is);
   /// Whether `is` holds for `command`, or for any queued command if `command` is EXEC.
-  [[nodiscard]] bool AnyOf(const ClientState& client, Args args, const Command& command,
-                           IsSo is) const {
+  [[nodiscard]] static bool AnyOf(const ClientState& client, Args args, const Command& command,
+                                  IsSo is) {
     return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, is)
                                                    : is(*command.spec, args.size());
   }

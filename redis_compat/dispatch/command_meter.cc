@@ -31,6 +31,7 @@ void CommandMeter::Reset(const Keyspace::Counters& counted) {
   counters_.expired_fields_before = counted.expired_fields;
   counters_.freed_before = counted.freed_detached;
   latency_histograms_.Reset();
+  forecast_.Reset();
 }
 
 }  // namespace cloakroom

@@ -8,6 +8,7 @@
 
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/dispatch/shard_forecast.h"
 #include "store/env/clock.h"
 #include "store/keyspace/keyspace.h"
 
@@ -28,7 +29,7 @@ class CommandMeter {
     const Command* longest = nullptr;    // the slowest command
   };
 
-  explicit CommandMeter(Clock& clock) : clock_(clock) {}
+  CommandMeter(Clock& clock, const ServerControl& server) : clock_(clock), forecast_(server) {}
 
   /// Counts a call of a handler.
   void CountCall(const Command& command, int64_t duration_us) {
@@ -40,12 +41,13 @@ class CommandMeter {
   }
   /// Counts an error reply, also one that the server sends by itself, such as a protocol error.
   void CountError(std::string_view reply);
-  /// Resets the counters and the histograms. `counted` is what the keyspace has counted so far.
+  /// Resets all counters and the histograms. `counted` is what the keyspace has counted so far.
   void Reset(const Keyspace::Counters& counted);
 
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] LatencyEvents& latency_events() { return latency_events_; }
   [[nodiscard]] const LatencyHistograms& latency_histograms() const { return latency_histograms_; }
+  [[nodiscard]] ShardForecast& forecast() { return forecast_; }
 
  private:
   void NoteDuration(const Command& command, int64_t duration_us);
@@ -54,6 +56,7 @@ class CommandMeter {
   Counters counters_;
   LatencyEvents latency_events_;
   LatencyHistograms latency_histograms_;
+  ShardForecast forecast_;
 };
 
 }  // namespace cloakroom

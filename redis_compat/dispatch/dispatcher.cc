@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -14,14 +15,15 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
-#include "redis_compat/command/watch.h"
 #include "redis_compat/dispatch/ack_demand.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
+#include "redis_compat/dispatch/transactions.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
@@ -82,12 +84,12 @@ struct Dispatcher::Impl {
   Clock& clock;
   Random& random;
   MemoryBudget& budget;
-  WatchTable watches;
   PubSub pubsub;
   KeyEvents key_events;
   WriteBatch batch;
   ShardRows rows;
   CommandGate gate;
+  Transactions transactions;
   std::string dropped;  // the reply to a command of a primary, which gets none
   LookupCounters lookups;
   CommandMeter meter;
@@ -113,7 +115,7 @@ struct Dispatcher::Impl {
   /// Whether `command`, called by `client`, may run a script.
   [[nodiscard]] static bool MayRunScripts(const ClientState& client, const Command& command) {
     return (command.spec->flags & kRunsScripts) != 0 ||
-           (client.queue_runs_scripts && (command.spec->flags & kRunsQueue) != 0);
+           ((command.spec->flags & kRunsQueue) != 0 && client.queue.AnyHas(kRunsScripts));
   }
   /// Whether the script that EVAL or EVALSHA names declares that it only reads.
   [[nodiscard]] bool ScriptOnlyReads(Args args) const;
@@ -144,12 +146,14 @@ Dispatcher::Impl::Impl(Dispatcher& owner, const Registry& commands, Shard& its_s
       clock(its_clock),
       random(its_random),
       budget(its_shard.budget()),
-      watches(its_shard),
       pubsub(its_server, its_shard.keys()),
       key_events(pubsub, its_shard),
       rows(its_clock, its_shard),
       gate(commands, its_shard, rows, its_server),
-      meter(its_clock) {}
+      transactions(its_shard, its_server, gate),
+      meter(its_clock, its_server) {
+  rows.set_notify(std::bind_front(PublishValueEvent, std::ref(key_events)));
+}
 
 void Dispatcher::Impl::Refuse(ClientState& client, const Command* command, Error error,
                               std::string& out) {
@@ -175,7 +179,7 @@ bool Dispatcher::Impl::Postpones(const ClientState& client, Args args,
     return false;
   if (mode == PauseMode::kAll) return true;
   if ((command.spec->flags & kRunsScripts) != 0 && ScriptOnlyReads(args)) return false;
-  return gate.AnyOf(client, args, command, [](const CommandSpec& spec, size_t words) {
+  return CommandGate::AnyOf(client, args, command, [](const CommandSpec& spec, size_t words) {
     return Writes(spec, words) || (spec.flags & kMayReplicate) != 0;
   });
 }
@@ -370,6 +374,14 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
     if (impl.budget.IsOver() && RefusesMemory(impl.shard, impl.server, client, *command->spec))
       refusal = Error{Code::kNoMemory, ""};
   }
+  // The other shard has answered, so the client must learn the outcome.
+  if (refusal && impl.rows.leaving().HasOutcome(client.id)) [[unlikely]]
+    refusal.reset();
+  if (!refusal && impl.rows.leaving().any()) [[unlikely]] {
+    Result<bool> waits = AwaitLockedKeys(impl.rows.leaving(), client, *command, args);
+    if (waits && *waits) return {.postponed = true};
+    if (!waits) refusal = std::move(waits).error();
+  }
   if (refusal) client.EndWait();
   if (client.awaits_room() && MustWaitLongerForRoom(impl.shard, impl.server, client)) [[unlikely]] {
     impl.last_reading_us = impl.clock.MonotonicUs();
@@ -419,7 +431,8 @@ Dispatcher::Outcome Dispatcher::Impl::OutcomeOf(ClientState& client, const Comma
   if (client.awaits_room()) [[unlikely]]
     return {.waits_for_room = true};
   client.EndWait();
-  if (command != nullptr && (command->spec->flags & kOfRows) != 0) rows.EndCommand(client.id);
+  if (command != nullptr && (command->spec->flags & (kOfRows | kSendsValue)) != 0)
+    rows.EndCommand(client.id);
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
     acks.ForgetAwaited();
@@ -484,6 +497,7 @@ uint64_t Dispatcher::UndoLogin(const UndeliveredToken& undelivered) {
 
 void Dispatcher::Impl::Observe(const ClientState& client, uint32_t db, Args args,
                                const Command& command, int64_t duration_us) {
+  if (ShardForecast::Concerns(*command.spec)) meter.forecast().NoteCommand(client, command, args);
   meter.CountCall(command, duration_us);
   const uint64_t flags = command.spec->flags;
   const int64_t threshold_us = server.slow_log.threshold_us();
@@ -650,88 +664,25 @@ void Dispatcher::Impl::Queue(ClientState& client, Args args, const Command& comm
   if (client.is_forwarded && registry.Resolve(args) == nullptr)
     return Refuse(client, nullptr, UnknownCommand(registry, args), out);
   // EXEC will abort, so the queue is not needed.
-  if (!client.multi_broken && !client.watch_dirty) {
-    client.queued.emplace_back(args.words().begin(), args.words().end());
-    client.queued_memory_bytes += sizeof(std::vector<std::string>);
-    client.queued_log_bytes += kLoggedBesidesCommand;
-    for (const std::string_view word : args.words()) {
-      client.queued_bytes += word.size();
-      client.queued_log_bytes += word.size() + kLoggedBesidesWord;
-      client.queued_memory_bytes += sizeof(std::string) + word.size();
-    }
-    client.queue_denies_oom = client.queue_denies_oom || (command.spec->flags & kDenyOom) != 0;
-    client.queue_grows = client.queue_grows || MayGrow(*command.spec);
-    client.queue_copies = client.queue_copies || (command.spec->flags & kCopiesValues) != 0;
-    client.queue_runs_scripts =
-        client.queue_runs_scripts || (command.spec->flags & kRunsScripts) != 0;
-  }
+  if (!client.multi_broken && !client.watch_dirty) client.queue.Add(command, args);
   out.append("+QUEUED\r\n");
 }
 
-void Dispatcher::Forget(ClientState& client) {
-  impl_->watches.Unwatch(client);
-  client.in_multi = false;
-  client.multi_broken = client.multi_mixed = false;
-  client.queue_denies_oom = client.queue_grows = client.queue_runs_scripts = false;
-  client.queued = std::vector<std::vector<std::string>>();  // = {} would keep the memory
-  client.queued_bytes = client.queued_memory_bytes = 0;
-  client.queued_log_bytes = 0;
-  client.queue_copies = false;
-}
+void Dispatcher::Forget(ClientState& client) { impl_->transactions.Forget(client); }
+WatchTable& Dispatcher::watches() { return impl_->transactions.watches(); }
 
-void Dispatcher::Watch(ClientState& client, std::string_view key) {
-  impl_->watches.Watch(client, key);
-}
-
-void Dispatcher::Unwatch(ClientState& client) { impl_->watches.Unwatch(client); }
-
-bool Dispatcher::WatchBroken(const ClientState& client) const {
-  return impl_->watches.Broken(client);
-}
-
-Result<void> Dispatcher::ExecuteQueue(ClientState& client, Reply& reply) {
-  CHECK(client.in_multi && !client.in_exec);
-  const std::vector<std::vector<std::string>> queued = std::move(client.queued);
-  // The queue's words are freed when EXEC ends, so its commands may use that memory.
-  MemoryBudget& budget = impl_->budget;
-  budget.set_outside(budget.outside() - std::min({budget.outside(), client.queued_memory_bytes,
-                                                  client.queued_counted_bytes}));
-  Forget(client);  // before the commands run: they must not break the transaction's own watches
-  client.in_exec = true;
-  impl_->shard.OpenRecord();
+void Dispatcher::ExecuteQueue(ClientState& client, const Command& exec, Reply& reply) {
+  forecast().NoteQueue(client, exec);
   if (impl_->scripts != nullptr) impl_->scripts->BeginTransaction();
-  const bool was_following = impl_->shard.following();
-  static_cast<void>(reply.Array(queued.size()));
-  std::vector<std::string_view> words;
-  for (const std::vector<std::string>& command_words : queued) {
-    words.assign(command_words.begin(), command_words.end());
-    const Args args(words);
-    const Command* command = impl_->registry.Resolve(args);
-    CHECK(command != nullptr);  // it was found when it was queued
-    if (client.reply_is_cut && (command->spec->flags & kReadonly) != 0) [[unlikely]]
-      continue;
-    // An earlier command of the queue may have made this server a replica.
-    std::optional<Error> refusal;
-    if (!was_following && impl_->shard.following()) [[unlikely]]
-      refusal = impl_->gate.RoleRefusal(client, args, *command);
-    if (!refusal && client.rights != nullptr) [[unlikely]]
-      refusal = impl_->server.users.RightsRefusal(client, *command, args, CheckedAt::kExec);
-    if (refusal)
-      impl_->Refuse(client, command, *std::move(refusal), reply.out());
-    else
-      impl_->Call(client, args, *command, Prepared{}, reply.out());
-  }
-  impl_->shard.CloseRecord();
-  client.in_exec = false;
-  return {};
+  impl_->transactions.Execute(
+      client, reply, [&](const Command& command, Args args, std::optional<Error> refusal) {
+        if (refusal) return impl_->Refuse(client, &command, *std::move(refusal), reply.out());
+        impl_->Call(client, args, command, Prepared{}, reply.out());
+      });
 }
 
 Result<void> Dispatcher::ChangeRole(const ClientState& client, FunctionRef<Result<void>()> change) {
-  if (!client.in_exec) return change();
-  impl_->shard.CloseRecord();
-  Result<void> changed = change();
-  impl_->shard.OpenRecord();
-  return changed;
+  return impl_->transactions.ChangeRole(client, change);
 }
 
 }  // namespace cloakroom

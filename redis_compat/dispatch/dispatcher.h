@@ -12,6 +12,7 @@
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/command/watch.h"
 #include "redis_compat/dispatch/ack_demand.h"
 #include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/dispatch/role_limits.h"
@@ -144,13 +145,9 @@ class Dispatcher {
 
   // For the transactions family.
 
-  /// WATCH `key` in the client's database.
-  void Watch(ClientState& client, std::string_view key);
-  void Unwatch(ClientState& client);
-  /// Whether a key that the client watches has changed or expired.
-  [[nodiscard]] bool WatchBroken(const ClientState& client) const;
-  /// Executes the client's queue as one record, writes the reply of EXEC, and ends MULTI.
-  Result<void> ExecuteQueue(ClientState& client, Reply& reply);
+  [[nodiscard]] WatchTable& watches();
+  /// Executes the client's queue as one record, writes the reply of `exec`, and ends MULTI.
+  void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
   /// Calls `change`, which gives this server another role. No record may be open then. So within a
   /// transaction, the commands before and after it have a record each.
   [[nodiscard]] Result<void> ChangeRole(const ClientState& client,
@@ -174,6 +171,7 @@ class Dispatcher {
 
   [[nodiscard]] CommandMeter& meter();
   [[nodiscard]] const CommandMeter& meter() const;
+  [[nodiscard]] ShardForecast& forecast() { return meter().forecast(); }
   /// CONFIG RESETSTAT: resets the meter, the counters of lookups, and those of each command.
   void ResetStats();
 

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "redis_compat/dispatch/dispatcher.h"
-#include "store/base/check.h"
 
 namespace cloakroom {
 namespace {
@@ -47,20 +46,15 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
   LookupCounters lookups;
   WriteBatch batch;
   std::string out;
-  std::vector<std::string_view> words;
-  for (const std::vector<std::string>& queued : client.queued) {
-    words.assign(queued.begin(), queued.end());
-    const Args args(words);
-    const Command* const command = exec.dispatcher.registry().Resolve(args);
-    CHECK(command != nullptr);  // it was found when it was queued
-    const CommandSpec& spec = *command->spec;
+  client.queue.ForEach([&](const Command& command, Args args) {
+    const CommandSpec& spec = *command.spec;
     const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);
-    if (!counts && (spec.flags & kSelectsDb) == 0) continue;
+    if (!counts && (spec.flags & kSelectsDb) == 0) return;
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol);
     CommandContext ctx(exec.keys, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
-                       exec.dispatcher, *command, lookups, KeyRef{});
+                       exec.dispatcher, command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
@@ -69,7 +63,7 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     probe.reach = std::min(probe.reach + batch.reach(), kFar);
     probe.positions.insert(probe.positions.end(), batch.positions().begin(),
                            batch.positions().end());
-  }
+  });
   client.db = db;
   client.no_touch = no_touch;
   return probe;

@@ -24,21 +24,22 @@ Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
 
 Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
   if (!shard.durability().has_journal()) return {};
-  uint64_t bytes = ctx.client.queued_log_bytes;
-  if (ctx.client.queue_copies) {
+  uint64_t bytes = ctx.client.queue.log_bytes();
+  if (ctx.client.queue.AnyHas(kCopiesValues)) {
     RoomPlan plan(shard.keys());
     bytes = std::max(bytes, ProbeQueue(ctx, &plan).log_bytes);
   }
-  if (shard.HasLogRoom(bytes) || !ctx.dispatcher.gate().AnyQueued(ctx.client, Writes)) return {};
+  if (shard.HasLogRoom(bytes) || !CommandGate::AnyQueued(ctx.client, Writes)) return {};
   return ReserveLog(shard, ctx.client, bytes);
 }
 
 Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   ClientState& client = ctx.client;
-  if (!shard.budget().limited() || !client.queue_grows) return {};
+  if (!shard.budget().limited() || !client.queue.AnyHas(kDenyOom | kMayGrow)) return {};
   // Far from the limit, a rough bound is enough.
-  if (!client.queue_copies && shard.budget().Fits(ProbeQueue(ctx, nullptr).reach)) return {};
-  const size_t credit = std::min(client.queued_memory_bytes, client.queued_counted_bytes);
+  if (!client.queue.AnyHas(kCopiesValues) && shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
+    return {};
+  const size_t credit = std::min(client.queue.memory_bytes(), client.queue_counted_bytes);
   size_t reserved = 0;
   for (int runs = 0;; ++runs) {
     RoomPlan plan(shard.keys());
@@ -56,7 +57,7 @@ bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState&
                    const CommandSpec& spec) {
   if (client.queues_for_primary || client.is_blocked()) return false;
   const bool grows = (spec.flags & kDenyOom) != 0 ||
-                     ((spec.flags & kRunsQueue) != 0 && client.queue_denies_oom) ||
+                     ((spec.flags & kRunsQueue) != 0 && client.queue.AnyHas(kDenyOom)) ||
                      (client.in_multi && (spec.flags & kEndsQueue) == 0);
   return grows && server.clients.paused() == PauseMode::kOff && !shard.MakeRoom();
 }

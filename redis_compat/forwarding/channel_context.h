@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "redis_compat/clients/connection.h"
@@ -38,9 +40,9 @@ struct ChannelContext {
   std::function<void(PrimaryChannel& channel)> await_primary;
   /// The client's channel to the primary of `shard`, which is made if there is none.
   std::function<PrimaryChannel&(Connection& connection, ShardId shard)> channel_to;
-  /// Sends a command to all shards again, if they did not agree on who owns which slot.
-  /// Returns whether it does.
-  std::function<bool(Connection& connection, const Gathering& last)> gather_again;
+  /// Called when all replies of a Gathering have come. Returns the client's reply, or no value if
+  /// shards are asked again.
+  std::function<std::optional<std::string>(Connection& connection, const Gathering& last)> conclude;
 
   std::vector<PrimaryChannel*> flushing{};  // have something to send at the end of the turn
   std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not

@@ -5,9 +5,14 @@
 
 namespace cloakroom {
 
-PrimaryChannel& ClientRoute::To(ShardId shard) {
+PrimaryChannel* ClientRoute::Find(ShardId shard) const {
   for (const auto& channel : channels_)
-    if (channel->shard() == shard) return *channel;
+    if (channel->shard() == shard) return channel.get();
+  return nullptr;
+}
+
+PrimaryChannel& ClientRoute::To(ShardId shard) {
+  if (PrimaryChannel* const channel = Find(shard)) return *channel;
   return *channels_.emplace_back(
       std::make_unique<PrimaryChannel>(context_, connection_, order_, shard));
 }
@@ -16,6 +21,11 @@ PrimaryChannel* ClientRoute::watching() const {
   for (const auto& channel : channels_)
     if (channel->watches()) return channel.get();
   return nullptr;
+}
+
+void ClientRoute::Select(uint32_t db) {
+  if (std::exchange(connection_.client.db, db) == db) return;
+  for (const auto& channel : channels_) channel->BeforeHere(nullptr);
 }
 
 bool ClientRoute::BeforeWait(bool is_here) {

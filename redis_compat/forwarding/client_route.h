@@ -21,6 +21,8 @@ class ClientRoute {
 
   /// The channel to the primary of `shard`, which is made if there is none.
   [[nodiscard]] PrimaryChannel& To(ShardId shard);
+  /// The channel to the primary of `shard`, or nullptr.
+  [[nodiscard]] PrimaryChannel* Find(ShardId shard) const;
   [[nodiscard]] const std::vector<std::unique_ptr<PrimaryChannel>>& channels() const {
     return channels_;
   }
@@ -38,6 +40,8 @@ class ClientRoute {
   ///   is_here  this node is the primary of its shard
   ///   returns  false: the replies to earlier requests must come first
   [[nodiscard]] bool BeforeWait(bool is_here);
+  /// Gives the client another database, of which the primaries are told with its next requests.
+  void Select(uint32_t db);
   /// The connection will have another route, or none.
   void Detach() { connection_.route = nullptr; }
 

@@ -38,6 +38,11 @@ class ForwardedRequests {
     bool blocks = false;
     size_t timeout_at = 0;
     int64_t until_us = 0;  // in monotonic time; 0: it has no timeout
+
+    /// Whether the reply that follows `before` others is handed on. A Gathering gets them all.
+    [[nodiscard]] bool Shows(uint32_t before) const {
+      return (before == hidden && !silent) || part != 0;
+    }
   };
 
   /// The width of a timeout in milliseconds, so that a shorter one fits into its place.

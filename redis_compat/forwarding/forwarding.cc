@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/redirection.h"
-#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
 
@@ -16,9 +16,13 @@ namespace {
 
 using Kind = SlotRouter::Route::Kind;
 
-constexpr std::string_view kCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
-
 bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
+
+std::string_view LostJobError(const CommandSpec& spec) {
+  if ((spec.flags & kSendsValue) != 0)
+    return "UNCERTAIN The primary was lost: the command may or may not have been executed";
+  return "UNCERTAIN The primary was lost: the login may or may not have been made";
+}
 
 }  // namespace
 
@@ -47,9 +51,9 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
                 .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
                   return connection.route->To(shard);
                 },
-                .gather_again =
+                .conclude =
                     [this](Connection& connection, const Gathering& last) {
-                      return gatherer_.AskAgain(*connection.route, last);
+                      return gatherer_.Conclude(*connection.route, last);
                     }} {
   PrimaryChanged(router_.home(), false);
 }
@@ -81,8 +85,7 @@ void Forwarding::TellTurn() {
 
 void Forwarding::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit) {
   for (const auto& [id, route] : routes_)
-    for (const auto& channel : route->channels())
-      if (channel->shard() == shard) visit(*channel);
+    if (PrimaryChannel* const channel = route->Find(shard)) visit(*channel);
 }
 
 /// Notes which clients may have lost their last write to a shard that has just gone.
@@ -194,11 +197,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
-      return Refuse(
-          connection, command,
-          (spec.flags & kSendsValue) != 0
-              ? "UNCERTAIN The primary was lost: the command may or may not have been executed"
-              : "UNCERTAIN The primary was lost: the login may or may not have been made");
+      return Refuse(connection, command, std::string(LostJobError(spec)));
     const bool is_blind = router_.moves() == 0 && control_.cluster->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
     if (is_blind && (NeedsPrimary(spec) || (spec.flags & (kRunsQueue | kShowsSlots)) != 0) &&
@@ -281,7 +280,6 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
     route.order().ContinueAt(0);
     return Verdict::kWait;
   }
-  connection.client.awaited_job = 0;  // a job that was begun here, before the slot has moved
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]] {
     route.order().ContinueAt(route.order().unanswered() / 2);
@@ -359,6 +357,7 @@ bool Forwarding::WantsReply(ClientState& client) {
 
 void Forwarding::Count(ClientState& client, const Command& command) {
   ++channels_.counters.forwarded;
+  client.awaited_job = 0;  // a job that was begun here, before the slot has moved
   ++client.commands;
   client.last_active_ms = dispatcher_.shard().steady();
   client.last_command = command.full_name;
@@ -443,8 +442,10 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     if (shard == kNoShard) shard = router_.home();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec))
       return RunHere(connection, &command, false);
-    // A later request must not overtake one that goes after a slot that has moved.
-    if (!is_idle && route->moves() != router_.moves()) {
+    // A later request must not overtake one that goes after a slot that has moved, or one that
+    // brings the text of its script.
+    if (!is_idle && (route->moves() != router_.moves() ||
+                     MayLackScript(control_.cluster->scripts(), spec, words))) {
       route->order().ContinueAt(0);
       return Verdict::kWait;
     }
@@ -457,7 +458,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     return ForwardTo(connection, shard, command, words,
                      has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
   }
-  if (to.kind == Kind::kCrossed) return Refuse(connection, &command, std::string(kCrossSlot));
+  if (to.ObstacleFor(false) != Obstacle::kNone)
+    return Refuse(connection, &command, std::string(kCrossSlot));
   if (!is_idle) {
     route->order().ContinueAt(0);
     return Verdict::kWait;
@@ -505,20 +507,15 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if (!router_.has_many() || command == nullptr || HasBegun(client, *command))
     return Verdict::kHere;
   const CommandSpec& spec = *command->spec;
-  SlotRouter::Route to;
   if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
-    const Transaction transaction = Examine(connection);
-    if (!transaction.error.empty()) {
-      Misroute(transaction.error);
-      return Verdict::kHere;
-    }
-    if (transaction.slot < 0) return Verdict::kHere;
-    to = {Kind::kSlot, static_cast<uint32_t>(transaction.slot)};
-  } else {
-    if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
-    to = router_.Find(spec, words, first_key);
-    if (to.kind == Kind::kSends && client.is_forwarded) to.kind = Kind::kSlot;
+    const TransactionPlan plan = PlanOf(connection);
+    std::string error = plan.BoundError();
+    if (error.empty()) return TakeBoundSlots(client, plan.slots());
+    Misroute(std::move(error));
+    return Verdict::kHere;
   }
+  if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
+  const SlotRouter::Route to = router_.Find(spec, words, first_key);
   // A node that asks all shards first asks each for the owners. This one has asked only here.
   const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&
                              client.takes_write_marks && client.last_command != "cluster|owners";
@@ -529,107 +526,76 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if (to.kind == Kind::kAll && Writes(spec) && AnyHeld()) return Verdict::kPaused;
   if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
-  if (to.kind != Kind::kSlot) {
+  if (to.ObstacleFor(!client.is_forwarded) != Obstacle::kNone) {
+    Misroute(std::string(kCrossSlot));
+  } else if (to.kind != Kind::kSplit) {
+    return TakeBoundSlots(client, {&to.slot, 1});
+  } else if (!router_.HasAllSlots(router_.own()) || AnyHeld()) {
     // A node sends such a command whole only if it has not heard of the second shard yet.
-    if (to.kind != Kind::kSplit || !client.is_forwarded)
-      Misroute(std::string(kCrossSlot));
-    else if (!router_.HasAllSlots(router_.own()) || AnyHeld())
-      Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
+    Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
+  }
+  return Verdict::kHere;
+}
+
+/// Decides about a request of TakeBound that needs all of `slots`.
+Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
+                                               std::span<const uint32_t> slots) {
+  for (const uint32_t slot : slots) {
+    if (router_.OwnerOf(slot) == router_.own()) continue;
+    client.awaited_job = 0;  // it has had no effect: see HasBegun
+    if (client.is_forwarded) return Verdict::kElsewhere;
+    Misroute(MovedTo(client, slot, *control_.cluster).message);
     return Verdict::kHere;
   }
-  if (router_.OwnerOf(to.slot) == router_.own()) {
-    if (is_here() && IsHeld(to.slot)) return Verdict::kPaused;
-    return Verdict::kHere;  // on a replica the dispatcher decides
-  }
-  if (client.is_forwarded) return Verdict::kElsewhere;
-  Misroute(MovedTo(client, to.slot, *control_.cluster).message);
-  return Verdict::kHere;
+  // On a replica the dispatcher decides.
+  const bool waits =
+      is_here() && std::ranges::any_of(slots, std::bind_front(&Forwarding::IsHeld, this));
+  return waits ? Verdict::kPaused : Verdict::kHere;
+}
+
+TransactionPlan Forwarding::PlanOf(const Connection& connection) const {
+  return {connection.client, router_, settings_.databases,
+          [&](const CommandSpec& spec) { return ReadsHere(connection, spec); }};
 }
 
 Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& command,
                                          Args words) {
+  using Way = TransactionPlan::Way;
   ClientState& client = connection.client;
   const bool is_local = is_here() && !router_.has_many();
   if (is_local || words.size() != 1 || client.multi_broken || client.watch_dirty)
     return RunHere(connection, &command, !is_local);
-  const Transaction transaction = Examine(connection);
+  const TransactionPlan plan = PlanOf(connection);
   const PrimaryChannel* const watching =
       connection.route == nullptr ? nullptr : connection.route->watching();
-  if (!transaction.needs_primary && watching == nullptr && client.watched.empty())
-    return RunHere(connection, &command, false);
-  if (transaction.is_mixed) {
-    client.multi_broken = client.multi_mixed = true;  // EXEC answers EXECABORT
-    return RunHere(connection, &command, true);
-  }
-  if (connection.route != nullptr && !transaction.repeatable) connection.route->NoteWrite();
-  if (!transaction.error.empty()) return Refuse(connection, &command, transaction.error);
-  ShardId shard = router_.keyless();
-  if (watching != nullptr) shard = watching->shard();
-  if (transaction.slot >= 0) shard = router_.OwnerOf(static_cast<uint32_t>(transaction.slot));
-  const bool is_own = is_here() && shard == router_.own();
-  if ((watching != nullptr && watching->shard() != shard) || (!client.watched.empty() && !is_own)) {
-    if (transaction.slot >= 0 && client.watched_at_moves == router_.moves())
-      return Refuse(connection, &command, std::string(kCrossSlot));
-    client.watch_dirty = true;  // what was watched may have moved away
-    return RunHere(connection, &command, true);
-  }
-  if (is_own) {
-    if (transaction.slot >= 0 && IsHeld(static_cast<uint32_t>(transaction.slot)))
-      return Verdict::kPaused;
+  const auto [way, shard, error] =
+      plan.Decide(watching == nullptr ? kNoShard : watching->shard(), is_here());
+  if (way == Way::kRefused) return Refuse(connection, &command, error);
+  if (way == Way::kMixed) client.multi_broken = client.multi_mixed = true;  // it answers EXECABORT
+  if (way == Way::kUnwatched) client.watch_dirty = true;
+  if (way != Way::kWhole && way != Way::kSplit)
+    return RunHere(connection, &command, way != Way::kHere);
+  if (connection.route != nullptr && !plan.repeatable()) connection.route->NoteWrite();
+  if (way == Way::kWhole && is_here() && shard == router_.own()) {
+    if (plan.slot() >= 0 && IsHeld(plan.slots().front())) return Verdict::kPaused;
     return RunHere(connection, &command, false);
   }
-  if (IsPaused(transaction.repeatable)) return Verdict::kPaused;
+  if (IsPaused(plan.repeatable())) return Verdict::kPaused;
   ClientRoute& route = RouteOf(connection);
   if (!route.order().idle()) {
     route.order().ContinueAt(0);
     return Verdict::kWait;
   }
   route.NoteMoves(router_.moves());
-  route.To(shard).ForwardQueue({.db = transaction.db,
-                                .silent = !WantsReply(client),
-                                .repeatable = transaction.repeatable,
-                                .slot = transaction.slot});
+  const bool silent = !WantsReply(client);
+  if (way == Way::kSplit)
+    gatherer_.AskByShards(route, client, settings_.databases, silent);
+  else
+    route.To(shard).ForwardQueue(
+        {.db = plan.db(), .silent = silent, .repeatable = plan.repeatable(), .slot = plan.slot()});
   Count(client, command);
   dispatcher_.Forget(client);
   return Verdict::kForwarded;
-}
-
-Forwarding::Transaction Forwarding::Examine(const Connection& connection) const {
-  Transaction transaction;
-  for (const std::vector<std::string>& queued : connection.client.queued) {
-    const std::vector<std::string_view> words(queued.begin(), queued.end());
-    const Command* const command = dispatcher_.registry().Resolve(Args(words));
-    CHECK(command != nullptr);  // it was found when it was queued
-    const CommandSpec& spec = *command->spec;
-    if (NeedsPrimary(spec)) {
-      if (router_.has_many() || !ReadsHere(connection, spec)) transaction.needs_primary = true;
-      if (!IsRepeatable(spec)) transaction.repeatable = false;
-      if (router_.has_many()) ExamineSlot(*command, Args(words), transaction);
-    } else if ((spec.flags & kNoScript) != 0) {
-      transaction.is_mixed = true;  // it changes the connection, or administers the node
-    } else if ((spec.flags & kSelectsDb) != 0) {
-      int64_t db = 0;
-      if (ParseInteger(words[1], db) && db >= 0 && db < int64_t{settings_.databases})
-        transaction.db = static_cast<int32_t>(db);
-    }
-  }
-  return transaction;
-}
-
-/// Notes in which slot a queued command has its keys.
-void Forwarding::ExamineSlot(const Command& command, Args words, Transaction& transaction) const {
-  const SlotRouter::Route to = router_.Find(*command.spec, words, {});
-  const bool publishes = (command.spec->flags & kPubsub) != 0;  // see EventRelay::Publish
-  if (to.kind == Kind::kHome || publishes) return;
-  if (to.kind == Kind::kAll || (command.spec->flags & kHasCursor) != 0) {
-    transaction.error = "CROSSSLOT " + command.full_name +
-                        " asks several shards, so it cannot be part of a transaction";
-    return;
-  }
-  const auto slot = static_cast<int32_t>(to.slot);
-  if (to.kind != Kind::kSlot || (transaction.slot >= 0 && transaction.slot != slot))
-    transaction.error = kCrossSlot;
-  transaction.slot = slot;
 }
 
 }  // namespace cloakroom

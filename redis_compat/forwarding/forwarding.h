@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -23,6 +24,7 @@
 #include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/primary_channel.h"
 #include "redis_compat/forwarding/slot_router.h"
+#include "redis_compat/forwarding/transaction_plan.h"
 
 namespace cloakroom {
 
@@ -31,8 +33,9 @@ namespace cloakroom {
 /// concerns this node or the connection is executed here, after the replies to the requests before
 /// it. If a command asks several shards, it waits for earlier replies, too.
 ///
-/// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction. The
-/// primary watches keys for the client. If the channel is lost, the next EXEC answers a null.
+/// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction, or each
+/// shard its part. The primary watches keys for the client. If the channel is lost, the next EXEC
+/// answers a null.
 ///
 /// A blocking command is forwarded alone: after the replies before it, and before any other
 /// request.
@@ -84,16 +87,6 @@ class Forwarding final : public Forwarder {
   void Leave(Connection& connection);
 
  private:
-  /// What EXEC would execute.
-  struct Transaction {
-    bool needs_primary = false;
-    bool is_mixed = false;  // has commands that must be executed here, whatever the others need
-    bool repeatable = true;
-    int32_t db = -1;    // the database that it selects last; -1: none
-    int32_t slot = -1;  // that of its keys; -1: it has none
-    std::string error;  // why no single shard can execute it; empty: one can
-  };
-
   void TellTurn();
   void ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit);
   void CheckWritesToGone(ShardId shard);
@@ -106,9 +99,9 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec) const;
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
-  [[nodiscard]] Transaction Examine(const Connection& connection) const;
-  void ExamineSlot(const Command& command, Args words, Transaction& transaction) const;
-  /// Whether this node has begun a login. It ends here, whoever owns the slot meanwhile.
+  [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;
+  [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
+  /// Whether this node has begun the command's job. It ends here, whoever owns the slot meanwhile.
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
     return client.awaited_job != 0 && (command.spec->flags & kEndsWhereBegun) != 0;
   }

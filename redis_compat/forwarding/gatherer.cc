@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
 
@@ -14,6 +15,21 @@ namespace cloakroom {
 namespace {
 
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
+
+/// Tells the cluster the scripts of a queue if that calls an unknown one by its hash. The part with
+/// the text and the part with the hash may run at the same time.
+void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
+  if (!queue.AnyHas(kRunsScripts)) return;
+  bool lacks_any = false;
+  queue.ForEach([&](const Command& command, Args words) {
+    lacks_any = lacks_any || MayLackScript(scripts, *command.spec, words);
+  });
+  if (!lacks_any) return;
+  queue.ForEach([scripts](const Command& command, Args words) {
+    if ((command.spec->flags & kRunsScripts) != 0 && !CallsByHash(*command.spec))
+      scripts->Share(words[1], false);
+  });
+}
 
 }  // namespace
 
@@ -83,6 +99,8 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
   }
 }
 
+/// Sends a command to all shards again, if they did not agree on who owns which slot. Returns
+/// whether it does.
 bool Gatherer::AskAgain(ClientRoute& route, const Gathering& last) {
   if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
     return false;
@@ -92,6 +110,53 @@ bool Gatherer::AskAgain(ClientRoute& route, const Gathering& last) {
   AskAll(route, *command, Args(words), last.silent());
   route.order().gathering()->Continue(last);
   return true;
+}
+
+/// Whether a shard has no primary, or one that has missed its last messages.
+bool Gatherer::SeemsDead(ShardId shard) const {
+  constexpr TimeMs kSilentMsMax = 500;
+  const ClusterControl& cluster = *control_.cluster;
+  const TopologyShard* const found = cluster.topology()->FindShard(shard);
+  if (found == nullptr || found->primary == kNoNode) return true;
+  const TimeMs silent_ms = cluster.HeardOf(found->primary).silent_ms;
+  return silent_ms < 0 || silent_ms > kSilentMsMax;
+}
+
+void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
+                           bool silent) {
+  ShareScripts(control_.cluster->scripts(), client.queue);
+  route.order().SetSplit(
+      std::make_unique<SplitTransaction>(std::move(client.queue), client.db, databases, router_));
+  const bool is_sent = SendRound(route, silent);
+  CHECK(is_sent);
+}
+
+/// Sends the next parts of the route's transaction. Returns false if that has ended.
+bool Gatherer::SendRound(ClientRoute& route, bool silent) {
+  const std::vector<SplitTransaction::Part> parts =
+      route.order().split()->NextRound([this](ShardId shard) { return SeemsDead(shard); });
+  if (parts.empty()) return false;
+  route.NoteMoves(router_.moves());
+  route.order().Gather(std::make_unique<Gathering>(ReplyMerge::kByType, 0, silent));
+  for (const SplitTransaction::Part& part : parts) {
+    const size_t number = route.order().gathering()->Expect(part.shard);
+    route.To(part.shard)
+        .Forward(part.bytes, {.hidden = part.commands + 1,  // OK, and QUEUED for each
+                              .repeatable = part.repeatable,
+                              .part = static_cast<uint32_t>(number) + 1});
+  }
+  return true;
+}
+
+std::optional<std::string> Gatherer::Conclude(ClientRoute& route, const Gathering& last) {
+  SplitTransaction* const split = route.order().split();
+  if (split == nullptr) return AskAgain(route, last) ? std::nullopt : std::optional(last.Reply());
+  split->EndRound(last);
+  if (SendRound(route, last.silent())) return std::nullopt;
+  std::string reply = split->Reply();
+  route.Select(split->db());
+  route.order().SetSplit(nullptr);
+  return reply;
 }
 
 }  // namespace cloakroom

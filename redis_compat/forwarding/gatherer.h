@@ -1,5 +1,8 @@
 #pragma once
 
+#include <optional>
+#include <string>
+
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/client_route.h"
@@ -8,7 +11,8 @@
 
 namespace cloakroom {
 
-/// Sends a command to several shards. A Gathering on the client's route takes their replies.
+/// Sends a command or a transaction to several shards. A Gathering on the client's route takes
+/// their replies.
 ///   silent  the client gets no reply: see CLIENT REPLY
 class Gatherer {
  public:
@@ -25,11 +29,16 @@ class Gatherer {
   void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
   /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
   void AskAll(ClientRoute& route, const Command& command, Args words, bool silent);
-  /// See ChannelContext::gather_again.
-  [[nodiscard]] bool AskAgain(ClientRoute& route, const Gathering& last);
+  /// Takes the client's queue, and sends each shard its part.
+  void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases, bool silent);
+  /// See ChannelContext::conclude.
+  [[nodiscard]] std::optional<std::string> Conclude(ClientRoute& route, const Gathering& last);
 
  private:
   [[nodiscard]] bool IsThere(ShardId shard);
+  [[nodiscard]] bool SeemsDead(ShardId shard) const;
+  [[nodiscard]] bool AskAgain(ClientRoute& route, const Gathering& last);
+  [[nodiscard]] bool SendRound(ClientRoute& route, bool silent);
 
   Clock& clock_;
   Random& random_;

@@ -19,21 +19,6 @@ int64_t NumberOf(std::string_view reply) {
   return number;
 }
 
-/// The elements of an array or map, as they came.
-std::vector<std::string_view> ElementsOf(std::string_view reply) {
-  std::vector<std::string_view> elements;
-  int64_t count = NumberOf(reply);
-  if (reply.front() == '%') count *= 2;
-  reply.remove_prefix(std::min(reply.find('\n') + 1, reply.size()));
-  for (; count > 0 && !reply.empty(); --count) {
-    const size_t size = ReplyScanner().Next(reply).consumed;
-    if (size == 0) break;
-    elements.push_back(reply.substr(0, size));
-    reply.remove_prefix(size);
-  }
-  return elements;
-}
-
 /// The value of `name` in a map, as it came.
 std::string_view ValueOf(std::string_view map, std::string_view name) {
   const std::vector<std::string_view> items = ElementsOf(map);
@@ -55,6 +40,20 @@ std::string ArrayOf(const std::vector<std::string_view>& elements) {
 }
 
 }  // namespace
+
+std::vector<std::string_view> ElementsOf(std::string_view reply) {
+  std::vector<std::string_view> elements;
+  int64_t count = NumberOf(reply);
+  if (reply.front() == '%') count *= 2;
+  reply.remove_prefix(std::min(reply.find('\n') + 1, reply.size()));
+  for (; count > 0 && !reply.empty(); --count) {
+    const size_t size = ReplyScanner().Next(reply).consumed;
+    if (size == 0) break;
+    elements.push_back(reply.substr(0, size));
+    reply.remove_prefix(size);
+  }
+  return elements;
+}
 
 size_t Gathering::Expect(uint32_t shard, std::vector<size_t> keys) {
   Part& part = parts_.emplace_back();

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +11,9 @@
 #include "redis_compat/command/registry.h"
 
 namespace cloakroom {
+
+/// The elements of an array or map, as they came.
+[[nodiscard]] std::vector<std::string_view> ElementsOf(std::string_view reply);
 
 /// Collects the replies that shards give to one command, and makes one reply of them.
 class Gathering {
@@ -56,11 +60,17 @@ class Gathering {
     Append(part, reply);
     End(part);
   }
-  /// Called in place of End if there will be no answer, because the shard is not there any more.
+  /// Called in place of End if there will be no answer, because the shard is not there any more,
+  /// or because the part of a transaction must be divided anew.
   void Drop(size_t part);
   /// Called when a part will be answered anew.
   void Forget(size_t part) { parts_[part].reply.clear(); }
   [[nodiscard]] bool done() const { return ended_ == parts_.size(); }
+  /// The reply to a part that has ended. No value: it was dropped.
+  [[nodiscard]] std::optional<std::string_view> ReplyOf(size_t part) const {
+    if (parts_[part].dropped) return std::nullopt;
+    return parts_[part].reply;
+  }
 
   /// The client's reply. An error that not all parts have becomes PARTIAL, because other shards
   /// have executed the command.

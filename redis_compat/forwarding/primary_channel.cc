@@ -9,7 +9,6 @@
 #include "redis_compat/acl/user.h"
 #include "redis_compat/command/blocking.h"
 #include "redis_compat/migrate/command_text.h"
-#include "store/base/format.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -76,15 +75,13 @@ void PrimaryChannel::Unblock() {
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   if (differs()) TellChanges();
-  const std::vector<std::vector<std::string>>& queued = connection_.client.queued;
+  const MultiQueue& queue = connection_.client.queue;
   std::string& out = requests_.Writer(context_.turn.replies().pool());
   out.append("MULTI\r\n");
-  for (const std::vector<std::string>& words : queued) {
-    AppendFormat(out, "*{}\r\n", words.size());
-    for (const std::string& word : words) AppendWord(out, word);
-  }
+  queue.ForEach(
+      [&out](const Command& /*command*/, Args words) { AppendCommand(out, words.words()); });
   out.append("EXEC\r\n");
-  request.hidden = static_cast<uint32_t>(queued.size()) + 1;  // OK, and QUEUED for each command
+  request.hidden = static_cast<uint32_t>(queue.size()) + 1;  // OK, and QUEUED for each command
   request.watched = std::exchange(watches_, false);
   Add(request);
 }
@@ -178,8 +175,12 @@ bool PrimaryChannel::Reroute() {
   if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
   order_.GiveTickets(requests_);
   requests_.TakeAll(context_.turn.replies().pool(), [&](std::string_view bytes, auto request) {
-    if (is_gone && request.part != 0 && request.slot < 0)
-      return order_.gathering()->Drop(request.part - 1);
+    if (request.part != 0 && request.slot < 0) {
+      const SplitTransaction* const split = order_.split();
+      if (split != nullptr ? request.fate == Fate::kSend && split->HasMoved(request.part - 1)
+                           : is_gone)
+        return order_.gathering()->Drop(request.part - 1);
+    }
     ShardId owner = is_gone ? router.keyless() : shard_;
     if (request.slot >= 0) owner = router.OwnerOf(static_cast<uint32_t>(request.slot));
     const bool goes = owner != shard_ && owner != kNoShard && request.fate == Fate::kSend;
@@ -295,8 +296,7 @@ void PrimaryChannel::Received(size_t size_bytes) {
     const bool is_push = scanner_.is_push();
     if (step.status == ReplyScanner::Status::kError || (requests_.empty() && !is_push))
       return EndStrange();
-    if (is_push || (hidden_ == requests_.front().hidden && !requests_.front().silent))
-      Show(bytes.substr(0, step.consumed), is_end);
+    if (is_push || requests_.front().Shows(hidden_)) Show(bytes.substr(0, step.consumed), is_end);
     bytes.remove_prefix(step.consumed);
     if (is_end && !is_push) EndReply();
   }

@@ -83,9 +83,9 @@ void ReplyOrder::Report() {
 
 void ReplyOrder::EndGathering() {
   const std::unique_ptr<Gathering> gathering = std::move(gathering_);
-  if (context_.gather_again(connection_, *gathering)) return;
-  if (!gathering->silent())
-    connection_.output.Writer(context_.turn.replies().pool()) += gathering->Reply();
+  const std::optional<std::string> reply = context_.conclude(connection_, *gathering);
+  if (reply && !gathering->silent())
+    connection_.output.Writer(context_.turn.replies().pool()) += *reply;
 }
 
 }  // namespace cloakroom

@@ -12,6 +12,7 @@
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/forwarded_requests.h"
 #include "redis_compat/forwarding/gathering.h"
+#include "redis_compat/forwarding/split_transaction.h"
 
 namespace cloakroom {
 
@@ -33,6 +34,9 @@ class ReplyOrder {
   /// The next requests with parts belong to `gathering`.
   void Gather(std::unique_ptr<Gathering> gathering) { gathering_ = std::move(gathering); }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
+  /// The next gatherings are the rounds of `split`. nullptr: they are not.
+  void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
+  [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
 
   // For the channels.
 
@@ -65,6 +69,7 @@ class ReplyOrder {
   Connection& connection_;
   std::vector<ForwardedRequests*> channels_;  // the unanswered requests of each channel
   std::unique_ptr<Gathering> gathering_;
+  std::unique_ptr<SplitTransaction> split_;
   std::deque<Ticket> tickets_;
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "redis_compat/command/registry.h"
+#include "redis_compat/dispatch/slot_rule.h"
 #include "store/base/position.h"
 #include "store/cluster/ring/slot_map.h"
 #include "store/cluster/topology/topology.h"
@@ -49,21 +50,11 @@ class SlotRouter {
   [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
   /// How often slots have got other owners. 0: no topology is known.
   [[nodiscard]] uint64_t moves() const { return moves_; }
+  /// See SplitsTransactions.
+  [[nodiscard]] bool splits() const { return splits_; }
 
-  struct Route {
-    enum class Kind : uint8_t {
-      kSlot,     // all keys are in `slot`
-      kHome,     // it has no key, and any shard can answer it
-      kSplit,    // its keys are in several slots, and it can be split
-      kSends,    // it sends a value from `slot` to another: see kSendsValue
-      kAll,      // all shards answer it together
-      kCrossed,  // its keys are in several slots, and it cannot be split
-    };
-    Kind kind = Kind::kHome;
-    uint32_t slot = 0;
-  };
-  /// Decides about a command that needs the data.
-  ///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
+  using Route = KeyPlace;
+  /// As PlaceOf, but it knows which namespaces have sessions in all shards.
   [[nodiscard]] Route Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const;
 
   /// A part of a command that is split: its words, and which of the keys it has.
@@ -84,6 +75,7 @@ class SlotRouter {
   ShardId keyless_ = 0;
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
+  bool splits_ = false;
   std::set<std::string, std::less<>> scattered_;          // namespaces: see kScatteredSetting
   std::set<std::string, std::less<>> scattered_history_;  // see kScatteredHistorySetting
 };

@@ -14,6 +14,7 @@
 #include "redis_compat/command/cluster_health.h"
 #include "redis_compat/command/cluster_names.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
 #include "store/base/format.h"
@@ -241,7 +242,13 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
       {"move_bytes_per_second", moves.bytes_per_second},
       {"move_seconds_left", moves.seconds},
       {"scattered", Json::array()},
+      {"second_shard_refuses", Json::array()},
       {"warnings", Json::array()}};
+  for (const ShardForecast::Row& row : ctx.dispatcher.forecast().OpenRows())
+    status["second_shard_refuses"].push_back({{"command", row.command},
+                                              {"reason", row.reason},
+                                              {"calls", row.calls},
+                                              {"remedy", row.remedy}});
   for (const auto& [name, value] : topology.settings)
     if (name.starts_with(kScatteredSetting))
       status["scattered"].push_back(JsonText(name.substr(kScatteredSetting.size())));

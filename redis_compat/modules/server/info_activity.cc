@@ -139,6 +139,9 @@ void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info)
 void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Cluster");
   info.Field("cluster_enabled", ctx.server.cluster != nullptr ? 1 : 0);
+  for (const ShardForecast::Row& row : ctx.dispatcher.forecast().Rows())
+    info.Field(fmt::format("second_shard_refuses_{}_{}", row.command, row.reason),
+               fmt::format("calls={},remedy={}", row.calls, row.remedy));
 }
 
 void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {

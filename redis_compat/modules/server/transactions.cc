@@ -1,10 +1,15 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH. Dispatcher::ExecuteQueue runs the queue as one record.
 
+#include <string_view>
+#include <vector>
+
 #include "redis_compat/command/context.h"
+#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/long_command.h"
+#include "redis_compat/modules/server/await_scripts.h"
 
 namespace cloakroom {
 namespace {
@@ -14,6 +19,15 @@ Result<void> Multi(CommandContext& ctx, Args /*args*/, Reply& reply) {
   if (ctx.client.in_multi) return Fail(Code::kInvalid, "MULTI calls can not be nested");
   ctx.client.in_multi = true;
   return reply.Ok();
+}
+
+/// Whether EXEC must wait for scripts that its queue calls by their hashes.
+bool AwaitsQueuedScripts(CommandContext& ctx) {
+  if (!ctx.client.queue.AnyHas(kRunsScripts)) return false;
+  std::vector<std::string_view> shas;
+  for (const MultiQueue::Queued& queued : ctx.client.queue.commands())
+    if (CallsByHash(*queued.command->spec)) shas.push_back(queued.words[1]);
+  return AwaitsScripts(ctx, shas);
 }
 
 /// EXEC -> the replies of the queued commands; nil if a watched key has changed.
@@ -28,16 +42,18 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
                 "Transaction discarded: it has commands for the primary and others for this node");
   }
   constexpr uint64_t kPerCommand = 8, kBytesPerElement = 256;
-  if (AwaitsLongLease(ctx,
-                      client.queued.size() * kPerCommand + client.queued_bytes / kBytesPerElement))
+  if (AwaitsLongLease(
+          ctx, client.queue.size() * kPerCommand + client.queue.word_bytes() / kBytesPerElement))
     return {};
+  if (AwaitsQueuedScripts(ctx)) return {};
   // Eviction for the queue may remove a watched key.
-  if (!ctx.dispatcher.WatchBroken(client)) TRY_VOID(MakeRoomForQueue(ctx));
-  if (ctx.dispatcher.WatchBroken(client)) {
+  if (!ctx.dispatcher.watches().Broken(client)) TRY_VOID(MakeRoomForQueue(ctx));
+  if (ctx.dispatcher.watches().Broken(client)) {
     ctx.dispatcher.Forget(client);
     return reply.NullArray();
   }
-  return ctx.dispatcher.ExecuteQueue(client, reply);
+  ctx.dispatcher.ExecuteQueue(client, ctx.command, reply);
+  return {};
 }
 
 /// DISCARD -> OK. Ends all watches, too.
@@ -52,13 +68,13 @@ Result<void> Watch(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.client.in_multi) return Fail(Code::kInvalid, "WATCH inside MULTI is not allowed");
   // EXEC fails already, so more watches change nothing.
   if (!ctx.client.watch_dirty)
-    for (const std::string_view key : args.From(1)) ctx.dispatcher.Watch(ctx.client, key);
+    for (const std::string_view key : args.From(1)) ctx.dispatcher.watches().Watch(ctx.client, key);
   return reply.Ok();
 }
 
 /// UNWATCH -> OK.
 Result<void> Unwatch(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.dispatcher.Unwatch(ctx.client);
+  ctx.dispatcher.watches().Unwatch(ctx.client);
   return reply.Ok();
 }
 

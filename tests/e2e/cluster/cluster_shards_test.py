@@ -151,8 +151,10 @@ class ShardsTest(ShardsCase):
             client.call("EXEC")
         with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
             client.call("MSETNX", "a", 1, "b", 1)
+        client.call("MULTI")
+        client.call("RENAME", "{a}1", "b")
         with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
-            client.call("RENAME", "{a}1", "b")
+            client.call("EXEC")
         self.assertIsNone(client.call("GET", "a"))
         owners = {slot: entry[2][1] for entry in client.call("CLUSTER", "SLOTS")
                   for slot in range(entry[0], entry[1] + 1)}

@@ -1,7 +1,140 @@
+#include <algorithm>
+#include <string>
+#include <vector>
+
 #include "tests/sim/cluster/clients.h"
 
 namespace cloakroom {
+namespace {
 
-void UseSplitTransactions(World& /*world*/) {}
+constexpr size_t kPairs = 8;  // enough to be in each shard, and often in a slot that moves
+constexpr int kSecondDb = 3;
+
+/// Pairs of counters. The two of a pair have one slot and two databases. Each transaction adds 1 to
+/// all of them.
+struct CounterPairs {
+  std::vector<std::string> keys;
+  int64_t sent = 0;      // transactions that may have been executed
+  int64_t promised = 0;  // no counter may be below
+};
+
+class TransactionClient {
+ public:
+  TransactionClient(World& world, size_t number) : world_(world), client_(world), number_(number) {}
+
+  void Run() {
+    while (world_.is_open() && !client_.Ask({"CLUSTER", "SET", "MULTI", "SPLIT"}).ok())
+      world_.Sleep(200);
+    set_ms_ = world_.now_ms();
+    for (Renew(); world_.is_open(); world_.SleepUpTo(40))
+      if (!Count(all_.back())) Renew();  // a part may still come, and must not disturb later ones
+    for (const CounterPairs& pairs : all_) {
+      const RespValue first = RespClient(world_).Insist(MGet(pairs));
+      const RespValue second = RespClient(world_, false, kSecondDb).Insist(MGet(pairs));
+      for (size_t i = 0; i < kPairs && world_.good(); ++i)
+        Check(pairs, i, first.elements.at(i).number(), second.elements.at(i).number());
+    }
+  }
+
+ private:
+  void Renew() {
+    ++renewals_;
+    CounterPairs& pairs = all_.emplace_back();
+    for (size_t i = 0; i < kPairs; ++i)
+      pairs.keys.push_back(fmt::format("pair:{}:{}:{}", number_, renewals_, i));
+  }
+
+  static Words MGet(const CounterPairs& pairs) {
+    Words words = {"MGET"};
+    words.insert(words.end(), pairs.keys.begin(), pairs.keys.end());
+    return words;
+  }
+
+  void Check(const CounterPairs& pairs, size_t i, int64_t first, int64_t second) {
+    if (first != second)
+      world_.Problem("{} is {} and {}: a part was executed by halves", pairs.keys[i], first,
+                     second);
+    else if (first < pairs.promised || first > pairs.sent)
+      world_.Problem("{} is {}, but {} was promised and {} transactions were sent", pairs.keys[i],
+                     first, pairs.promised, pairs.sent);
+  }
+
+  /// Returns whether all commands were queued on one connection.
+  bool Queue(const CounterPairs& pairs) {
+    std::vector<Words> commands;
+    for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
+    commands.push_back({"SELECT", std::to_string(kSecondDb)});
+    for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
+    commands.push_back(MGet(pairs));
+    commands.push_back({"SELECT", "0"});
+    commands.push_back(world_.Chance(30) ? Words{"PUBLISH", "pairs", "news"} : Words{"PING"});
+    if (!client_.Ask({"MULTI"}).ok()) return false;
+    const uint64_t connection = client_.connections();
+    return std::ranges::all_of(commands, [&](const Words& words) {
+      return client_.Ask(words).text == "QUEUED" && client_.connections() == connection;
+    });
+  }
+
+  /// Sends a transaction. Returns false if its outcome is not known.
+  bool Count(CounterPairs& pairs) {
+    if (std::vector<Host*> hosts = world_.Members(); !hosts.empty() && world_.Chance(5))
+      client_.GoTo(*world_.Any(hosts));
+    if (!Queue(pairs)) {
+      static_cast<void>(client_.Ask({"DISCARD"}));
+      all_.pop_back();  // after a new connection, a counter may have been raised alone
+      return false;
+    }
+    const uint64_t connection = client_.connections();
+    const RespValue reply = client_.Ask({"EXEC"});
+    if (!reply.ok()) return NoteFailure(pairs, reply);
+    ++pairs.sent;
+    if (world_.topology().shards.size() > 1) world_.Count("split transactions");
+    if (reply.elements.size() != 2 * kPairs + 4) {
+      world_.Problem("EXEC has {} replies", reply.elements.size());
+      return false;
+    }
+    if (world_.weather != World::Weather::kFaults) pairs.promised = pairs.sent;
+    int64_t least = pairs.sent;
+    for (size_t i = 0; i < kPairs; ++i) {
+      const int64_t first = reply.elements[i].number();
+      Check(pairs, i, first, reply.elements[kPairs + 1 + i].number());
+      Check(pairs, i, first, reply.elements[2 * kPairs + 1].elements.at(i).number());
+      least = std::min(least, first);
+    }
+    if (world_.Chance(20) && client_.Ask({"WAIT", "1", "300"}).number() > 0 &&
+        client_.connections() == connection)
+      pairs.promised = least;
+    return true;
+  }
+
+  /// Returns whether the error says that nothing was executed.
+  bool NoteFailure(CounterPairs& pairs, const RespValue& reply) {
+    const auto has = [&](std::string_view word) {
+      return reply.text.find(word) != std::string::npos;
+    };
+    const bool is_lost = reply.kind == RespValue::Kind::kLost || has("without MULTI");
+    const bool is_early = has("CROSSSLOT") && world_.now_ms() - set_ms_ < 3000;
+    // While nothing fails, slots that move are no reason for an error.
+    if (world_.weather == World::Weather::kCalm && !is_lost && !is_early && !has("NOREPLICAS"))
+      world_.Problem("{} answers EXEC with {}", client_.node(), reply.text);
+    if (!is_lost && !reply.Says("PARTIAL") && !reply.Says("UNCERTAIN")) return true;
+    ++pairs.sent;
+    return false;
+  }
+
+  World& world_;
+  RespClient client_;
+  const size_t number_;
+  size_t renewals_ = 0;
+  std::vector<CounterPairs> all_;
+  int64_t set_ms_ = 0;
+};
+
+}  // namespace
+
+void UseSplitTransactions(World& world) {
+  for (const size_t number : {0U, 1U})
+    world.Spawn([&world, number] { TransactionClient(world, number).Run(); });
+}
 
 }  // namespace cloakroom

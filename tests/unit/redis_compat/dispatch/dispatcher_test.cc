@@ -173,12 +173,12 @@ TEST_F(DispatcherTest, MultiQueuesAndExecRunsOneRecord) {
   EXPECT_EQ(h.Records(), 0U);
   std::string out;
   Reply reply(out, 2);
-  ASSERT_TRUE(h.dispatcher.ExecuteQueue(h.client(), reply).has_value());
+  h.dispatcher.ExecuteQueue(h.client(), *h.registry.Find("alone"), reply);
   reply.Flush();
   EXPECT_EQ(out, "*4\r\n+OK\r\n-ERR no such luck\r\n+OK\r\n$1\r\n3\r\n");
   EXPECT_EQ(h.Records(), 1U) << "one record for all of an EXEC";
   EXPECT_FALSE(h.client().in_multi);
-  EXPECT_TRUE(h.client().queued.empty());
+  EXPECT_EQ(h.client().queue.size(), 0U);
 }
 
 TEST_F(DispatcherTest, WhatIsRefusedWhileQueueingBreaksTheTransaction) {

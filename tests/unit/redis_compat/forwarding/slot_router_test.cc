@@ -41,7 +41,8 @@ TEST_F(SlotRouterTest, KeysDecide) {
   EXPECT_EQ(Find({"GET", "a"}).kind, Kind::kSlot);
   EXPECT_EQ(Find({"GET", "a"}).slot, SlotOf("a"));
   EXPECT_EQ(Find({"RENAME", "{a}1", "{a}2"}).slot, SlotOf("a"));
-  EXPECT_EQ(Find({"RENAME", "a", "b"}).kind, Kind::kCrossed);
+  EXPECT_EQ(Find({"RENAME", "a", "b"}).kind, Kind::kSends);
+  EXPECT_EQ(Find({"RENAME", "a", "b"}).slot, SlotOf("a"));
   EXPECT_EQ(Find({"MSETNX", "a", "1", "b", "2"}).kind, Kind::kCrossed);
   EXPECT_EQ(Find({"MSET", "a", "1", "b", "2"}).kind, Kind::kSplit);
   EXPECT_EQ(Find({"EVAL", "return 1", "2", "a", "b"}).kind, Kind::kCrossed);

@@ -38,7 +38,11 @@ TEST_F(ClientTest, TheLineSaysWhatClientsParse) {
   client.fd = 9;
   client.name = "web";
   client.in_multi = true;
-  client.queued = {{"get", "k"}};
+  const CommandSpec spec{};
+  Command get;
+  get.spec = &spec;
+  constexpr std::string_view kWords[] = {"get", "k"};
+  client.queue.Add(get, Args(kWords));
   client.created_ms = 1000;
   client.last_active_ms = 4000;
   client.last_command = "client|list";

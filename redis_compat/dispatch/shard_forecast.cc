@@ -1,0 +1,164 @@
+#include "redis_compat/dispatch/shard_forecast.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_settings.h"
+#include "store/base/coding.h"
+#include "store/base/hash.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kTellChangeMs = 100;  // the least pause between messages, unless a row is new
+constexpr TimeMs kTellAgainMs = 1000;  // for nodes that have started since, or missed a message
+
+struct Advice {
+  std::string_view reason;
+  std::string_view remedy;
+};
+
+/// By Obstacle.
+constexpr Advice kAdvice[] = {
+    {},
+    {"keys", "Give its keys the same {tag}"},
+    {"multi", "Use CLUSTER SET MULTI SPLIT or give the keys of the transaction the same {tag}"},
+    {"watch", "Give the keys of WATCH and of the transaction the same {tag}"},
+    {"nested", "Send it outside of MULTI and scripts"},
+    {"script_keys", "Give all keys that the script uses the same {tag} and name one in KEYS"},
+    {"script_asks_all", "Send commands that ask all shards outside of the script"},
+    {"pattern", "Begin the patterns of BY and GET with the {tag} of the key"},
+    {"databases", "Do without it because shards cannot swap databases together"},
+    {"large_value", "Give both keys the same {tag} or keep the value below 2 MB"},
+    {"cluster_client_port", "Give its keys the same {tag} or connect to the main port"},
+};
+
+bool IsCommandName(std::string_view name) {
+  constexpr size_t kBytesMax = 64;
+  return !name.empty() && name.size() <= kBytesMax &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.|_-") == std::string::npos;
+}
+
+}  // namespace
+
+const Topology* ShardForecast::topology() const {
+  return server_.cluster == nullptr ? nullptr : server_.cluster->topology();
+}
+
+bool ShardForecast::HasManyShards() const {
+  return topology() != nullptr && topology()->shards.size() > 1;
+}
+
+void ShardForecast::NoteCommand(const ClientState& client, const Command& command, Args words) {
+  const CommandSpec& spec = *command.spec;
+  const bool is_script = (spec.flags & kRunsScripts) != 0;
+  Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
+  // NoteQueue and the script's runner judge what they call.
+  const bool is_free = client.in_exec || ((spec.flags & kSplitsKeys) != 0 && !client.cluster_aware);
+  keys_.clear();
+  if (!is_free && FindKeys(spec, words, keys_) && keys_.size() > 1 && !HasManyShards())
+    if (const Obstacle its = PlaceOf(spec, words, {}).ObstacleFor(client.cluster_aware);
+        its != Obstacle::kNone)
+      obstacle = its;
+  constexpr size_t kKeysKept = 1024;
+  if (keys_.capacity() > kKeysKept) std::vector<size_t>().swap(keys_);
+  Count(command, obstacle);
+}
+
+void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
+  if (HasManyShards()) return;
+  QueueSlots slots;
+  for (const ClientState::WatchedKey& watched : client.watched) slots.AddSlot(SlotOf(watched.key));
+  client.queue.ForEach([&slots](const Command& command, Args words) {
+    if (NeedsPrimary(*command.spec)) slots.Add(command, words, PlaceOf(*command.spec, words, {}));
+  });
+  Count(slots.misfit() != nullptr ? *slots.misfit() : exec,
+        slots.ObstacleFor({.watches = !client.watched.empty(),
+                           .cluster_aware = client.cluster_aware,
+                           .splits = SplitsTransactions(topology())}));
+}
+
+bool ShardForecast::Refuses(const Command& command, Obstacle obstacle) {
+  if (HasManyShards()) return true;
+  Count(command, obstacle);
+  return false;
+}
+
+void ShardForecast::Count(const Command& command, Obstacle obstacle) {
+  const uint64_t call = command.stats.calls + 1;
+  if (obstacle == Obstacle::kNone || std::exchange(counted_call_[command.id], call) == call) return;
+  const bool is_new = ++own_[{command.full_name, obstacle}] == 1;
+  pause_ms_ = std::min(pause_ms_, is_new ? 0 : kTellChangeMs);
+}
+
+std::vector<ShardForecast::Row> ShardForecast::Rows() const {
+  Counts all = own_;
+  for (const auto& [node, counts] : heard_)
+    for (const auto& [what, calls] : counts) all[what] += calls;
+  std::vector<Row> rows;
+  for (const auto& [what, calls] : all) {
+    const Advice& advice = kAdvice[static_cast<size_t>(what.second)];
+    rows.push_back({what.first, what.second, calls, advice.reason, advice.remedy});
+  }
+  return rows;
+}
+
+std::vector<ShardForecast::Row> ShardForecast::OpenRows() const {
+  if (HasManyShards()) return {};
+  std::vector<Row> rows = Rows();
+  if (SplitsTransactions(topology()))
+    std::erase_if(rows, [](const Row& row) { return row.obstacle == Obstacle::kTransaction; });
+  return rows;
+}
+
+void ShardForecast::Reset() {
+  Clear();
+  resets_ = true;
+}
+
+// The others are told even that there is nothing: they may have heard older counts since.
+void ShardForecast::Clear() {
+  own_.clear();
+  heard_.clear();
+  counted_call_ = {};
+  pause_ms_ = 0;
+}
+
+// The payload is a varint that is 1 after a reset, and for each row its sized command, its obstacle
+// and its calls as varints.
+void ShardForecast::Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_view payload)> post) {
+  if (now - told_ms_ < pause_ms_ || topology() == nullptr) [[likely]]
+    return;
+  told_ms_ = now;
+  pause_ms_ = own_.empty() || HasManyShards() ? kNever : kTellAgainMs;
+  std::string payload;
+  AppendVarint(payload, std::exchange(resets_, false) ? 1 : 0);
+  for (const auto& [what, calls] : own_) {
+    AppendSized(payload, what.first);
+    AppendVarint(payload, static_cast<uint64_t>(what.second));
+    AppendVarint(payload, calls);
+  }
+  for (const TopologyNode& node : topology()->nodes)
+    if (node.id != server_.cluster->self() && node.build >= ClusterSwitch::kFirstBuild)
+      post(node.id, payload);
+}
+
+void ShardForecast::Hear(NodeId from, std::string_view payload) {
+  ByteReader in(payload);
+  const bool resets = in.Varint() != 0;
+  Counts counts;
+  while (in.left() > 0 && counts.size() < kCommandsMax) {
+    const std::string_view command = in.Sized();
+    const uint64_t obstacle = in.Varint();
+    const uint64_t calls = in.Varint();
+    if (!IsCommandName(command)) in.Fail();
+    if (obstacle != 0 && obstacle < std::size(kAdvice))  // a later build may know more
+      counts[{std::string(command), static_cast<Obstacle>(obstacle)}] = calls;
+  }
+  if (!in.ok()) return;
+  if (resets) Clear();
+  heard_[from] = std::move(counts);
+}
+
+}  // namespace cloakroom

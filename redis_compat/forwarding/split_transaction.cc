@@ -1,0 +1,205 @@
+#include "redis_compat/forwarding/split_transaction.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "redis_compat/dispatch/slot_rule.h"
+#include "redis_compat/forwarding/transaction_plan.h"
+#include "redis_compat/migrate/command_text.h"
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+/// Removes the replies to MULTI and to the queued commands, which are a line each, from the
+/// beginning of `replies`. Returns the first error among them without its sign, if there is one.
+std::string_view SkipQueued(std::string_view& replies) {
+  std::string_view error;
+  while (replies.starts_with('+') || replies.starts_with('-')) {
+    const size_t size = replies.find('\n') + 1;
+    if (size == replies.size()) break;
+    if (error.empty() && replies.front() == '-') error = replies.substr(1, size - 1);
+    replies.remove_prefix(size);
+  }
+  return error;
+}
+
+std::string Discarded(std::string_view line) {
+  return fmt::format("-EXECABORT Transaction discarded because of: {}", line);
+}
+
+}  // namespace
+
+SplitTransaction::SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases,
+                                   const SlotRouter& router)
+    : queue_(std::move(queue)), router_(router), first_db_(db), last_db_(db) {
+  queue_.ForEach([&](const Command& command, Args words) {
+    const CommandSpec& spec = *command.spec;
+    const std::optional<uint32_t> selected = SelectedDb(spec, words, databases);
+    if (selected) select_ = words[0];
+    last_db_ = selected.value_or(last_db_);
+    QueueSlots slots;
+    if (NeedsPrimary(spec)) slots.Add(command, words, router.Find(spec, words, {}));
+    pending_.push_back({.step = steps_.size(),
+                        .words = {words.words().begin(), words.words().end()},
+                        .slots = slots.slots()});
+    steps_.push_back({.db = last_db_, .selects = selected.has_value()});
+  });
+}
+
+ShardId SplitTransaction::OwnerOf(uint32_t slot) const {
+  const ShardId owner = router_.has_many() ? router_.OwnerOf(slot) : kNoShard;
+  return owner == kNoShard ? router_.home() : owner;
+}
+
+bool SplitTransaction::IsAllIn(const Piece& piece, ShardId shard) const {
+  return std::ranges::all_of(piece.slots, [&](uint32_t slot) { return OwnerOf(slot) == shard; });
+}
+
+bool SplitTransaction::HasMoved(size_t part) const {
+  const Sent& sent = round_[part];
+  return !std::ranges::all_of(sent.pieces,
+                              [&](size_t at) { return IsAllIn(pending_[at], sent.shard); });
+}
+
+std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
+    FunctionRef<bool(ShardId)> seems_dead) {
+  const bool has_effect = any_executed_ || any_uncertain_;
+  // This node has heard of the second shard only now.
+  if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
+    failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction) + "\r\n");
+  if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
+  Divide();
+  round_ = Group();
+  const auto keep_only = [this](const auto& is_due) {
+    if (std::ranges::any_of(round_, is_due)) std::erase_if(round_, std::not_fn(is_due));
+  };
+  if (!has_effect && round_.size() > 1)
+    keep_only([&](const Sent& sent) { return seems_dead(sent.shard); });
+  keep_only([](const Sent& sent) { return !sent.publishes; });
+  std::vector<Part> parts;
+  parts.reserve(round_.size());
+  for (Sent& sent : round_) parts.push_back(Encode(sent));
+  return parts;
+}
+
+/// Divides each command whose keys are in several shards. It is divided by slot, and so only once.
+void SplitTransaction::Divide() {
+  std::vector<Piece> pieces;
+  pieces.reserve(pending_.size());
+  for (Piece& piece : pending_) {
+    if (piece.slots.size() <= 1 || IsAllIn(piece, OwnerOf(piece.slots.front()))) {
+      pieces.push_back(std::move(piece));
+      continue;
+    }
+    const CommandSpec& spec = SpecOf(piece);
+    Step& step = steps_[piece.step];
+    step.pieces = std::make_unique<Gathering>(spec.merge, 0, false);
+    for (SlotRouter::Part& part : SlotRouter::Split(spec, Args(piece.words)))
+      pieces.push_back({.step = piece.step,
+                        .words = std::move(part.words),
+                        .slots = {part.slot},
+                        .number = step.pieces->Expect(OwnerOf(part.slot), std::move(part.keys))});
+  }
+  pending_ = std::move(pieces);
+}
+
+/// The pending pieces by shard.
+std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
+  const auto last = std::find_if(pending_.rbegin(), pending_.rend(),
+                                 [](const Piece& piece) { return !piece.slots.empty(); });
+  CHECK(last != pending_.rend());  // a piece without a key is answered with one that has keys
+  std::vector<Sent> parts;
+  std::map<ShardId, size_t> places;
+  for (size_t at = 0; at < pending_.size(); ++at) {
+    const Piece& piece = pending_[at];
+    const ShardId shard = OwnerOf((piece.slots.empty() ? *last : piece).slots.front());
+    const auto [place, is_new] = places.try_emplace(shard, parts.size());
+    if (is_new) parts.push_back({.shard = shard});
+    Sent& sent = parts[place->second];
+    sent.pieces.push_back(at);
+    if ((SpecOf(piece).flags & kPubsub) != 0) sent.publishes = true;
+  }
+  return parts;
+}
+
+/// Writes a part, and notes where the reply to each of its pieces will be.
+SplitTransaction::Part SplitTransaction::Encode(Sent& sent) {
+  Part part{.shard = sent.shard, .bytes = "MULTI\r\n"};
+  uint32_t db = first_db_;
+  const auto select = [&](uint32_t wanted) {
+    if (std::exchange(db, wanted) == wanted) return;
+    AppendCommand(part.bytes, {select_, std::to_string(wanted)});
+    ++part.commands;
+  };
+  for (const size_t at : sent.pieces) {
+    Piece& piece = pending_[at];
+    const Step& step = steps_[piece.step];
+    if (step.selects) db = step.db;
+    select(step.db);
+    AppendCommand(part.bytes, piece.words);
+    piece.element = part.commands++;
+    if (!IsRepeatable(SpecOf(piece))) part.repeatable = false;
+  }
+  select(first_db_);
+  part.bytes += "EXEC\r\n";
+  sent.commands = part.commands;
+  return part;
+}
+
+void SplitTransaction::EndRound(const Gathering& replies) {
+  for (size_t part = 0; part < round_.size(); ++part)
+    if (InjectBug(Bug::kRepeatsTransactionPart) && !replies.ReplyOf(part)) return;
+  for (size_t part = 0; part < round_.size(); ++part)
+    if (const std::optional<std::string_view> reply = replies.ReplyOf(part))
+      Take(round_[part], *reply);
+  round_.clear();
+  std::erase_if(pending_, [](const Piece& piece) { return piece.is_answered; });
+}
+
+void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
+  for (const size_t at : sent.pieces) pending_[at].is_answered = true;
+  const std::string_view refusal = SkipQueued(reply);
+  std::vector<std::string_view> elements;
+  if (reply.starts_with('*')) elements = ElementsOf(reply);
+  if (elements.size() != sent.commands) {
+    if (!reply.starts_with('-'))
+      reply = "-UNCERTAIN The reply of a primary is no transaction's\r\n";
+    // The client must hear of a part that may have been executed, rather than of one that was not.
+    const bool is_uncertain = reply.starts_with("-UNCERTAIN");
+    if (failure_.empty() || (is_uncertain && !any_uncertain_)) {
+      // The client was told QUEUED, so it has not seen why the shard has refused a command.
+      failure_ = refusal.empty() || !router_.has_many() ? std::string(reply) : Discarded(refusal);
+      failed_shard_ = sent.shard;
+    }
+    any_uncertain_ = any_uncertain_ || is_uncertain;
+    return;
+  }
+  any_executed_ = true;
+  for (const size_t at : sent.pieces) {
+    const Piece& piece = pending_[at];
+    Step& step = steps_[piece.step];
+    if (step.pieces != nullptr)
+      step.pieces->Settle(piece.number, elements[piece.element]);
+    else
+      step.reply = elements[piece.element];
+  }
+}
+
+std::string SplitTransaction::Reply() const {
+  if (!failure_.empty() && !any_executed_) return failure_;
+  if (!failure_.empty())
+    return fmt::format("-PARTIAL Some shards have executed their part, but shard {} has said: {}",
+                       failed_shard_, std::string_view(failure_).substr(1));
+  std::string reply = fmt::format("*{}\r\n", steps_.size());
+  for (const Step& step : steps_)
+    reply += step.pieces != nullptr ? step.pieces->Reply() : step.reply;
+  return reply;
+}
+
+}  // namespace cloakroom

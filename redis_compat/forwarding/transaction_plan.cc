@@ -1,0 +1,62 @@
+#include "redis_compat/forwarding/transaction_plan.h"
+
+namespace cloakroom {
+
+std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words, uint32_t databases) {
+  int64_t db = 0;
+  if ((spec.flags & kSelectsDb) == 0 || !ParseInteger(words[1], db) || db < 0 || db >= databases)
+    return std::nullopt;
+  return static_cast<uint32_t>(db);
+}
+
+TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& router,
+                                 uint32_t databases,
+                                 FunctionRef<bool(const CommandSpec&)> reads_here)
+    : client_(client), router_(router) {
+  client.queue.ForEach([&](const Command& command, Args words) {
+    const CommandSpec& spec = *command.spec;
+    if (NeedsPrimary(spec)) {
+      if (router.has_many() || !reads_here(spec)) needs_primary_ = true;
+      if (!IsRepeatable(spec)) repeatable_ = false;
+      slots_.Add(command, words, router.Find(spec, words, {}));
+    } else if ((spec.flags & kNoScript) != 0) {
+      is_mixed_ = true;  // it changes the connection, or administers the node
+    } else if (const std::optional<uint32_t> db = SelectedDb(spec, words, databases)) {
+      db_ = static_cast<int32_t>(*db);
+    }
+  });
+}
+
+TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here) const {
+  const bool watches = watching != kNoShard || !client_.watched.empty();
+  if (!needs_primary_ && !watches) return {Way::kHere};
+  if (is_mixed_) return {Way::kMixed};
+  // A single shard takes everything. Yet the cluster may have got another, of which this node has
+  // not heard. So a transaction that could be split is sent in a way that allows for that.
+  const bool has_many = router_.has_many();
+  const Obstacle obstacle =
+      slots_.ObstacleFor({.watches = watches, .splits = !has_many || router_.splits()});
+  if (obstacle == Obstacle::kNone && slots().size() > 1) return {Way::kSplit};
+  if (obstacle != Obstacle::kNone && has_many)
+    return {.way = Way::kRefused, .error = slots_.ErrorOf(obstacle)};
+  const bool has_slot = has_many && !slots().empty();
+  ShardId shard = watching != kNoShard ? watching : router_.keyless();
+  if (has_slot) shard = router_.OwnerOf(slots().front());
+  const bool is_own = is_here && shard == router_.own();
+  if ((watching == kNoShard || watching == shard) && (client_.watched.empty() || is_own))
+    return {Way::kWhole, shard};
+  if (has_slot && client_.watched_at_moves == router_.moves())
+    return {.way = Way::kRefused, .error = slots_.ErrorOf(Obstacle::kWatch)};
+  return {Way::kUnwatched};
+}
+
+// The node that forwards a transaction has decided whether it may be split. If this one decided
+// again, by an older or newer topology, it could refuse a part after others were executed.
+std::string TransactionPlan::BoundError() const {
+  const Obstacle obstacle = slots_.ObstacleFor({.watches = !client_.watched.empty(),
+                                                .cluster_aware = !client_.is_forwarded,
+                                                .splits = true});
+  return obstacle == Obstacle::kNone ? "" : slots_.ErrorOf(obstacle);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,180 @@
+#include "redis_compat/forwarding/split_transaction.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/forwarding/transaction_plan.h"
+#include "redis_compat/modules/all_modules.h"
+
+namespace cloakroom {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::StartsWith;
+
+// The slots of the keys: b 3300, c 7365, d 11298, a 15495.
+class SplitTransactionTest : public testing::Test {
+ protected:
+  using Way = TransactionPlan::Way;
+  static constexpr std::nullopt_t kDropped = std::nullopt;
+
+  SplitTransactionTest() {
+    RegisterAllModules(registry);
+    for (const ShardId shard : {0U, 1U, 2U}) {
+      topology.nodes.push_back({.id = shard + 1, .host = "n"});
+      topology.nodes.back().build = ClusterSwitch::kFirstBuild;
+      topology.shards.push_back(
+          {.id = shard, .primary = shard + 1, .replicas = {{.node = shard + 1}}});
+    }
+    topology.settings[std::string(kMultiSplit.name)] = kMultiSplit.on;
+    Give({{0, 8191, 0}, {8192, 16383, 1}});
+  }
+
+  void Give(std::vector<SlotRange> slots) {
+    topology.slots = std::move(slots);
+    router.Learn(topology, 1);
+  }
+
+  void Queue(const std::vector<std::vector<std::string_view>>& commands) {
+    client.queue = MultiQueue();
+    for (const auto& words : commands)
+      client.queue.Add(*registry.Resolve(Args(words)), Args(words));
+  }
+  void Begin(const std::vector<std::vector<std::string_view>>& commands) {
+    Queue(commands);
+    split = std::make_unique<SplitTransaction>(client.queue, 0, 16, router);
+  }
+  TransactionPlan::Decision Decide(ShardId watching = kNoShard) const {
+    return TransactionPlan(client, router, 16, [](const CommandSpec&) { return false; })
+        .Decide(watching, false);
+  }
+
+  /// The parts of the next round, each as its shard and its words between MULTI and EXEC.
+  std::vector<std::string> Round(ShardId dead = kNoShard) {
+    std::vector<std::string> texts;
+    for (const auto& part : split->NextRound([dead](ShardId shard) { return shard == dead; })) {
+      std::string& text = texts.emplace_back(std::to_string(part.shard));
+      std::istringstream lines(part.bytes);
+      for (std::string word; lines >> word;)
+        if (word != "MULTI" && word != "EXEC" && word[0] != '$')
+          text += word[0] == '*' ? ";" : " " + word;
+    }
+    return texts;
+  }
+
+  void Answer(const std::vector<std::optional<std::string_view>>& replies) {
+    Gathering gathering(ReplyMerge::kByType, 0, false);
+    for (const auto& reply : replies) {
+      const size_t part = gathering.Expect(0);
+      if (reply)
+        gathering.Settle(part, *reply);
+      else
+        gathering.Drop(part);
+    }
+    split->EndRound(gathering);
+  }
+
+  Registry registry;
+  Topology topology;
+  SlotRouter router;
+  ClientState client;
+  std::unique_ptr<SplitTransaction> split;
+};
+
+TEST_F(SplitTransactionTest, RepliesHaveTheOrderOfTheQueue) {
+  Begin({{"INCR", "a"}, {"PING"}, {"DEL", "a", "b"}, {"MGET", "c", "b"}});
+  EXPECT_THAT(Round(), ElementsAre("1; INCR a; DEL a", "0; PING; DEL b; MGET c b"));
+  Answer({"*2\r\n:7\r\n:1\r\n", "*3\r\n+PONG\r\n:1\r\n*2\r\n_\r\n_\r\n"});
+  EXPECT_THAT(Round(), IsEmpty());
+  EXPECT_EQ(split->Reply(), "*4\r\n:7\r\n+PONG\r\n:2\r\n*2\r\n_\r\n_\r\n");
+}
+
+// A channel may be opened anew between two parts, so none of them changes its database for good.
+TEST_F(SplitTransactionTest, SelectHoldsForLaterCommandsInEachShard) {
+  Begin({{"GET", "a"}, {"SELECT", "2"}, {"GET", "a"}, {"GET", "b"}});
+  EXPECT_THAT(Round(),
+              ElementsAre("1; GET a; SELECT 2; GET a; SELECT 0", "0; SELECT 2; GET b; SELECT 0"));
+  Answer({"*4\r\n:1\r\n+OK\r\n:2\r\n+OK\r\n", "*3\r\n+OK\r\n:3\r\n+OK\r\n"});
+  EXPECT_EQ(split->Reply(), "*4\r\n:1\r\n+OK\r\n:2\r\n:3\r\n");
+  EXPECT_EQ(split->db(), 2U);
+}
+
+TEST_F(SplitTransactionTest, OnlyThePartWhoseSlotHasMovedIsDividedAnew) {
+  Begin({{"INCR", "b"}, {"DEL", "a", "d"}, {"PING"}});
+  EXPECT_THAT(Round(), ElementsAre("0; INCR b", "1; DEL a d; PING"));
+  Give({{0, 8191, 0}, {8192, 12000, 2}, {12001, 16383, 1}});
+  EXPECT_FALSE(split->HasMoved(0));
+  EXPECT_TRUE(split->HasMoved(1));
+  Answer({"*1\r\n:5\r\n", kDropped});
+  EXPECT_THAT(Round(), ElementsAre("2; DEL d", "1; DEL a; PING"));
+  Answer({"*1\r\n:1\r\n", "*2\r\n:1\r\n+PONG\r\n"});
+  EXPECT_EQ(split->Reply(), "*3\r\n:5\r\n:2\r\n+PONG\r\n");
+}
+
+TEST_F(SplitTransactionTest, AMessageComesAfterTheWritesOfOtherShards) {
+  Begin({{"INCR", "a"}, {"INCR", "b"}, {"PUBLISH", "news", "x"}});
+  EXPECT_THAT(Round(), ElementsAre("1; INCR a"));
+  Answer({"*1\r\n:1\r\n"});
+  EXPECT_THAT(Round(), ElementsAre("0; INCR b; PUBLISH news x"));
+}
+
+TEST_F(SplitTransactionTest, NothingIsExecutedWhileAShardIsKnownToBeDead) {
+  Begin({{"INCR", "a"}, {"INCR", "b"}});
+  EXPECT_THAT(Round(0), ElementsAre("0; INCR b"));
+  Answer({"-CLUSTERDOWN no primary\r\n"});
+  EXPECT_THAT(Round(0), IsEmpty());
+  EXPECT_EQ(split->Reply(), "-CLUSTERDOWN no primary\r\n");
+}
+
+TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
+  Begin({{"INCR", "a"}, {"SELECT", "1"}, {"INCR", "b"}});
+  ASSERT_EQ(Round().size(), 2U);
+  Answer(
+      {"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", "+OK\r\n-OOM full\r\n-OOM too\r\n-EXECABORT errors\r\n"});
+  EXPECT_EQ(split->Reply(),
+            "-PARTIAL Some shards have executed their part, but shard 0 has said: EXECABORT "
+            "Transaction discarded because of: OOM full\r\n");
+  EXPECT_EQ(split->db(), 0U);
+  Begin({{"INCR", "a"}, {"INCR", "b"}});
+  ASSERT_EQ(Round().size(), 2U);
+  Answer({"-EXECABORT full\r\n", "-UNCERTAIN lost\r\n"});
+  EXPECT_THAT(split->Reply(), StartsWith("-UNCERTAIN"));
+}
+
+// The node has sent the transaction whole, because it knew of one shard.
+TEST_F(SplitTransactionTest, ALateSecondShardSplitsNothingWithoutTheSetting) {
+  const std::vector<TopologyShard> shards = topology.shards;
+  topology.shards.resize(1);
+  topology.settings.clear();
+  Give({{0, 16383, 0}});
+  Begin({{"DEL", "a", "b"}});
+  EXPECT_EQ(Decide().way, Way::kSplit);
+  EXPECT_THAT(Round(), ElementsAre("0; DEL a b"));
+  topology.shards = shards;
+  Give({{0, 8191, 0}, {8192, 16383, 1}});
+  Answer({kDropped});
+  EXPECT_THAT(Round(), IsEmpty());
+  EXPECT_THAT(split->Reply(), HasSubstr("CLUSTER SET MULTI SPLIT"));
+}
+
+// A primary of an earlier build would refuse its part.
+TEST_F(SplitTransactionTest, NothingIsSplitWithWatchOrWhileANodeIsOld) {
+  Queue({{"INCR", "a"}, {"INCR", "b"}});
+  EXPECT_EQ(Decide().way, Way::kSplit);
+  EXPECT_THAT(Decide(0).error, HasSubstr("WATCH"));
+  --topology.nodes[1].build;
+  router.Learn(topology, 1);
+  EXPECT_EQ(Decide().way, Way::kRefused);
+}
+
+}  // namespace
+}  // namespace cloakroom
