@@ -11,12 +11,9 @@ namespace cloakroom {
 /// Computes which slots must move so that the load of all shards is level, and no slot more.
 ///
 /// It begins with any state. Slots may have no owner, owners may be missing in `shards`, and
-/// drained shards have weight 0. In the end, a shard whose fair share is s = 16384 x weight / total
-/// weight owns floor(s) or ceil(s) slots. No plan can do with fewer moves: every slot without an
-/// owner in `shards` moves once, and each shard gives up what exceeds its target. The targets that
-/// are rounded up go to the shards that have so many slots already.
+/// drained shards have weight 0. Imbalance says how many slots each shard gives or takes.
 ///
-/// Among those plans it picks the one that follows the ring of `shards`. Again and again, the slot
+/// Among such plans it picks the one that follows the ring of `shards`. Again and again, the slot
 /// moves that passes the fewest virtual nodes on its way to a shard in need. So a slot goes to its
 /// natural owner if it can, and one that is at its natural owner leaves last.
 ///

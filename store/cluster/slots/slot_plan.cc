@@ -6,11 +6,13 @@
 #include <utility>
 
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/ring/range_plan.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr uint64_t kMemoryMibMax = uint64_t{1} << 23;  // more counts as this, so no share overflows
+constexpr uint32_t kFirstBuildWithRanges = 7;
 
 /// Rounds memory to one of eight steps for each doubling, so that small differences between
 /// machines move no slots.
@@ -38,27 +40,44 @@ bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_sl
   return has_slots || in_step >= ShardRules::Of(topology).replication_factor();
 }
 
-/// The moves that level the cluster. There are none if no shard gets slots.
-std::vector<SlotMove> MovesOf(const Topology& topology) {
-  const auto plan = [&topology](std::span<const SlotRange> ranges, bool of_friends) {
-    const ShardShares shares = SharesOf(topology, of_friends);
-    return RebalancePlan(OwnersOf(ranges), shares.rounded, kVirtualNodes, shares.exact)
-        .value_or(std::vector<SlotMove>());
-  };
-  std::vector<SlotMove> moves = plan(topology.slots, false);
-  if (topology.friend_slots.empty()) return moves;
-  for (const SlotMove& move : plan(topology.friend_slots, true))
-    moves.push_back({static_cast<uint16_t>(kSlotCount + move.slot), move.from, move.to});
-  return moves;
-}
-
 /// Gives `shard` those of `slots` that are among the kSlotCount from `first` on.
-void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first,
-                  const std::vector<SlotSpan>& slots, ShardId shard) {
-  SlotMap owners = OwnersOf(ranges);
+void AssignOwners(SlotMap& owners, uint32_t first, const std::vector<SlotSpan>& slots,
+                  ShardId shard) {
   for (const SlotSpan& span : slots)
     for (uint32_t slot = span.first; slot <= span.last; ++slot)
       if (slot - first < kSlotCount) owners.Assign(static_cast<uint16_t>(slot - first), shard);
+}
+
+enum class Transfers : uint8_t { kUndone, kDone };
+
+/// The moves that level the cluster. There are none if no shard gets slots.
+std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Transfers::kUndone) {
+  std::vector<SlotMove> moves;
+  for (const uint32_t first : {0U, uint32_t{kSlotCount}}) {
+    const bool of_friends = first != 0;
+    if (of_friends && topology.friend_slots.empty()) break;
+    SlotMap owners = OwnersOf(of_friends ? topology.friend_slots : topology.slots);
+    if (transfers == Transfers::kDone)
+      for (const TopologyShard& shard : topology.shards)
+        AssignOwners(owners, first, shard.transfer.slots, shard.transfer.to);
+    const ShardShares shares = SharesOf(topology, of_friends);
+    // Older builds follow the ring. Shards with different plans would move too many slots.
+    const Result<std::vector<SlotMove>> plan =
+        NodeBefore(topology, kFirstBuildWithRanges) == nullptr
+            ? RangePlan(owners, shares.rounded, shares.exact)
+            : RebalancePlan(owners, shares.rounded, kVirtualNodes, shares.exact);
+    if (!plan) continue;
+    for (const SlotMove& move : *plan)
+      moves.push_back({static_cast<uint16_t>(first + move.slot), move.from, move.to});
+  }
+  return moves;
+}
+
+/// As AssignOwners, for ranges. Joins neighbouring ranges of one shard.
+void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first,
+                  const std::vector<SlotSpan>& slots, ShardId shard) {
+  SlotMap owners = OwnersOf(ranges);
+  AssignOwners(owners, first, slots, shard);
   ranges.clear();
   for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
     const auto at = static_cast<uint16_t>(first + slot);
@@ -151,31 +170,29 @@ Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMem
 std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId from,
                                            FunctionRef<uint64_t(uint32_t slot)> size_of,
                                            uint64_t size_max, size_t slots_max) {
+  moves_.clear();
   if (topology.shards.size() < 2) return std::nullopt;
-  std::pair shares(SharesOf(topology),
-                   topology.friend_slots.empty() ? ShardShares() : SharesOf(topology, true));
-  std::pair owners(topology.slots, topology.friend_slots);
-  if (moves_.empty() && shares == shares_ && owners == owners_) return std::nullopt;
+  // Each transfer is planned anew, with those under way counted as done. So shards that plan at
+  // different times never give a taker more than it needs.
+  moves_ = MovesOf(topology, Transfers::kDone);
   const SlotSet own = SlotsOwnedBy(topology, from);
-  const auto is_done = [&](const SlotMove& move) { return move.from != from || !own[move.slot]; };
-  std::erase_if(moves_, is_done);
-  if (shares != shares_ || moves_.empty()) {
-    shares_ = std::move(shares);
-    owners_ = std::move(owners);
-    moves_ = MovesOf(topology);
-    std::erase_if(moves_, is_done);
-  }
+  std::erase_if(moves_, [&](const SlotMove& move) { return move.from != from || !own[move.slot]; });
   if (moves_.empty()) return std::nullopt;
   SlotTransfer next{.to = moves_.front().to};
+  std::vector<uint16_t> slots;
   uint64_t size = 0;
   for (const SlotMove& move : moves_) {
     if (move.to != next.to) continue;
     size += size_of(move.slot);
-    if ((size > size_max && !next.slots.empty()) || slots_max-- == 0) break;
-    if (!next.slots.empty() && next.slots.back().last + 1U == move.slot)
-      next.slots.back().last = move.slot;
+    if ((size > size_max && !slots.empty()) || slots.size() == slots_max) break;
+    slots.push_back(move.slot);
+  }
+  std::ranges::sort(slots);
+  for (const uint16_t slot : slots) {
+    if (!next.slots.empty() && next.slots.back().last + 1U == slot)
+      next.slots.back().last = slot;
     else
-      next.slots.push_back({move.slot, move.slot});
+      next.slots.push_back({slot, slot});
   }
   return next;
 }

@@ -23,7 +23,6 @@ void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId
 struct ShardShares {
   std::vector<uint64_t> exact;  // in the order of the topology's shards
   ShardList rounded;            // for the ring, on which an ordinary shard has weight one
-  friend bool operator==(const ShardShares&, const ShardShares&) = default;
 };
 /// A shard gets as much as the memory of its smallest node is worth, times its weight. One that
 /// leaves gets nothing, and neither does a new one that lacks replicas. Friend slots
@@ -42,7 +41,7 @@ inline constexpr uint64_t kFreePart = 10;
 [[nodiscard]] Result<void> CheckRoom(const Topology& topology,
                                      const std::map<ShardId, NodeMemory>& memory);
 
-/// Knows which slots a shard should hand over, by the RebalancePlan of the cluster.
+/// Knows which slots a shard should hand over, by the RangePlan of the cluster.
 class SlotPlan {
  public:
   /// The next slots that `from` should hand over to one other shard, in order. No value: none.
@@ -56,9 +55,6 @@ class SlotPlan {
   [[nodiscard]] static uint32_t Left(const Topology& topology);
 
  private:
-  // For which shares and owners moves_ was made.
-  std::pair<ShardShares, ShardShares> shares_;  // of key slots, and of friend slots
-  std::pair<std::vector<SlotRange>, std::vector<SlotRange>> owners_;
   std::vector<SlotMove> moves_;
 };
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "store/cluster/ring/range_plan.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/seeds.h"
 
@@ -54,9 +55,15 @@ void ExpectLevel(const SlotMap& map, const ShardList& shards) {
   EXPECT_EQ(sum, kSlotCount);
 }
 
-// Plans, carries out, and checks all that a plan promises. Returns the moves.
+// Plans, carries out, and checks all that a plan promises. Returns the moves. The plan by ranges
+// must do as well from the same state.
 std::vector<SlotMove> Rebalance(SlotMap& map, const ShardList& shards) {
   const uint64_t least = LeastMoves(map, shards);
+  const auto by_ranges = RangePlan(map, shards).value();
+  EXPECT_EQ(by_ranges.size(), least);
+  SlotMap ranged = map;
+  ranged.Apply(by_ranges);
+  ExpectLevel(ranged, shards);
   const auto moves = RebalancePlan(map, shards, 64).value();
   EXPECT_EQ(moves.size(), least);
   for (size_t i = 0; i < moves.size(); ++i) {
@@ -66,6 +73,7 @@ std::vector<SlotMove> Rebalance(SlotMap& map, const ShardList& shards) {
   map.Apply(moves);
   ExpectLevel(map, shards);
   EXPECT_TRUE(RebalancePlan(map, shards, 64)->empty()) << "what is level must stay";
+  EXPECT_TRUE(RangePlan(map, shards)->empty());
   return moves;
 }
 
@@ -206,6 +214,7 @@ TEST(RebalancePlanTest, MoreShardsThanSlots) {
 }
 
 TEST(RebalancePlanTest, RefusesShardsThatCannotOwn) {
+  EXPECT_EQ(RangePlan({}, ShardList{{1, 0}}).error().code, Code::kOutOfRange);
   EXPECT_EQ(RebalancePlan({}, {}).error().code, Code::kOutOfRange);
   EXPECT_EQ(RebalancePlan({}, ShardList{{1, 0}}).error().code, Code::kOutOfRange);
   EXPECT_EQ(RebalancePlan({}, ShardList{{1, 5}, {1, 5}}).error().code, Code::kInvalid);

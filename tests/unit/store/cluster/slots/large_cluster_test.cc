@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/ring/range_plan.h"
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/topology/topology_document.h"
 #include "tests/support/seeded_random.h"
@@ -108,8 +109,7 @@ class LargeClusterTest : public testing::TestWithParam<uint32_t> {
   /// that lose slots by its first plan, and three others.
   [[nodiscard]] std::vector<size_t> Planners() {
     const ShardShares shares = SharesOf(topology);
-    const auto moves =
-        RebalancePlan(OwnersOf(topology.slots), shares.rounded, kVirtualNodes, shares.exact);
+    const auto moves = RangePlan(OwnersOf(topology.slots), shares.rounded, shares.exact);
     std::set<ShardId> givers;
     for (const SlotMove& move : *moves) givers.insert(move.from);
     std::vector<size_t> planners;

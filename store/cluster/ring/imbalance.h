@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "store/cluster/ring/slot_map.h"
+
+namespace cloakroom {
+
+/// How many slots each shard must give or take, so that the load is level after the fewest moves.
+/// Which slots these are is left to a plan.
+///
+/// A shard whose fair share is s = 16384 x weight / total weight is to own floor(s) or ceil(s)
+/// slots. No plan can do with fewer moves: every slot without an owner in the list moves once, and
+/// each shard gives up what exceeds its target. The targets that are rounded up go to the shards
+/// that have so many slots already.
+///
+/// Shards are named by their index in the list. The index behind the last stands for all owners
+/// that are not listed, and for none.
+class Imbalance {
+ public:
+  ///   shares        one number for each shard, in place of its weight; each is below 2^50. Empty:
+  ///                 the weights count
+  ///   claims        one number for each shard, or none. Where rounding saves no move, the shard
+  ///                 whose claim is furthest above its floor is rounded up, or else the first
+  ///   precondition  CheckShards accepts `shards`, which outlives this
+  Imbalance(const SlotMap& owners, std::span<const WeightedShard> shards,
+            std::span<const uint64_t> shares, std::span<const uint32_t> claims = {});
+
+  [[nodiscard]] uint32_t IndexOf(ShardId shard) const;
+  /// The index of the slot's owner, after the moves so far.
+  [[nodiscard]] uint32_t OwnerOf(uint32_t slot) const { return owner_[slot]; }
+  [[nodiscard]] uint32_t NeedOf(uint32_t shard) const { return need_[shard]; }
+  [[nodiscard]] uint32_t SurplusOf(uint32_t shard) const { return surplus_[shard]; }
+  [[nodiscard]] bool is_level() const { return missing_ == 0; }
+
+  /// Precondition: the slot's owner has a surplus, and `to` is in need.
+  void Move(uint32_t slot, uint32_t to);
+  /// The moves so far, in their order.
+  [[nodiscard]] const std::vector<SlotMove>& moves() const { return moves_; }
+
+ private:
+  const SlotMap& owners_;
+  std::span<const WeightedShard> shards_;
+  std::vector<uint32_t> owner_;
+  std::vector<uint32_t> need_;
+  std::vector<uint32_t> surplus_;
+  uint32_t missing_ = 0;  // the sum of need_
+  std::vector<SlotMove> moves_;
+};
+
+}  // namespace cloakroom
