@@ -57,8 +57,12 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
   AppendAux(head, "ctime", std::to_string(options.wall_ms / 1000));
   AppendAux(head, "aof-base", "0");
   if (!options.is_export) AppendAux(head, kDumpMakerField, kCloakroomVersion);
-  capture_ =
-      std::make_unique<KeyspaceCapture>(keys, header.time_ms, static_cast<CaptureSink&>(*this));
+  CaptureSink* sink = this;
+  if (const SlotSet* const own = keys.sessions().own_slots()) {
+    filter_ = std::make_unique<SlotFilter>(*own, *sink);
+    sink = filter_.get();
+  }
+  capture_ = std::make_unique<KeyspaceCapture>(keys, header.time_ms, *sink);
   if ((!has_sessions_ && !keys.HasRows()) || options.is_export) image_.reset();
   AddImage();  // its header stands before the first key
 }

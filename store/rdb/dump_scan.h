@@ -17,6 +17,7 @@
 #include "store/rdb/byte_pieces.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/redis_form.h"
+#include "store/rdb/slot_filter.h"
 #include "store/sessions/namespaces.h"
 #include "store/table/position_set.h"
 
@@ -28,6 +29,7 @@ inline constexpr std::string_view kDumpImageField = "cloakroom-image";
 
 /// The dump file of a keyspace at the moment when the scan is made, as bytes in Redis's format. The
 /// keyspace may continue to change, as during an ImageScan. The scan opens no file and no socket.
+/// Of a shard, the file has the slots that it owns at that moment.
 ///
 /// Sessions are hashes in it, as rdb_session.h describes. No session can be made of such a hash. So
 /// if the state has ever had sessions or policies, the file also holds an image of the whole state,
@@ -118,8 +120,9 @@ class DumpScan final : private CaptureSink {
   std::optional<uint32_t> selected_;           // the database at the end of Whole()
   std::string part_;                           // a buffer, kept for its memory
   size_t largest_ = 0;
-  bool stepping_ = false;  // false: what the sink gets is handed out before a change
-  bool sealed_ = false;    // out_ ends with the checksum
+  bool stepping_ = false;               // false: what the sink gets is handed out before a change
+  bool sealed_ = false;                 // out_ ends with the checksum
+  std::unique_ptr<SlotFilter> filter_;  // nullptr: all slots are the shard's
   std::unique_ptr<KeyspaceCapture> capture_;
 };
 

@@ -139,6 +139,7 @@ Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  ctx.client.knows_nodes = true;
   const ClusterView view(ctx);
   std::string text;
   for (const TopologyNode& node : view.topology().nodes)

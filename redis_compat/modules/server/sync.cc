@@ -1,9 +1,17 @@
 // SYNC, PSYNC and REPLCONF: the part of Redis's replication with which tools fetch a dump file. No
 // changes follow the file, so a Redis that wants to be a replica gets none.
 
+#include <fmt/format.h>
+
+#include <string>
+
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
+#include "store/cluster/slots/slot_rest.h"
 
 namespace cloakroom {
 namespace {
@@ -38,19 +46,69 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
   return RefuseRedisReplica(ctx);
 }
 
+/// Has all slots rest with their owners. Returns whether they do, and a dump file can begin now.
+/// If not, the client waits.
+Result<bool> RestSlots(CommandContext& ctx) {
+  constexpr TimeMs kLookAgainMs = 20;
+  ClusterControl& cluster = *ctx.server.cluster;
+  const TimeMs steady = ctx.dispatcher.shard().steady();
+  // While the client waits for an image, the value is new each second. That prolongs the rest.
+  TRY(const auto rests, AwaitJob(ctx, [&] {
+        return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
+                                      fmt::format("{} {}", ctx.client.id, steady / 1000));
+      }));
+  if (rests && !ctx.server.persistence.IsSaving()) return true;
+  AwaitTime(ctx, steady + kLookAgainMs);
+  return false;
+}
+
+/// Answers with a dump file that has no key, and no checksum.
+void SendEmptyDump(ClientState& client, Reply& reply) {
+  const std::string mark(40, 'e');
+  reply.out() += fmt::format("$EOF:{0}\r\nREDIS0010\xff{1}{0}", mark, std::string(8, '\0'));
+  client.close_after_reply = true;
+}
+
+void SendOwnDump(CommandContext& ctx) {
+  ctx.client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
+  if (!ctx.client.takes_dump) ctx.server.persistence.SendDump(ctx.client);
+}
+
+/// `redis-cli --cluster backup` sends SYNC to one node after the other that CLUSTER NODES has
+/// called a master. It sends no REPLCONF, but knows the mark at the end of a file.
+Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
+  const ClusterControl& cluster = *ctx.server.cluster;
+  const Topology* const topology = cluster.topology();
+  if (topology != nullptr && NodeBefore(*topology, SlotRest::kFirstBuild) != nullptr)
+    return Fail(Code::kUnavailable,
+                "This backup needs all nodes upgraded. Use cloakroom-cli cluster backup");
+  TRY(const bool may_begin, RestSlots(ctx));
+  if (!may_begin) return {};
+  const TopologyShard* const shard = topology->ShardWith(cluster.self());
+  if (shard != nullptr && shard->primary != cluster.self())
+    return Fail(Code::kUnavailable,
+                "This node is not the primary of shard {}. Begin the backup again", shard->id);
+  if (shard == nullptr)
+    SendEmptyDump(ctx.client, reply);  // a spare may still have what it once had as a replica
+  else
+    SendOwnDump(ctx);
+  return {};
+}
+
 /// SYNC -> a dump file, and the connection closes.
-Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
+Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
   if (client.is_redis_replica) return RefuseRedisReplica(ctx);
   if (client.monitor || client.subscribed())
     return Fail(Code::kInvalid, "SYNC needs a connection that gets no messages");
+  if (client.knows_nodes && !client.takes_end_mark && !client.takes_dump)
+    return SyncForClusterBackup(ctx, reply);
   // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.
-  if (!client.takes_end_mark)
+  if (!client.takes_end_mark && !client.takes_dump)
     return Fail(Code::kUnavailable,
                 "The size of a dump file is not known before its end, so SYNC needs REPLCONF capa "
                 "eof. Use redis-cli 6 or later, or copy the file that BGSAVE writes");
-  client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
-  if (!client.takes_dump) ctx.server.persistence.SendDump(client);
+  SendOwnDump(ctx);
   return {};
 }
 

@@ -28,7 +28,8 @@ SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send 
       sender_(shard.keys(), options_.slots, options.hash_seed, options.with_policies),
       heard_us_(clock.MonotonicUs()) {}
 
-bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePace& pace) {
+bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, uint64_t own_safe,
+                      MovePace& pace) {
   own_safe_ = own_safe;
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
@@ -47,14 +48,14 @@ bool SlotExport::Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePa
 size_t SlotExport::FewChanges() const { return kFewChanges << (3 * haste_ / 2); }
 
 /// Begins to hold the slots when little is left, and lets clients continue if that takes too long.
-void SlotExport::HoldOrRelease(bool may_hold) {
+void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.
     const bool keeps_up = IsSafeSoFar() && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
-    if (!may_hold || !few || !keeps_up || now_us < held_us_ ||
-        shard_.keys().sessions().IsFreeingRevoked())
+    if (!few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().IsFreeingRevoked() ||
+        !may_hold())
       return;
     holds_ = true;
     held_us_ = now_us;

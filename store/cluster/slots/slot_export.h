@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/function_ref.h"
 #include "store/base/slot_set.h"
 #include "store/cluster/slots/move_pace.h"
 #include "store/cluster/slots/slot_message.h"
@@ -33,11 +34,12 @@ class SlotExport {
   SlotExport(Clock& clock, Shard& shard, const Options& options, Send send);
 
   /// Sends what is due, for a slice of time.
-  ///   may_hold  whether clients can do without the slots for a moment
+  ///   may_hold  whether clients can do without the slots for a moment. Asked only when
+  ///             the hold would otherwise begin
   ///   own_safe  up to which record no failover of this shard can lose anything
   ///   pace      limits the bytes, except while the slots are held
   ///   returns  whether there is more to do at once
-  bool Step(int64_t slice_us, bool may_hold, uint64_t own_safe, MovePace& pace);
+  bool Step(int64_t slice_us, FunctionRef<bool()> may_hold, uint64_t own_safe, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
   /// From 0 to 4. It rises while the changes of clients keep the attempt from ending.
@@ -71,7 +73,7 @@ class SlotExport {
   [[nodiscard]] size_t FewChanges() const;
   void SendPiece();
   void SendAgain();
-  void HoldOrRelease(bool may_hold);
+  void HoldOrRelease(FunctionRef<bool()> may_hold);
 
   Clock& clock_;
   Shard& shard_;

@@ -32,6 +32,7 @@ SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Op
       released_(std::move(released)),
       pace_(clock),
       reports_(clock),
+      rest_(clock),
       sweeper_(shard),
       imports_(
           clock, shard, sweeper_,
@@ -96,10 +97,21 @@ void SlotMoves::SetHeld(const SlotSet& held) {
 }
 
 bool SlotMoves::Change(Topology& next) {
+  const bool ends_rest = rest_.End(next, member_.node(), shard_.has_interruptible_capture(),
+                                   [this](NodeId node) { return member_.AbsentMs(node); });
+  return ChangeTransfer(next) || ends_rest;
+}
+
+bool SlotMoves::ChangeTransfer(Topology& next) {
   TopologyShard* const own = ShardIn(next, member_.shard());
   if (own == nullptr || member_.led_epoch() == 0 || own->epoch != member_.led_epoch()) return false;
   bool changes = false;
   SlotTransfer& transfer = own->transfer;
+  // An earlier proposal to hand the slots over has lost against the topology that began the rest.
+  if (SlotRest::IsOn(next)) {
+    transfer.slots.clear();
+    return std::exchange(transfer.to, kNoShard) != kNoShard;
+  }
   if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
     if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
     export_->Commit();
@@ -270,7 +282,8 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     Release();
     return false;
   }
-  const bool more = export_->Step(slice_us, !is_busy_(export_->slots()), Safe(), pace_);
+  const auto may_hold = [this] { return !is_busy_(export_->slots()); };
+  const bool more = export_->Step(slice_us, may_hold, Safe(), pace_);
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());
   }

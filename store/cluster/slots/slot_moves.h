@@ -14,6 +14,7 @@
 #include "store/cluster/slots/slot_export.h"
 #include "store/cluster/slots/slot_imports.h"
 #include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/slots/slot_rest.h"
 #include "store/cluster/slots/slot_sweeper.h"
 #include "store/env/clock.h"
 #include "store/shard/shard.h"
@@ -84,6 +85,7 @@ class SlotMoves {
   [[nodiscard]] uint64_t OwnRecord() const;
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;
+  [[nodiscard]] bool ChangeTransfer(Topology& next);
   void UpdateOrigin();
   void BeginExport();
   bool StepExport(int64_t slice_us);
@@ -103,6 +105,7 @@ class SlotMoves {
   };
   MovePace pace_;
   MoveReports reports_;
+  SlotRest rest_;
   SlotSweeper sweeper_;
   SlotImports imports_;
   SlotPlan plan_;

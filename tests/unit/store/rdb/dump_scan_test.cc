@@ -54,6 +54,33 @@ TEST(DumpScanTest, TheFileIsTheStateOfItsBeginningWhateverChanges) {
   }
 }
 
+// A shard has keys of other slots while they arrive, and after they have left.
+TEST(DumpScanTest, TheFileOfAShardHasOnlyItsOwnSlots) {
+  KeyspaceLog log;
+  SlotSet own;
+  for (int number = 0; number < 20; ++number) {
+    const std::string tag = "{" + std::to_string(number) + "}";
+    log.Put(tag + "small", "x");
+    log.Put(tag + "large", std::string(300'000, static_cast<char>('a' + number)));
+    for (int i = 0; i < 600; ++i) log.SetAdd(tag + "set", {tag + std::to_string(i)});
+    own[SlotOf(tag)] = number % 3 == 0;
+  }
+  log.keys.SetOwnSlots(&own, nullptr);
+  const KeyspaceDump expected = DumpKeyspace(log.keys, log.now);
+  ASSERT_EQ(expected[0].size(), 21U);
+  DumpScan scan(log.keys, {.sequence = log.records.size(), .epoch = 1, .time_ms = log.now},
+                {.redis_version = "7.0.15"});
+  own.reset();  // slots that leave later stay in the file
+  std::string file;
+  ASSERT_TRUE(scan.WriteAll([&file](std::string_view piece) -> Result<void> {
+    file += piece;
+    return {};
+  }));
+  const Result<KeyspaceDump> found = ImportDump(file, log.now);
+  ASSERT_TRUE(found) << found.error().message;
+  EXPECT_TRUE((*found)[0] == expected[0]);
+}
+
 // Without changes, nothing may pile up behind a large value: the dump would be given up.
 TEST(DumpScanTest, LargeValuesLeaveAsTheyAreScanned) {
   KeyspaceLog log;
