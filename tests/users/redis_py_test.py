@@ -1,10 +1,12 @@
-"""The locks of redis-py."""
+"""The locks of redis-py, and its pipelines over several shards."""
 
 import concurrent.futures
+import secrets
 
 import redis
 from redis.exceptions import LockNotOwnedError
 
+from growing import USERS, GrowingCase
 from on_disk import wait_for
 from users import UserCase
 
@@ -55,3 +57,44 @@ class RedisPyLocks(UserCase):
             for done in [threads.submit(sell) for _ in range(2)]:
                 done.result()
         self.assertEqual(client.get("sold"), b"200")
+
+
+class RedisPyOverShards(GrowingCase):
+    """A pipeline is a transaction unless the application says otherwise."""
+    SESSIONS = "session:*"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.redis = self.enterContext(redis.Redis("127.0.0.1", self.entry.port, socket_timeout=60,
+                                                   decode_responses=True))
+
+    def log_in(self, user: str) -> str:
+        key = f"session:{secrets.token_hex()}"
+        with self.redis.lock(f"lock:{user}", timeout=600):
+            pipeline = self.redis.pipeline().setex(key, 1800, user).sadd(f"devices:{user}", key)
+            self.assertEqual(pipeline.smembers(f"devices:{user}").execute(), [True, 1, {key}])
+        return key
+
+    def user_of(self, key: str) -> str | None:
+        return self.redis.get(key)
+
+    def log_out(self, key: str) -> None:
+        pipeline = self.redis.pipeline().delete(key).srem(f"devices:{self.user_of(key)}", key)
+        self.assertEqual(pipeline.execute(), [1, 1])
+
+    def test_pipelines_and_locks_outlast_growth_and_failover(self) -> None:
+        self.set_rule("multi", "split")
+        self.check_logins_outlast_growth_and_failover()
+
+    def test_a_refused_pipeline_names_the_setting_and_changes_nothing(self) -> None:
+        self.add_shard()
+        pipeline = self.redis.pipeline()
+        for user in USERS:
+            pipeline.set(user, 1)
+        with self.assertRaisesRegex(redis.ResponseError, "MULTI SPLIT"):
+            pipeline.execute()
+        self.set_rule("multi", "split")
+        with self.assertRaisesRegex(redis.ResponseError, "slot"):
+            self.redis.transaction(lambda each: (each.multi(), each.set("ana", 1).set("bob", 1)),
+                                   "ana")
+        self.assertEqual(self.redis.dbsize(), 0)
