@@ -80,6 +80,7 @@ void ClusterNode::SetOptions(const Settings& settings) {
   links_->SetAddress(entry.link_address());
   move_options_.bytes_per_second = settings.cluster.migration_bandwidth;
   if (moves_ != nullptr) moves_->SetOptions(move_options_);
+  scripts_.set_bytes_max(settings.script_bytes_max);
 }
 
 Result<std::unique_ptr<ClusterNode>> ClusterNode::Start(const Env& env, const Settings& settings,
@@ -99,14 +100,15 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
           [this](NodeId to, NodeMessageKind kind, std::string_view payload) {
             member_->Post(to, kind, payload);
           },
-          [this](std::string_view channel, std::string_view payload, bool sharded) {
-            events_.message(channel, payload, sharded);
-          }),
+          [this](std::string_view channel, std::string_view payload, bool sharded,
+                 Audience audience) { events_.message(channel, payload, sharded, audience); }),
       events_timer_(env.scheduler.MakeTimer([] {})),
       seeds_(settings.cluster.join),
       move_options_{.hash_seed = env.random.Draw(),
                     .bytes_per_second = settings.cluster.migration_bandwidth},
-      moves_timer_(env.scheduler.MakeTimer([] {})) {}
+      moves_timer_(env.scheduler.MakeTimer([] {})) {
+  scripts_.set_bytes_max(settings.script_bytes_max);
+}
 
 Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stamp) {
   TRY(member_,
@@ -131,8 +133,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  const bool tells = logins_ != nullptr && logins_->Change(next);
                  return (requests_ && requests_->Change(next)) || moves || tells;
                },
-           .wind_down =
-               [this] { return logins_->cross_shard().WindDown(!rows_->outbox().is_awaited()); },
+           .wind_down = [this] { return logins_->cross_shard().WindDown(!rows_->is_awaited()); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -167,6 +168,9 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
 void ClusterNode::Attach(JobTable& jobs, ShardRows& rows, Events events) {
   requests_->Attach(jobs);
   events_ = std::move(events);
+  scripts_.Attach(member_->run(), jobs,
+                  {.post = std::bind_front(&ClusterMember::Post, member_.get()),
+                   .compiled = events_.compiled_script});
   rows_ = &rows;
   rows.peers().post = std::bind_front(&ClusterMember::Post, member_.get());
   rows.peers().primary_of = [this](uint32_t slot) {
@@ -205,7 +209,9 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
         slots_are_free_ = true;
         env_.scheduler.RequestTurn();
       });
-  moves_->SetBusy([this](const SlotSet& slots) { return logins_->IsUnderWay(slots); });
+  moves_->SetBusy([this](const SlotSet& slots) {
+    return rows_->leaving().KeepsSlots(slots) || logins_->IsUnderWay(slots);
+  });
   member_->Begin(*copy_, state_is_whole);
   LearnSlots();
   if (!seeds_.empty() && !member_->has_cluster() && IsWorthKeeping(shard.keys(), shard.now())) {
@@ -266,6 +272,7 @@ void ClusterNode::TopologyChanged() {
   links_->namesakes().Learn(newest);
   admission_.Learn(newest, self());
   shard_links_->Learn(newest, self());
+  scripts_.Learn(newest, self());
   LearnSlots();
   if (std::exchange(voters_, newest.voters.size()) != newest.voters.size()) {
     Log(LogLevel::kNotice, "The cluster has {} nodes that vote{}", voters_,
@@ -291,7 +298,9 @@ void ClusterNode::LearnSlots() {
 }
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
-  event_relay_.OnMessage(message);
+  if (topology() != nullptr) event_relay_.OnMessage(message, *topology());
+  scripts_.OnMessage(message);
+  if (message.kind == NodeMessageKind::kForecast) events_.forecast(message.from, message.payload);
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
@@ -318,6 +327,7 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
 // Turns
 
 bool ClusterNode::BeginTurn() {
+  if (scripts_.TakeFlush()) events_.scripts_flushed();
   if (std::exchange(topology_is_new_, false)) events_.topology_changed();
   for (const ShardId shard : std::exchange(with_new_primary_, {}))
     if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
@@ -346,11 +356,12 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   }
   if (now_us >= health_due_us_) static_cast<void>(Health());
   requests_->Step();
+  scripts_.Step(now_us);
   if (member_->topology() != nullptr && events_.has_subscribers()) {
     event_relay_.Announce(*member_->topology(), self());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);
   }
-  if (event_relay_.any()) event_relay_.Flush(member_->topology()->ShardWith(self()));
+  if (event_relay_.any()) event_relay_.Flush(*member_->topology(), self());
   if (!is_here_) return false;
   moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);

@@ -15,6 +15,7 @@
 #include "redis_compat/cluster/health_watch.h"
 #include "redis_compat/cluster/node_requests.h"
 #include "redis_compat/cluster/primary_relay.h"
+#include "redis_compat/cluster/script_exchange.h"
 #include "redis_compat/cluster/shard_links.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/config/settings.h"
@@ -70,9 +71,15 @@ class ClusterNode final : public ClusterControl {
     /// Whether this node has subscribers.
     std::function<bool()> has_subscribers;
     /// Another node has sent a key event or a message for them.
-    std::function<void(std::string_view channel, std::string_view payload, bool sharded)> message;
+    EventRelay::Receive message;
+    /// The text of a script that this node has compiled, or nullptr.
+    std::function<const std::string*(std::string_view sha)> compiled_script;
+    /// Another node has flushed the scripts. Called before a turn.
+    std::function<void()> scripts_flushed;
     /// Asks whether a script is under way that has paused.
     std::function<bool()> is_busy;
+    /// Another node has sent kForecast.
+    std::function<void(NodeId from, std::string_view payload)> forecast;
     /// The disk has failed, or this node cannot join. The process must stop.
     std::function<void(const Error& error)> failed;
   };
@@ -96,6 +103,10 @@ class ClusterNode final : public ClusterControl {
   /// now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
     return shard_links_->Open(shard, greeting);
+  }
+  /// Sends a message to another node. It may be lost.
+  void Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
+    member_->Post(to, kind, payload);
   }
   /// The subscribers at other nodes.
   [[nodiscard]] RemoteListeners& remote_listeners() { return event_relay_; }
@@ -154,6 +165,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] UserChecks* user_checks() override {
     return has_many_ ? logins_->checks() : nullptr;
   }
+  [[nodiscard]] SharedScripts* scripts() override { return &scripts_; }
   [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return member_->MayServeFor(busy_ms); }
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
   [[nodiscard]] ClusterHealth Health() override;
@@ -183,6 +195,7 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<LinkNetwork> replica_network_;
   std::unique_ptr<ShardLinks> shard_links_;
   std::unique_ptr<PrimaryRelay> relay_;
+  ScriptExchange scripts_{env_.clock};
   EventRelay event_relay_;
   std::unique_ptr<Timer> events_timer_;      // asks for a turn while there are subscribers
   std::list<StreamMultiplexerPtr> clients_;  // of other nodes, whose clients are forwarded

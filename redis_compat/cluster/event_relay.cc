@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "redis_compat/command/cluster_settings.h"
 #include "store/base/coding.h"
 
 namespace cloakroom {
@@ -30,15 +31,19 @@ void EventRelay::Announce(const Topology& newest, NodeId self) {
       post_(shard.primary, NodeMessageKind::kListens, {});
 }
 
-void EventRelay::OnMessage(const NodeMessage& message) {
+void EventRelay::OnMessage(const NodeMessage& message, const Topology& newest) {
   if (message.kind == NodeMessageKind::kListens)
     listeners_[message.from] = clock_.MonotonicUs() + kListensUs;
-  if (message.kind != NodeMessageKind::kKeyEvents) return;
+  const bool has_events = message.kind == NodeMessageKind::kShardEvents;
+  if (!has_events && message.kind != NodeMessageKind::kKeyEvents) return;
+  const bool is_hidden = has_events && kEventsOwn.IsOn(&newest) &&
+                         newest.ShardWith(message.from) != newest.ShardWith(message.to);
+  const Audience audience = is_hidden ? Audience::kPlainClients : Audience::kAll;
   for (ByteReader in(message.payload); in.ok() && in.left() > 0;) {
     const bool sharded = in.Varint() != 0;
     const std::string_view channel = in.Sized();
     const std::string_view payload = in.Sized();
-    if (in.ok()) receive_(channel, payload, sharded);
+    if (in.ok()) receive_(channel, payload, sharded, audience);
   }
 }
 
@@ -50,14 +55,20 @@ void EventRelay::Publish(std::string_view channel, std::string_view payload, boo
   if (any()) Append(messages_, channel, payload, sharded);
 }
 
-void EventRelay::Flush(const TopologyShard* own) {
+void EventRelay::Flush(const Topology& newest, NodeId self) {
+  const TopologyShard* const own = newest.ShardWith(self);
   const auto has_copy = [own](NodeId node) {
     return own != nullptr &&
            std::any_of(own->replicas.begin(), own->replicas.end(),
                        [node](const ShardReplica& copy) { return copy.node == node; });
   };
+  const auto kind_for = [&newest](NodeId node) {
+    const TopologyNode* const entry = newest.Find(node);
+    const bool knows = entry != nullptr && entry->build >= ClusterSwitch::kFirstBuild;
+    return knows ? NodeMessageKind::kShardEvents : NodeMessageKind::kKeyEvents;
+  };
   for (const auto& [node, until_us] : listeners_) {
-    if (!events_.empty()) post_(node, NodeMessageKind::kKeyEvents, events_);
+    if (!events_.empty()) post_(node, kind_for(node), events_);
     if (!messages_.empty() && !has_copy(node)) post_(node, NodeMessageKind::kKeyEvents, messages_);
   }
   events_.clear();

@@ -15,11 +15,14 @@ namespace cloakroom {
 
 /// Brings key events to subscribers at other nodes. A node with subscribers says so to the
 /// primaries of all shards again and again. As with all messages to subscribers, some may be lost.
+///
+/// Key events go in messages of the kind kShardEvents, so that kEventsOwn can keep them from some
+/// subscribers. kKeyEvents has what clients publish, and for older builds the events, too.
 class EventRelay final : public RemoteListeners {
  public:
   using Post = std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)>;
-  using Receive =
-      std::function<void(std::string_view channel, std::string_view payload, bool sharded)>;
+  using Receive = std::function<void(std::string_view channel, std::string_view payload,
+                                     bool sharded, Audience audience)>;
   static constexpr int64_t kAnnounceUs = 1'000'000;
 
   /// `receive` gets the events of other nodes.
@@ -28,13 +31,13 @@ class EventRelay final : public RemoteListeners {
 
   /// Tells the primaries that this node has subscribers, if it is time to.
   void Announce(const Topology& newest, NodeId self);
-  /// Takes a message of the kinds kListens and kKeyEvents. Others are ignored.
-  void OnMessage(const NodeMessage& message);
+  /// Takes a message of the kinds kListens, kKeyEvents and kShardEvents. Others are ignored.
+  void OnMessage(const NodeMessage& message, const Topology& newest);
   /// Sends a message to subscribers at nodes that have no copy of this node's shard. The others get
   /// it with the records of the shard.
   void Publish(std::string_view channel, std::string_view payload, bool sharded);
   /// Sends what this turn has brought.
-  void Flush(const TopologyShard* own);
+  void Flush(const Topology& newest, NodeId self);
 
   // RemoteListeners
   [[nodiscard]] bool any() const override { return !listeners_.empty(); }

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster_settings.h"
+#include "store/base/coding.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
@@ -24,6 +26,7 @@ constexpr TimeMs kRemoveMs = 60'000;
 constexpr TimeMs kMoveMs = 24 * 3'600'000;  // slots may have to move first
 constexpr TimeMs kTroubleMs = 10'000;
 constexpr TimeMs kAwayMs = 2000;  // a node that is silent for longer is not there
+constexpr int64_t kAskVersionsAgainUs = 20'000;
 
 /// A job that ends as soon as the topology is as `change` makes it.
 ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
@@ -349,6 +352,62 @@ Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
     return std::exchange(next.settings[name], value) != value;
   };
   return BeginIfFits(JobOf(change), false);
+}
+
+Result<JobId> NodeRequests::SetEverywhere(std::string_view name, std::string_view value) {
+  const auto is_set = [name = std::string(name), value = std::string(value)](const Topology* now) {
+    if (now == nullptr) return false;
+    const auto found = now->settings.find(name);
+    return found != now->settings.end() && found->second == value;
+  };
+  // A node that has just started waits for the others to confirm its topology.
+  if (member_.topology() != nullptr && !is_set(member_.topology())) TRY_VOID(CheckVoters());
+  struct Agreed {
+    uint64_t version = 0;  // the first that was seen to have the value; 0: none
+    int64_t at_us = 0;
+  };
+  const auto agreed = std::make_shared<Agreed>();
+  const auto change = [agreed, name = std::string(name),
+                       value = std::string(value)](Topology& next) {
+    if (agreed->version != 0) return false;  // a later request may change it again
+    const auto [at, is_new] = next.settings.try_emplace(name);
+    return std::exchange(at->second, value) != value || is_new;
+  };
+  const auto outcome = [this, agreed, is_set](const Topology* now) -> std::optional<Result<void>> {
+    const int64_t now_us = clock_.MonotonicUs();
+    if (agreed->version == 0 && !is_set(now)) return std::nullopt;
+    if (agreed->version == 0) *agreed = {now->version, now_us};
+    const bool waits = !AllHave(agreed->version) && now_us - agreed->at_us < kAwayMs * 1000;
+    return waits ? std::nullopt : std::optional(Result<void>());
+  };
+  return Begin({.change = change, .outcome = outcome});
+}
+
+/// Whether all nodes that are there have told of `version` of the topology. Asks the others.
+bool NodeRequests::AllHave(uint64_t version) {
+  const int64_t now_us = clock_.MonotonicUs();
+  const bool may_ask = now_us >= asks_versions_us_;
+  bool all = true;
+  for (const TopologyNode& node : topology()->nodes) {
+    const bool answers = node.id != self() && node.build >= ClusterSwitch::kFirstBuild;
+    if (!answers || !IsThere(node.id) || versions_[node.id] >= version) continue;
+    all = false;
+    if (may_ask) member_.Post(node.id, NodeMessageKind::kVersion, {});
+  }
+  if (may_ask && !all) asks_versions_us_ = now_us + kAskVersionsAgainUs;
+  return all;
+}
+
+void NodeRequests::OnMessage(const NodeMessage& message) {
+  if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
+  if (message.kind != NodeMessageKind::kVersion || member_.topology() == nullptr) return;
+  if (message.payload.empty()) {
+    std::string answer;
+    AppendVarint(answer, member_.topology()->version);
+    member_.Post(message.from, NodeMessageKind::kVersion, answer);
+  } else {
+    versions_[message.from] = ByteReader(message.payload).Varint();
+  }
 }
 
 Result<JobId> NodeRequests::Exchange(std::vector<SettingChange> changes) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -39,9 +40,8 @@ class NodeRequests final : public ClusterRequests {
   /// See ClusterJobs.
   [[nodiscard]] bool Change(Topology& next) { return jobs_ && jobs_->Change(next); }
   void Step() { jobs_->Step(member_.topology()); }
-  void OnMessage(const NodeMessage& message) {
-    if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
-  }
+  /// Takes a message of the kinds kMemory and kVersion. Others are ignored.
+  void OnMessage(const NodeMessage& message);
 
   [[nodiscard]] Result<JobId> Create() override;
   [[nodiscard]] Result<JobId> Join(const PeerAddress& member) override;
@@ -50,6 +50,7 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] Result<JobId> Reweigh(ShardId shard, Weight weight) override;
   [[nodiscard]] Result<JobId> Dedicate(ShardId shard, bool dedicated) override;
   [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override;
+  [[nodiscard]] Result<JobId> SetEverywhere(std::string_view name, std::string_view value) override;
   [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
   [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
   [[nodiscard]] Result<JobId> Recover() override;
@@ -70,6 +71,7 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] Result<void> CheckLost() const;
   [[nodiscard]] Result<void> CheckVoters() const;
   [[nodiscard]] bool IsThere(NodeId node) const;
+  [[nodiscard]] bool AllHave(uint64_t version);
 
   Clock& clock_;
   const ClusterControl& node_;
@@ -79,6 +81,8 @@ class NodeRequests final : public ClusterRequests {
   const int64_t started_us_;
   const bool is_witness_;
   MemorySurvey survey_;
+  std::map<NodeId, uint64_t> versions_;  // of the topology, as the nodes have told them
+  int64_t asks_versions_us_ = 0;         // from when they may be asked again
   std::optional<ClusterJobs> jobs_;
   Shard* shard_ = nullptr;  // nullptr: it is loading
   const ClusterReplica* copy_ = nullptr;

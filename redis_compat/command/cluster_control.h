@@ -20,6 +20,7 @@ namespace cloakroom {
 
 struct ClusterHealth;
 class CrossShardLogins;
+class SharedScripts;
 class UserChecks;
 
 struct SettingChange {
@@ -49,6 +50,10 @@ class ClusterRequests {
   [[nodiscard]] virtual Result<JobId> Dedicate(ShardId shard, bool dedicated) = 0;
   /// Changes a setting of the whole cluster: see ShardRules, and kMovesSetting.
   [[nodiscard]] virtual Result<JobId> Set(std::string_view name, std::string_view value) = 0;
+  /// Changes a setting that clients notice at each node. The job ends when all nodes that can be
+  /// heard have it. It needs no quorum if the setting has this value already.
+  [[nodiscard]] virtual Result<JobId> SetEverywhere(std::string_view name,
+                                                    std::string_view value) = 0;
   /// Changes all of these settings at once, or none. The job fails with kVersionConflict if
   /// somebody else has changed one of them.
   [[nodiscard]] virtual Result<JobId> Exchange(std::vector<SettingChange> changes) = 0;
@@ -93,6 +98,8 @@ class ClusterControl {
   [[nodiscard]] virtual CrossShardLogins* logins() { return nullptr; }
   /// Asks other shards about the user of a login. nullptr: there is only one shard.
   [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }
+  /// The scripts of all nodes. nullptr: this node knows only its own.
+  [[nodiscard]] virtual SharedScripts* scripts() { return nullptr; }
   /// Whether this node may execute a command that takes `busy_ms` from now on. If not, it asks the
   /// voters for that, and the caller looks again a moment later. A node that is not the primary
   /// always may.

@@ -55,6 +55,8 @@ class KeyEvents final : public EventObserver {
   /// grown by `shift` bytes before it since the events were added.
   void PublishPending(std::string& out, size_t shift);
   [[nodiscard]] KeyEventList& pending() { return pending_; }
+  /// Publishes an event that belongs to no command.
+  void Publish(EventClass type, std::string_view event, uint32_t db, std::string_view key);
 
   // EventObserver
   void KeyExpired(uint32_t db, std::string_view key) override;
@@ -68,7 +70,6 @@ class KeyEvents final : public EventObserver {
     return pubsub_.HasListeners() || (remote_ != nullptr && remote_->any());
   }
   void Deliver(std::string_view payload);
-  void Publish(EventClass type, std::string_view event, uint32_t db, std::string_view key);
 
   PubSub& pubsub_;
   Shard& shard_;

@@ -119,7 +119,8 @@ size_t PubSub::Publish(std::string_view channel, std::string_view payload, bool 
   return Deliver(channel, payload, sharded);
 }
 
-size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool sharded) {
+size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool sharded,
+                       Audience audience) {
   size_t receivers = 0;
   const Subjects& direct = Of(sharded ? Topic::kShard : Topic::kChannel);
   if (const auto it = direct.find(channel); it != direct.end()) {
@@ -130,7 +131,7 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
     static_cast<void>(message.Bulk(channel));
     static_cast<void>(message.Bulk(payload));
     message.Flush();
-    receivers += Send(it->second);
+    receivers += Send(it->second, audience);
   }
   if (!sharded) {
     for (const auto& [pattern, subject] : Of(Topic::kPattern)) {
@@ -143,16 +144,19 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
       static_cast<void>(message.Bulk(channel));
       static_cast<void>(message.Bulk(payload));
       message.Flush();
-      receivers += Send(subject);
+      receivers += Send(subject, audience);
     }
   }
   ClearBuffer(message_, kKeepBytesMax);
   return receivers;
 }
 
-/// Sends message_ to all subscribers. Only its first byte depends on the protocol.
-size_t PubSub::Send(const Subject& subject) {
+/// Sends message_ to the subscribers. Only its first byte depends on the protocol.
+size_t PubSub::Send(const Subject& subject, Audience audience) {
+  size_t receivers = 0;
   for (ClientState* const client : subject.subscribers) {
+    if (audience == Audience::kPlainClients && client->cluster_aware) continue;
+    ++receivers;
     message_[0] = client->protocol == 2 ? '*' : '>';
     if (client == running_) {
       used_ = true;
@@ -161,7 +165,7 @@ size_t PubSub::Send(const Subject& subject) {
       server_.clients.Push(*client, message_);
     }
   }
-  return subject.subscribers.size();
+  return receivers;
 }
 
 size_t PubSub::SubscribersOf(Topic topic, std::string_view name) const {

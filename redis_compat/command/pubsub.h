@@ -26,6 +26,12 @@ class PublishObserver {
   virtual void OnPublished(std::string_view channel, std::string_view payload, bool sharded) = 0;
 };
 
+/// Which subscribers get a message.
+enum class Audience : uint8_t {
+  kAll,
+  kPlainClients,  // not those of cluster-client-port
+};
+
 /// The subscriptions of all clients. All messages are sent from here.
 ///
 /// A message to the client whose command is running must not land in the middle of that command's
@@ -53,7 +59,8 @@ class PubSub {
   size_t Publish(std::string_view channel, std::string_view payload, bool sharded);
   /// Sends a message that no client has published, such as a key event. It reaches the subscribers
   /// as from Publish, but not the observer.
-  size_t Deliver(std::string_view channel, std::string_view payload, bool sharded);
+  size_t Deliver(std::string_view channel, std::string_view payload, bool sharded,
+                 Audience audience = Audience::kAll);
   void set_observer(PublishObserver* observer) { observer_ = observer; }
 
   /// Whether anybody is subscribed to a channel or pattern. Sharded channels do not count.
@@ -119,7 +126,7 @@ class PubSub {
   void Drop(ClientState& client, Topic topic, Subject& subject);
   void Confirm(const ClientState& client, Topic topic, bool subscribed,
                const std::string_view* name);
-  size_t Send(const Subject& subject);
+  size_t Send(const Subject& subject, Audience audience);
   void Finish(std::string& out);
 
   ServerControl& server_;

@@ -141,7 +141,9 @@ class OptionControl {
   virtual void ForEach(
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const = 0;
   /// Sets all `values`, or none if one is invalid. The error has the message that Redis gives.
-  [[nodiscard]] virtual Result<void> Set(
+  ///   returns  a job, after whose success all nodes of the cluster have what they share of the
+  ///            options; kNoJob: the change is made
+  [[nodiscard]] virtual Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& values) = 0;
   [[nodiscard]] virtual Result<void> Rewrite() = 0;
   /// How long a script may run before other clients get BUSY. 0: they never get it.

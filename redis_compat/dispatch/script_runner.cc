@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
 #include "store/base/log.h"
+#include "store/cluster/rows/leaving_values.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -145,6 +147,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   const Shebang& says = call.script.shebang;
   ClientState& caller = ctx.client;
   in_exec_ = caller.in_exec;
+  ctx.waits = AwaitsSlots(caller, call);
+  if (ctx.waits) return {};
   TRY_VOID(AwaitLogRoom(caller, call));
   // Eviction makes records, which is not possible while EXEC's record is open.
   lacks_memory_ = parts_.shard.budget().limited() && parts_.shard.budget().IsOver() &&
@@ -161,6 +165,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   keys_ = call.keys;
   slot_.reset();
   if (!call.keys.empty()) slot_ = SlotOf(call.keys.front());
+  crosses_slots_ = caller.cluster_aware && (!says.given || says.Has(Shebang::kAllowCrossSlotKeys));
   arguments_ = call.arguments;
   names_sessions_.reset();
   client_.user = caller.user;
@@ -181,6 +186,14 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   if (client_.written != 0) caller.written = client_.written;
   parts_.acks.Merge(awaited, start, out.size());
   return {};
+}
+
+/// A script without keys at cluster-client-port may use all slots of this shard. So it waits for
+/// the moment in which some change their owner.
+bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call) const {
+  if (!client.cluster_aware || !call.keys.empty() || in_exec_) return false;
+  const SlotSet* const held = parts_.server.cluster->held_slots();
+  return held != nullptr && held->any() && !parts_.shard.following();
 }
 
 /// Asks for as much space in the log as the script's words need, and has the client wait for it.
@@ -239,8 +252,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
     if (auto refusal =
             parts_.server.users.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
       return refusal;
-  if (!std::as_const(parts_.shard).keys().sessions().OwnsAll()) [[unlikely]]
-    if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
+  if (std::optional<Error> refusal = SlotRefusal(args, *command->spec)) return refusal;
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
@@ -255,22 +267,42 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
   return std::nullopt;
 }
 
-/// In a cluster of several shards, a script uses keys of one slot, which this shard must have.
+/// In a cluster of several shards, a script uses keys of one slot, which this shard must have. At
+/// cluster-client-port the rules are those of Redis Cluster: SCAN, KEYS and the like see the keys
+/// of this shard, and the slot may differ from command to command. With one shard, what would be
+/// refused is only counted.
 std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spec) {
-  const bool asks_all = (spec.flags & (kAsksAllShards | kHasCursor)) != 0;
-  if (asks_all && (spec.flags & kPubsub) == 0)
-    return Error{Code::kVerbatim,
-                 "CROSSSLOT This command asks several shards, so a script cannot call it"};
-  std::vector<size_t> found;
-  if (!FindKeys(spec, args, found)) return std::nullopt;
-  const SessionSpace& sessions = std::as_const(parts_.shard).keys().sessions();
-  for (const size_t at : found) {
-    const uint32_t slot = SlotOf(args[at]);
-    if (!sessions.IsOpen(slot))
+  const Keyspace& keys = std::as_const(parts_.shard).keys();
+  const bool has_many = !keys.sessions().OwnsAll();
+  if ((spec.flags & (kAsksAllShards | kHasCursor)) != 0 && (spec.flags & kPubsub) == 0 &&
+      !(caller_->cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
+    if (has_many)
+      return Error{Code::kVerbatim,
+                   "CROSSSLOT This command asks several shards, so a script cannot call it"};
+    parts_.meter.forecast().NoteInScript(Obstacle::kScriptAsksAll);
+  }
+  if (crosses_slots_) slot_.reset();
+  const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
+  key_words_.clear();
+  if (!FindKeys(spec, args, key_words_)) return std::nullopt;
+  for (const size_t at : key_words_) {
+    const bool is_hashed = has_plain_keys && static_cast<int>(at) == spec.keys.first;
+    const uint32_t slot = is_hashed ? FirstKey(spec, args).position.slot : SlotOf(args[at]);
+    const bool is_open = !has_many || keys.sessions().IsOpen(slot);
+    if (!slot_ && is_open) slot_ = slot;
+    const bool is_another = slot_ != slot;
+    if (!has_many) {
+      if (is_another) parts_.meter.forecast().NoteInScript(Obstacle::kScriptKeys);
+      continue;
+    }
+    if (!is_open)
       return Error{Code::kInvalid, "Script attempted to access a non local key in a cluster node"};
-    if (std::exchange(slot_, slot).value_or(slot) != slot)
+    if (is_another)
       return Error{Code::kInvalid,
                    "Script attempted to access keys that do not hash to the same slot"};
+    // A script that names the key in KEYS has waited for it.
+    if (has_plain_keys && LeavingValues::IsLocked(keys, args[at]))
+      return Error{Code::kVerbatim, "TRYAGAIN The key's value is on its way to another shard"};
   }
   return std::nullopt;
 }
@@ -291,7 +323,10 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, siz
     parts_.meter.CountError(out);
   } else {
     client_.output_bytes_max = room_bytes;
+    // SCAN then ends with this shard. CallRefusal must not redirect the next command.
+    client_.cluster_aware = caller_->cluster_aware && (command->spec->flags & kCursorFirst) != 0;
     call_(client_, args, *command, FirstKey(*command->spec, args), out);
+    client_.cluster_aware = false;
   }
   return built_bytes_ + monitored_.size() + parts_.pubsub.kept_bytes();
 }

@@ -110,6 +110,7 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] std::optional<Error> CallRefusal(Args args, size_t words_bytes,
                                                  const Command* command, size_t room_bytes);
   [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
+  [[nodiscard]] bool AwaitsSlots(const ClientState& client, const ScriptCall& call) const;
   [[nodiscard]] Result<void> AwaitLogRoom(ClientState& client, const ScriptCall& call);
   [[nodiscard]] KeyRef FirstKey(const CommandSpec& spec, Args args);
 
@@ -120,7 +121,8 @@ class ScriptRunner final : private ScriptHost {
 
   // The script that runs.
   bool in_exec_ = false;          // EXEC runs it, and has opened its record
-  std::optional<uint32_t> slot_;  // that of the keys, if there are several shards
+  std::optional<uint32_t> slot_;  // that of the keys
+  bool crosses_slots_ = false;    // each of its commands may use another slot of this shard
   bool reads_only_ = false;
   bool lacks_memory_ = false;
   bool writes_ = false;  // it has called a command that may write
@@ -137,6 +139,7 @@ class ScriptRunner final : private ScriptHost {
   std::span<const std::string_view> arguments_;
   std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
   std::string monitored_;
+  std::vector<size_t> key_words_;  // of a command; kept for its memory
   std::string known_key_;
   Position known_position_;  // the position of known_key_
 

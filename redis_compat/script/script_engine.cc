@@ -347,12 +347,9 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
 }
 
 const Script* ScriptEngine::Find(std::string_view sha) const {
-  if (sha.size() != kShaBytes) return nullptr;
-  Sha1Text lower;
-  std::transform(sha.begin(), sha.end(), lower.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-  });
-  const auto found = impl_->by_sha.find(std::string_view(lower.data(), lower.size()));
+  const std::optional<Sha1Text> lower = ReadSha1Text(sha);
+  if (!lower) return nullptr;
+  const auto found = impl_->by_sha.find(std::string_view(lower->data(), lower->size()));
   return found == impl_->by_sha.end() ? nullptr : found->second;
 }
 

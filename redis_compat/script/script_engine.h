@@ -21,6 +21,7 @@ struct Script {
   int function = 0;  // reference in Lua's registry
   bool kept = false;
   mutable uint64_t used = 0;  // number of the run that has used it last
+  mutable uint64_t mark = 0;  // the caller's own; the engine does not use it
 };
 
 /// A call of a script, with the client's KEYS and ARGV.

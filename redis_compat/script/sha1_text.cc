@@ -6,6 +6,7 @@
 
 #include <openssl/sha.h>
 
+#include <algorithm>
 #include <cstddef>
 
 namespace cloakroom {
@@ -20,6 +21,15 @@ Sha1Text Sha1TextOf(std::string_view bytes) {
     text[2 * i + 1] = kDigits[hash[i] & 15];
   }
   return text;
+}
+
+std::optional<Sha1Text> ReadSha1Text(std::string_view sha) {
+  Sha1Text lower;
+  if (sha.size() != lower.size()) return std::nullopt;
+  std::transform(sha.begin(), sha.end(), lower.begin(), [](char c) {
+    return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
+  });
+  return lower;
 }
 
 }  // namespace cloakroom

@@ -26,6 +26,7 @@
 #include "redis_compat/jobs/sweeper.h"
 #include "redis_compat/jobs/upkeep_slices.h"
 #include "redis_compat/migrate/aof_loader.h"
+#include "redis_compat/script/script_engine.h"
 #include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/graceful_shutdown.h"
 #include "redis_compat/server/server_options.h"
@@ -141,7 +142,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       cluster_(cluster),
       jobs_([this](FunctionRef<bool(const ClientState&)> is_due) { turn_.ResumeIf(is_due); }),
       options_(env, std::move(setup.config), std::move(setup.config_file),
-               {users_, listeners_, role_, cluster},
+               {users_, listeners_, role_, jobs_, cluster},
                [this] {
                  ApplyOptions();
                  login_key_.EnsureKey();
@@ -213,35 +214,44 @@ void ServerImpl::WireCluster() {
   });
   dispatcher_.SetRemoteListeners(&cluster_->remote_listeners());
   turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
-  cluster_->Attach(
-      jobs_, dispatcher_.rows(),
-      {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
-       .other_primary_changed =
-           [this](ShardId shard) {
-             forwarding_->PrimaryChanged(shard, false);
-             turn_.ResumePaused();  // a waiting command may concern it
-           },
-       .topology_changed = [this] { TopologyChanged(); },
-       .slots_released = [this] { turn_.ResumePaused(); },
-       .link_is_up = [this] { forwarding_->LinkIsUp(); },
-       .client_accepted =
-           [this](StreamPtr channel, std::string_view greeting) {
-             AcceptForwarded(std::move(channel), greeting);
-           },
-       .replica_accepted =
-           [this](StreamPtr stream) {
-             meter_.Wake();
-             clients_.AcceptNode(std::move(stream));
-           },
-       .has_subscribers =
-           [this] {
-             const PubSub& pubsub = dispatcher_.pubsub();
-             return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
-           },
-       .message = [this](std::string_view channel, std::string_view payload,
-                         bool sharded) { dispatcher_.pubsub().Deliver(channel, payload, sharded); },
-       .is_busy = [this] { return dispatcher_.busy(); },
-       .failed = [this](const Error& error) { GiveUp(error); }});
+  cluster_->Attach(jobs_, dispatcher_.rows(),
+                   {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
+                    .other_primary_changed =
+                        [this](ShardId shard) {
+                          forwarding_->PrimaryChanged(shard, false);
+                          turn_.ResumePaused();  // a waiting command may concern it
+                        },
+                    .topology_changed = [this] { TopologyChanged(); },
+                    .slots_released = [this] { turn_.ResumePaused(); },
+                    .link_is_up = [this] { forwarding_->LinkIsUp(); },
+                    .client_accepted =
+                        [this](StreamPtr channel, std::string_view greeting) {
+                          AcceptForwarded(std::move(channel), greeting);
+                        },
+                    .replica_accepted =
+                        [this](StreamPtr stream) {
+                          meter_.Wake();
+                          clients_.AcceptNode(std::move(stream));
+                        },
+                    .has_subscribers =
+                        [this] {
+                          const PubSub& pubsub = dispatcher_.pubsub();
+                          return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
+                        },
+                    .message = std::bind_front(&PubSub::Deliver, &dispatcher_.pubsub()),
+                    .compiled_script = [this](std::string_view sha) -> const std::string* {
+                      if (dispatcher_.script_figures().scripts == 0) return nullptr;
+                      const Script* const script = dispatcher_.scripts().Find(sha);
+                      return script == nullptr ? nullptr : &script->text;
+                    },
+                    .scripts_flushed =
+                        [this] {
+                          if (dispatcher_.script_figures().scripts > 0)
+                            dispatcher_.scripts().Flush();
+                        },
+                    .is_busy = [this] { return dispatcher_.busy(); },
+                    .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.forecast()),
+                    .failed = [this](const Error& error) { GiveUp(error); }});
 }
 
 /// Hands the options to those who do not read them from settings() whenever they need one.
@@ -269,6 +279,7 @@ void ServerImpl::ApplyOptions() {
 Result<void> ServerImpl::Start() {
   TRY_VOID(options_.LowerClientsMax());
   TRY_VOID(users_.Start(control_.cluster));
+  if (options_.FollowCluster()) ApplyOptions();
   if (!users_.PasswordRequired()) WarnWithoutPassword(settings());
   const Settings& now = settings();
   if (const size_t limit = env_.process.CgroupMemoryBytes(); limit != 0)
@@ -388,6 +399,10 @@ bool ServerImpl::RunUpkeep() {
   if (cluster_ != nullptr &&
       cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2), turn_.executed()))
     more = true;
+  if (cluster_ != nullptr)
+    dispatcher_.forecast().Tell(shard_.steady(), [this](NodeId to, std::string_view payload) {
+      cluster_->Post(to, NodeMessageKind::kForecast, payload);
+    });
   shard_.EndTurn();  // what came before may have logged something
   if (role_.Step()) more = true;
   return more;
@@ -442,6 +457,7 @@ void ServerImpl::Housekeep() {
   role_.Housekeep();
   clients_.Housekeep();
   users_.Housekeep(now_us);
+  if (options_.FollowCluster()) ApplyOptions();
   WipeStack();  // commands have left copies of passwords there
   memory_return_.Begin(sweeper_.more());
   stop_.Advance();
@@ -499,6 +515,7 @@ void ServerImpl::PrimaryChanged(bool is_here) {
 
 void ServerImpl::TopologyChanged() {
   users_.FollowCluster();
+  if (options_.FollowCluster()) ApplyOptions();
   forwarding_->TopologyChanged();
   turn_.ResumePaused();
 }

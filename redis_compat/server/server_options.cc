@@ -5,6 +5,7 @@
 #include "redis_compat/clients/file_limit.h"
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/args.h"
+#include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
@@ -18,6 +19,7 @@ namespace cloakroom {
 namespace {
 
 constexpr std::string_view kSecretFile = "cluster-secret-file";
+constexpr std::string_view kEventsOption = "notify-keyspace-events";  // and a setting
 
 bool Names(const std::vector<std::pair<std::string, std::string>>& settings,
            std::string_view option) {
@@ -53,7 +55,7 @@ std::string_view FirstOfTls(const std::vector<std::pair<std::string, std::string
 
 }  // namespace
 
-Result<void> ServerOptions::Set(const std::vector<std::pair<std::string, std::string>>& values) {
+Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::string>>& values) {
   Config changed = config_;
   TRY_VOID(changed.Set(values));
   // A tool that sets the empty requirepass which it has read must not remove a user's password.
@@ -85,7 +87,11 @@ Result<void> ServerOptions::Set(const std::vector<std::pair<std::string, std::st
                   "clients, try with {}",
                   room.clients);
   }
+  JobId job = kNoJob;
   if (parts_.cluster != nullptr) {
+    if (Names(values, kEventsOption)) {
+      TRY(job, ShareEvents(changed.Get(kEventsOption).value_or("")));
+    }
     TRY_VOID(parts_.cluster->SetSecrets(secrets));
     parts_.cluster->SetOptions(changed.settings());
   }
@@ -94,7 +100,61 @@ Result<void> ServerOptions::Set(const std::vector<std::pair<std::string, std::st
   config_ = std::move(changed);
   if (sets_password) parts_.users.Require(password);
   changed_();
-  return {};
+  return job;
+}
+
+/// Whether this node belongs to a cluster whose nodes all follow notify-keyspace-events.
+bool ServerOptions::MayShareEvents() const {
+  const Topology* const topology = parts_.cluster->topology();
+  return topology != nullptr && topology->Find(parts_.cluster->self()) != nullptr &&
+         NodeBefore(*topology, ClusterSwitch::kFirstBuild) == nullptr;
+}
+
+/// Has the cluster agree on the letters. kNoJob: they are this node's own until that is possible.
+Result<JobId> ServerOptions::ShareEvents(const std::string& letters) {
+  if (EventsOfCluster() == nullptr && !MayShareEvents()) {
+    own_events_.reset();
+    offers_events_ = true;
+    return kNoJob;
+  }
+  // All instances of an application may ask at once.
+  if (IsSharing() && config_.Get(kEventsOption) == letters) return sharing_;
+  const Result<JobId> job = parts_.cluster->requests().SetEverywhere(kEventsOption, letters);
+  if (!job)
+    return Fail(Code::kUnavailable,
+                "CONFIG SET failed (possibly related to argument '{}') - it holds for the whole "
+                "cluster, and {}",
+                kEventsOption, job.error().message);
+  if (!own_events_) own_events_ = config_.Get(kEventsOption);
+  return sharing_ = *job;
+}
+
+/// nullptr: the cluster has no such setting, or this node is in none.
+const std::string* ServerOptions::EventsOfCluster() const {
+  const Topology* const topology = parts_.cluster == nullptr ? nullptr : parts_.cluster->topology();
+  if (topology == nullptr || topology->Find(parts_.cluster->self()) == nullptr) return nullptr;
+  const auto found = topology->settings.find(std::string(kEventsOption));
+  return found == topology->settings.end() ? nullptr : &found->second;
+}
+
+bool ServerOptions::IsSharing() const {
+  return sharing_ != kNoJob && !parts_.jobs.OutcomeOf(sharing_);
+}
+
+bool ServerOptions::FollowCluster() {
+  if (IsSharing()) return false;
+  sharing_ = kNoJob;
+  std::optional<std::string> letters = std::exchange(own_events_, std::nullopt);
+  if (const std::string* const agreed = EventsOfCluster()) {
+    letters = *agreed;
+    offers_events_ = false;
+  } else if (offers_events_ && !letters && MayShareEvents()) {
+    static_cast<void>(ShareEvents(config_.Get(kEventsOption).value_or("")));  // or at the next call
+  }
+  if (!letters || letters == config_.Get(kEventsOption)) return false;
+  if (!config_.Set({{std::string(kEventsOption), *letters}})) return false;  // of a newer build
+  Log(LogLevel::kNotice, "{} is \"{}\", as the cluster has it", kEventsOption, *letters);
+  return true;
 }
 
 /// Does all of a change of TLS that can fail. The files are read again even if their names stay.

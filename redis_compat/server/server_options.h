@@ -22,6 +22,9 @@ class ServerReplication;
 
 /// The options of a running server. CONFIG SET first does all that can fail, so that a refused
 /// change leaves no trace.
+///
+/// In a cluster, CONFIG SET makes notify-keyspace-events a setting of the topology. From then on
+/// that holds on each node, whatever its own configuration says.
 class ServerOptions final : public OptionControl {
  public:
   /// The parts that have a say in a change. The constructor does not use them.
@@ -29,6 +32,7 @@ class ServerOptions final : public OptionControl {
     AccountKeeper& users;
     Listeners& listeners;
     ServerReplication& replication;
+    const JobTable& jobs;
     ClusterNode* cluster;  // nullptr: the server stands alone
   };
   /// `file` is where CONFIG REWRITE writes; empty: nowhere. `changed` is called after CONFIG SET.
@@ -47,6 +51,9 @@ class ServerOptions final : public OptionControl {
   /// Lowers maxclients to what the system's limit of open files allows, as Redis does.
   ///   errors  those of MakeFileRoom
   [[nodiscard]] Result<void> LowerClientsMax();
+  /// Takes notify-keyspace-events from the topology, and undoes a change of it on which the cluster
+  /// has not agreed. Returns whether the option is another one. `changed` is not called.
+  [[nodiscard]] bool FollowCluster();
 
   // OptionControl
   [[nodiscard]] std::optional<std::string> Get(std::string_view name) const override {
@@ -56,7 +63,7 @@ class ServerOptions final : public OptionControl {
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const override {
     config_.ForEach(visit);
   }
-  [[nodiscard]] Result<void> Set(
+  [[nodiscard]] Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& values) override;
   [[nodiscard]] Result<void> Rewrite() override;
   [[nodiscard]] TimeMs BusyThresholdMs() const override { return settings().busy_reply_ms; }
@@ -68,12 +75,20 @@ class ServerOptions final : public OptionControl {
     std::optional<std::vector<ListenerPtr>> listeners;  // no value: tls-port stays
   };
   [[nodiscard]] Result<TlsChange> PrepareTls(const Settings& changed);
+  [[nodiscard]] bool MayShareEvents() const;
+  [[nodiscard]] Result<JobId> ShareEvents(const std::string& letters);
+  [[nodiscard]] const std::string* EventsOfCluster() const;
+  [[nodiscard]] bool IsSharing() const;
 
   ServerEnv env_;
   Config config_;
   const std::string file_;
   const Parts parts_;
   const std::function<void()> changed_;
+  // notify-keyspace-events
+  std::optional<std::string> own_events_;  // what holds if the cluster does not agree
+  JobId sharing_ = kNoJob;                 // the newest job that has it agree
+  bool offers_events_ = false;  // CONFIG SET has changed it before the cluster could agree
 };
 
 }  // namespace cloakroom

@@ -51,6 +51,10 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   [[nodiscard]] Result<JobId> Set(std::string_view name, std::string_view value) override {
     return Begin("set " + std::string(name) + " " + std::string(value));
   }
+  [[nodiscard]] Result<JobId> SetEverywhere(std::string_view name,
+                                            std::string_view value) override {
+    return Set(name, value);
+  }
   [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override {
     return Begin("exchange " + std::to_string(changes.size()));
   }

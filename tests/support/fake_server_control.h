@@ -128,12 +128,12 @@ class FakeServerControl final : public OptionControl,
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const override {
     for (const auto& [name, value] : options) visit(name, value);
   }
-  [[nodiscard]] Result<void> Set(
+  [[nodiscard]] Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& settings) override {
     for (const auto& [name, value] : settings)
       if (!options.contains(name)) return Fail(Code::kInvalid, "Unknown option '{}'", name);
     for (const auto& [name, value] : settings) options[name] = value;
-    return {};
+    return kNoJob;
   }
   [[nodiscard]] Result<void> Rewrite() override {
     return Fail(Code::kUnavailable, "The server is running without a config file");

@@ -58,7 +58,7 @@ Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args ar
       return Fail(Code::kUnavailable,
                   "CLUSTER SET {} needs version 0.2.0 on all nodes: upgrade {}:{}", rule.word,
                   old->host, old->port);
-  return cluster.requests().Set(rule.name, is_on ? rule.on : rule.off);
+  return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
 
@@ -51,8 +52,12 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 != 0) return Fail(Code::kInvalid, "syntax error");
   std::vector<Setting> settings;
   for (size_t i = 2; i < args.size(); i += 2) settings.emplace_back(args[i], args[i + 1]);
-  TRY_VOID(ctx.server.options.Set(settings));
-  return reply.Ok();
+  const auto set = [&]() -> Result<JobId> {
+    TRY(const JobId job, ctx.server.options.Set(settings));
+    return ctx.client.in_exec ? kNoJob : job;  // nothing can wait in a transaction
+  };
+  TRY(const auto done, AwaitJob(ctx, set));
+  return done ? reply.Ok() : Result<void>();
 }
 
 /// If the words are not in pairs, a password with a blank may have come as several words.

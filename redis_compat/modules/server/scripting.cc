@@ -2,11 +2,18 @@
 // scripts.
 
 #include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
+#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
+#include "redis_compat/modules/server/await_scripts.h"
 #include "redis_compat/script/script_engine.h"
 
 namespace cloakroom {
@@ -30,8 +37,27 @@ bool FindScriptKeys(Args args, std::vector<size_t>& keys) {
 
 Error NoSuchScript() { return {Code::kVerbatim, "NOSCRIPT No matching script. Please use EVAL."}; }
 
+/// nullptr: the server is no node of a cluster.
+SharedScripts* SharedScriptsOf(const CommandContext& ctx) {
+  return ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->scripts();
+}
+
+/// The script with this SHA-1. One that has come from another node is compiled first.
+///   errors  NOSCRIPT, and those of ScriptEngine::Load
+Result<const Script*> FindScript(CommandContext& ctx, std::string_view sha) {
+  ScriptEngine& engine = ctx.dispatcher.scripts();
+  if (const Script* const script = engine.Find(sha)) [[likely]]
+    return script;
+  const SharedScripts* const shared = SharedScriptsOf(ctx);
+  const std::string* const text = shared == nullptr ? nullptr : shared->Find(sha);
+  if (text == nullptr) return tl::unexpected(NoSuchScript());
+  return engine.Load(*text, false);
+}
+
 Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, size_t keys,
                        bool reads_only, Reply& reply) {
+  if (SharedScripts* const shared = SharedScriptsOf(ctx))
+    shared->NoteRun(script.sha, script.text, script.mark);
   return ctx.dispatcher.RunScript(ctx,
                                   {.script = script,
                                    .keys = args.From(kKeysBegin).first(keys),
@@ -47,12 +73,13 @@ Result<void> EvalText(CommandContext& ctx, Args args, bool reads_only, Reply& re
 }
 
 Result<void> EvalHash(CommandContext& ctx, Args args, bool reads_only, Reply& reply) {
-  const Script* const script = ctx.dispatcher.scripts().Find(args[1]);
-  if (script == nullptr && args[1].size() != ScriptEngine::kShaBytes)
-    return tl::unexpected(NoSuchScript());
+  if (args[1].size() != ScriptEngine::kShaBytes) return tl::unexpected(NoSuchScript());
   TRY(const size_t keys, ScriptKeyCount(args));
-  if (script == nullptr) return tl::unexpected(NoSuchScript());
-  return RunScript(ctx, args, *script, keys, reads_only, reply);
+  const Result<const Script*> script = FindScript(ctx, args[1]);
+  if (script) [[likely]]
+    return RunScript(ctx, args, **script, keys, reads_only, reply);
+  if (AwaitsScripts(ctx, args.From(1).first(1))) return {};
+  return tl::unexpected(script.error());
 }
 
 /// EVAL script numkeys [key ...] [arg ...] -> what the script returns.
@@ -74,25 +101,32 @@ Result<void> EvalShaReadOnly(CommandContext& ctx, Args args, Reply& reply) {
 /// SCRIPT LOAD script -> its SHA-1.
 Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Script* const script, ctx.dispatcher.scripts().Load(args[2], true));
+  if (SharedScripts* const shared = SharedScriptsOf(ctx)) shared->Share(script->text, true);
   return reply.Bulk(script->sha);
 }
 
 /// SCRIPT EXISTS sha1 [sha1 ...] -> 1 or 0 for each.
 Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
+  if (AwaitsScripts(ctx, args.From(2))) return {};
   TRY_VOID(reply.Array(args.size() - 2));
-  const ScriptEngine& scripts = ctx.dispatcher.scripts();
   for (const std::string_view sha : args.From(2))
-    TRY_VOID(reply.Integer(scripts.Find(sha) != nullptr ? 1 : 0));
+    TRY_VOID(reply.Integer(FindScript(ctx, sha) ? 1 : 0));
   return {};
 }
 
 /// SCRIPT FLUSH [ASYNC | SYNC] -> OK. Frees the scripts at once in both modes, because they are
-/// small.
+/// small. In a cluster the reply waits for the other nodes, so that none forgets a later script.
 Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3 || (args.size() == 3 && !args.Is(2, "ASYNC") && !args.Is(2, "SYNC")))
     return Fail(Code::kInvalid, "SCRIPT FLUSH only support SYNC|ASYNC option");
-  ctx.dispatcher.scripts().Flush();
-  return reply.Ok();
+  const auto flush = [&ctx]() -> Result<JobId> {
+    ctx.dispatcher.scripts().Flush();
+    SharedScripts* const shared = SharedScriptsOf(ctx);
+    const JobId job = shared == nullptr ? kNoJob : shared->Flush();
+    return ctx.client.in_exec ? kNoJob : job;
+  };
+  TRY(const auto done, AwaitJob(ctx, flush));
+  return done ? reply.Ok() : Result<void>();
 }
 
 /// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
@@ -169,16 +203,31 @@ constexpr std::string_view kShaSyntax = "sha1 numkeys [key ...] [arg ...]";
 
 constexpr CommandSpec kScripting[] = {
     Runner("eval", "2.6.0", kMayReplicate, "Runs a Lua script", kEvalSyntax, Eval),
-    Runner("evalsha", "2.6.0", kMayReplicate, "Runs a Lua script by its SHA-1", kShaSyntax,
-           EvalSha),
+    Runner("evalsha", "2.6.0", kMayReplicate | kCallsByHash, "Runs a Lua script by its SHA-1",
+           kShaSyntax, EvalSha),
     Runner("eval_ro", "7.0.0", kReadonly, "Runs a Lua script that only reads", kEvalSyntax,
            EvalReadOnly),
-    Runner("evalsha_ro", "7.0.0", kReadonly, "Runs a Lua script that only reads, by its SHA-1",
-           kShaSyntax, EvalShaReadOnly),
+    Runner("evalsha_ro", "7.0.0", kReadonly | kCallsByHash,
+           "Runs a Lua script that only reads, by its SHA-1", kShaSyntax, EvalShaReadOnly),
     ContainerRow("script", "scripting", "2.6.0", "Manages the cached scripts", kScript),
 };
 
 }  // namespace
+
+bool AwaitsScripts(CommandContext& ctx, std::span<const std::string_view> shas) {
+  SharedScripts* const shared = SharedScriptsOf(ctx);
+  if (shared == nullptr || ctx.client.in_exec) return false;
+  const auto search = [&]() -> Result<JobId> {
+    std::vector<std::string> missing;
+    for (const std::string_view sha : shas)
+      if (sha.size() == ScriptEngine::kShaBytes && ctx.dispatcher.scripts().Find(sha) == nullptr &&
+          shared->Find(sha) == nullptr)
+        missing.emplace_back(sha);
+    return missing.empty() ? kNoJob : shared->Search(std::move(missing));
+  };
+  static_cast<void>(AwaitJob(ctx, search));  // a search that was long ago has ended, too
+  return ctx.waits;
+}
 
 void RegisterScripting(Registry& registry) { registry.Add(kScripting); }
 

@@ -46,6 +46,7 @@ enum class NodeMessageKind : uint8_t {
   // Key events for subscribers at other nodes: see redis_compat/cluster/event_relay.h.
   kListens = 19,
   kKeyEvents = 20,
+  kShardEvents = 33,
   // Users with sessions in several shards: see store/cluster/logins/user_message.h.
   kUser = 21,
   kUserAnswer = 22,
@@ -54,6 +55,13 @@ enum class NodeMessageKind : uint8_t {
   // Rows that concern several shards: see store/cluster/rows/row_message.h.
   kRowRequests = 29,
   kRowAnswers = 30,
+  // The texts of scripts: see redis_compat/cluster/script_message.h.
+  kAskScripts = 31,
+  kScripts = 32,
+  // Which version of the topology a node has: see redis_compat/cluster/node_requests.h.
+  kVersion = 34,
+  // What a second shard would refuse: see redis_compat/dispatch/shard_forecast.h.
+  kForecast = 40,
 };
 
 struct NodeMessage {

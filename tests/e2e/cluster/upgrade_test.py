@@ -121,6 +121,20 @@ class UpgradeTest(ShardsCase):
         self.assertEqual(nodes[3].call("FRIEND.CHECK", "web", 2, 1), [b"friends"])
         self.assertEqual(nodes[3].call("USER.FIND", "web", "email", "a@b")[1], b"1")
 
+    def test_scripts_and_key_events_spread_when_the_last_old_node_is_upgraded(self) -> None:
+        last, others = self.upgrade_all_but_one()
+        nodes, option = [last, *others], "notify-keyspace-events"
+        sha = last.insist("SCRIPT", "LOAD", "return 7")
+        others[0].call("CONFIG", "SET", option, "Ex")
+        self.assertEqual([node.call("CONFIG", "GET", option)[1] for node in nodes],
+                         [b"", b"xE", b""])
+        last.server.stop()
+        last.start()
+        wait_for(lambda: all(node.call("CONFIG", "GET", option)[1] == b"xE" for node in nodes))
+        wait_for(lambda: is_whole(last, 3))
+        primary_of(nodes).kill()
+        self.assertEqual(last.insist("EVALSHA", sha, 0), 7)
+
     def test_a_cluster_with_an_old_node_grows(self) -> None:
         nodes = self.form_old(3)
         for node in nodes[:2]:

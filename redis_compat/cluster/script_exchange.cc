@@ -1,0 +1,237 @@
+#include "redis_compat/cluster/script_exchange.h"
+
+#include <algorithm>
+
+#include "redis_compat/script/sha1_text.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kPollUs = 1'000'000;  // between two questions that no client waits for
+constexpr int64_t kLookAtPeersUs = 50'000;
+constexpr size_t kBytesOfOneShare = 4096;  // a larger script counts as several
+constexpr size_t kUnsharedMax = 100;
+constexpr size_t kSearchedMax = 4096;  // hashes, in one search
+
+}  // namespace
+
+void ScriptExchange::Attach(uint64_t run, JobTable& jobs, Events events) {
+  run_ = run;
+  last_question_ = run / 2;  // an answer to the last process matches no question of this one
+  jobs_ = &jobs;
+  events_ = std::move(events);
+}
+
+void ScriptExchange::Learn(const Topology& newest, NodeId self) {
+  const bool is_on = newest.Find(self) != nullptr && NodeBefore(newest, kFirstBuild) == nullptr;
+  std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
+  for (const TopologyNode& node : newest.nodes)
+    if (is_on && node.id != self) peers_.try_emplace(node.id);
+  due_us_ = 0;
+}
+
+const std::string* ScriptExchange::Find(std::string_view sha) const {
+  const ScriptLibrary::Entry* const entry = library_.Find(sha);
+  return entry == nullptr ? nullptr : &entry->text;
+}
+
+const std::string* ScriptExchange::Compiled(std::string_view sha) const {
+  return is_flushed_ ? nullptr : events_.compiled(sha);
+}
+
+// Scripts that clients send here
+
+void ScriptExchange::NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) {
+  if (mark > library_.additions()) [[likely]]
+    return;
+  const ScriptLibrary::Entry* const known = library_.Find(sha);
+  if (known != nullptr && known->renew_at > library_.additions()) {
+    mark = known->renew_at;
+    return;
+  }
+  // A script that runs again has a second burst, which texts that run only once cannot use up.
+  const bool is_first = std::exchange(mark, 1) == 0;
+  if (MayAnnounce(is_first ? 1 : 2)) {
+    Announce(text, false);
+    mark = library_.additions() + ScriptLibrary::kRenewAfter;
+  } else if (is_first) {
+    if (unshared_.size() == kUnsharedMax) unshared_.pop_front();
+    unshared_.emplace_back(sha);
+  }
+}
+
+void ScriptExchange::Share(std::string_view text, bool keep) {
+  const Sha1Text sha = Sha1TextOf(text);
+  const ScriptLibrary::Entry* const known = library_.Find({sha.data(), sha.size()});
+  if (known != nullptr && (known->kept || !keep)) return;
+  if (MayAnnounce(1))
+    Announce(text, keep);
+  else
+    library_.Add(text, keep, true);  // the others read it when they ask next
+}
+
+bool ScriptExchange::MayAnnounce(int64_t bursts) const {
+  return paid_until_us_ - clock_.MonotonicUs() < bursts * kBurst * kShareUs;
+}
+
+/// Sends a script to all nodes at once, so that it leaves before the reply to its client. Of a
+/// large one they are only told that there is something to read.
+void ScriptExchange::Announce(std::string_view text, bool keep) {
+  const int64_t now_us = clock_.MonotonicUs();
+  const size_t shares = 1 + std::min(text.size(), ScriptLibrary::kPageBytes) / kBytesOfOneShare;
+  paid_until_us_ = std::max(paid_until_us_, now_us) + static_cast<int64_t>(shares) * kShareUs;
+  const ScriptLibrary::Entry* const entry = library_.Add(text, keep, true);
+  if (entry == nullptr) return;
+  ScriptMessage news{.run = run_, .flushed = flushed_};
+  news.page.has_more = text.size() > ScriptLibrary::kPageBytes;
+  if (!news.page.has_more) news.page.pieces = {{text, entry->kept}};
+  const std::string payload = EncodeScriptMessage(news);
+  for (const auto& [node, peer] : peers_)
+    if (!peer.IsSilent(now_us)) events_.post(node, NodeMessageKind::kScripts, payload);
+}
+
+JobId ScriptExchange::Search(std::vector<std::string> shas) {
+  if (peers_.empty()) return kNoJob;
+  shas.resize(std::min(shas.size(), kSearchedMax));
+  searches_.push_back({++last_search_, jobs_->Begin(), std::move(shas)});
+  due_us_ = 0;
+  return searches_.back().job;
+}
+
+JobId ScriptExchange::Flush() {
+  // The time of day lets the flush count even if this node has missed earlier ones. A flush that
+  // no node can be told of must not undo what they get later.
+  const auto wall_us = static_cast<uint64_t>(std::max<int64_t>(clock_.WallUs(), 0));
+  Forget(peers_.empty() ? flushed_ : std::max(flushed_ + 1, wall_us));
+  return Search({});
+}
+
+void ScriptExchange::Forget(uint64_t flushed) {
+  flushed_ = flushed;
+  library_.Clear();
+  unshared_.clear();
+}
+
+// Questions of this node
+
+void ScriptExchange::Work(int64_t now_us) {
+  due_us_ = now_us + kLookAtPeersUs;
+  for (; !unshared_.empty() && MayAnnounce(1); unshared_.pop_back())
+    if (const std::string* const text = Compiled(unshared_.back()); text && !Find(unshared_.back()))
+      Announce(*text, false);
+  for (auto at = searches_.begin(); at != searches_.end();) {
+    const bool is_over = IsOver(*at, now_us);
+    if (is_over) jobs_->End(at->job, Result<void>());
+    at = is_over ? searches_.erase(at) : std::next(at);
+  }
+  const uint64_t newest = searches_.empty() ? 0 : searches_.back().number;
+  for (auto& [node, peer] : peers_)
+    if (now_us >= peer.ask_us || (peer.question == 0 && peer.answered < newest))
+      Ask(node, peer, now_us);
+}
+
+bool ScriptExchange::IsOver(const OpenSearch& search, int64_t now_us) const {
+  const auto is_here = [this](const std::string& sha) { return Find(sha) != nullptr; };
+  if (!search.shas.empty() && std::ranges::all_of(search.shas, is_here)) return true;
+  return std::ranges::all_of(peers_, [&](const auto& each) {
+    return each.second.answered >= search.number || each.second.IsSilent(now_us);
+  });
+}
+
+void ScriptExchange::Ask(NodeId node, Peer& peer, int64_t now_us) {
+  if (peer.question == 0) {
+    peer.question = ++last_question_;
+    peer.silent_us = now_us + kPatienceUs;
+  }
+  peer.ask_us = now_us + kPatienceUs;
+  ScriptMessage question{.run = run_,
+                         .flushed = flushed_,
+                         .number = peer.question,
+                         .search = peer.heard,
+                         .list_run = peer.run,
+                         .wants_all = peer.wants_all,
+                         .page = {.offset = peer.partial.size(), .next = peer.next}};
+  for (const OpenSearch& search : searches_) {
+    if (search.number <= peer.heard || question.page.pieces.size() >= kSearchedMax) continue;
+    question.search = search.number;
+    for (const std::string& sha : search.shas) question.page.pieces.push_back({sha});
+  }
+  events_.post(node, NodeMessageKind::kAskScripts, EncodeScriptMessage(question));
+}
+
+// Messages of other nodes
+
+void ScriptExchange::OnMessage(const NodeMessage& message) {
+  const bool asks = message.kind == NodeMessageKind::kAskScripts;
+  if (!asks && message.kind != NodeMessageKind::kScripts) return;
+  const auto sender = peers_.find(message.from);
+  const Result<ScriptMessage> read = DecodeScriptMessage(message.payload);
+  if (sender == peers_.end() || !read) return;
+  due_us_ = 0;
+  Peer& peer = sender->second;
+  // The list of a new process is read from its beginning, at once. An answer begins there itself.
+  const bool answers = !asks && read->number != 0;
+  if (peer.run != read->run) peer = {.run = read->run, .question = answers ? peer.question : 0};
+  if (read->flushed > flushed_) {
+    Forget(read->flushed);
+    is_flushed_ = true;
+  }
+  if (asks) return Answer(message.from, *read);
+  if (answers) return TakeAnswer(peer, *read);
+  std::string none;
+  if (read->flushed == flushed_) static_cast<void>(TakePage(read->page, none));
+  if (read->page.has_more && peer.question == 0) peer.ask_us = 0;
+}
+
+/// A script that is searched moves to the end of the list, unless the other node will come to it.
+void ScriptExchange::Answer(NodeId node, const ScriptMessage& question) {
+  const bool goes_on = question.list_run == run_;
+  const uint64_t next = goes_on ? question.page.next : 0;
+  const bool all = !goes_on || question.wants_all;
+  for (const ScriptPage::Piece& sha : question.page.pieces) {
+    const ScriptLibrary::Entry* const entry = library_.Find(sha.bytes);
+    if (entry != nullptr && entry->serial >= next && (all || entry->is_own)) continue;
+    if (const std::string* const text = entry != nullptr ? &entry->text : Compiled(sha.bytes))
+      library_.Add(*text, false, true);
+  }
+  events_.post(node, NodeMessageKind::kScripts,
+               EncodeScriptMessage({.run = run_,
+                                    .flushed = flushed_,
+                                    .number = question.number,
+                                    .search = question.search,
+                                    .page = library_.Read(next, question.page.offset, all)}));
+}
+
+void ScriptExchange::TakeAnswer(Peer& peer, const ScriptMessage& answer) {
+  if (answer.number != peer.question) return;
+  peer.question = 0;
+  peer.ask_us = 0;
+  if (answer.flushed != flushed_) return;  // the next question tells it of the flush
+  const bool fits = TakePage(answer.page, peer.partial);
+  peer.next = answer.page.next + (fits ? 0 : 1);
+  peer.heard = answer.search;
+  if (answer.page.has_more) return;
+  peer.answered = answer.search;
+  peer.wants_all = false;
+  peer.ask_us = clock_.MonotonicUs() + kPollUs * static_cast<int64_t>(peers_.size());
+}
+
+/// Adds the scripts of a page. `partial` has the beginning of the first, and gets that of the last.
+///   returns  false if the last one is cut, and its rest is of no use
+bool ScriptExchange::TakePage(const ScriptPage& page, std::string& partial) {
+  std::string text = std::exchange(partial, {});
+  if (page.offset == 0) text.clear();
+  if (page.offset != text.size() || InjectBug(Bug::kForgetsScripts)) return !page.is_cut;
+  for (const ScriptPage::Piece& piece : page.pieces) {
+    text += piece.bytes;
+    if (page.is_cut && &piece == &page.pieces.back()) break;
+    library_.Add(text, piece.kept, false);
+    text.clear();
+  }
+  if (text.size() > library_.bytes_max()) return false;
+  partial = std::move(text);
+  return true;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,114 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <list>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/cluster/script_library.h"
+#include "redis_compat/cluster/script_message.h"
+#include "redis_compat/command/job_table.h"
+#include "redis_compat/command/shared_scripts.h"
+#include "store/cluster/topology/node_message.h"
+#include "store/cluster/topology/topology.h"
+#include "store/env/clock.h"
+
+namespace cloakroom {
+
+/// Makes the scripts that clients send to this node known to all nodes, and gets theirs. Nothing
+/// waits for that but a client whose script has not arrived yet. PROTOCOL.md describes it.
+class ScriptExchange final : public SharedScripts {
+ public:
+  static constexpr uint32_t kFirstBuild = 7;  // see kNodeBuild
+  /// How long the answer of a node is awaited. Then it is silent, until it answers.
+  static constexpr int64_t kPatienceUs = 1'000'000;
+  /// So many new scripts are shared at once. After that, one in each kShareUs.
+  static constexpr int64_t kBurst = 500;
+  static constexpr int64_t kShareUs = 20'000;
+
+  struct Events {
+    std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)> post;
+    /// The text of a script that this node has compiled, or nullptr.
+    std::function<const std::string*(std::string_view sha)> compiled;
+  };
+  explicit ScriptExchange(Clock& clock) : clock_(clock) {}
+
+  /// Called before the first turn. `run` is the random number of this process.
+  void Attach(uint64_t run, JobTable& jobs, Events events);
+  void set_bytes_max(size_t bytes) { library_.set_bytes_max(bytes); }
+  /// Learns which nodes there are. Nothing is exchanged while one is of a build before kFirstBuild.
+  void Learn(const Topology& newest, NodeId self);
+  /// Takes a message of the kinds kAskScripts and kScripts. Others are ignored.
+  void OnMessage(const NodeMessage& message);
+  /// Called after each turn. Sends the questions that are due, and ends searches.
+  void Step(int64_t now_us) {
+    if (now_us >= due_us_) Work(now_us);
+  }
+  /// Whether another node has flushed the scripts since the last call. The caller then forgets the
+  /// compiled ones.
+  [[nodiscard]] bool TakeFlush() { return std::exchange(is_flushed_, false); }
+
+  // SharedScripts
+  [[nodiscard]] const std::string* Find(std::string_view sha) const override;
+  [[nodiscard]] bool has_peers() const override { return !peers_.empty(); }
+  void NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) override;
+  void Share(std::string_view text, bool keep) override;
+  [[nodiscard]] JobId Search(std::vector<std::string> shas) override;
+  [[nodiscard]] JobId Flush() override;
+
+ private:
+  /// What this node has read of another one's list.
+  struct Peer {
+    uint64_t run = 0;
+    uint64_t next = 0;      // the serial number at which to go on
+    std::string partial{};  // the beginning of that text
+    bool wants_all = true;  // the end of the list was not reached yet
+    uint64_t question = 0;  // the number of the one that is not answered; 0: there is none
+    int64_t silent_us = 0;  // from when it counts as silent, if that stays so
+    int64_t ask_us = 0;     // when to ask next, or again
+    uint64_t heard = 0;     // the newest search that it has heard of
+    uint64_t answered = 0;  // the newest one for which it has sent everything
+    [[nodiscard]] bool IsSilent(int64_t now_us) const {
+      return question != 0 && now_us >= silent_us;
+    }
+  };
+  struct OpenSearch {
+    uint64_t number;
+    JobId job;
+    std::vector<std::string> shas;  // empty: it only waits until all know of a flush
+  };
+
+  void Work(int64_t now_us);
+  void Ask(NodeId node, Peer& peer, int64_t now_us);
+  void Answer(NodeId node, const ScriptMessage& question);
+  void TakeAnswer(Peer& peer, const ScriptMessage& answer);
+  [[nodiscard]] bool TakePage(const ScriptPage& page, std::string& partial);
+  [[nodiscard]] bool IsOver(const OpenSearch& search, int64_t now_us) const;
+  [[nodiscard]] bool MayAnnounce(int64_t bursts) const;
+  void Announce(std::string_view text, bool keep);
+  [[nodiscard]] const std::string* Compiled(std::string_view sha) const;
+  void Forget(uint64_t flushed);
+
+  Clock& clock_;
+  JobTable* jobs_ = nullptr;
+  Events events_;
+  uint64_t run_ = 0;
+  ScriptLibrary library_;
+  uint64_t flushed_ = 0;     // see ScriptMessage
+  bool is_flushed_ = false;  // see TakeFlush
+  std::map<NodeId, Peer> peers_;
+  std::list<OpenSearch> searches_;
+  uint64_t last_search_ = 0;
+  uint64_t last_question_ = 0;
+  int64_t paid_until_us_ = 0;         // by when all that was announced is within the rate
+  std::deque<std::string> unshared_;  // the hashes of the newest scripts that were above the rate
+  int64_t due_us_ = 0;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,41 @@
+// Any bytes are a message about scripts or are refused. One that was accepted can be written and
+// read again, and a node takes it as a question and as an answer.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/cluster/script_exchange.h"
+#include "store/base/check.h"
+#include "tests/support/manual_clock.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace cloakroom;
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  const Result<ScriptMessage> message = DecodeScriptMessage(bytes);
+  if (!message) return 0;
+  const std::string again = EncodeScriptMessage(*message);
+  CHECK(DecodeScriptMessage(again).value() == *message);
+
+  ManualClock clock;
+  JobTable jobs([](FunctionRef<bool(const ClientState&)> /*is_due*/) {});
+  ScriptExchange node(clock);
+  node.set_bytes_max(1024);
+  node.Attach(1, jobs,
+              {.post = [](NodeId /*to*/, NodeMessageKind /*kind*/,
+                          std::string_view sent) { CHECK(DecodeScriptMessage(sent).has_value()); },
+               .compiled = [](std::string_view /*sha*/) { return nullptr; }});
+  Topology topology;
+  topology.nodes.resize(2);
+  for (const NodeId id : {NodeId{1}, NodeId{2}}) {
+    topology.nodes[id - 1].id = id;
+    topology.nodes[id - 1].build = kNodeBuild;
+  }
+  node.Learn(topology, 1);
+  node.Share("return 1", false);
+  for (const NodeMessageKind kind : {NodeMessageKind::kScripts, NodeMessageKind::kAskScripts}) {
+    node.Step(clock.MonotonicUs());
+    node.OnMessage({.kind = kind, .from = 2, .to = 1, .payload = bytes});
+  }
+  return 0;
+}
