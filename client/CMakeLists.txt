@@ -10,6 +10,8 @@ if(NOT TARGET tl::expected)
 endif()
 add_library(cloakroom_client STATIC
             link.cc row_client.cc session_client.cc session_reply.cc tls_socket.cc)
+# The session and row clients have names that the store has too, so cloakroom-cli must not link them.
+set_source_files_properties(link.cc tls_socket.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
@@ -57,9 +59,15 @@ target_compile_options(cloakroom_tables PRIVATE ${cold}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
 target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_store ${CSV})
 
+# The work of `cloakroom-cli copy-in`.
+file(GLOB copy_in CONFIGURE_DEPENDS cli/copy_in/*.cc)
+cloakroom_library(cloakroom_copy_in server ${copy_in})
+target_compile_options(cloakroom_copy_in PRIVATE ${cold} ${server_options})
+target_link_libraries(cloakroom_copy_in PUBLIC cloakroom_tables cloakroom_server)
+
 # The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
-                                            cloakroom_tables CLI11::CLI11)
+                                            cloakroom_copy_in cloakroom_tables CLI11::CLI11)

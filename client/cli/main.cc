@@ -1,6 +1,7 @@
-// cloakroom-cli sends a command and prints its reply. `cluster ...` manages a cluster. `copy-out`
-// has the server copy itself into a Redis. `ready` asks admin-port. `ring ...` simulates and draws
-// the ring. `table ...` imports, exports, checks and drops users and friendships.
+// cloakroom-cli sends a command and prints its reply. `cluster ...` manages a cluster. `copy-in`
+// follows a Redis into it. `copy-out` has the server copy itself into a Redis. `ready` and `alive`
+// ask admin-port. `ring ...` simulates and draws the ring. `table ...` imports, exports, checks and
+// drops users and friendships.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 
 #include "client/cli/cluster_command.h"
 #include "client/cli/copy_command.h"
+#include "client/cli/copy_in_command.h"
 #include "client/cli/ready_command.h"
 #include "client/cli/reply_text.h"
 #include "client/cli/ring_command.h"
@@ -111,10 +113,12 @@ int RunCommand(int argc, char** argv) {
       "server\n"
       "and prints the reply.\n"
       "  cloakroom-cli cluster --help         founds, shows and changes a cluster\n"
+      "  cloakroom-cli copy-in --help         takes over the keys of a Redis or a Redis Cluster\n"
       "  cloakroom-cli copy-out --help        keeps a copy of all data in a Redis\n"
       "  cloakroom-cli table --help           imports and exports users and friendships\n"
       "  cloakroom-cli -p ADMIN-PORT ready    whether the server serves clients; needs no "
       "password\n"
+      "  cloakroom-cli -p ADMIN-PORT alive    whether its process works\n"
       "  cloakroom-cli ring simulate --help   keys that move when shards join or leave\n"
       "  cloakroom-cli ring draw --help       the ring as a picture\n"
       "Exits with 0, 1 when there was no reply or it was an error, 2 when an option is wrong.",
@@ -153,8 +157,10 @@ int RunCommand(int argc, char** argv) {
     fmt::print(stderr, "cloakroom-cli: there is no option {}\n", words.front());
     return kWrongUsage;
   }
-  if (words.front() == "ready" && words.size() == 1) return RunReadyCommand(endpoint);
+  if (words.size() == 1 && (words.front() == "ready" || words.front() == "alive"))
+    return RunReadyCommand(endpoint, words.front());
   if (ManagesCluster(words)) return RunClusterCommand(endpoint, words);
+  if (words.front() == "copy-in") return RunCopyInCommand(endpoint, words);
   if (words.front() == "copy-out") return RunCopyCommand(endpoint, words);
   if (words.front() == "table") return RunTableCommand(endpoint, words);
   return SendCommand(endpoint, words, raw);

@@ -67,7 +67,8 @@ Result<std::unique_ptr<BatchLink>> BatchLink::Open(const Endpoint& endpoint) {
   const bool by_path = !endpoint.socket.empty();
   const std::string where =
       by_path ? endpoint.socket : fmt::format("{}:{}", endpoint.host, endpoint.port);
-  const timeval timeout{.tv_sec = kSilenceSecondsMax, .tv_usec = 0};
+  const int64_t seconds = (endpoint.timeout.count() + 999) / 1000;
+  const timeval timeout{.tv_sec = seconds > 0 ? seconds : kSilenceSecondsMax, .tv_usec = 0};
   auto link = std::make_unique<BatchLink>();
   link->context_.reset(
       by_path ? redisConnectUnixWithTimeout(endpoint.socket.c_str(), timeout)

@@ -1,0 +1,146 @@
+#include "client/cli/copy_in/key_copier.h"
+
+#include <algorithm>
+
+#include "store/base/shown_text.h"
+#include "store/rdb/rdb_dump.h"
+
+namespace cloakroom::copy_in {
+namespace {
+
+constexpr size_t kBatchKeysMax = 2048;
+constexpr size_t kBatchBytes = size_t{8} << 20;
+constexpr size_t kQueuedBytesMax = size_t{256} << 10;
+constexpr int64_t kAbsent = -2;
+constexpr int64_t kLasting = -1;
+// A key that is gone from the source and has less time left in the target has expired.
+constexpr int64_t kExpiringMs = 1000;
+
+}  // namespace
+
+/// Lists the keys that the target does not have. Then `listed` is false only for others' keys.
+Result<std::vector<KeyCopier::Holding>> KeyCopier::Claim(uint32_t db,
+                                                         std::span<const std::string> keys) {
+  Peer& peer = target_.peer();
+  for (const std::string& key : keys) ledger_.AskFor(db, key);
+  peer.Select(db);
+  for (const std::string& key : keys) peer.Add({"PTTL", key});
+  std::vector<Holding> holdings(keys.size());
+  for (Holding& holding : holdings) {
+    TRY(const ReplyPtr reply, peer.Take());
+    holding.listed = reply->integer == 1;
+  }
+  for (Holding& holding : holdings) {
+    const Result<ReplyPtr> reply = peer.Take();
+    if (!reply) return Fail(reply.error().code, "database {}: {}", db, reply.error().message);
+    holding.left_ms = (*reply)->integer;
+  }
+  for (size_t i = 0; i < keys.size(); ++i) {
+    Holding& holding = holdings[i];
+    if (!holding.listed && holding.left_ms != kAbsent) continue;
+    if (!std::exchange(holding.listed, true)) ledger_.Add(db, keys[i]);
+    unsettled_.emplace_back(db, keys[i]);
+  }
+  TRY_VOID(peer.Drain());
+  return holdings;
+}
+
+Result<bool> KeyCopier::IsSupported(uint32_t db, std::string_view key, std::string_view payload) {
+  const RdbType* const type = FindDumpType(payload);
+  if (type != nullptr && type->value_type) return true;
+  TRY_VOID(changes_.Unsupported(db, key, type != nullptr ? type->name : "unknown type"));
+  return false;
+}
+
+Result<void> KeyCopier::Restore(uint32_t db, std::string_view key, const Source::Value& value) {
+  Peer& peer = target_.peer();
+  const std::string expiry = std::to_string(value.expiry_ms);
+  Words words = {"RESTORE", key, expiry, value.payload, "REPLACE"};
+  if (source_.absolute()) words.emplace_back("ABSTTL");
+  peer.Select(db);
+  peer.Add(words);
+  return peer.queued_bytes() < kQueuedBytesMax ? Result<void>() : peer.Flush();
+}
+
+Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
+  TRY(const std::vector<Holding> holdings, Claim(db, keys));
+  Words restored;
+  Words gone;
+  std::vector<std::string> taken;
+  size_t bytes = 0;
+  bool any_deleted = false;
+  const auto take = [&](size_t i, const Source::Value& value) -> Result<void> {
+    const Holding& holding = holdings[i];
+    bytes += value.payload.size();
+    largest_bytes_ = std::max(largest_bytes_, value.payload.size());
+    TRY(const bool exists, value.exists ? IsSupported(db, keys[i], value.payload) : false);
+    if (!holding.listed) {
+      if (exists) taken.push_back(keys[i]);
+    } else if (!exists) {
+      gone.push_back(keys[i]);
+      any_deleted |= holding.left_ms == kLasting || holding.left_ms > kExpiringMs;
+    } else {
+      restored.push_back(keys[i]);
+      return Restore(db, keys[i], value);
+    }
+    return {};
+  };
+  TRY_VOID(source_.Fetch(db, keys, /*with_payloads=*/true, take));
+  TRY_VOID(Settle(db, restored, gone));
+  batch_keys_ = std::clamp<size_t>(kBatchBytes * keys.size() / (bytes + 1), 1,
+                                   std::min(2 * batch_keys_, kBatchKeysMax));
+  if (taken.empty()) return any_deleted || !restored.empty();
+  TRY_VOID(TakeOver(db, taken));
+  return Copy(db, taken);
+}
+
+/// Lists keys of the source that the target has from elsewhere, if they may be replaced.
+Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& keys) {
+  if (!replace_)
+    return Fail(Code::kInvalid,
+                "the target has a key {} (db {}) that did not come with this copy, or came with "
+                "one that was finished; --replace overwrites such keys",
+                ShownKey(keys.front()), db);
+  for (const std::string& key : keys) ledger_.Add(db, key);
+  return target_.Verify();
+}
+
+Result<void> KeyCopier::DeleteGone(uint32_t db, std::span<const std::string> keys) {
+  Words gone;
+  const auto take = [&](size_t i, const Source::Value& value) -> Result<void> {
+    if (value.exists) return {};
+    gone.push_back(keys[i]);
+    unsettled_.emplace_back(db, keys[i]);
+    return {};
+  };
+  TRY_VOID(source_.Fetch(db, keys, /*with_payloads=*/false, take));
+  return Settle(db, {}, gone);
+}
+
+/// Reads the replies to RESTORE, and deletes keys. A key leaves the ledger only when it is gone.
+Result<void> KeyCopier::Settle(uint32_t db, const Words& restored, const Words& gone) {
+  Peer& peer = target_.peer();
+  peer.Select(db);
+  for (const std::string_view key : gone) peer.AddQuiet({"UNLINK", key});
+  for (const std::string_view key : restored) {
+    const Result<ReplyPtr> reply = peer.Take();
+    if (reply) continue;
+    const Error& error = reply.error();
+    if (error.code == Code::kUnavailable) return tl::unexpected(error);
+    return Fail(error.code, "key {} (db {}) is refused by {}", ShownKey(key), db, error.message);
+  }
+  TRY_VOID(peer.Drain());
+  for (const std::string_view key : gone) ledger_.Remove(db, key);
+  TRY_VOID(target_.Verify());
+  unsettled_.clear();
+  return {};
+}
+
+Result<void> KeyCopier::Recover() {
+  for (const auto& [db, key] : unsettled_) ledger_.Add(db, key);
+  TRY_VOID(target_.Verify());
+  for (const auto& [db, key] : std::exchange(unsettled_, {})) changes_.Add(db, key);
+  return {};
+}
+
+}  // namespace cloakroom::copy_in

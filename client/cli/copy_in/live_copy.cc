@@ -1,0 +1,337 @@
+#include "client/cli/copy_in/live_copy.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <deque>
+#include <optional>
+#include <utility>
+
+#include "client/cli/copy_in/key_copier.h"
+#include "client/cli/copy_in/streams.h"
+#include "redis_compat/modules/all_modules.h"
+#include "store/uv/uv_random.h"
+
+namespace cloakroom::copy_in {
+namespace {
+
+constexpr TimeMs kRoundMs = 10;      // between two rounds that copy changes
+constexpr TimeMs kSurveyMs = 250;    // between two looks at the source's nodes and offsets
+constexpr TimeMs kSliceMs = 250;     // of scanning, before changes are copied again
+constexpr TimeMs kRetryMs = 250;     // after an error
+constexpr TimeMs kStillMs = 1000;    // without a write, before the copy is finished
+constexpr TimeMs kLingerMs = 5500;   // a node holds the requests of a lost connection for 5 s
+constexpr TimeMs kRestMsMax = 5000;  // after a round with a large value
+constexpr size_t kRestBytesPerMs = 10'000;
+
+/// The order of the work: see README.md.
+class LiveCopy {
+ public:
+  explicit LiveCopy(const Options& options)
+      : options_(options),
+        changes_(registry_, {options.refuse_unsupported, UvRandom().Draw()}),
+        streams_(loop_, changes_, options.source, options.refuse_unsupported),
+        source_(options.source),
+        target_(options.target, options.read_view),
+        ledger_(target_.peer()),
+        copier_(source_, target_, ledger_, changes_, options.replace) {
+    RegisterAllModules(registry_);
+    loop_.OnSignal(SIGUSR1, [this] { finishing_ = true; });
+    for (const int each : {SIGINT, SIGTERM}) loop_.OnSignal(each, [this] { interrupted_ = true; });
+  }
+
+  [[nodiscard]] Result<void> Run() {
+    TRY_VOID(Greet());
+    while (stage_ != Stage::kDone) {
+      Result<void> done = Round();
+      if (done) {
+        trouble_.clear();
+        continue;
+      }
+      if (done.error().code == Code::kUnavailable) done = Endure(done.error());
+      if (done) continue;
+      if (stage_ == Stage::kDumps) return done;
+      return Fail(done.error().code, "{}\nThe copy is not finished. The same command continues it.",
+                  done.error().message);
+    }
+    options_.display.print(fmt::format("Finished: all {} have arrived. Switch the clients.",
+                                       tables::Counted(final_keys_, "key")));
+    return {};
+  }
+
+ private:
+  enum class Stage : uint8_t { kDumps, kCopying, kInStep, kSealed, kDone };
+  /// A scan of one database of a primary.
+  struct Walk {
+    PeerAddress primary;
+    uint32_t db = 0;
+    std::string cursor = "0";
+  };
+
+  [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000; }
+
+  [[nodiscard]] Result<void> Greet() {
+    if (options_.source.tls) TRY_VOID(streams_.UseTls(*options_.source.tls));
+    TRY_VOID(target_.Greet());
+    TRY(const TimeMs target_ms, target_.peer().Time());
+    TRY_VOID(source_.Greet(target_ms));
+    options_.display.print(fmt::format("The source has {}.", Shards()));
+    return {};
+  }
+
+  [[nodiscard]] std::string Shards() const {
+    return tables::Counted(source_.primaries().size(), "shard");
+  }
+
+  [[nodiscard]] Result<void> Round() {
+    TRY_VOID(Breathe());
+    if (failed_) TRY_VOID(Recover());
+    if (stage_ == Stage::kSealed) return End();
+    const TimeMs began_ms = Now();
+    TRY(const bool has_all, began_ms - surveyed_ms_ >= kSurveyMs ? Survey() : false);
+    TRY_VOID(streams_.Check());
+    if (stage_ == Stage::kDumps && streams_.CountWaiting() > 0) return Rest(kRoundMs);
+    if (stage_ == Stage::kDumps) stage_ = Stage::kCopying;
+    if (opened_ids_ != source_.ids()) TRY_VOID(ledger_.Open(source_.ids()));
+    opened_ids_ = source_.ids();
+    TRY_VOID(CopyChanges());
+    if (sweep_ || !walks_.empty() || !unwalked_.empty()) return Scan();
+    if (has_all) TRY_VOID(InStep(began_ms));
+    // A large value that changes all the time must not keep the source busy with DUMP.
+    const auto rest_ms = static_cast<TimeMs>(copier_.TakeLargest() / kRestBytesPerMs);
+    return Rest(std::clamp(rest_ms, kRoundMs, finishing_ ? kStillMs : kRestMsMax));
+  }
+
+  /// Follows the present primaries. Returns whether all that they have written so far is noted.
+  [[nodiscard]] Result<bool> Survey() {
+    TRY_VOID(source_.Discover());
+    const std::vector<PeerAddress>& primaries = source_.primaries();
+    if (streams_.Follow(primaries)) SweepAgain();
+    const auto is_gone = [&](const PeerAddress& one) {
+      return !std::ranges::count(primaries, one);
+    };
+    std::erase_if(unwalked_, is_gone);
+    std::erase_if(walks_, [&](const Walk& walk) { return is_gone(walk.primary); });
+    TRY_VOID(target_.Survey());
+    TRY_VOID(target_.Verify());
+    std::vector<Source::Offset> offsets;
+    for (const PeerAddress& primary : primaries) {
+      TRY(offsets.emplace_back(), source_.OffsetOf(primary));
+    }
+    surveyed_ms_ = Now();
+    for (size_t i = 0; i < primaries.size(); ++i)
+      while (!streams_.HasReached(primaries[i], offsets[i])) {
+        if (streams_.CountWaiting() > 0 || Now() - surveyed_ms_ > 4 * kSurveyMs) return false;
+        TRY_VOID(Rest(1));
+      }
+    return true;
+  }
+
+  void SweepAgain() {
+    sweep_.emplace();
+    if (stage_ == Stage::kInStep) stage_ = Stage::kCopying;
+  }
+
+  void WalkAgain(const std::vector<PeerAddress>& primaries) {
+    for (const PeerAddress& primary : primaries) {
+      std::erase_if(walks_, [&](const Walk& walk) { return walk.primary == primary; });
+      if (std::ranges::count(unwalked_, primary) == 0) unwalked_.push_back(primary);
+      SweepAgain();
+    }
+  }
+
+  /// Copies the keys that the streams have named, and plans scans for what they have not.
+  [[nodiscard]] Result<void> CopyChanges() {
+    WalkAgain(streams_.TakeBegun());
+    ChangedKeys::Changes changes = changes_.Take();
+    if (changes.any_deleted) SweepAgain();
+    if (target_.TakeLoss() || changes.any_written) WalkAgain(source_.primaries());
+    changed_ = std::move(changes.keys);
+    for (auto& [db, keys] : changed_) {
+      TRY(const bool any_written, CopyAll(db, keys));
+      if (!any_written) continue;
+      written_ms_ = Now();
+      if (finishing_ && stage_ == Stage::kInStep && !std::exchange(told_of_writes_, true))
+        options_.display.print("The source still gets writes. The copy ends after the last one.");
+    }
+    changed_.clear();
+    return {};
+  }
+
+  /// Copies `keys` and removes them. After an error, the rest is left.
+  [[nodiscard]] Result<bool> CopyAll(uint32_t db, std::vector<std::string>& keys) {
+    bool any_written = false;
+    while (!keys.empty()) {
+      const size_t count = std::min(keys.size(), copier_.batch_keys());
+      TRY(const bool written, copier_.Copy(db, std::span(keys).last(count)));
+      any_written |= written;
+      keys.resize(keys.size() - count);
+      TRY_VOID(Breathe());
+    }
+    return any_written;
+  }
+
+  [[nodiscard]] Result<void> Scan() {
+    for (; !unwalked_.empty(); unwalked_.pop_back()) {
+      TRY(const auto sizes, source_.SizesOf(unwalked_.back()));
+      if (walks_.empty()) walked_keys_ = keys_to_walk_ = 0;
+      for (const auto& [db, size] : sizes) {
+        walks_.push_back({unwalked_.back(), db});
+        keys_to_walk_ += size;
+      }
+    }
+    for (const TimeMs began_ms = Now(); Now() - began_ms < kSliceMs && (sweep_ || !walks_.empty());)
+      TRY_VOID(sweep_ ? StepOfSweep(*sweep_) : StepOfWalk(walks_.front()));
+    static_cast<void>(copier_.TakeLargest());
+    return {};
+  }
+
+  /// Deletes some of the copied keys that the source has no longer.
+  [[nodiscard]] Result<void> StepOfSweep(Ledger::Cursor& cursor) {
+    Ledger::KeysByDb listed;
+    TRY(Ledger::Cursor next, ledger_.Scan(cursor, listed));
+    for (const auto& [db, keys] : listed) TRY_VOID(copier_.DeleteGone(db, keys));
+    cursor = std::move(next);
+    if (cursor.done()) sweep_.reset();
+    return Breathe();
+  }
+
+  [[nodiscard]] Result<void> StepOfWalk(Walk& walk) {
+    std::vector<std::string> keys;
+    TRY(std::string next, source_.Scan(walk.primary, walk.db, walk.cursor, keys));
+    const size_t count = keys.size();
+    TRY_VOID(CopyAll(walk.db, keys));
+    walked_keys_ += count;
+    walk.cursor = std::move(next);
+    if (walk.cursor == "0") walks_.pop_front();
+    return {};
+  }
+
+  /// Called when all that the source had at `then_ms` has arrived.
+  [[nodiscard]] Result<void> InStep(TimeMs then_ms) {
+    arrived_ms_ = then_ms;
+    if (std::exchange(stage_, Stage::kInStep) != Stage::kInStep) {
+      written_ms_ = Now();  // a scan does not tell writes from old keys
+      options_.display.print(fmt::format("In step with {}.", Shards()));
+      if (!finishing_)
+        options_.display.print(fmt::format(
+            "To switch, stop the writes to the source. Then type finish, or run kill -USR1 {}.",
+            getpid()));
+    }
+    if (!finishing_ || then_ms - written_ms_ < kStillMs) return {};
+    TRY(final_keys_, ledger_.Seal());
+    TRY_VOID(target_.AwaitReplicas());
+    stage_ = Stage::kSealed;
+    return {};
+  }
+
+  [[nodiscard]] Result<void> End() {
+    TRY_VOID(ledger_.Delete());
+    stage_ = Stage::kDone;
+    return {};
+  }
+
+  /// Drops the connections and waits, unless errors have lasted too long.
+  [[nodiscard]] Result<void> Endure(const Error& error) {
+    if (trouble_.empty()) trouble_since_ms_ = Now();
+    if (Now() - trouble_since_ms_ >= options_.patience_ms)
+      return Fail(error.code, "gave up after {} s: {}", options_.patience_ms / 1000, error.message);
+    if (std::exchange(trouble_, error.message) != error.message)
+      options_.display.say(fmt::format("{}; trying again", error.message));
+    for (const auto& [db, keys] : std::exchange(changed_, {}))
+      for (const std::string& key : keys) changes_.Add(db, key);
+    failed_ = true;
+    surveyed_ms_ = 0;
+    source_.Close();
+    return Rest(target_.Close() ? kLingerMs : kRetryMs);
+  }
+
+  [[nodiscard]] Result<void> Recover() {
+    TRY_VOID(target_.Reconnect());
+    TRY_VOID(copier_.Recover());
+    opened_ids_.clear();
+    failed_ = false;
+    return {};
+  }
+
+  [[nodiscard]] Result<void> Rest(TimeMs span_ms) {
+    for (const TimeMs until_ms = Now() + span_ms; Now() < until_ms;) {
+      streams_.Wait(std::clamp<TimeMs>(until_ms - Now(), 1, options_.display.show_each_ms));
+      TRY_VOID(Breathe());
+    }
+    return {};
+  }
+
+  /// Reads the streams, and attends to the user.
+  [[nodiscard]] Result<void> Breathe() {
+    streams_.Read();
+    if (interrupted_ && stage_ != Stage::kSealed) return Fail(Code::kBusy, "interrupted");
+    if (Now() - shown_ms_ < options_.display.show_each_ms) return {};
+    shown_ms_ = Now();
+    finishing_ = finishing_ || options_.asks_to_finish();
+    Show();
+    return {};
+  }
+
+  void Show() {
+    const auto& show = options_.display.show;
+    if (!trouble_.empty()) return show(std::nullopt, "waiting: " + trouble_);
+    if (const size_t waiting = streams_.CountWaiting(); waiting > 0 && walks_.empty())
+      return show(std::nullopt,
+                  fmt::format("waiting for the dumps of {}: {} MB read",
+                              tables::Counted(waiting, "shard"), streams_.DumpBytes() / 1'000'000));
+    if (sweep_)
+      return show(static_cast<double>(sweep_->next_slot) / kSlotCount,
+                  "looking for keys that the source has deleted");
+    if (stage_ < Stage::kInStep) {
+      const uint64_t total = std::max<uint64_t>({keys_to_walk_, walked_keys_, 1});
+      return show(static_cast<double>(walked_keys_) / static_cast<double>(total),
+                  fmt::format("copying: {} of {} keys", walked_keys_, keys_to_walk_));
+    }
+    show(1.0, fmt::format("in step as of {:.1f} s ago{}",
+                          static_cast<double>(Now() - arrived_ms_) / 1000,
+                          finishing_ ? "; waiting for the writes to the source to end" : ""));
+  }
+
+  const Options& options_;
+  UvLoop loop_;
+  UvClock clock_;
+  Registry registry_;
+  ChangedKeys changes_;
+  Streams streams_;
+  Source source_;
+  Target target_;
+  Ledger ledger_;
+  KeyCopier copier_;
+
+  Stage stage_ = Stage::kDumps;
+  bool finishing_ = false;
+  bool told_of_writes_ = false;
+  bool interrupted_ = false;
+  std::vector<std::string> opened_ids_;  // the ids of the source that the ledger knows
+  uint64_t final_keys_ = 0;
+
+  // What is left to do.
+  Ledger::KeysByDb changed_;  // of the current round
+  std::optional<Ledger::Cursor> sweep_;
+  std::vector<PeerAddress> unwalked_;  // primaries whose walks are not planned yet
+  std::deque<Walk> walks_;
+  uint64_t walked_keys_ = 0;
+  uint64_t keys_to_walk_ = 0;
+
+  bool failed_ = false;  // the connections were dropped after an error
+  std::string trouble_;  // the last error; empty: a round has succeeded since
+  TimeMs trouble_since_ms_ = 0;
+  TimeMs surveyed_ms_ = 0;
+  TimeMs arrived_ms_ = 0;  // all writes before this time have arrived
+  TimeMs written_ms_ = 0;  // when the last write was copied
+  TimeMs shown_ms_ = 0;
+};
+
+}  // namespace
+
+Result<void> Run(const Options& options) { return std::make_unique<LiveCopy>(options)->Run(); }
+
+}  // namespace cloakroom::copy_in

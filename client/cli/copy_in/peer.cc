@@ -1,0 +1,149 @@
+#include "client/cli/copy_in/peer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "redis_compat/migrate/command_text.h"
+#include "store/base/shown_text.h"
+
+namespace cloakroom::copy_in {
+namespace {
+
+constexpr std::array<std::string_view, 9> kPassingErrors = {
+    "CLUSTERDOWN", "TRYAGAIN", "UNCERTAIN", "PARTIAL",   "LOADING",
+    "MASTERDOWN",  "BUSY",     "READONLY",  "NOREPLICAS"};
+
+uint64_t LeadingNumber(std::string_view text) {
+  uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+}  // namespace
+
+void Peer::Add(const Words& words) {
+  AppendCommand(queued_, words);
+  owed_.push_back(false);
+  ++unsent_;
+}
+
+void Peer::AddQuiet(const Words& words) {
+  Add(words);
+  owed_.back() = true;
+}
+
+void Peer::Select(uint32_t db) {
+  if (std::exchange(db_, db) != db) AddQuiet({"SELECT", std::to_string(db)});
+}
+
+Result<void> Peer::Flush() {
+  if (queued_.empty()) return {};
+  if (link_ == nullptr) {
+    auto opened = tables::BatchLink::Open(endpoint_);
+    if (!opened) {
+      Reset();
+      failed_ = true;
+      return tl::unexpected(opened.error());
+    }
+    link_ = *std::move(opened);
+  }
+  unsent_ = 0;
+  const Result<void> sent = link_->Send(std::exchange(queued_, {}));
+  return sent ? sent : Lose(sent.error());
+}
+
+Result<ReplyPtr> Peer::Read() {
+  Result<ReplyPtr> reply = link_->Next();
+  if (!reply) return Lose(reply.error());
+  owed_.pop_front();
+  return reply;
+}
+
+Result<ReplyPtr> Peer::Next() {
+  TRY_VOID(Flush());
+  while (owed_.front()) {
+    TRY(const ReplyPtr reply, Read());
+    if (reply->type == REDIS_REPLY_ERROR) return Refusal(*reply);
+  }
+  return Read();
+}
+
+Result<ReplyPtr> Peer::Take() {
+  TRY(ReplyPtr reply, Next());
+  if (reply->type == REDIS_REPLY_ERROR) return Refusal(*reply);
+  return reply;
+}
+
+Result<ReplyPtr> Peer::Call(const Words& words) {
+  Add(words);
+  return Take();
+}
+
+Result<std::string> Peer::Text(const Words& words) {
+  TRY(const ReplyPtr reply, Call(words));
+  return std::string(TextIn(*reply));
+}
+
+Result<void> Peer::Drain() {
+  TRY_VOID(Flush());
+  while (!owed_.empty()) {
+    TRY(const ReplyPtr reply, Read());
+    if (reply->type == REDIS_REPLY_ERROR) return Refusal(*reply);
+  }
+  return {};
+}
+
+void Peer::Close() {
+  while (owed_.size() > unsent_) static_cast<void>(Read());
+  Reset();
+}
+
+void Peer::Reset() {
+  link_.reset();
+  queued_.clear();
+  owed_.clear();
+  unsent_ = 0;
+  db_ = 0;
+}
+
+tl::unexpected<Error> Peer::Lose(const Error& error) {
+  Reset();
+  failed_ = broken_ = true;
+  return Fail(error.code, "{}: {}", name(), error.message);
+}
+
+tl::unexpected<Error> Peer::Refusal(const redisReply& reply) {
+  failed_ = true;
+  const std::string_view text = TextIn(reply);
+  const bool passes = std::ranges::count(kPassingErrors, text.substr(0, text.find(' '))) > 0;
+  return Fail(passes ? Code::kUnavailable : Code::kVerbatim, "{}: {}", name(), ShownAnswer(text));
+}
+
+Result<TimeMs> Peer::Time() {
+  TRY(const ReplyPtr reply, Call({"TIME"}));
+  const auto parts = PartsOf(*reply);
+  if (parts.size() != 2) return Fail(Code::kInvalid, "{} answers TIME with no time", name());
+  return static_cast<TimeMs>(LeadingNumber(TextIn(*parts[0])) * 1000 +
+                             LeadingNumber(TextIn(*parts[1])) / 1000);
+}
+
+std::string Peer::name() const {
+  return endpoint_.socket.empty() ? fmt::format("{}:{}", endpoint_.host, endpoint_.port)
+                                  : endpoint_.socket;
+}
+
+std::string_view InfoField(std::string_view info, std::string_view name) {
+  const size_t at = info.find(fmt::format("\n{}:", name));
+  if (at == info.npos) return {};
+  info.remove_prefix(at + name.size() + 2);
+  return info.substr(0, info.find_first_of("\r\n"));
+}
+
+uint64_t InfoNumber(std::string_view info, std::string_view name) {
+  return LeadingNumber(InfoField(info, name));
+}
+
+}  // namespace cloakroom::copy_in

@@ -1,0 +1,100 @@
+#include "client/cli/copy_in/target.h"
+
+#include <algorithm>
+
+#include "store/base/log.h"
+
+namespace cloakroom::copy_in {
+
+Result<void> Target::Greet() {
+  TRY(const std::string info, peer_.Text({"INFO"}));
+  if (InfoField(info, "cloakroom_version").empty())
+    return Fail(Code::kInvalid, "{} is no Cloakroom: -h and -p name the target, the URL the source",
+                peer_.name());
+  if (InfoField(info, "redis_mode") == "cluster")
+    return Fail(Code::kInvalid, "{} is the cluster-client-port of a node: name its port instead",
+                peer_.name());
+  if (InfoNumber(info, "maxmemory") > 0 && InfoField(info, "maxmemory_policy") != "noeviction")
+    Log(LogLevel::kWarning, "The target evicts keys if they do not fit (maxmemory-policy {})",
+        InfoField(info, "maxmemory_policy"));
+  peer_.Add({"CLUSTER", "STATUS"});
+  TRY(const ReplyPtr status, peer_.Next());
+  if (status->type != REDIS_REPLY_ERROR) {
+    TRY(view_, read_view_(TextIn(*status)));
+    if (view_->cluster.empty())
+      return Fail(Code::kInvalid, "{} belongs to no cluster yet", peer_.name());
+    TRY(epochs_, peer_.Text({"CLUSTER", "EPOCHS"}));
+    return {};
+  }
+  if (!TextIn(*status).starts_with("ERR")) return peer_.Refusal(*status);
+  if (InfoField(info, "role") == "master") return {};
+  return Fail(Code::kInvalid, "{} is a replica: name its primary instead", peer_.name());
+}
+
+Result<void> Target::Survey() {
+  if (!view_) return {};
+  TRY(const std::string text, peer_.Text({"CLUSTER", "STATUS"}));
+  TRY(TargetView view, read_view_(text));
+  if (view.cluster != view_->cluster)
+    return Fail(Code::kUnavailable, "{} belongs to the cluster no longer", peer_.name());
+  view_ = std::move(view);
+  if (!view_->is_of_replica) return {};
+  peer_.Add({"CONFIG", "GET", "replica-reads"});
+  TRY(const ReplyPtr option, peer_.Next());
+  if (PartsOf(*option).size() != 2 || TextIn(*PartsOf(*option)[1]) != "yes") return {};
+  return Fail(Code::kUnavailable, "{} answers reads as a replica, which may be behind",
+              peer_.name());
+}
+
+Result<void> Target::Reconnect() {
+  if (!view_ || (!peer_.failed() && Survey())) return {};
+  std::vector<Endpoint> endpoints;
+  for (const auto& [host, port] : view_->addresses) {
+    Endpoint& endpoint = endpoints.emplace_back(first_);
+    endpoint.socket.clear();
+    endpoint.host = host;
+    endpoint.port = port;
+  }
+  endpoints.push_back(first_);
+  // The last node may answer, and yet be cut off from the others. So it comes last.
+  const auto last = std::ranges::find_if(endpoints, [this](const Endpoint& each) {
+    return each.host == peer_.endpoint().host && each.port == peer_.endpoint().port;
+  });
+  std::ranges::rotate(endpoints, last + (last == endpoints.end() ? 0 : 1));
+  Result<void> done;
+  for (const Endpoint& endpoint : endpoints) {
+    peer_ = Peer(endpoint);
+    done = Survey();
+    if (done) return {};
+  }
+  return Fail(Code::kUnavailable, "no node of the target answers: {}", done.error().message);
+}
+
+bool Target::Close() {
+  peer_.Close();
+  const bool broken = peer_.TakeBroken();
+  lost_ |= broken && !view_;  // a single server may have started again
+  return broken;
+}
+
+Result<void> Target::Verify() {
+  TRY_VOID(peer_.Drain());
+  TRY(const std::string epochs, peer_.Text(view_ ? Words{"CLUSTER", "EPOCHS"} : Words{"PING"}));
+  if (!view_ || std::exchange(epochs_, epochs) == epochs) return {};
+  lost_ = true;
+  return Fail(Code::kUnavailable, "a shard of the target has failed over, and may have lost keys");
+}
+
+// WAIT answers the least of all shards, so it tells nothing if one of them has no replica.
+Result<void> Target::AwaitReplicas() {
+  TRY_VOID(Survey());
+  if (!view_) return {};
+  if (view_->replicated_shards > 0) {
+    TRY(const ReplyPtr count, peer_.Call({"WAIT", "1", "2000"}));
+    if (count->integer == 0 && view_->replicated_shards == view_->shards)
+      return Fail(Code::kUnavailable, "the replicas of the target have not confirmed the keys");
+  }
+  return Verify();
+}
+
+}  // namespace cloakroom::copy_in

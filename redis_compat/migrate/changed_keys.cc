@@ -1,0 +1,134 @@
+#include "redis_compat/migrate/changed_keys.h"
+
+#include <utility>
+
+#include "redis_compat/migrate/decided_conditions.h"
+#include "redis_compat/migrate/unsupported_commands.h"
+#include "store/base/log.h"
+#include "store/base/number.h"
+#include "store/base/shown_text.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kDumpedDatabasesMax = 1024;
+constexpr size_t kNotedNameBytes = 72;  // about what a set needs for a name, beside its characters
+constexpr size_t kLoggedKeysMax = 20;
+
+/// The other database of MOVE, or of COPY ... DB.
+std::optional<uint32_t> OtherDatabase(std::string_view name, Args args) {
+  size_t at = name == "move" ? 2 : 0;
+  for (size_t i = 3; name == "copy" && i + 1 < args.size(); ++i)
+    if (args.Is(i, "DB")) at = i + 1;
+  int64_t db = 0;
+  if (at == 0 || at >= args.size() || !ParseInteger(args[at], db)) return std::nullopt;
+  return static_cast<uint32_t>(db);
+}
+
+}  // namespace
+
+ChangedKeys::ChangedKeys(const Registry& registry, const Options& options)
+    : registry_(registry), options_(options), no_keys_(kDumpedDatabasesMax, options.hash_seed) {}
+
+void ChangedKeys::Add(uint32_t db, std::string_view key) {
+  auto& names = names_.try_emplace(db, 0, KeyedHash{options_.hash_seed}).first->second;
+  if (!names.emplace(key).second) return;
+  bytes_ += kNotedNameBytes + key.size();
+  if (bytes_ <= options_.bytes_max) return;
+  names_.clear();
+  bytes_ = 0;
+  any_deleted_ = any_written_ = true;
+}
+
+ChangedKeys::Changes ChangedKeys::Take() {
+  Changes changes;
+  changes.any_deleted = std::exchange(any_deleted_, false);
+  changes.any_written = std::exchange(any_written_, false);
+  for (auto& [db, names] : names_) {
+    std::vector<std::string>& taken = changes.keys[db];
+    while (!names.empty()) taken.push_back(std::move(names.extract(names.begin()).value()));
+  }
+  names_.clear();
+  bytes_ = 0;
+  return changes;
+}
+
+Result<void> ChangedKeys::Unsupported(uint32_t db, std::string_view key, std::string_view type) {
+  const std::string what = fmt::format("{} (db {}, {})", ShownKey(key), db, type);
+  if (options_.refuse_unsupported)
+    return Fail(Code::kInvalid,
+                "there is no type here for {}; option import-other-types skip leaves it out", what);
+  if (named_.size() < kLoggedKeysMax && named_.insert(what).second)
+    Log(LogLevel::kWarning, "Left out: {}{}", what,
+        named_.size() == kLoggedKeysMax ? ". Further keys are not named" : "");
+  return {};
+}
+
+void ChangedKeys::EndFullSync(const RdbImport::Report& report) {
+  if (report.other_keys > 0) Log(LogLevel::kWarning, "Left out: {}", DescribeOthers(report));
+}
+
+Result<void> ChangedKeys::Execute(const StreamCommand& command) {
+  const Command* const found = registry_.Find(DecidedConditions::PlainName(command.args[0]));
+  if (found == nullptr || (found->spec->flags & kWrite) == 0) return TakeUnknown(command);
+  const std::string_view name = found->spec->name;
+  any_deleted_ |= name == "flushall" || name == "flushdb" || name == "swapdb";
+  any_written_ |= name == "swapdb";
+  AddKeysOf(command, *found->spec);
+  return {};
+}
+
+void ChangedKeys::AddKeysOf(const StreamCommand& command, const CommandSpec& spec) {
+  const Args args = command.args;
+  indexes_.clear();
+  // A newer server may take words that the command does not take here.
+  if (!ArityFits(spec.arity, args.size()) || !FindKeys(spec, args, indexes_))
+    for (size_t i = 1; i < args.size(); ++i) indexes_.push_back(i);
+  for (const size_t i : indexes_) Add(command.db, args[i]);
+  if (const std::optional<uint32_t> db = OtherDatabase(spec.name, args))
+    for (const size_t i : indexes_) Add(*db, args[i]);
+}
+
+Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
+  using enum UnsupportedCommand::Effect;
+  const Args args = command.args;
+  const UnsupportedCommand& unsupported = FindUnsupportedCommand(args);
+  const std::optional<std::string_view> key = WrittenKey(unsupported, args);
+  switch (unsupported.effect) {
+    case kNothing:
+      break;
+    case kAdds:
+    case kTakes:
+    case kWritesNoKey:
+      // Any other error would be taken for a damaged stream.
+      if (const auto taken = Unsupported(command.db, key.value_or(""), unsupported.type); !taken)
+        return Fail(Code::kUnavailable, "command {}: {}", args[0], taken.error().message);
+      break;
+    case kStores:
+    case kWritesString:
+      if (key) Add(command.db, *key);
+      break;
+    case kEmptiesSlots:
+      // The slots have moved as a whole. Their next owner has hidden the keys from SCAN so far.
+      any_deleted_ = any_written_ = true;
+      break;
+    case kScript:
+      return Fail(Code::kUnavailable,
+                  "command {} has a script instead of what that changes; CONFIG SET "
+                  "lua-replicate-commands yes there mends that",
+                  args[0]);
+    case kUnknown:
+      // It may be FLUSHALL under another name.
+      any_deleted_ |= args.size() == 1 || args.Is(1, "SYNC") || args.Is(1, "ASYNC");
+      for (const std::string_view word : args.From(1)) Add(command.db, word);
+      break;
+  }
+  return {};
+}
+
+Result<void> ChangedKeys::ExecuteTransaction(std::span<const StreamCommand> commands) {
+  for (const StreamCommand& command : commands) TRY_VOID(Execute(command));
+  return {};
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,84 @@
+#include "redis_compat/migrate/redis_nodes.h"
+
+#include <algorithm>
+#include <limits>
+#include <span>
+#include <utility>
+
+#include "store/base/hash.h"
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint32_t kNoOwner = std::numeric_limits<uint32_t>::max();
+constexpr size_t kFirstSlotWord = 8;
+
+std::vector<std::string_view> SplitAt(std::string_view text, char mark) {
+  std::vector<std::string_view> parts;
+  for (size_t end = 0; end != text.npos; text.remove_prefix(std::min(end + 1, text.size()))) {
+    end = text.find(mark);
+    parts.push_back(text.substr(0, end));
+  }
+  return parts;
+}
+
+/// Takes "5" or "5-9". Words in brackets tell of keys that move, and name no owner.
+Result<void> TakeSlotRange(std::string_view word, uint32_t node, std::vector<uint32_t>& owners) {
+  if (word.starts_with('[')) return {};
+  const std::vector<std::string_view> ends = SplitAt(word, '-');
+  int64_t first = 0;
+  int64_t last = 0;
+  if (ends.size() > 2 || !ParseInteger(ends.front(), first) || !ParseInteger(ends.back(), last) ||
+      first > last || last >= kSlotCount)
+    return Fail(Code::kInvalid, "CLUSTER NODES names the slots '{}'", word);
+  std::fill(owners.begin() + first, owners.begin() + last + 1, node);
+  return {};
+}
+
+/// Takes "id host:port@link-port[,hostname,...] flags primary ping pong epoch link slot ...".
+Result<void> TakeNodeLine(std::string_view line, std::string_view asked_host, RedisNodes& known) {
+  const std::vector<std::string_view> words = SplitAt(line, ' ');
+  if (words.size() < kFirstSlotWord)
+    return Fail(Code::kInvalid, "CLUSTER NODES has the line '{}'", line.substr(0, 100));
+  const std::vector<std::string_view> flags = SplitAt(words[2], ',');
+  const auto has = [&](std::string_view flag) { return std::ranges::count(flags, flag) > 0; };
+  if (has("noaddr") || has("handshake")) return {};
+  const std::vector<std::string_view> names = SplitAt(words[1], ',');
+  RedisNodes::Node node;
+  node.id = words[0];
+  TRY(node.address, ParseNodeAddress(names[0].substr(0, names[0].find('@')), asked_host));
+  if (names.size() > 1) node.hostname = names[1];
+  node.is_primary =
+      words.size() > kFirstSlotWord || (has("master") && !has("fail") && !has("fail?"));
+  for (const std::string_view word : std::span(words).subspan(kFirstSlotWord))
+    TRY_VOID(TakeSlotRange(word, static_cast<uint32_t>(known.nodes.size()), known.owners));
+  known.nodes.push_back(std::move(node));
+  return {};
+}
+
+}  // namespace
+
+Result<PeerAddress> ParseNodeAddress(std::string_view text, std::string_view asked_host) {
+  const size_t colon = text.rfind(':');
+  int64_t port = 0;
+  if (colon == text.npos || !ParseInteger(text.substr(colon + 1), port) || port < 0 ||
+      port > std::numeric_limits<uint16_t>::max())
+    return Fail(Code::kInvalid, "'{}' is no address of a node", text.substr(0, 100));
+  return PeerAddress{std::string(colon == 0 ? asked_host : text.substr(0, colon)),
+                     static_cast<uint16_t>(port)};
+}
+
+Result<RedisNodes> ParseRedisNodes(std::string_view text, std::string_view asked_host) {
+  RedisNodes known;
+  known.owners.assign(kSlotCount, kNoOwner);
+  for (std::string_view line : SplitAt(text, '\n')) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (!line.empty()) TRY_VOID(TakeNodeLine(line, asked_host, known));
+  }
+  if (const auto open = std::ranges::find(known.owners, kNoOwner); open != known.owners.end())
+    return Fail(Code::kUnavailable, "slot {} has no owner", open - known.owners.begin());
+  return known;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,69 @@
+#include "redis_compat/migrate/changed_keys.h"
+
+#include <fmt/ranges.h>
+#include <gtest/gtest.h>
+
+#include <iterator>
+#include <set>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "redis_compat/modules/all_modules.h"
+
+namespace cloakroom {
+namespace {
+
+/// What a command in database 1 makes ChangedKeys note, or its error.
+std::string NotedFor(const std::string& command, const ChangedKeys::Options& options = {}) {
+  std::istringstream in(command);
+  const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
+  const std::vector<std::string_view> views(words.begin(), words.end());
+  Registry registry;
+  RegisterAllModules(registry);
+  ChangedKeys changed(registry, options);
+  if (const Result<void> done = changed.Execute({1, Args(views), {}}); !done)
+    return done.error().message;
+  const ChangedKeys::Changes changes = changed.Take();
+  EXPECT_TRUE(changed.Take().keys.empty());
+  std::set<std::string> noted;
+  for (const auto& [db, keys] : changes.keys)
+    for (const std::string& key : keys) noted.insert(fmt::format("{}:{}", db, key));
+  if (changes.any_deleted) noted.insert("deleted");
+  if (changes.any_written) noted.insert("written");
+  return fmt::format("{}", fmt::join(noted, " "));
+}
+
+TEST(ChangedKeysTest, NotesTheKeysOfACommandInTheirDatabases) {
+  EXPECT_EQ(NotedFor("MSET a 1 b 2"), "1:a 1:b");
+  EXPECT_EQ(NotedFor("RESTORE-ASKING a 0 payload"), "1:a");
+  EXPECT_EQ(NotedFor("MOVE a 3"), "1:a 3:a");
+  EXPECT_EQ(NotedFor("COPY a b DB 3"), "1:a 1:b 3:a 3:b");
+  EXPECT_EQ(NotedFor("GEORADIUS a 1 1 5 km STORE b"), "1:b");
+  EXPECT_EQ(NotedFor("CLUSTER SETSLOT 5 STABLE"), "");
+}
+
+// It may be a command of a newer server, or one that was renamed.
+TEST(ChangedKeysTest, EachWordOfAnUnknownCommandMayBeAKey) {
+  EXPECT_EQ(NotedFor("NOVEL a b"), "1:a 1:b");
+  EXPECT_EQ(NotedFor("NOVEL"), "deleted");
+}
+
+TEST(ChangedKeysTest, TellsOfChangesThatNameNoKeys) {
+  EXPECT_EQ(NotedFor("FLUSHALL ASYNC"), "deleted");
+  EXPECT_EQ(NotedFor("SWAPDB 0 1"), "deleted written");
+  EXPECT_EQ(NotedFor("CLUSTER FLUSHSLOT 5"), "deleted written");
+}
+
+TEST(ChangedKeysTest, DropsNamesThatDoNotFit) {
+  EXPECT_EQ(NotedFor("DEL a b c", {.bytes_max = 200}), "deleted written");
+}
+
+TEST(ChangedKeysTest, RefusesWhatItCannotFollow) {
+  EXPECT_TRUE(NotedFor("XADD jobs:1 1-1 f v").ends_with("skip leaves it out"));
+  EXPECT_EQ(NotedFor("XADD jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
+  EXPECT_TRUE(NotedFor("EVAL script 0").starts_with("command EVAL has a script"));
+}
+
+}  // namespace
+}  // namespace cloakroom
