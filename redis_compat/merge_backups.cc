@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <span>
+#include <utility>
 
 #include "store/base/log.h"
 #include "store/merge/merge_report.h"
@@ -17,7 +18,9 @@ namespace cloakroom {
 namespace {
 
 SourceSettings SourceSettingsOf(const Settings& settings) {
-  return {.databases = settings.databases, .log_name = settings.persistence.log_name};
+  return {.databases = settings.databases,
+          .log_name = settings.persistence.log_name,
+          .skips_other_types = settings.import_skips_other_types};
 }
 
 bool IsInUse(const std::string& directory) {
@@ -28,14 +31,39 @@ bool IsInUse(const std::string& directory) {
   return is_locked;
 }
 
+/// Names files for the images that dump files hold, and removes them in the end.
+class SpareFiles {
+ public:
+  SpareFiles(Disk& disk, std::string stem) : disk_(disk), stem_(std::move(stem)) {}
+  ~SpareFiles() {
+    for (const std::string& path : paths_) static_cast<void>(disk_.RemoveNow(path));
+  }
+  SpareFiles(const SpareFiles&) = delete;
+  SpareFiles& operator=(const SpareFiles&) = delete;
+
+  [[nodiscard]] std::string Next() {
+    std::string path = fmt::format("{}.input-{}.tmp", stem_, paths_.size());
+    static_cast<void>(disk_.RemoveNow(path));  // a run that was killed has left it
+    return paths_.emplace_back(std::move(path));
+  }
+
+ private:
+  Disk& disk_;
+  const std::string stem_;
+  std::vector<std::string> paths_;
+};
+
 Result<std::vector<MergeSource>> ExamineAll(Disk& disk, const Settings& settings,
-                                            const std::vector<std::string>& paths) {
+                                            const std::vector<std::string>& paths,
+                                            SpareFiles& spare) {
   for (const std::string& path : paths)
     if (IsInUse(path))
       return Fail(Code::kUnavailable, "{} is the dir of a server that runs: stop it first", path);
   std::vector<MergeSource> sources;
+  SourceSettings reading = SourceSettingsOf(settings);
   for (const std::string& path : paths) {
-    TRY(sources.emplace_back(), ExamineSource(disk, path, SourceSettingsOf(settings)));
+    reading.spare_path = spare.Next();
+    TRY(sources.emplace_back(), ExamineSource(disk, path, reading));
   }
   return sources;
 }
@@ -65,7 +93,8 @@ Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
 
 Result<void> MergeBackups(Disk& disk, const Settings& settings,
                           const std::vector<std::string>& paths, const std::string& into) {
-  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths));
+  SpareFiles spare(disk, into);
+  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths, spare));
   TRY(const MergePlan plan, PlanMerge(sources, WithoutTopology::kLaterSource));
   const MergeReport report = ReportOf(plan, sources);
   for (const auto* const lines : {&report.facts, &report.warnings, &report.missing})
@@ -79,7 +108,8 @@ Result<void> MergeBackups(Disk& disk, const Settings& settings,
 Result<void> RecoverShards(Disk& disk, const Settings& settings,
                            const std::vector<std::string>& paths, bool may_lack,
                            FirstState& first) {
-  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths));
+  SpareFiles spare(disk, settings.persistence.directory + "/image-of-shards");
+  TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths, spare));
   return BeginWithMerged(disk, settings, sources, may_lack, first);
 }
 

@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "store/merge/merge_dumps.h"
+
 namespace cloakroom {
 namespace {
 
@@ -94,7 +96,7 @@ bool OwnedLater(const Claim& a, const Claim& b) {
 std::vector<Claim> SortedClaims(std::span<const MergeSource> sources, const Topology* newest) {
   std::vector<Claim> claims;
   for (const MergeSource& source : sources)
-    if (source.has_state) claims.push_back(ClaimOf(source, newest));
+    if (source.has_state && source.dump == nullptr) claims.push_back(ClaimOf(source, newest));
   const auto rank = [](const Claim& claim) {
     const MergeSource& source = *claim.part.source;
     return std::tuple(claim.part.shard, source.end.epoch, source.end.sequence,
@@ -152,14 +154,15 @@ Result<MergePlan> PlanMerge(std::span<const MergeSource> sources, WithoutTopolog
   }
   for (const Claim& claim : claims)
     if (claim.part.slots.any()) plan.parts.push_back(claim.part);
-  if (plan.parts.empty())
-    return Fail(Code::kInvalid, "none of the inputs has the data of any slot");
   if (keeps_order)
     std::ranges::sort(plan.parts, {}, &MergePart::source);
   else
     std::ranges::sort(plan.parts, {}, [](const MergePart& part) {
       return std::tuple(part.source->wall_ms(), part.shard, std::string_view(part.source->path));
     });
+  TRY_VOID(ChooseDumps(sources, plan));
+  if (plan.parts.empty())
+    return Fail(Code::kInvalid, "none of the inputs has the data of any slot");
   return plan;
 }
 

@@ -35,6 +35,8 @@ struct MergePlan {
   /// By their last owner, the slots that no source has. Also lists, perhaps without slots, each
   /// shard that owns some and has no source. kNoShard: the owner is not known.
   std::map<ShardId, SlotSet> missing;
+  /// For each dump file that is left out, the one of the same shard that counts.
+  std::map<const MergeSource*, const MergeSource*> twins;
 };
 
 /// What counts if no source knows a topology.
@@ -44,7 +46,8 @@ enum class WithoutTopology : uint8_t {
 };
 
 /// Chooses the source of each slot. README.md has the rules.
-///   errors  kInvalid  the sources are of different clusters, or none has any slot
+///   errors  kInvalid  the sources are of different clusters, or none has any slot; and those
+///                     of ChooseDumps
 [[nodiscard]] Result<MergePlan> PlanMerge(std::span<const MergeSource> sources,
                                           WithoutTopology rule);
 

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <ctime>
 
+#include "store/merge/merge_dumps.h"
+
 namespace cloakroom {
 namespace {
 
@@ -49,12 +51,39 @@ std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots
                      slots.any() ? ", " + SlotsText(slots) : "", fmt::join(nodes, ", "));
 }
 
+std::string EndText(const MergeSource& source) {
+  return fmt::format("{:%F %T} UTC",
+                     fmt::gmtime(static_cast<std::time_t>(source.wall_ms() / 1000)));
+}
+
+void ReportDumps(const MergePlan& plan, MergeReport& report) {
+  SlotSet used;
+  for (const MergePart& part : plan.parts) {
+    const MergeSource& source = *part.source;
+    if (source.dump == nullptr) continue;
+    report.facts.push_back(fmt::format("dump file: {} keys in {} from {}, as of {}",
+                                       source.dump->keys, CountText(source.dump->slots),
+                                       source.path, EndText(source)));
+    if (const SlotSet shared = used & source.dump->slots; shared.any())
+      report.warnings.push_back(fmt::format(
+          "{} and older dump files have keys in the same {}. Where they have the same key, it "
+          "counts",
+          source.path, KeySlotsText(shared)));
+    used |= source.dump->slots;
+  }
+  if (used.any() && plan.parts.back().source->dump == nullptr)
+    report.facts.emplace_back(
+        "Where a backup and a dump file have the same key, the backup counts");
+  if (const SlotSet gap = UnlikelyGap(used); gap.any())
+    report.warnings.push_back(fmt::format(
+        "No dump file has a key in {}: that of a shard may be missing", KeySlotsText(gap)));
+}
+
 void ReportPart(const MergePart& part, bool knows_slots, MergeReport& report) {
   const MergeSource& source = *part.source;
-  report.facts.push_back(fmt::format(
-      "shard {}: {} from {}, as of record {} of {:%F %T} UTC", part.shard,
-      knows_slots ? SlotsText(part.slots, CountText) : "all entries", source.path,
-      source.end.sequence, fmt::gmtime(static_cast<std::time_t>(source.wall_ms() / 1000))));
+  report.facts.push_back(fmt::format("shard {}: {} from {}, as of record {} of {}", part.shard,
+                                     knows_slots ? SlotsText(part.slots, CountText) : "all entries",
+                                     source.path, source.end.sequence, EndText(source)));
   const auto warn = [&](std::string_view what) {
     report.warnings.push_back(fmt::format("{} {}", source.path, what));
   };
@@ -84,14 +113,21 @@ MergeReport ReportOf(const MergePlan& plan, std::span<const MergeSource> sources
                                        users));
     for (const auto& [shard, slots] : plan.missing)
       report.missing.push_back(MissingText(*newest, shard, slots));
-  } else {
+  } else if (plan.parts.back().source->dump == nullptr) {
     report.warnings.emplace_back(
         "No input tells its cluster and its slots. So there are no users, and whether a shard is "
         "missing is not known. Where two have the same key, the one that is listed later counts");
   }
-  for (const MergePart& part : plan.parts) ReportPart(part, plan.newest != nullptr, report);
+  for (const MergePart& part : plan.parts)
+    if (part.source->dump == nullptr) ReportPart(part, plan.newest != nullptr, report);
+  ReportDumps(plan, report);
   for (const MergeSource& source : sources)
-    if (std::ranges::find(plan.parts, &source, &MergePart::source) == plan.parts.end())
+    if (const auto twin = plan.twins.find(&source); twin != plan.twins.end())
+      report.facts.push_back(fmt::format(
+          "nothing from {}: it and {} are of one shard, as a primary and its replica are, and it "
+          "is not the newer one",
+          source.path, twin->second->path));
+    else if (std::ranges::find(plan.parts, &source, &MergePart::source) == plan.parts.end())
       report.facts.push_back(fmt::format(
           "nothing from {}: {}", source.path,
           source.has_state ? "it has no slot in a newer state than the others" : "it has no data"));

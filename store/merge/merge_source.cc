@@ -7,8 +7,10 @@
 
 #include "store/cluster/topology/vote_file.h"
 #include "store/image/image_loader.h"
+#include "store/merge/merge_dumps.h"
 #include "store/persistence/read_state.h"
 #include "store/persistence/state_directory.h"
+#include "store/rdb/dump_file.h"
 #include "store/wal/wal_segment.h"
 
 namespace cloakroom {
@@ -62,12 +64,22 @@ Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSour
   return {};
 }
 
+const std::string& ImagePathOf(const MergeSource& source) {
+  return source.image.empty() ? source.path : source.image;
+}
+
 Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& source) {
   Keyspace keys(settings.databases, /*hash_seed=*/1);
   if (source.is_directory) {
     TRY_VOID(ExamineDirectory(disk, settings.log_name, source, keys));
   } else {
-    TRY(ImageLoader loader, ImageLoader::Open(disk, source.path));
+    TRY(const DumpHead head, ReadDumpHead(disk, source.path));
+    if (head.is_dump && !head.has_image) return ExamineDump(disk, settings, source);
+    if (head.has_image) {
+      source.image = settings.spare_path;
+      TRY_VOID(ExtractImage(disk, source.path, source.image));
+    }
+    TRY(ImageLoader loader, ImageLoader::Open(disk, ImagePathOf(source)));
     TRY_VOID(loader.Step(keys, 1));  // the origin is in the first block
     source.end = loader.header();
   }
@@ -96,7 +108,8 @@ Result<void> LoadSource(Disk& disk, const MergeSource& source, Keyspace& keys) {
     TRY_VOID(ReadDirectory(disk, source, keys));
     return {};
   }
-  TRY(ImageLoader loader, ImageLoader::Open(disk, source.path));
+  if (source.dump != nullptr) return LoadDump(disk, source, keys);
+  TRY(ImageLoader loader, ImageLoader::Open(disk, ImagePathOf(source)));
   for (bool more = true; more;) {
     TRY(more, loader.Step(keys, size_t{1} << 20));
   }
