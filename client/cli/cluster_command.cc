@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/cli/cluster_apply.h"
 #include "client/cli/cluster_link.h"
 #include "client/cli/cluster_local.h"
 #include "client/cli/cluster_moves.h"
@@ -34,6 +35,7 @@ struct ClusterArguments {
   std::string weight;
   std::string table;
   ClusterRules rules;
+  WantedCluster wanted;
   bool stops = false;
   bool json = false;
   LocalClusterOptions local;
@@ -187,6 +189,33 @@ CLI::App* AddShardCommand(CLI::App& app, const char* name, const char* help, std
   return command;
 }
 
+void AddClientRules(CLI::App& command, ClusterRules& rules) {
+  command
+      .add_option("--role", rules.role,
+                  "master: each node calls itself one in INFO and HELLO; true: only primaries do")
+      ->check(CLI::IsMember({"master", "true"}, CLI::ignore_case));
+  command
+      .add_option("--multi", rules.multi,
+                  "split: each shard runs its part of a MULTI over several slots; or refuse")
+      ->check(CLI::IsMember({"split", "refuse"}, CLI::ignore_case));
+  command
+      .add_option("--events", rules.events,
+                  "own: cluster-client-port has the key events of the node's shard; or all")
+      ->check(CLI::IsMember({"own", "all"}, CLI::ignore_case));
+}
+
+/// Adds a subcommand whose arguments are all nodes that the cluster shall have.
+CLI::App* AddWantedCommand(CLI::App& app, const char* name, const char* help,
+                           WantedCluster& wanted) {
+  constexpr int kReplicasMax = 10;
+  CLI::App* const command = app.add_subcommand(name, help);
+  command->add_option("HOST[:PORT]", wanted.nodes, "Where clients reach each node")->required();
+  command->add_option("--replicas", wanted.replicas, "How many replicas each shard has")
+      ->check(CLI::Range(0, kReplicasMax))
+      ->capture_default_str();
+  return command;
+}
+
 CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
   CLI::App* const local =
       app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
@@ -209,9 +238,10 @@ CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
 }  // namespace
 
 bool ManagesCluster(const std::vector<std::string>& words) {
-  constexpr std::string_view kCommands[] = {
-      "create", "status", "add",     "remove",    "failover", "forget", "recover", "secret",
-      "local",  "drain",  "reweigh", "rebalance", "set",      "backup", "abandon", "dedicate"};
+  constexpr std::string_view kCommands[] = {"create",   "status",    "add",    "remove", "failover",
+                                            "forget",   "recover",   "secret", "local",  "drain",
+                                            "reweigh",  "rebalance", "set",    "backup", "abandon",
+                                            "dedicate", "apply",     "shrink"};
   return words.front() == "cluster" &&
          (words.size() == 1 || words[1].starts_with('-') ||
           std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
@@ -270,12 +300,12 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   set->add_option("--replicas", arguments.rules.replicas, "How many replicas each shard has");
   set->add_option("--shards", arguments.rules.shards,
                   "How many shards there are at most; 0: as many as there are nodes for");
-  set->add_option("--role", arguments.rules.role,
-                  "master: each node calls itself one in INFO and HELLO; true: only primaries do");
-  set->add_option("--multi", arguments.rules.multi,
-                  "split: each shard runs its part of a MULTI over several slots; or refuse");
-  set->add_option("--events", arguments.rules.events,
-                  "own: cluster-client-port has the key events of the node's shard; or all");
+  AddClientRules(*set, arguments.rules);
+  CLI::App* const apply = AddWantedCommand(
+      app, "apply", "Found or grow the cluster of these nodes, and wait for it", arguments.wanted);
+  AddClientRules(*apply, arguments.wanted.rules);
+  CLI::App* const shrink = AddWantedCommand(
+      app, "shrink", "Move all data to these nodes, and remove the others", arguments.wanted);
   CLI::App* const secret =
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
   CLI::App* const local = AddLocalCommand(app, arguments.local);
@@ -306,6 +336,8 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   if (rebalance->parsed()) text = Rebalance(endpoint, arguments.stops);
   if (backup->parsed()) text = BackUp(endpoint, arguments.name);
   if (set->parsed()) text = SetRules(endpoint, arguments.rules);
+  if (apply->parsed()) text = ApplyCluster(endpoint, arguments.wanted);
+  if (shrink->parsed()) text = ShrinkCluster(endpoint, arguments.wanted);
   if (secret->parsed()) text = Secret();
   if (!text) {
     fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);

@@ -16,22 +16,22 @@ namespace cloakroom {
 namespace {
 
 constexpr timeval kTimeout = {.tv_sec = 5, .tv_usec = 0};
-constexpr std::string_view kRequest = "GET /readyz HTTP/1.0\r\n\r\n";
 
 /// Sends the request. Returns all that the peer sends until it ends the connection, or is silent
 /// for too long.
-std::string Ask(int fd) {
+std::string Ask(int fd, std::string_view request) {
   std::string text;
-  if (send(fd, kRequest.data(), kRequest.size(), 0) <= 0) return text;
+  if (send(fd, request.data(), request.size(), 0) <= 0) return text;
   std::array<char, 4096> part{};
   for (ssize_t size = 0; (size = read(fd, part.data(), part.size())) > 0;)
     text.append(part.data(), static_cast<size_t>(size));
   return text;
 }
 
-Result<std::string> AskOverTls(int fd, const std::string& host, const TlsOptions& options) {
+Result<std::string> AskOverTls(int fd, const std::string& host, const TlsOptions& options,
+                               std::string_view request) {
   TRY(const std::unique_ptr<TlsSocket> tls, TlsSocket::Open(fd, host, options));
-  TRY_VOID(tls->Write(kRequest));
+  TRY_VOID(tls->Write(request));
   std::string text;
   std::array<char, 4096> part{};
   Result<size_t> size_bytes = tls->Read(part);
@@ -42,7 +42,9 @@ Result<std::string> AskOverTls(int fd, const std::string& host, const TlsOptions
 
 }  // namespace
 
-int RunReadyCommand(const Endpoint& endpoint) {
+int RunReadyCommand(const Endpoint& endpoint, std::string_view word) {
+  const std::string request =
+      fmt::format("GET /{} HTTP/1.0\r\n\r\n", word == "alive" ? "healthz" : "readyz");
   const bool is_unix = !endpoint.socket.empty();
   const std::string place =
       is_unix ? endpoint.socket : fmt::format("{}:{}", endpoint.host, endpoint.port);
@@ -56,9 +58,9 @@ int RunReadyCommand(const Endpoint& endpoint) {
     return 1;
   }
   redisSetTimeout(context.get(), kTimeout);
-  const Result<std::string> asked = endpoint.tls && !is_unix
-                                        ? AskOverTls(context->fd, endpoint.host, *endpoint.tls)
-                                        : Result<std::string>(Ask(context->fd));
+  const Result<std::string> asked =
+      endpoint.tls && !is_unix ? AskOverTls(context->fd, endpoint.host, *endpoint.tls, request)
+                               : Result<std::string>(Ask(context->fd, request));
   if (!asked) {
     fmt::print(stderr, "cloakroom-cli: cannot connect to {}: {}\n", place, asked.error().message);
     return 1;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`cloakroom-cli cluster ...`: what it asks of which node, what it prints, and how it ends.
-Stand-ins play the nodes."""
+Stand-ins play the nodes, except for `apply` and `shrink`."""
 
 import contextlib
 import json
@@ -18,6 +18,8 @@ import unittest
 
 import fake_node
 import servers
+from clusters import ClusterCase, Node
+from on_disk import wait_for
 from resp import ReplyError
 
 CLI = servers.BUILD / "cloakroom-cli"
@@ -201,6 +203,78 @@ class ServerTest(unittest.TestCase):
                               cwd=self.file.parent)
         self.assertEqual(done.returncode, 1)
         self.assertIn("is open to all users of this machine", done.stderr)
+
+
+class ApplyTest(ClusterCase):
+    def start(self, node):
+        node.start("--cluster-join", f"127.0.0.1:{self.nodes[0].link_port}", "--maxmemory", "20mb")
+
+    def begin(self, verb, count, *options):
+        tool = subprocess.Popen(
+            [CLI, "cluster", verb, *options, *(f"127.0.0.1:{n.port}" for n in self.nodes[:count])],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.enterContext(tool)
+        self.addCleanup(tool.kill)
+        return tool
+
+    def finish(self, tool, code=0):
+        printed = tool.communicate(timeout=4 * WAIT_S)[0]
+        self.assertEqual(tool.returncode, code, printed)
+        return printed
+
+    def size(self):
+        status = self.nodes[0].status()
+        return len(status["nodes"]), len(status["shards"])
+
+    def test_a_cluster_follows_the_list_of_its_nodes(self):
+        self.nodes = first, *_, last = [Node() for _ in range(4)]
+        for node in self.nodes:
+            self.addCleanup(self.end, node)
+        for node in self.nodes[:3]:
+            self.start(node)
+        # The node that does not answer might have the data of a cluster.
+        tool = self.begin("apply", 4, "--role", "master")
+        self.assertIn(f"127.0.0.1:{last.port} does not answer", tool.stdout.readline())
+        self.assertIsNone(first.status()["cluster"])
+        self.start(last)
+        self.assertIn("the cluster has 2 shards", self.finish(tool))
+        self.assertEqual({node.info("role") for node in self.nodes}, {"master"})
+        keys = [f"key:{number}" for number in range(100)]
+        for key in keys:
+            first.call("SET", key, key)
+
+        self.assertIn("its size stays", self.finish(self.begin("apply", 3)))
+        large = [f"large:{number}" for number in range(400)]  # too much for one shard
+        for key in large:
+            first.call("SET", key, os.urandom(50_000))
+        self.assertIn("maxmemory", self.finish(self.begin("shrink", 3), 1))
+        self.assertEqual(self.size(), (4, 2))
+        first.call("DEL", *large)
+        self.finish(self.begin("shrink", 3))
+        self.assertEqual(self.size(), (3, 1))
+
+        # A removed node returns with its old directory, and another one with an empty one.
+        wait_for(lambda: "was removed" in str(last.status()["warnings"]))
+        tool = self.begin("apply", 4)
+        last.server.process.wait(WAIT_S)
+        self.nodes[1].server.stop()
+        shutil.rmtree(self.nodes[1].folder)
+        os.mkdir(self.nodes[1].folder)
+        last.server.stop()
+        for node in (self.nodes[1], last):
+            self.start(node)
+        self.assertIn(f"at 127.0.0.1:{self.nodes[1].port} is forgotten", self.finish(tool))
+        self.assertEqual(self.size(), (4, 2))
+        self.assertEqual(last.call("MGET", *keys), [key.encode() for key in keys])
+
+    def test_wrong_lists_are_refused(self):
+        for words, why in ((["127.0.0.1:1"], "too few"), (["127.0.0.1:1"] * 2, "named twice"),
+                           (["127.0.0.1:x", "127.0.0.1:1"], "no address"),
+                           (["--role", "boss", "127.0.0.1:1", "127.0.0.1:2"], "--role")):
+            with self.subTest(words):
+                code, _, error = run("apply", *words)
+                self.assertEqual(code, 2)
+                self.assertIn(why, error)
 
 
 class LocalTest(unittest.TestCase):
