@@ -2,15 +2,14 @@
 #
 #   export STORE_PASSWORD=$(openssl rand -hex 16) SITE_PASSWORD=$(openssl rand -hex 8)
 #   docker compose -f docker/compose.yaml up --build --detach
-#   docker compose -f docker/compose.yaml exec store-1 cloakroom-cli cluster create  # only once
 #   echo "user ana, password $SITE_PASSWORD, at http://localhost:8080"
 #
 # This shows the nodes and shards:
 #
 #   docker compose -f docker/compose.yaml exec store-1 cloakroom-cli cluster status
 #
-# If a container dies, the others go on. To add a node, copy the lines of `store-4` and its volume, and
-# run the `up` above again. Two more nodes make a third shard.
+# If a container dies, the others go on. To add a node, copy the lines of `store-4` and its volume, name
+# it under `cluster`, and run the `up` above again. Two more nodes make a third shard.
 
 x-store: &store
   image: cloakroom
@@ -55,6 +54,15 @@ services:
               "--cluster-join", "store-1:16379", "store-2:16379"]
     volumes: ["store-4:/data", "secret:/secret:ro"]
 
+  cluster:  # founds the cluster when there is none, has each node call itself a master, and ends
+    <<: *store
+    restart: "no"
+    networks: [default]  # it is no `store` for clients
+    depends_on: [store-1]
+    healthcheck: {disable: true}
+    entrypoint: ["cloakroom-cli", "cluster", "apply", "--role", "master"]
+    command: ["store-1", "store-2", "store-3", "store-4"]
+
   secret:  # makes the secret of the cluster when there is none, and ends
     image: debian:bookworm-slim
     network_mode: none
@@ -87,7 +95,8 @@ services:
       STORE_PASSWORD: ${STORE_PASSWORD}
       SITE_PASSWORD: ${SITE_PASSWORD:?set it, as the top of this file says}
     ports: ["127.0.0.1:8080:8080"]
-    depends_on: [store-1]  # which is healthy only when there is a cluster
+    depends_on:
+      cluster: {condition: service_completed_successfully}
 
 volumes:
   store-1:

@@ -1,0 +1,9 @@
+{{- if .Values.disruptionBudget.enabled -}}
+{{- $name := include "cloakroom.name" . -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: {{ $name }}}
+spec:
+  maxUnavailable: 1  # two could be all nodes of a shard
+  selector: {matchLabels: {app: {{ $name }}}}
+{{- end }}

@@ -1,0 +1,35 @@
+{{- $name := include "cloakroom.name" . -}}
+{{- $apply := include "cloakroom.job" (dict "root" . "verb" "apply") -}}
+# Founds the cluster, and gives it its size and rules. It is no hook, because `helm install --wait`
+# runs those only when the pods are ready, which they are only in a cluster.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-apply-{{ printf "%s %d" $apply .Release.Revision | sha256sum | trunc 8 }}  # a Job cannot be changed, or run again
+spec:
+  {{- $apply | nindent 2 }}
+---
+# Has helm wait for the cluster. With --wait, it also forgets the nodes that the rollout has replaced.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-wait
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  {{- $apply | nindent 2 }}
+---
+{{- /* An upgrade that takes no pod away must not need the cluster: it may be what repairs it. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $keeps := and $running (le (int $running.spec.replicas) (include "cloakroom.pods" . | int)) }}
+# Moves all data to the pods that stay. If it fails, helm changes nothing.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-shrink
+  annotations:
+    helm.sh/hook: {{ if not $keeps }}pre-upgrade,{{ end }}pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  {{- include "cloakroom.job" (dict "root" . "verb" "shrink") | nindent 2 }}

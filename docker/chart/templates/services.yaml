@@ -1,0 +1,16 @@
+{{- $name := include "cloakroom.name" . -}}
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}}
+spec:
+  clusterIP: None  # it only names the pods
+  publishNotReadyAddresses: true  # they are ready only when they have found each other
+  selector: {app: {{ $name }}}
+  ports: [{name: redis, port: 6379}, {name: aware, port: 7379}, {name: nodes, port: 16379}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: {{ $name }}-clients}
+spec:
+  selector: {app: {{ $name }}}
+  ports: [{name: redis, port: 6379}, {name: aware, port: 7379}]  # 7379: if they know Redis Cluster

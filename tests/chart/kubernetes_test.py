@@ -1,0 +1,362 @@
+#!/usr/bin/env python3
+"""The chart on a real API server, with real helm and controllers. The pods run as processes, and a
+visitor uses sessions all the time."""
+
+import base64
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import random
+import re
+import ssl
+import subprocess
+import tempfile
+import threading
+import unittest
+
+import servers
+from certificates import Authority
+from control_plane import CHART, ControlPlane, need
+from isolation import isolate
+from kubelet import MACHINES, Kubelet, Pod
+from on_disk import wait_for
+from pod_network import DOMAIN, ip
+from resp import Connection
+
+WAIT_S = 240
+RELEASED = "998edde0"
+api = kubelet = None  # all tests share them
+
+
+def setUpModule() -> None:
+    global api, kubelet
+    ip("link set lo up")
+    folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    api = unittest.enterModuleContext(ControlPlane(folder))
+    api.start()
+    kubelet = Kubelet(api, folder)
+    kubelet.start()
+    unittest.addModuleCleanup(kubelet.stop)
+
+
+class Visitor(threading.Thread):
+    """Logs in and reads old sessions, each time at another pod behind the Service. Only a broken
+    connection and an uncertain reply are excused: any other error is a complaint."""
+
+    def __init__(self, case: "ReleaseCase") -> None:
+        super().__init__(daemon=True)
+        self.case = case
+        self.ends = threading.Event()
+        self.complaints: list[str] = []
+        self.tokens: list[bytes] = []
+        self.visits = 0
+        with contextlib.closing(case.connect()) as client:
+            for _ in range(300):
+                self.log_in(client)
+
+    def log_in(self, client: Connection) -> None:
+        self.tokens.append(client.call("SESSION.CREATE", "web", f"user{len(self.tokens)}")[1])
+
+    def lost(self, client: Connection, numbers: range | list[int]) -> list[int]:
+        return [number for number in numbers if b"user%d" % number not in
+                (client.call("SESSION.GET", self.tokens[number]) or [])]
+
+    def run(self) -> None:
+        draw = random.Random(1)
+        while not self.ends.wait(0.1):
+            try:
+                with contextlib.closing(self.case.connect()) as client:
+                    if lost := self.lost(client, draw.sample(range(len(self.tokens)), 10)):
+                        self.complaints.append(f"the sessions {lost} are lost")
+                    self.log_in(client)
+                    self.visits += 1
+            except (ConnectionError, EOFError, ssl.SSLEOFError):
+                continue
+            except Exception as error:
+                if not str(error).startswith("UNCERTAIN"):
+                    self.complaints.append(repr(error))
+
+
+class ReleaseCase(unittest.TestCase):
+    """A namespace that admits only restricted pods, for a cluster called cloakroom."""
+    numbers = itertools.count()
+
+    def setUp(self) -> None:
+        self.namespace = f"shop{next(self.numbers)}"
+        self.tls: ssl.SSLContext | None = None
+        self.cli = ["cloakroom-cli"]
+        self.turns = itertools.count()
+        api.ask("POST", "/api/v1/namespaces", {"metadata": {
+            "name": self.namespace,
+            "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
+        self.addCleanup(self.kubectl, "delete", "statefulsets,jobs", "--all", "--wait=false")
+
+    def logs(self) -> str:
+        return "".join([*kubelet.faults, *(
+            f"\n--- {pod.name}\n" + "\n".join(pod.log().splitlines()[-12:])
+            for pod in kubelet.of(self.namespace)[-14:])])
+
+    def must(self, done: subprocess.CompletedProcess) -> str:
+        if done.returncode != 0:
+            self.fail(f"{done.args}: {done.stdout}{self.logs()}")
+        return done.stdout
+
+    def until(self, condition) -> None:
+        try:
+            wait_for(condition, WAIT_S)
+        except AssertionError:
+            self.fail("waited in vain" + self.logs())
+
+    def kubectl(self, *words: object, given: str = "") -> str:
+        return self.must(api.run("kubectl", "-n", self.namespace, *words, given=given))
+
+    def get(self, kind: str, name: str = "cloakroom") -> dict:
+        return json.loads(self.kubectl("get", kind, name, "-o", "json"))
+
+    def try_helm(self, verb: str, *words: str) -> subprocess.CompletedProcess:
+        chart = {"install": [CHART], "upgrade": [CHART, "--reuse-values"]}.get(verb, [])
+        return api.run("helm", "-n", self.namespace, verb, "cloakroom", *chart,
+                       f"--timeout={WAIT_S}s", *words)
+
+    def helm(self, verb: str, *words: str) -> str:
+        return self.must(self.try_helm(verb, *words))
+
+    def secret(self, key: str, name: str = "cloakroom") -> str:
+        return base64.b64decode(self.get("secret", name)["data"][key]).decode()
+
+    def servers(self) -> list[Pod]:
+        """The pods of the StatefulSet that there have been."""
+        return [pod for pod in kubelet.of(self.namespace) if "hostname" in pod.spec]
+
+    def running(self) -> dict[str, Pod]:
+        return {pod.name: pod for pod in self.servers() if pod.is_alive()}
+
+    def connect(self, name: str = "cloakroom-clients", port: int = 6379) -> Connection:
+        """Connects as a client of another namespace does, by a full name."""
+        name = name if name.endswith(DOMAIN) else f"{name}.{self.namespace}.{DOMAIN}"
+        addresses = kubelet.network.resolve(name)
+        self.assertTrue(addresses, f"{name} leads nowhere")
+        client = Connection(port, addresses[next(self.turns) % len(addresses)], timeout=20)
+        try:
+            if self.tls:
+                client.socket = self.tls.wrap_socket(client.socket, server_hostname=name)
+            client.call("AUTH", self.password)
+        except BaseException:
+            client.close()
+            raise
+        return client
+
+    def status(self) -> dict:
+        return json.loads(self.must(self.running()["cloakroom-0"].execute(
+            *self.cli, "cluster", "status", "--json")))
+
+    def await_pods(self, pods: int) -> None:
+        self.until(lambda: len(self.running()) == pods == len(kubelet.network.resolve(
+            f"cloakroom-clients.{self.namespace}.{DOMAIN}")))
+
+    def visit(self, pods: int) -> None:
+        self.await_pods(pods)
+        self.password = self.secret("password")
+        self.visitor = Visitor(self)
+        self.visitor.start()
+        self.addCleanup(self.visitor.join)
+        self.addCleanup(self.visitor.ends.set)
+
+    def assert_cluster(self, shards: int, pods: int) -> None:
+        """The cluster has this size at once, and all sessions when its pods are ready."""
+        status = self.status()
+        self.assertEqual((len(status["shards"]), len(status["nodes"]), status["slots_to_move"]),
+                         (shards, pods, 0), status)
+        self.assertEqual(min(shard["slots"] for shard in status["shards"]), 16384 // shards)
+        self.await_pods(pods)
+        self.until(lambda: not self.status()["warnings"])
+        visits = self.visitor.visits
+        self.until(lambda: self.visitor.visits > visits or self.visitor.complaints)
+        self.assertEqual(self.visitor.complaints, [])
+        with contextlib.closing(self.connect()) as client:
+            self.assertEqual(self.visitor.lost(client, range(len(self.visitor.tokens))), [])
+        for name in self.running():
+            with contextlib.closing(self.connect(f"{name}.cloakroom")) as client:
+                self.assertIn(b"role:master", client.call("INFO", "replication"))
+        self.assertEqual((kubelet.faults, self.secret("password")), ([], self.password))
+
+    @contextlib.contextmanager
+    def one_pod_at_a_time(self, pods: int):
+        """All pods are replaced within this, and never two of them are missing."""
+        before, fewest, ends = set(self.running().values()), [pods], threading.Event()
+
+        def count() -> None:
+            while not ends.wait(0.05):
+                fewest[0] = min(fewest[0], sum(
+                    pod.is_ready and not pod.deleted.is_set() for pod in self.servers()))
+        threading.Thread(target=count, daemon=True).start()
+        try:
+            yield
+        finally:
+            ends.set()
+        self.assertEqual((fewest[0], before & set(self.running().values())), (pods - 1, set()))
+
+
+class Chart(ReleaseCase):
+    def test_it_is_founded_grows_shrinks_and_grows_on_old_volumes(self) -> None:
+        notes = self.helm("install", "--set=maxmemory=32mb,drainSeconds=1,zones.enabled=true")
+        self.assertEqual(len(self.status()["shards"]), 2)
+        self.assertIn(f"cloakroom-clients.{self.namespace}.{DOMAIN}", notes)
+        self.visit(4)
+        self.assert_cluster(2, 4)
+        first, secret = self.running(), self.secret("cluster")
+        self.until(lambda: self.get("pdb")["status"]["disruptionsAllowed"] == 1)
+
+        self.helm("upgrade", "--set=shards=3")
+        self.assert_cluster(3, 6)
+
+        def are_apart() -> bool:
+            places = {(node["shard"], node["zone"]) for node in self.status()["nodes"]}
+            return len(places) == 6 and {zone for _, zone in places} == set(MACHINES.values())
+        self.until(are_apart)
+
+        # 45 MB fit into three shards, but not into one.
+        ballast = [f"ballast:{number}" for number in range(900)]
+        with contextlib.closing(self.connect()) as client:
+            for key in ballast:
+                client.call("SET", key, os.urandom(50_000))
+        refused = self.try_helm("upgrade", "--set=shards=1")
+        self.assertIn("pre-upgrade hooks failed", refused.stdout)
+        self.assertIn("maxmemory", kubelet.of(self.namespace, "cloakroom-shrink")[-1].log())
+        self.assertEqual(self.get("statefulset")["spec"]["replicas"], 6)
+        self.assert_cluster(3, 6)
+        with contextlib.closing(self.connect()) as client:
+            self.assertEqual(client.call("DEL", *ballast), len(ballast))
+
+        refused = self.try_helm("upgrade", "--set=shards=1,persistence.size=20Gi")
+        self.assertIn('persistence cannot change from "10Gi" to "20Gi"', refused.stdout)
+
+        self.helm("upgrade", "--set=shards=1")
+        self.assert_cluster(1, 3)
+        self.assertTrue(self.get("pvc", "data-cloakroom-5"))
+        self.helm("upgrade", "--set=shards=2,replicas=2")
+        self.assert_cluster(2, 6)
+        self.helm("rollback", "1")
+        self.assert_cluster(2, 4)
+
+        for name in ("cloakroom-0", "cloakroom-1", "cloakroom-2"):
+            self.assertIs(self.running()[name], first[name], "a change of size restarts no pod")
+        self.assertEqual([pod.name for pod in self.servers() if pod.restarts], [])
+        self.assertEqual(self.secret("cluster"), secret)
+
+    def test_with_tls_all_pods_are_replaced_by_empty_ones(self) -> None:
+        notes = self.helm("install", "--wait",
+                          "--set=tls.enabled=true,persistence.enabled=false,drainSeconds=1")
+        self.cli = re.findall(r"-- (cloakroom-cli.*) cluster status", notes)[0].split()
+        self.tls = ssl.create_default_context(cadata=self.secret("ca.crt", "cloakroom-tls"))
+        self.visit(4)
+        self.assert_cluster(2, 4)
+        with self.assertRaises((EOFError, ConnectionError)), contextlib.closing(
+                Connection(6379, self.running()["cloakroom-0"].address)) as clear:
+            clear.call("PING")
+
+        with self.one_pod_at_a_time(4):
+            self.helm("upgrade", "--wait", "--set=config.maxclients=1000,config.save=3600 1")
+        self.assert_cluster(2, 4)
+
+        # A client of Redis Cluster is sent to names that its certificate check accepts.
+        with contextlib.closing(self.connect(port=7379)) as client:
+            self.assertEqual(client.call("CONFIG", "GET", "save"), [b"save", b"3600 1"])
+            places = {(span[2][0].decode(), span[2][1]) for span in client.call("CLUSTER", "SLOTS")}
+        self.assertEqual(len(places), 2)
+        for name, port in places:
+            self.assertTrue(name.endswith(DOMAIN), name)
+            self.connect(name, port).close()
+
+        self.helm("upgrade", "--set=shards=1")
+        self.assert_cluster(1, 3)
+
+    def test_own_secrets_are_used_and_the_data_outlasts_the_release(self) -> None:
+        authority = Authority(kubelet.folder / self.namespace)
+        own = authority.sign("store", f"DNS:cloakroom-clients.{self.namespace}.{DOMAIN},"
+                                      f"DNS:*.cloakroom.{self.namespace}.{DOMAIN}")
+        self.kubectl("create", "secret", "generic", "certificate",
+                     f"--from-file=tls.crt={own.cert}", f"--from-file=tls.key={own.key}",
+                     f"--from-file=ca.crt={authority.cert}")
+        self.kubectl("create", "secret", "generic", "cloakroom",
+                     "--from-literal=password=a \"b' $(c)", "--from-literal=cluster=" + "s" * 40)
+        values = ("--set=shards=1,existingSecret=cloakroom,drainSeconds=0,tls.enabled=true,"
+                  "tls.existingSecret=certificate,tls.authClients=true")
+        notes = self.helm("install", values)
+        self.cli = re.findall(r"-- (cloakroom-cli.*) cluster status", notes)[0].split()
+        self.tls = authority.context(authority.client)
+        self.visit(3)
+        self.assert_cluster(1, 3)
+        self.assertNotEqual(self.running()["cloakroom-0"].execute(
+            "cloakroom-cli", "--tls", "--cacert", "/tls/ca.crt", "PING").returncode, 0)
+
+        self.visitor.ends.set()
+        self.visitor.join()
+        self.helm("uninstall")
+        self.until(lambda: not self.running())
+        self.helm("install", values)
+        self.await_pods(3)
+        with contextlib.closing(self.connect()) as client:
+            self.assertEqual(self.visitor.lost(client, range(len(self.visitor.tokens))), [])
+
+    def test_the_monitor_and_the_rules_are_accepted(self) -> None:
+        for kind in ("PodMonitor", "PrometheusRule"):
+            plural, group = kind.lower() + "s", "monitoring.coreos.com"
+            api.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+                "metadata": {"name": f"{plural}.{group}"},
+                "spec": {"group": group, "scope": "Namespaced",
+                         "names": {"kind": kind, "plural": plural},
+                         "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
+                             "openAPIV3Schema": {"type": "object",
+                                                 "x-kubernetes-preserve-unknown-fields": True}}}]}})
+        self.kubectl("wait", "--for=condition=Established", "crd", "--all")
+        self.helm("install", "--no-hooks", "--set=shards=1,drainSeconds=0,monitoring.rules=true,"
+                                           "monitoring.podMonitor=true,monitoring.labels.team=web")
+        rules = self.get("prometheusrule")
+        self.assertEqual([rule["alert"] for rule in rules["spec"]["groups"][0]["rules"]],
+                         re.findall(r"alert: (\w+)", (CHART / "alerts.yml").read_text("utf-8")))
+        self.assertEqual(rules["metadata"]["labels"]["team"], "web")
+        self.await_pods(3)
+        monitor = self.get("podmonitor")["spec"]
+        for pod in self.running().values():
+            self.assertLessEqual(monitor["selector"]["matchLabels"].items(),
+                                 pod.meta["labels"].items())
+            self.assertTrue(pod.passes({"timeoutSeconds": 20, "httpGet": {
+                "port": monitor["podMetricsEndpoints"][0]["port"], "path": "/metrics"}}))
+
+
+class WithoutHelm(ReleaseCase):
+    def test_the_rendered_file_replaces_the_released_one_and_helm_takes_over(self) -> None:
+        released = subprocess.run(["git", "-C", servers.ROOT, "show",
+                                   f"{RELEASED}:docker/kubernetes.yaml"],
+                                  capture_output=True, text=True, check=False)
+        if released.returncode != 0:
+            self.skipTest(released.stderr)
+        self.kubectl("create", "secret", "generic", "cloakroom", "--from-literal=password=secret",
+                     "--from-literal=cluster=" + "s" * 40)
+        self.kubectl("apply", "-f", "-", given=released.stdout)
+        self.until(lambda: len([pod for pod in self.servers() if pod.address]) == 4)
+        self.until(lambda: self.running()["cloakroom-0"].execute(
+            "cloakroom-cli", "cluster", "create").returncode == 0)
+        self.visit(4)
+
+        with self.one_pod_at_a_time(4):
+            self.kubectl("apply", "-f", CHART.parent / "kubernetes.yaml")
+            self.kubectl("rollout", "status", "statefulset/cloakroom", f"--timeout={WAIT_S}s")
+        self.kubectl("wait", "--for=condition=Complete", "job", "--all", f"--timeout={WAIT_S}s")
+        self.assert_cluster(2, 4)
+
+        pods = self.running()
+        self.helm("install", "--take-ownership", "--set=existingSecret=cloakroom")
+        self.assert_cluster(2, 4)
+        self.helm("upgrade", "--set=shards=3", "--force-conflicts")
+        self.assert_cluster(3, 6)
+        self.assertLess(pods.items(), self.running().items())
+
+
+if __name__ == "__main__":
+    need("helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager", "ip", "nsenter")
+    isolate("--net", "--mount-proc", "--pid", "--kill-child")  # no process outlives this one
+    unittest.main()

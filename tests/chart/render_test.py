@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+"""What helm makes of the chart without a Kubernetes."""
+
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+import servers
+from control_plane import CHART, environment, need
+
+EVERYTHING = ("--set=tls.enabled=true,tls.existingSecret=own,tls.authClients=true,"
+              "zones.enabled=true,monitoring.podMonitor=true,monitoring.rules=true,"
+              "persistence.storageClass=fast,image.tag=v1,imagePullSecrets[0].name=registry,"
+              "nodeSelector.disk=ssd,tolerations[0].operator=Exists,priorityClassName=high,"
+              "podLabels.team=web,podAnnotations.note=x,config.appendonly=false")
+# Values, and what the error must say.
+REFUSED = {
+    "shards=0": "shards", "shards=two": "shards", "shard=3": "shard", "replicas=0": "replicas",
+    "replicas=11": "replicas", "maxmemory=1Gi": "maxmemory", "maxmemory=0mb": "maxmemory",
+    "clients.multi=yes": "multi", "persistence.size=10": "size", "tls.enable=true": "enable",
+    "tls.authClients=true": "need tls.enabled", "existingSecret=My_Secret": "existingSecret",
+    "tls.enabled=true,tls.authClients=true": "needs tls.existingSecret",
+    "config.port=7000": "config.port: the chart decides", "podLabels.app=x": "podLabels.app",
+    "fullnameOverride=a.b": "set fullnameOverride", "fullnameOverride=" + "a" * 49: "at most 48",
+}
+
+
+class Render(unittest.TestCase):
+    def run_program(self, *command: object, code: int = 0) -> str:
+        with tempfile.TemporaryDirectory() as folder:
+            done = subprocess.run(list(map(str, command)), env=environment(pathlib.Path(folder)),
+                                  capture_output=True, text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stderr if code else done.stdout
+
+    def render(self, *options: str, code: int = 0) -> str:
+        return self.run_program("helm", "template", "shop", CHART, "--kube-version=1.35.0",
+                                *options, code=code)
+
+    def test_kubernetes_yaml_is_what_the_chart_renders(self) -> None:
+        text = (CHART.parent / "kubernetes.yaml").read_text("utf-8")
+        self.assertEqual(text, self.run_program(CHART.parent / "render.sh"),
+                         "it is stale: docker/render.sh > docker/kubernetes.yaml")
+        self.assertNotIn("kind: Secret", text)
+
+    def test_lint_has_no_remark(self) -> None:
+        for options in ((), (EVERYTHING,)):
+            self.assertNotIn("[", self.run_program("helm", "lint", "--strict", CHART,
+                                                   "--kube-version=1.35.0", *options))
+
+    def test_bad_values_are_refused_by_name(self) -> None:
+        for values, why in REFUSED.items():
+            with self.subTest(values):
+                self.assertIn(why, self.render("--set", values, code=1))
+        self.assertIn("does not tell a pod its zone",
+                      self.render("--set=zones.enabled=true", "--kube-version=1.33.0", code=1))
+
+    def test_each_installation_draws_its_own_secrets(self) -> None:
+        drawn = re.findall(r"^  (?:password|cluster): (.*)", self.render() + self.render(), re.M)
+        self.assertEqual(len(set(drawn)), 4)
+
+    def test_the_memory_of_a_pod_follows_maxmemory(self) -> None:
+        for values, limit in (("maxmemory=4gb", "6144Mi"), ("maxmemory=64mb", "192Mi"),
+                              ("resources.limits.memory=1200Mi", "1200Mi"),
+                              ("resources.requests.memory=3Gi", "3Gi")):
+            text = self.render("--show-only=templates/statefulset.yaml", "--set", values)
+            self.assertEqual(re.findall(r'"memory":"(\w+)"', text), [limit, limit])
+
+    def test_the_page_has_every_value(self) -> None:
+        page = (servers.ROOT / "docs" / "kubernetes.md").read_text("utf-8")
+        for name in re.findall(r"^(\w+):", (CHART / "values.yaml").read_text("utf-8"), re.M):
+            self.assertRegex(page, rf"\n\| [^|]*`{name}[`.]")
+
+
+if __name__ == "__main__":
+    need("helm")
+    unittest.main()
