@@ -10,6 +10,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
+#include "redis_compat/modules/told_role.h"
 #include "store/base/format.h"
 #include "store/base/hash.h"
 
@@ -139,6 +140,11 @@ Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  // StackExchange.Redis asks every server, and takes any answer for a Redis Cluster. It would leave
+  // `port` for the nodes that are listed here.
+  if (ctx.client.lib_name.starts_with("SE.Redis") && PosesAsMaster(ctx))
+    return Fail(Code::kUnavailable,
+                "This port is one server to StackExchange.Redis. Use cluster-client-port");
   ctx.client.knows_nodes = true;
   const ClusterView view(ctx);
   std::string text;

@@ -9,7 +9,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/server/client.h"
-#include "redis_compat/modules/server/told_role.h"
+#include "redis_compat/modules/told_role.h"
 
 namespace cloakroom {
 namespace {

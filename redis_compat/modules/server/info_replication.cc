@@ -8,7 +8,7 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/copy_state.h"
 #include "redis_compat/modules/server/info.h"
-#include "redis_compat/modules/server/told_role.h"
+#include "redis_compat/modules/told_role.h"
 
 namespace cloakroom {
 namespace {

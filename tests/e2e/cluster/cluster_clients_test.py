@@ -14,7 +14,7 @@ import servers
 from clusters import Node, ShardsCase
 from holdings import call_all
 from on_disk import wait_for
-from resp import Connection
+from resp import Connection, ReplyError
 
 # The redis-cli of other versions, or valkey-cli, may follow in this variable.
 TOOLS = ["redis-cli", *os.environ.get("CLOAKROOM_OTHER_CLIS", "").split()]
@@ -53,6 +53,9 @@ class ClusterClientsTest(ShardsCase):
             self.assertEqual(node.insist("SET", "ana", "cart"), b"OK")
             self.assertEqual(told_roles(self.aware(node)), true_roles)
         self.assertIn(b"myself,slave", client.call("CLUSTER", "NODES"))
+        client.call("CLIENT", "SETINFO", "LIB-NAME", "SE.Redis-aspnet")
+        with self.assertRaisesRegex(ReplyError, "one server to StackExchange.Redis"):
+            client.call("CLUSTER", "NODES")
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://{replica.host}:{admin_port}/metrics", timeout=20) as page:
             self.assertIn(b"_is_replica 1\n", page.read())
