@@ -6,6 +6,7 @@
 
 #include "store/collections/value_types.h"
 #include "store/op/session_place_op.h"
+#include "store/sessions/session_history.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -53,7 +54,12 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
   }
   if (SessionForgetOp forget; op.kind == kOpSessionForget) {
     if (!Decode(op, forget)) return false;
-    Add(out, forget);
+    // Only the records of these slots are meant. An op for the whole user would also be sent on by
+    // a move out of this shard, and two moves in opposite directions would never end.
+    sessions.history().ForEachOfUser(forget.ns, forget.user, [&](std::string_view bytes) {
+      if (const EndedSession record = ViewEnded(bytes); slots[record.key.slot()])
+        Add(out, SessionForgetOp{forget.ns, forget.user, record.handle});
+    });
     return true;
   }
   SessionPolicyOp policy;

@@ -7,6 +7,9 @@
 #include "store/cluster/slots/take_state_op.h"
 #include "store/collections/item_sequence.h"
 #include "store/op/op_reader.h"
+#include "store/sessions/session_history.h"
+#include "store/sessions/session_space.h"
+#include "store/types/token.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/keyspace_player.h"
@@ -51,6 +54,39 @@ TEST(SlotSenderTest, ASetOfIntegersArrivesWhole) {
   KeyspaceLog log;
   log.SetAdd("k", {"1", "22", "333"});
   EXPECT_EQ(CopyOfSlots(log).Level()[0].at("k"), "set 1 22 333");
+}
+
+// Otherwise two shards that send slots to each other would hand the op back and forth for ever.
+TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
+  KeyspaceLog log;
+  SlotSet coming;
+  for (const char* const token : {"comes", "stays"}) {
+    const SessionKey key = KeyOfToken(token);
+    if (coming.none()) coming.set(key.slot());
+    Add(log.batch,
+        EndedSession{.key = key,
+                     .ns = "web",
+                     .user = "ana",
+                     .handle = SessionHandle::FromBytes(std::string(SessionHandle::kBytes, *token)),
+                     .cause = SessionEnd::kDestroyed,
+                     .ended = log.now,
+                     .until = log.now + 1000});
+  }
+  log.Apply();
+  const SlotSet leaving = ~coming;
+  SlotSender sender(log.keys, leaving, 3, false);
+  WriteBatch ops;
+  while (!sender.IsLevel()) sender.Fill(log.now, 1000, ops);
+
+  ops.Clear();
+  Add(ops, SessionForgetOp{"web", "ana"});
+  Op op;
+  ASSERT_TRUE(OpReader(ops.bytes()).Next(op));
+  ASSERT_TRUE(TakeStateOp(log.keys, log.now, coming, op, 0, log.batch));
+  log.Apply();
+  EXPECT_TRUE(sender.IsLevel());
+  ASSERT_FALSE(log.keys.sessions().history().empty());
+  EXPECT_EQ(log.keys.sessions().history().First().key, KeyOfToken("stays"));
 }
 
 TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {
