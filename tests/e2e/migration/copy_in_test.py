@@ -162,6 +162,7 @@ class FromClusterTest(ShardsCase):
             self.assert_arrives(copy, nodes[3], own)
             kill(source.primaries[0])
             call(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
+            call(replica, "CONFIG", "SET", "masterauth", "")
             source.primaries[0] = replica
             source.await_all()
             self.write(100)
