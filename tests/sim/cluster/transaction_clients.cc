@@ -8,10 +8,8 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kPairs = 8;  // enough to be in each shard, and often in a slot that moves
-constexpr int kSecondDb = 3;
 
-/// Pairs of counters. The two of a pair have one slot and two databases. Each transaction adds 1 to
-/// all of them.
+/// Pairs of counters. The two of a pair have one slot. Each transaction adds 1 to all of them.
 struct CounterPairs {
   std::vector<std::string> keys;
   int64_t sent = 0;      // transactions that may have been executed
@@ -29,8 +27,8 @@ class TransactionClient {
     for (Renew(); world_.is_open(); world_.SleepUpTo(40))
       if (!Count(all_.back())) Renew();  // a part may still come, and must not disturb later ones
     for (const CounterPairs& pairs : all_) {
-      const RespValue first = RespClient(world_).Insist(MGet(pairs));
-      const RespValue second = RespClient(world_, false, kSecondDb).Insist(MGet(pairs));
+      const RespValue first = client_.Insist(MGet(pairs, ""));
+      const RespValue second = client_.Insist(MGet(pairs, "twin"));
       for (size_t i = 0; i < kPairs && world_.good(); ++i)
         Check(pairs, i, first.elements.at(i).number(), second.elements.at(i).number());
     }
@@ -41,12 +39,12 @@ class TransactionClient {
     ++renewals_;
     CounterPairs& pairs = all_.emplace_back();
     for (size_t i = 0; i < kPairs; ++i)
-      pairs.keys.push_back(fmt::format("pair:{}:{}:{}", number_, renewals_, i));
+      pairs.keys.push_back(fmt::format("{{pair:{}:{}:{}}}", number_, renewals_, i));
   }
 
-  static Words MGet(const CounterPairs& pairs) {
+  static Words MGet(const CounterPairs& pairs, const std::string& suffix) {
     Words words = {"MGET"};
-    words.insert(words.end(), pairs.keys.begin(), pairs.keys.end());
+    for (const std::string& key : pairs.keys) words.push_back(key + suffix);
     return words;
   }
 
@@ -63,9 +61,11 @@ class TransactionClient {
   bool Queue(const CounterPairs& pairs) {
     std::vector<Words> commands;
     for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
-    commands.push_back({"SELECT", std::to_string(kSecondDb)});
-    for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
-    commands.push_back(MGet(pairs));
+    for (const std::string& key : pairs.keys) commands.push_back({"INCR", key + "twin"});
+    commands.push_back(MGet(pairs, ""));
+    // WriteFixtures has put these keys into that database.
+    commands.push_back({"SELECT", "1"});
+    commands.push_back({"EXISTS", "rest:0", "rest:1", "rest:2", "rest:3"});
     commands.push_back({"SELECT", "0"});
     commands.push_back(world_.Chance(30) ? Words{"PUBLISH", "pairs", "news"} : Words{"PING"});
     if (!client_.Ask({"MULTI"}).ok()) return false;
@@ -81,6 +81,7 @@ class TransactionClient {
       client_.GoTo(*world_.Any(hosts));
     if (!Queue(pairs)) {
       static_cast<void>(client_.Ask({"DISCARD"}));
+      static_cast<void>(client_.Insist({"SELECT", "0"}));
       all_.pop_back();  // after a new connection, a counter may have been raised alone
       return false;
     }
@@ -89,16 +90,16 @@ class TransactionClient {
     if (!reply.ok()) return NoteFailure(pairs, reply);
     ++pairs.sent;
     if (world_.topology().shards.size() > 1) world_.Count("split transactions");
-    if (reply.elements.size() != 2 * kPairs + 4) {
-      world_.Problem("EXEC has {} replies", reply.elements.size());
+    if (reply.elements.size() != 2 * kPairs + 5 || reply.elements[2 * kPairs + 2].number() != 4) {
+      world_.Problem("EXEC lacks replies, or has not followed SELECT");
       return false;
     }
     if (world_.weather != World::Weather::kFaults) pairs.promised = pairs.sent;
     int64_t least = pairs.sent;
     for (size_t i = 0; i < kPairs; ++i) {
       const int64_t first = reply.elements[i].number();
-      Check(pairs, i, first, reply.elements[kPairs + 1 + i].number());
-      Check(pairs, i, first, reply.elements[2 * kPairs + 1].elements.at(i).number());
+      Check(pairs, i, first, reply.elements[kPairs + i].number());
+      Check(pairs, i, first, reply.elements[2 * kPairs].elements.at(i).number());
       least = std::min(least, first);
     }
     if (world_.Chance(20) && client_.Ask({"WAIT", "1", "300"}).number() > 0 &&
