@@ -60,6 +60,7 @@ class TransactionClient {
   /// Returns whether all commands were queued on one connection.
   bool Queue(const CounterPairs& pairs) {
     std::vector<Words> commands;
+    commands.reserve(2 * kPairs + 5);
     for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
     for (const std::string& key : pairs.keys) commands.push_back({"INCR", key + "twin"});
     commands.push_back(MGet(pairs, ""));
