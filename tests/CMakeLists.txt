@@ -184,6 +184,12 @@ cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e /usr/bin/p
 cloakroom_package_test(php frameworks python3 -B tests/session_test.py)
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
 
+# The Helm chart, in `./dev test all`. Without helm and the programs of Kubernetes these are skipped.
+foreach(part render kubernetes)
+  cloakroom_script(chart_${part} chart ${CMAKE_CURRENT_SOURCE_DIR}/chart/${part}_test.py)
+endforeach()
+set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
+
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
 foreach(test e2e_differential e2e_cluster_nodes e2e_cluster_moves cluster_sim_test e2e_cluster_shards

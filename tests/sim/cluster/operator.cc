@@ -103,7 +103,13 @@ class Operator {
     }
   }
 
-  void Save() { Try("image", {"SAVE"}); }
+  /// Now and then this begins as `redis-cli --cluster backup` does, which has all slots rest.
+  void Save() {
+    if (!world_.Chance(15))
+      Try("image", {"SAVE"});
+    else if (Try("rest of slots", {"CLUSTER", "NODES"}))
+      client_.SendAndLeave({"SYNC"}, 100);
+  }
 
   /// A backup that was confirmed can be loaded.
   void BackUp() {

@@ -89,6 +89,16 @@ RespValue RespClient::Exchange(const Words& words) {
   return Parse(bytes);
 }
 
+void RespClient::SendAndLeave(const Words& words, int64_t span_ms) {
+  if (stream_ == nullptr) return;
+  std::string request;
+  AppendCommand(request, std::vector<std::string_view>(words.begin(), words.end()));
+  stream_->StopReading();
+  stream_->Send(request);
+  world_.Sleep(span_ms);
+  stream_.reset();
+}
+
 void RespClient::Received(size_t size_bytes) {
   const std::string_view bytes(space_.data(), size_bytes);
   const ReplyScanner::Step step = scanner_.Next(bytes);

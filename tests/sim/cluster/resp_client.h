@@ -44,6 +44,8 @@ class RespClient final : private StreamEvents {
   RespValue Use(const Words& words, std::string_view expected = "?");
   /// Repeats a command until it has a reply that is no error.
   RespValue Insist(const Words& words);
+  /// Sends a command on the present connection, and closes that after `span_ms` without reading.
+  void SendAndLeave(const Words& words, int64_t span_ms);
   /// Has the next connection go to `host`.
   void GoTo(const Host& host);
   /// Counts the connections, and so tells whether two commands have used the same.

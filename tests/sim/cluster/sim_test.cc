@@ -27,6 +27,7 @@ constexpr const char* kExpected[] = {
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",
+    "rest of slots",
     // The cluster and its clients.
     "failover", "shard made", "shard gone", "slots moved", "MOVED", "WAIT confirms", "logouts",
     "REVOKE", "REVOKEALL", "logins of visitors", "logins in doubt", "replies of all shards",

@@ -68,9 +68,11 @@ TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
                      .ns = "web",
                      .user = "ana",
                      .handle = SessionHandle::FromBytes(std::string(SessionHandle::kBytes, *token)),
-                     .cause = SessionEnd::kDestroyed,
+                     .by = {},
                      .ended = log.now,
-                     .until = log.now + 1000});
+                     .until = log.now + 1000,
+                     .tokens = {},
+                     .meta = {}});
   }
   log.Apply();
   const SlotSet leaving = ~coming;
