@@ -137,7 +137,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cloakroom-apply-c7608309  # a Job cannot be changed, or run again
+  name: cloakroom-apply-f641972f  # a Job cannot be changed, or run again
 spec:
   backoffLimit: 3
   template:
@@ -145,6 +145,7 @@ spec:
       labels: {"app":"cloakroom-job"}
     spec:
       restartPolicy: Never
+      terminationGracePeriodSeconds: 1  # as the first process of a container, it ignores SIGTERM
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -168,7 +168,7 @@ Result<std::string> FoundAndLimit(const Survey& survey, const std::vector<Endpoi
 Result<std::string> Gather(const Survey& survey, const WantedCluster& wanted) {
   if (survey.ids.size() == wanted.nodes.size()) {
     for (const Endpoint& node : survey.removed) {
-      fmt::print("{} was removed, and is shut down: it joins when it starts again\n",
+      fmt::print(stderr, "{} was removed, and is shut down: it joins when it starts again\n",
                  AddressOf(node));
       static_cast<void>(AskPatiently(node, {"SHUTDOWN"}));  // which has no reply
     }
@@ -185,7 +185,7 @@ std::string ForgetAndSetRules(const Survey& survey, const ClusterRules& rules) {
   for (const ClusterReport::Node& node : survey.replaced) {
     const Result<void> gone = AskPatiently(survey.member, {"CLUSTER", "FORGET", node.id});
     if (!gone) return gone.error().message;
-    fmt::print("the former node at {} is forgotten\n", NameOf(node));
+    fmt::print(stderr, "the former node at {} is forgotten\n", NameOf(node));
   }
   if (rules.role.empty() && rules.multi.empty() && rules.events.empty()) return {};
   const Result<std::string> set = SetRules(survey.member, rules);
@@ -205,6 +205,7 @@ std::string WhyNotSettled(const Survey& survey, const WantedCluster& wanted) {
     const auto copies = std::ranges::count_if(report.nodes, [&shard](const auto& node) {
       return node.shard == shard.id && node.in_step;
     });
+    if (shard.leaves) return WithState(fmt::format("shard {} is to end", shard.id), report);
     if (shard.primary.empty() || (has_size && std::cmp_less_equal(copies, wanted.replicas)))
       return WithState(fmt::format("shard {} lacks a primary or a copy in step", shard.id), report);
   }
@@ -260,7 +261,7 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
     const ClusterReport::Node& next =
         *std::ranges::min_element(survey.further, {}, &ClusterReport::Node::in_step);
     TRY_VOID(AskPatiently(survey.member, {"CLUSTER", "FORGET", next.id}));
-    fmt::print("{} is no longer in the cluster\n", NameOf(next));
+    fmt::print(stderr, "{} is no longer in the cluster\n", NameOf(next));
     return survey.further.size() == 1 ? "" : "further nodes are to be removed";
   };
   TRY_VOID(RunStages(nodes, {limit, remove}));

@@ -172,7 +172,10 @@ class Pod(threading.Thread):
         if process.poll() is None and "lifecycle" in self.container:
             self.passes(self.container["lifecycle"]["preStop"])
         process.terminate()
-        return process.wait(self.spec["terminationGracePeriodSeconds"])
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(self.spec["terminationGracePeriodSeconds"])
+        process.kill()
+        return process.wait()
 
     def run(self) -> None:
         try:

@@ -3,6 +3,7 @@
 visitor uses sessions all the time."""
 
 import base64
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -30,15 +31,24 @@ RELEASED = "998edde0"
 api = kubelet = None  # all tests share them
 
 
-def setUpModule() -> None:
-    global api, kubelet
-    ip("link set lo up")
-    folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    api = unittest.enterModuleContext(ControlPlane(folder))
-    api.start()
-    kubelet = Kubelet(api, folder)
-    kubelet.start()
-    unittest.addModuleCleanup(kubelet.stop)
+class Together(unittest.TestSuite):
+    """Starts Kubernetes, and runs all tests at once, because they mostly wait."""
+
+    def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
+        global api, kubelet
+        ip("link set lo up")
+        with tempfile.TemporaryDirectory() as folder, ControlPlane(pathlib.Path(folder)) as api:
+            api.start()
+            kubelet = Kubelet(api, api.folder)
+            kubelet.start()
+            api.callback(kubelet.stop)
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                list(pool.map(lambda case: case(result), self))
+        return result
+
+
+def load_tests(loader, tests, pattern) -> unittest.TestSuite:
+    return Together(case for suite in tests for case in suite)
 
 
 class Visitor(threading.Thread):
@@ -200,6 +210,10 @@ class ReleaseCase(unittest.TestCase):
 
 
 class Chart(ReleaseCase):
+    def limit_moves(self, rate: str) -> None:
+        for pod in self.running().values():
+            self.must(pod.execute("cloakroom-cli", "CONFIG", "SET", "migration-bandwidth", rate))
+
     def test_it_is_founded_grows_shrinks_and_grows_on_old_volumes(self) -> None:
         notes = self.helm("install", "--set=maxmemory=32mb,drainSeconds=1,zones.enabled=true")
         self.assertEqual(len(self.status()["shards"]), 2)
@@ -228,7 +242,21 @@ class Chart(ReleaseCase):
         self.assertEqual(self.get("statefulset")["spec"]["replicas"], 6)
         self.assert_cluster(3, 6)
         with contextlib.closing(self.connect()) as client:
-            self.assertEqual(client.call("DEL", *ballast), len(ballast))
+            self.assertEqual(client.call("DEL", *ballast[100:]), 800)
+
+        # helm gives up on a slow shrink, and the user on the smaller size.
+        self.limit_moves("1kb")
+        self.assertIn("pre-upgrade hooks failed",
+                      self.try_helm("upgrade", "--set=shards=2", "--timeout=3s").stdout)
+        self.until(lambda: any(shard["leaves"] for shard in self.status()["shards"]))
+        given_up = kubelet.of(self.namespace, "cloakroom-shrink")[-1]
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            back = pool.submit(self.helm, "upgrade", "--set=shards=3")
+            self.until(lambda: not any(shard["leaves"] for shard in self.status()["shards"]))
+            self.limit_moves("0")
+            back.result()
+        self.assertTrue(given_up.deleted.is_set())
+        self.assert_cluster(3, 6)
 
         refused = self.try_helm("upgrade", "--set=shards=1,persistence.size=20Gi")
         self.assertIn('persistence cannot change from "10Gi" to "20Gi"', refused.stdout)
@@ -349,7 +377,8 @@ class WithoutHelm(ReleaseCase):
         self.assert_cluster(2, 4)
 
         pods = self.running()
-        self.helm("install", "--take-ownership", "--set=existingSecret=cloakroom")
+        self.helm("install", "--take-ownership", "--force-conflicts",
+                  "--set=existingSecret=cloakroom")
         self.assert_cluster(2, 4)
         self.helm("upgrade", "--set=shards=3", "--force-conflicts")
         self.assert_cluster(3, 6)

@@ -64,6 +64,7 @@ template:
     labels: {{ merge (dict "app" (printf "%s-job" $name)) $values.podLabels | toJson }}
   spec:
     restartPolicy: Never
+    terminationGracePeriodSeconds: 1  # as the first process of a container, it ignores SIGTERM
     {{- include "cloakroom.pod" .root | nindent 4 }}
     containers:
       - name: {{ .verb }}

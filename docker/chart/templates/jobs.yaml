@@ -20,9 +20,11 @@ metadata:
 spec:
   {{- $apply | nindent 2 }}
 ---
-{{- /* An upgrade that takes no pod away must not need the cluster: it may be what repairs it. */}}
+{{- /* An upgrade that takes no pod away must not need the cluster: it may be what repairs it. But a
+       hook that helm has stopped waiting for is ended only by the next one of its name. */}}
+{{- $is_at_work := dig "status" "active" 0 (lookup "batch/v1" "Job" .Release.Namespace (printf "%s-shrink" $name)) }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $keeps := and $running (le (int $running.spec.replicas) (include "cloakroom.pods" . | int)) }}
+{{- $keeps := and $running (not $is_at_work) (le (int $running.spec.replicas) (include "cloakroom.pods" . | int)) }}
 # Moves all data to the pods that stay. If it fails, helm changes nothing.
 apiVersion: batch/v1
 kind: Job
