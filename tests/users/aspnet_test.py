@@ -1,5 +1,5 @@
 """The commands of ASP.NET Core's libraries for Redis, sent by the test in their order. The
-libraries themselves are in none of the registries that these tests use."""
+libraries themselves are packaged neither in Debian nor in npm."""
 
 import secrets
 import typing
@@ -23,9 +23,11 @@ class AspNetCase(GrowingCase):
     def multiplexer(self, node: Node) -> Connection:
         """Asks what StackExchange.Redis asks to learn whether a server is a single primary."""
         client = self.connect(node)
+        client.call("CLIENT", "SETINFO", "lib-name", "SE.Redis-aspnet-DC")
         self.assertIn(b"\nrole:master\r", client.call("INFO", "replication"))
         self.assertIn(b"\nredis_mode:standalone\r", client.call("INFO", "server"))
-        self.assertTrue(client.raw("SENTINEL", "MASTERS").startswith(b"-ERR"))
+        for question in (("SENTINEL", "MASTERS"), ("CLUSTER", "NODES")):
+            self.assertRegex(client.raw(*question), b"^-ERR ")
         self.assertIsNone(client.call("GET", "__Booksleeve_TieBreak"))
         return client
 

@@ -1,5 +1,5 @@
 """The commands of Spring Session 4.1, sent by the test in the order in which its two repositories
-for Redis send them. The library itself is in none of the registries that these tests use."""
+for Redis send them. The library itself is packaged neither in Debian nor in npm."""
 
 import time
 import uuid
