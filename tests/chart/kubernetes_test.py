@@ -15,6 +15,7 @@ import ssl
 import subprocess
 import tempfile
 import threading
+import traceback
 import unittest
 
 import servers
@@ -86,7 +87,7 @@ class Visitor(threading.Thread):
                 continue
             except Exception as error:
                 if not str(error).startswith("UNCERTAIN"):
-                    self.complaints.append(repr(error))
+                    self.complaints.append(traceback.format_exc())
 
 
 class ReleaseCase(unittest.TestCase):
@@ -148,7 +149,13 @@ class ReleaseCase(unittest.TestCase):
         name = name if name.endswith(DOMAIN) else f"{name}.{self.namespace}.{DOMAIN}"
         addresses = kubelet.network.resolve(name)
         self.assertTrue(addresses, f"{name} leads nowhere")
-        client = Connection(port, addresses[next(self.turns) % len(addresses)], timeout=20)
+        address = addresses[next(self.turns) % len(addresses)]
+        try:
+            client = Connection(port, address, timeout=20)
+        except OSError as error:  # a pod without a preStop hook is gone before the Service knows
+            if any(pod.address == address and pod.deleted.is_set() for pod in self.servers()):
+                raise ConnectionError(f"{address} is gone") from error
+            raise
         try:
             if self.tls:
                 client.socket = self.tls.wrap_socket(client.socket, server_hostname=name)
