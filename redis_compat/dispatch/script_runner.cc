@@ -284,7 +284,10 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
   key_words_.clear();
-  if (!FindKeys(spec, args, key_words_)) return std::nullopt;
+  if (spec.keys.first == 1 && has_plain_keys && !ShardForecast::Concerns(spec)) [[likely]]
+    key_words_.push_back(1);
+  else if (!FindKeys(spec, args, key_words_))
+    return std::nullopt;
   for (const size_t at : key_words_) {
     const bool is_hashed = has_plain_keys && static_cast<int>(at) == spec.keys.first;
     const uint32_t slot = is_hashed ? FirstKey(spec, args).position.slot : SlotOf(args[at]);
