@@ -52,6 +52,8 @@ class ClusterRecoveryTest(ShardsCase):
         client.call("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@read")
         quota = client.call("SESSION.POLICY", "web", "SET", "max-sessions", 5000)
         call_all(client, [("SET", key, "old" * 100) for key in KEYS])
+        # These stay as they are, so that the move has a minute of work left at the kill.
+        call_all(client, [("SET", f"ballast:{number}", "x" * 300) for number in range(500)])
         tokens = [made[1] for made in
                   call_all(client, [("SESSION.CREATE", "web", key) for key in KEYS])]
         giver.call("CONFIG", "SET", "migration-bandwidth", "20kb")
