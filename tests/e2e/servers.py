@@ -1,5 +1,6 @@
 """Starts and stops the servers under test, on free ports, in a folder of their own."""
 
+import collections
 import os
 import pathlib
 import shutil
@@ -13,12 +14,21 @@ from resp import Connection
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release"))
+PORTS_HELD = 200
+_holders: collections.deque[int] = collections.deque()  # descriptors, oldest first
 
 
 def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+    """A port for a server that sets SO_REUSEADDR. A socket stays bound to it without listening, so
+    that the kernel gives it to no other test while that server starts, or is down."""
+    with socket.socket() as holder:
+        holder.bind(("127.0.0.1", 0))
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        port = holder.getsockname()[1]
+        _holders.append(holder.detach())
+    if len(_holders) > PORTS_HELD:
+        os.close(_holders.popleft())
+    return port
 
 
 class Server:
