@@ -137,9 +137,14 @@ if(CLOAKROOM_FUZZ)
   add_subdirectory(fuzz)
 endif()
 
-# cloakroom_script(NAME LABEL ARGUMENT...) has ctest run python3.
+# cloakroom_script(NAME LABEL ARGUMENT...) has ctest run python3. The tests of e2e/people get
+# Debian's, which has Debian's packages.
 function(cloakroom_script name label)
-  add_test(NAME ${name} COMMAND python3 -B ${ARGN} WORKING_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  set(python python3)
+  if("${ARGN}" MATCHES /e2e/people/)
+    set(python /usr/bin/python3)
+  endif()
+  add_test(NAME ${name} COMMAND ${python} -B ${ARGN} WORKING_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   set(environment CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(${name} PROPERTIES
                        LABELS ${label} ENVIRONMENT "${environment}" TIMEOUT 900 SKIP_RETURN_CODE 77)
