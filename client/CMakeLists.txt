@@ -59,6 +59,12 @@ target_compile_options(cloakroom_tables PRIVATE ${cold}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
 target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_store ${CSV})
 
+# Values as people read them.
+file(GLOB words CONFIGURE_DEPENDS cli/words/*.cc)
+cloakroom_library(cloakroom_words server ${words})
+target_compile_options(cloakroom_words PRIVATE ${cold} ${server_options})
+target_link_libraries(cloakroom_words PUBLIC cloakroom_store)
+
 # The work of `cloakroom-cli copy-in`.
 file(GLOB copy_in CONFIGURE_DEPENDS cli/copy_in/*.cc)
 cloakroom_library(cloakroom_copy_in server ${copy_in})

@@ -115,6 +115,7 @@ MAY_INCLUDE = {
     "client/cli/copy_in": ["client", "client/cli/table", "redis_compat/migrate",
                            "redis_compat/modules/all_modules.h", "store/rdb", "store/tls",
                            "store/uv", "store/env"],
+    "client/cli/words": [],
     "client/cli/table": ["client", "store/uv/uv_clock.h"],
 }
 # The one place where uv and the server meet.
