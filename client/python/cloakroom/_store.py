@@ -129,6 +129,7 @@ class Stored:
         self.meta = meta
         self.token: str | None = None
         self.user = ""
+        self.auth_at: int | None = None  # when the password of a login was read
         self.renew = False  # whether the next save replaces the token
         self.overtaken = False  # whether another request has, so that this cookie is stale
         self._stale: str | None = None  # the cookie's token, if it was replaced before the load
@@ -255,7 +256,8 @@ class Stored:
         """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
         idle = max(_seconds(lifetime), 1)
         end = idle if isinstance(lifetime, datetime) else None if user else LONGEST_S
-        return ["IDLE", idle, *option("ABS", end), *paired("META", self.meta)]
+        return ["IDLE", idle, *option("ABS", end), *paired("META", self.meta),
+                *option("AUTHAT", self.auth_at if user else None)]
 
     def _create(self, user: str, lifetime: Lifetime, fields: dict[str, bytes]) -> Any:
         """Makes a session in place of the present one. That stays only if a login is refused."""

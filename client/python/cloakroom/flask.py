@@ -14,7 +14,7 @@ from flask.sessions import (SecureCookieSession, SessionInterface, SessionMixin,
 from itsdangerous import BadSignature, Signer, want_bytes
 
 from ._calls import Cloakroom
-from ._errors import NoSession, SessionLimit
+from ._errors import NoSession, Revoked, SessionLimit
 from ._store import Data, Devices, FindUser, Store, Stored, Switch, device_meta
 from ._wire import Client, Word
 
@@ -74,6 +74,10 @@ def _lifetime(data: Mapping[str, Any]) -> int:
 class CloakroomSession(Devices, SecureCookieSession):
     """What `flask.session` is under CloakroomInterface."""
 
+    # The `at` of the User whose password this request has checked. Its login then raises Revoked
+    # if the user has been deleted or logged out everywhere since.
+    auth_at: int | None = None
+
     def __init__(self, stored: Stored, cookie: str | None) -> None:
         data = stored.load(cookie) if cookie else {}
         self._stored, self._cookie = stored, cookie
@@ -93,7 +97,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self.renew()
 
     def save(self) -> None:
-        """Saves now, so that the view can catch SessionLimit or NoSession."""
+        """Saves now, so that the view can catch SessionLimit, Revoked or NoSession."""
         if self._stored.renew and not self._data():
             if self._stored.token is not None:
                 self._stored.store.destroy(self._stored.token)
@@ -127,9 +131,10 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._expires = int(expires.timestamp())
         if self._expires:
             data[_EXPIRES] = self._expires
+        self._stored.auth_at = self.auth_at
         try:
             self._stored.save(data, confirm=False, login=login)
-        except SessionLimit:
+        except (SessionLimit, Revoked):
             super().clear()
             self.update(self._stored.data())
             self._expires, self._stored.renew = self.pop(_EXPIRES, None), False

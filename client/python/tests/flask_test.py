@@ -13,6 +13,7 @@ import servers
 from flask import Flask, session
 from werkzeug.http import parse_date
 
+from cloakroom import Revoked
 from cloakroom.flask import CloakroomInterface
 
 
@@ -74,6 +75,18 @@ class FlaskTest(unittest.TestCase):
         self.visit(lambda: session.update(tags={"a", "b"}))
         self.assertEqual(self.visit(lambda: session.increment("count", 2)), 2)
         self.assertEqual(self.visit(lambda: dict(session)), {"tags": {"a", "b"}, "count": 2})
+
+    def test_a_login_that_a_revocation_has_overtaken_leaves_a_visitor(self):
+        def log_in():
+            session.auth_at = self.room.get_user("ana").at - 1
+            self.room.end_all_devices("ana")
+            self.assertRaises(Revoked, flask_login.login_user, User("ana"))
+            session["cart"] = session.get("cart", 0) + 1
+        self.room.create_user("ana", {})
+        for cart in (1, 2):  # without a session, and with one
+            self.visit(log_in)
+            self.assertEqual(self.visit(lambda: (who(), session["cart"])), (None, cart))
+        self.assertEqual(self.room.devices("ana"), [])
 
     def test_remember_me_is_a_long_session_that_can_be_ended(self):
         self.visit(lambda: flask_login.login_user(User("ana"), remember=True))

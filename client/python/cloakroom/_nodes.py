@@ -1,0 +1,44 @@
+"""A client of redis-py that knows several nodes of a cluster."""
+
+import collections
+import urllib.parse
+from collections.abc import Sequence
+from typing import Any
+
+import redis
+
+
+def _address(node: str) -> tuple[str, int]:
+    try:
+        parts = urllib.parse.urlsplit(f"//{node}")
+        if parts.hostname and parts.netloc == node and "@" not in node:
+            return parts.hostname, 6379 if parts.port is None else parts.port
+    except ValueError:
+        pass
+    raise ValueError(f"{node!r} is no address of the form HOST or HOST:PORT")
+
+
+def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,
+             **options: Any) -> Any:
+    """A `redis.Redis` whose connections go to those of `nodes` that answer, in turn. It sends no
+    command twice. `options` are those of `redis.ConnectionPool`."""
+    if not nodes or isinstance(nodes, str):
+        raise ValueError(f"any_node takes a list of addresses, not {nodes!r}")
+    addresses = collections.deque(map(_address, nodes))
+
+    class Connection(connection_class):  # type: ignore[misc]
+        def connect(self) -> None:
+            if self._sock:
+                return
+            for self.host, self.port in addresses.copy():
+                addresses.rotate(-1)
+                try:
+                    super().connect()
+                    return
+                except (redis.ConnectionError, redis.TimeoutError) as error:
+                    failure = error
+            raise failure
+
+    # A node holds a command for up to 5 s while a shard has no primary.
+    options = {"socket_connect_timeout": 2, "socket_timeout": 10, **options}
+    return redis.Redis(connection_pool=redis.ConnectionPool(connection_class=Connection, **options))
