@@ -1,9 +1,12 @@
-# The login site of compose.yaml.
+# The example site. Its context is the root of the repository, which has the package `cloakroom`.
 FROM debian:bookworm-slim
 RUN apt-get update \
-  && apt-get install -y --no-install-recommends python3 python3-redis \
+  && apt-get install -y --no-install-recommends python3-redis python3-flask python3-flaskext.wtf \
+    python3-argon2 python3-waitress python3-ua-parser \
   && rm -rf /var/lib/apt/lists/*
-COPY site.py /
+COPY docker/site /site
+COPY client/python/cloakroom /site/cloakroom
+WORKDIR /site
 USER nobody
 EXPOSE 8080
-CMD ["python3", "-u", "/site.py"]
+ENTRYPOINT ["python3", "site.py", "--bind", "0.0.0.0"]

@@ -1,0 +1,288 @@
+"""A shop that keeps its sessions, users and friendships in Cloakroom, and nothing anywhere else."""
+
+import secrets
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Literal, cast
+
+import argon2
+import flask
+import redis
+from cloakroom import Cloakroom, Error, NoUser, Partial, Revoked, Taken, User, VersionConflict
+from cloakroom.flask import CloakroomInterface, CloakroomSession
+from flask import abort, flash, g, render_template, request
+from flask.typing import ResponseReturnValue as Page
+from flask_wtf.csrf import CSRFError, CSRFProtect
+from ua_parser import user_agent_parser
+from werkzeug.exceptions import HTTPException
+from werkzeug.middleware.shared_data import SharedDataMiddleware
+
+import forms
+
+NAMESPACE = "shop"
+PRICES = {"coat": 120, "hat": 35, "umbrella": 24}
+FOR_VISITORS = ("home", "add_to_cart", "remove_from_cart", "sign_up", "log_in")
+TRIES_MAX = 10  # of a user's password, in a minute
+REASONS = {"logout": "you asked for it",
+           "revoked": "this session was ended from another device, or by our support",
+           "cap": "you have logged in on too many other devices",
+           "reuse": "somebody has used an old cookie of yours",
+           "idle": "you were away for too long",
+           "absolute": "your login was too long ago"}
+HASHER = argon2.PasswordHasher()
+NOBODY = HASHER.hash(secrets.token_hex())
+
+app = flask.Flask(__name__, static_folder=None)
+app.config.update(SESSION_COOKIE_NAME="shop", SESSION_COOKIE_SAMESITE="Lax",
+                  PERMANENT_SESSION_LIFETIME=timedelta(days=14), WTF_CSRF_TIME_LIMIT=None)
+# Files need no session, so they are served also while the store is away.
+app.wsgi_app = SharedDataMiddleware(  # type: ignore
+    app.wsgi_app, {"/static": f"{app.root_path}/static"})
+session = cast(CloakroomSession, flask.session)
+
+
+def store() -> Cloakroom:
+    return cast(CloakroomInterface, app.session_interface).cloakroom
+
+
+def go(view: str, message: str = "", kind: str = "done") -> Page:
+    if message:
+        flash(message, kind)
+    return flask.redirect(flask.url_for(view), 303)
+
+
+# Every request
+
+@app.before_request
+def identify() -> Page | None:
+    if session.new and (ended := session.why_ended()):
+        return go("log_in", f"You were logged out because {REASONS[ended.reason]}.", "problem")
+    g.user = store().get_user(session["user"]) if "user" in session else None
+    if g.user is None and request.endpoint not in (*FOR_VISITORS, None):
+        return go("log_in")
+    if g.user and request.endpoint in ("log_in", "sign_up"):
+        return go("home")
+    return None
+
+
+CSRFProtect(app)  # after identify(), because the forms of an ended session would fail its check
+
+
+@app.after_request
+def protect(response: flask.Response) -> flask.Response:
+    response.headers["Cache-Control"] = "no-store"
+    response.headers["Content-Security-Policy"] = (
+        "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; "
+        "frame-ancestors 'none'; base-uri 'none'")
+    return response
+
+
+@app.errorhandler(HTTPException)
+def explain(error: HTTPException) -> Page:
+    """Leaves the session alone: neither an outage nor another site's form logs anybody out."""
+    title, text, status = error.name, error.description, error.code or 500
+    cause = getattr(error, "original_exception", None)
+    if isinstance(error, CSRFError):
+        title, text = "This form has expired", "Nothing was changed. Load the page again."
+    elif isinstance(cause, (Error, redis.RedisError)):
+        text, status = g.get("if_it_fails", "Please try again in a moment."), 503
+        if request.method != "POST":
+            title = "This page is not available"
+        elif isinstance(cause, Partial):
+            title = "That has worked only in part"
+        else:  # UNCERTAIN, a lost connection, or a refusal of one command out of several
+            title = "That may or may not have worked"
+    return render_template("error.html", title=title, text=text), status
+
+
+# The cart. Each item is a field of the session, so two tabs do not undo each other's changes.
+
+@app.get("/")
+def home() -> Page:
+    cart = {item: count for item in PRICES if (count := session.get(f"cart:{item}"))}
+    total = sum(PRICES[item] * count for item, count in cart.items())
+    return render_template("home.html", prices=PRICES, cart=cart, total=total)
+
+
+@app.post("/cart/<item>/add")
+def add_to_cart(item: str) -> Page:
+    if item not in PRICES:
+        abort(404)
+    g.if_it_fails = "Look into your cart before you try again."
+    session.increment(f"cart:{item}")
+    return go("home")
+
+
+@app.post("/cart/<item>/remove")
+def remove_from_cart(item: str) -> Page:
+    session.pop(f"cart:{item}", None)
+    return go("home")
+
+
+# Logging in
+
+def is_password(user: User | None, password: str) -> bool:
+    """Computes a hash also for a user who does not exist."""
+    tries = f"{NAMESPACE}:tries:{user.id if user else ''}"
+    count = store().send("INCR", tries)
+    store().send("EXPIRE", tries, 60, "NX")
+    if user and count > TRIES_MAX:
+        abort(429, "Too many wrong passwords. Try again in a minute.")
+    try:
+        HASHER.verify(user.fields["pw"] if user else NOBODY, password)
+    except argon2.exceptions.VerifyMismatchError:
+        return False
+    store().send("DEL", tries)
+    return True
+
+
+def try_login(email: str, password: str) -> bool:
+    user = store().find_user("email", email)
+    if not is_password(user, password) or user is None:
+        return False
+    # The password can be changed while its hash is computed. By `at`, the store then refuses.
+    session.auth_at = user.at
+    session["user"], session.permanent = user.id, True
+    session.pop("csrf_token", None)  # whoever has planted the visitor's cookie knows it
+    try:
+        session.save()  # replaces the token, and keeps the cart
+    except Revoked:
+        return False
+    return True
+
+
+@app.route("/signup", methods=["GET", "POST"])
+def sign_up() -> Page:
+    form = forms.SignUp()
+    if form.validate_on_submit():
+        g.if_it_fails = "Try to log in. If that fails, sign up again."
+        try:
+            store().create_user(store().next_id(), {
+                "email": form.email.data, "username": form.username.data,
+                "pw": HASHER.hash(form.password.data)})
+        except Taken as taken:
+            form[taken.field].errors.append("That belongs to another account.")
+        else:
+            is_in = try_login(form.email.data, form.password.data)
+            return go("home" if is_in else "log_in", f"Welcome, {form.username.data}!")
+    return render_template("form.html", title="Sign up", form=form)
+
+
+@app.route("/login", methods=["GET", "POST"])
+def log_in() -> Page:
+    form = forms.LogIn()
+    if form.validate_on_submit():
+        if try_login(form.email.data, form.password.data):
+            return go("home")
+        form.password.errors.append("Wrong email or password.")
+    return render_template("form.html", title="Log in", form=form)
+
+
+@app.post("/logout")
+def log_out() -> Page:
+    g.if_it_fails = "You may still be logged in. Please try again."
+    session.clear()
+    session.save()
+    return go("log_in", "You are logged out.")
+
+
+# Devices and the account
+
+@app.template_filter()
+def in_words(agent: str) -> str:
+    parts = user_agent_parser.Parse(agent)
+    known = [name for part in ("user_agent", "os") if (name := parts[part]["family"]) != "Other"]
+    return " on ".join(known) or "Unknown device"
+
+
+@app.get("/account")
+def account() -> Page:
+    return render_template("account.html", title="Account", devices=session.devices())
+
+
+@app.post("/devices/<handle>/logout")
+def log_out_device(handle: str) -> Page:
+    g.if_it_fails = "The device may still be logged in. Please try again."
+    if not any(device.handle == handle for device in session.devices()):
+        return go("account", "That device is not logged in.", "problem")
+    session.end_device(handle)
+    return go("account", "The device is logged out.")
+
+
+@app.post("/logout-everywhere")
+def log_out_everywhere() -> Page:
+    g.if_it_fails = "Some devices may still be logged in. Please try again."
+    session.end_all_devices()
+    return go("log_in", "You are logged out everywhere.")
+
+
+def is_confirmed(form: forms.ChangePassword | forms.DeleteAccount) -> bool:
+    if form.validate_on_submit():
+        if is_password(g.user, form.password.data):
+            return True
+        form.password.errors.append("Wrong password.")
+    return False
+
+
+@app.route("/password", methods=["GET", "POST"])
+def change_password() -> Page:
+    form = forms.ChangePassword()
+    if is_confirmed(form):
+        g.if_it_fails = ("Other devices may still be logged in. Change the password again; "
+                         "the new one may be in force already.")
+        try:
+            store().set_user(g.user.id, {"pw": HASHER.hash(form.new_password.data)},
+                             if_version=g.user.version)
+        except (VersionConflict, NoUser):
+            return go("account", "Not changed: another device has changed the account.", "problem")
+        session.end_other_devices()  # only now, or the old password could log in afterwards
+        session.renew()  # a stolen copy of this device's cookie ends too
+        session.save()
+        return go("account", "Your password is changed, and your other devices are logged out.")
+    return render_template("form.html", title="Change password", form=form,
+                           note="This logs out your other devices.")
+
+
+@app.route("/delete", methods=["GET", "POST"])
+def delete_account() -> Page:
+    form = forms.DeleteAccount()
+    if is_confirmed(form):
+        g.if_it_fails = "Friendships may be gone. If you can log in, delete the account again."
+        store().clear_friends(g.user.id)  # first, while the user can still try again
+        store().delete_user(g.user.id)  # also ends all sessions
+        session.clear()
+        store().clear_friends(g.user.id)  # requests that have come meanwhile
+        return go("home", "Your account is deleted.")
+    return render_template("form.html", title="Delete account", form=form, danger=True,
+                           note="This ends your logins and friendships, and cannot be undone.")
+
+
+# Friends
+
+def people(state: Literal["friends", "sent", "received"]) -> Iterator[User]:
+    cursor: str | None = "0"
+    while cursor:
+        page = store().list_friends(g.user.id, state, cursor=cursor)
+        for friend in page.items:
+            if user := store().get_user(friend.id, fields=["username"]):
+                yield user
+        cursor = page.cursor
+
+
+@app.route("/friends", methods=["GET", "POST"])
+def friends() -> Page:
+    form = forms.AddFriend()
+    if form.validate_on_submit():
+        other = store().find_user("username", form.username.data, fields=[])
+        if other and other.id != g.user.id:
+            store().add_friend(g.user.id, other.id, ask=True)  # asks, or accepts a request
+            return go("friends")
+        form.username.errors.append("Nobody else has that name.")
+    return render_template("friends.html", title="Friends", form=form, people=people)
+
+
+@app.post("/friends/<int(max=9007199254740991):other>/remove")
+def remove_friend(other: int) -> Page:
+    if str(other) != g.user.id:
+        store().remove_friend(g.user.id, other)  # also declines or withdraws a request
+    return go("friends")
