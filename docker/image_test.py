@@ -12,31 +12,18 @@ PASSWORD = "of the test"
 
 # Run inside the site's container: a browser that logs in and out. It prints what it sees.
 BROWSER = """
-import http.client, re, socket, time
+import re, socket, time, urllib.request
 while socket.socket().connect_ex(("127.0.0.1", 8080)):
     time.sleep(0.05)
-cookie = ""
-def ask(method, path, form="", **headers):
-    global cookie
-    site = http.client.HTTPConnection("127.0.0.1", 8080, timeout=30)
-    site.request(method, path, form, {"Cookie": cookie, "User-Agent": "Tablet", **headers})
-    response = site.getresponse()
-    page = response.read().decode()
-    if made := response.getheader("Set-Cookie"):
-        assert made.endswith("; Secure; HttpOnly; SameSite=Lax; Max-Age=" + made.split("=")[-1])
-        cookie = made.split(";")[0]
-    print(response.status, re.sub("<[^>]*>|\\\\s+", " ", page))
-ask("GET", "/")
-ask("POST", "/login", "user=ana&password=wrong")
-ask("POST", "/login", "user=ana&password=of+the+site", Origin="http://evil.example")
-ask("POST", "/login", "user=ana&password=of+the+site", Origin="http://127.0.0.1:8080")
-ask("GET", "/")
-ask("GET", "/")
-kept = cookie
-ask("POST", "/logout-everywhere")
-cookie = kept
-ask("GET", "/")
+browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+page = browser.open("http://127.0.0.1:8080/").read().decode()
+for path in ("cart/hat/add", "signup", "logout-everywhere", "login"):
+    token = re.search('name="csrf_token"[^>]* value="(.*?)"', page)[1]
+    form = f"csrf_token={token}&email=zoe@example.org&username=Zoe&password=of+the+site"
+    page = browser.open(f"http://127.0.0.1:8080/{path}", form.encode()).read().decode()
+    print(*re.sub("<[^>]*>", " ", page).split())
 """
+SEEN = "Hello, Zoe.*1 × Hat.*\n.*logged out everywhere.*\n.*Hello, Zoe"
 
 
 def docker(*words: str, given: str | None = None) -> str:
@@ -97,15 +84,9 @@ class Image(unittest.TestCase):
         store = self.store()
         self.wait_healthy(store)
         site = self.run_image("cloakroom-site", options=(
-            "--network", f"container:{store}", "--env", f"STORE_PASSWORD={PASSWORD}",
-            "--env", "SITE_PASSWORD=of the site"))
-        seen = docker("exec", "--interactive", site, "python3", "-", given=BROWSER).splitlines()
-        self.assertEqual([line.split()[0] for line in seen],
-                         ["200", "403", "403", "303", "200", "200", "303", "200"], seen)
-        self.assertIn("Log in", seen[0])
-        self.assertIn("Hello ana, this is visit 2. You are logged in with: Tablet",
-                      " ".join(seen[5].split()))
-        self.assertIn("Log in", seen[7])
+            "--network", f"container:{store}", "--env", f"STORE_PASSWORD={PASSWORD}"))
+        seen = docker("exec", "--interactive", site, "python3", "-", given=BROWSER)
+        self.assertRegex(seen, SEEN)
 
     def test_it_is_small_and_runs_as_nobody(self) -> None:
         facts = json.loads(docker("image", "inspect", "cloakroom"))[0]

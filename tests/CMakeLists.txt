@@ -199,7 +199,7 @@ set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
 set(cost 100)
 foreach(test e2e_differential e2e_cluster_nodes e2e_cluster_moves cluster_sim_test e2e_cluster_shards
         e2e_replication e2e_dump_file e2e_memory e2e_durability replication_sim_test e2e_diverged
-        stores_express stores_django e2e_install
+        stores_express stores_django e2e_install e2e_demo
         e2e_cluster_cables e2e_follow e2e_cluster_blocking store/cluster e2e_docs
         e2e_bench e2e_full_disk e2e_append_only e2e_cluster_import table_test e2e_cluster_cli)
   math(EXPR cost "${cost} - 1")

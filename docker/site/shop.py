@@ -24,7 +24,8 @@ PRICES = {"coat": 120, "hat": 35, "umbrella": 24}
 FOR_VISITORS = ("home", "add_to_cart", "remove_from_cart", "sign_up", "log_in")
 TRIES_MAX = 10  # of a user's password, in a minute
 REASONS = {"logout": "you asked for it",
-           "revoked": "this session was ended from another device, or by our support",
+           "revoked": "this session was ended from another device",
+           "support": "our support has ended this session",
            "cap": "you have logged in on too many other devices",
            "reuse": "somebody has used an old cookie of yours",
            "idle": "you were away for too long",
@@ -56,7 +57,8 @@ def go(view: str, message: str = "", kind: str = "done") -> Page:
 @app.before_request
 def identify() -> Page | None:
     if session.new and (ended := session.why_ended()):
-        return go("log_in", f"You were logged out because {REASONS[ended.reason]}.", "problem")
+        reason = ended.reason if ended.by in (None, app.config["STORE_USER"]) else "support"
+        return go("log_in", f"You were logged out because {REASONS[reason]}.", "problem")
     g.user = store().get_user(session["user"]) if "user" in session else None
     if g.user is None and request.endpoint not in (*FOR_VISITORS, None):
         return go("log_in")

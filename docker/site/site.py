@@ -44,6 +44,7 @@ def main() -> None:
         sys.exit(f"The site cannot use Cloakroom at {' '.join(options.nodes)}: {error}\n"
                  "`./dev run` starts a server. If it has a password, set STORE_PASSWORD.")
     app.session_interface = CloakroomInterface(client, NAMESPACE, user="user")
+    app.config["STORE_USER"] = env("STORE_USER") or "default"
     app.secret_key = env("SITE_SECRET") or secrets.token_hex()
 
     proxy = {}

@@ -1,0 +1,161 @@
+#!/usr/bin/python3
+"""The example site where browsers seldom get: races, failures of the store, bad input, and a start
+by hand."""
+
+import os
+import re
+import socket
+import subprocess
+import sys
+import unittest
+import urllib.request
+from unittest import mock
+
+import argon2
+import redis
+
+import servers
+
+SITE = servers.ROOT / "docker/site"
+sys.path += [str(SITE), str(servers.ROOT / "client/python")]
+
+import shop  # noqa: E402
+from cloakroom.flask import CloakroomInterface  # noqa: E402
+
+ANA = {"email": "ana@example.org", "username": "Ana", "password": "first of Ana"}
+
+
+def csrf_token(device):
+    return re.search(r'name="csrf_token" value="(.*?)"', device.get("/").text)[1]
+
+
+def post(device, path, **fields):
+    return device.post(path, data={"csrf_token": csrf_token(device), **fields},
+                       follow_redirects=True)
+
+
+def is_in(device):
+    return device.get("/account").status_code == 200
+
+
+class PagesTest(unittest.TestCase):
+    def setUp(self):
+        server = self.enterContext(servers.cloakroom("--appendonly", "no", "--save", ""))
+        self.client = self.enterContext(redis.Redis("127.0.0.1", server.port))
+        shop.app.session_interface = CloakroomInterface(self.client, "shop", user="user")
+        shop.app.secret_key, shop.app.logger.disabled = "of the test", True
+        shop.HASHER = argon2.PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
+        self.store = shop.app.session_interface.cloakroom
+        self.ana, self.other = shop.app.test_client(), shop.app.test_client()
+        self.assertIn("Hello, Ana", post(self.ana, "/signup", **ANA).text)
+
+    def before(self, command, action):
+        """Runs `action` when the site next sends `command`."""
+        send = self.client.execute_command
+
+        def intercept(name, *words, **options):
+            if name == command:
+                del self.client.execute_command
+                action()
+            return send(name, *words, **options)
+        self.client.execute_command = intercept
+
+    def test_a_login_loses_against_a_new_password(self):
+        self.before("SESSION.ROTATE", lambda: self.store.end_all_devices(1, keep="another token"))
+        self.assertIn("Wrong email or password", post(self.other, "/login", **ANA).text)
+        self.assertFalse(is_in(self.other))
+
+    def test_the_old_password_gets_nobody_in_while_it_is_changed(self):
+        self.before("USER.SET", lambda: self.store.login(1))
+        post(self.ana, "/password", **ANA, new_password="second of Ana")
+        self.assertEqual((len(self.store.devices(1)), is_in(self.ana)), (1, True))
+
+    def test_of_two_new_passwords_the_first_wins(self):
+        self.before("USER.SET", lambda: self.store.set_user(1, {"pw": "first"}))
+        self.assertIn("Not changed", post(self.ana, "/password", **ANA, new_password="8" * 8).text)
+        self.assertEqual(self.store.get_user(1).fields["pw"], "first")
+
+    def test_a_failure_is_never_shown_as_a_success(self):
+        for path, error, told in (
+                ("/logout-everywhere", redis.ResponseError("PARTIAL shard 1"), "only in part"),
+                ("/logout-everywhere", redis.ConnectionError(), "may or may not"),
+                ("/password", redis.ResponseError("UNCERTAIN"), "may or may not")):
+            self.before("SESSION.REVOKE", mock.Mock(side_effect=error))
+            page = post(self.ana, path, **ANA, new_password="second of Ana")
+            self.assertEqual(page.status_code, 503)
+            self.assertRegex(page.text, f"(?s){told}.*devices may still be logged in")
+
+    def test_an_outage_is_no_logout(self):
+        self.before("SESSION.GET", mock.Mock(side_effect=redis.ConnectionError()))
+        with self.ana.get("/static/shop.css") as style:
+            self.assertEqual(style.status_code, 200)
+        self.assertEqual(self.ana.get("/").status_code, 503)
+        self.assertTrue(is_in(self.ana))
+
+    def test_forms_from_elsewhere_change_nothing(self):
+        for path in ("/login", "/logout"):  # as from another site, without the cookie
+            self.assertNotIn("Set-Cookie", self.other.post(path, data=ANA).headers)
+        planted = csrf_token(self.other)
+        post(self.other, "/login", **ANA)
+        for token in ("", planted, csrf_token(self.ana)):
+            self.assertEqual(post(self.other, "/logout", csrf_token=token).status_code, 400)
+        self.assertTrue(is_in(self.other))
+
+    def test_wrong_passwords_are_refused_and_counted_together(self):
+        wrong = {**ANA, "password": "wrong", "new_password": "second of Ana"}
+        for path in ("/password", "/delete") * (shop.TRIES_MAX // 2):
+            self.assertIn("Wrong password", post(self.ana, path, **wrong).text)
+        self.assertEqual(post(self.other, "/login", **ANA).status_code, 429)
+        self.assertGreater(self.client.ttl("shop:tries:1"), 0)
+
+    def test_bad_input_is_named(self):
+        for change, told in (({"email": "\U000e0080@a"}, "no email"), ({"email": ""}, "required"),
+                             ({"username": "<b>"}, "has letters"), ({"password": "7"}, "between 8"),
+                             ({"email": "b@example.org"}, "another account")):
+            self.assertIn(told, post(self.other, "/signup", **{**ANA, **change}).text)
+        for name in ("Ana", "Nobody"):
+            self.assertIn("Nobody else", post(self.ana, "/friends", username=name).text)
+        self.assertIn("not logged in", post(self.ana, "/devices/none/logout").text)
+        self.assertEqual(post(self.ana, "/cart/boat/add").status_code, 404)
+
+    def test_what_others_have_stored_stays_text(self):
+        self.store.login(1, meta={"ip": "<i>"})
+        for number in range(2, 112):  # more than a page
+            self.store.create_user(number, {"username": f"<i>{number}"})
+            self.store.add_friend(1, number)
+        self.assertEqual(self.ana.get("/friends").text.count("&lt;i&gt;"), 110)
+        self.assertIn("&lt;i&gt;", self.ana.get("/account").text)
+
+    def test_a_deleted_account_leaves_no_rows(self):
+        self.store.add_friend(1, 2)
+        self.before("USER.DELETE", lambda: self.store.add_friend(3, 1, ask=True))
+        post(self.ana, "/delete", **ANA)
+        self.assertEqual(self.store.scan_users().items + self.store.scan_friends().items, [])
+
+
+class StartTest(unittest.TestCase):
+    def start(self, *words, flag="-B", **environment):
+        """The first line of the site."""
+        site = self.enterContext(subprocess.Popen(
+            [sys.executable, flag, SITE / "site.py", "--port=0", *words], text=True,
+            env={"PATH": os.environ["PATH"], **environment},
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        self.addCleanup(site.terminate)
+        return site.stdout.readline()
+
+    def test_by_hand_it_works_or_says_what_it_lacks(self):
+        node = f"127.0.0.1:{self.enterContext(servers.cloakroom('--requirepass', 'pw')).port}"
+        deaf = self.enterContext(socket.socket())
+        deaf.bind(("127.0.0.1", 0))
+        port = deaf.getsockname()[1]
+        self.assertIn("lacks the module redis", self.start(node, flag="-BS"))
+        self.assertIn("cannot use Cloakroom", self.start(f"127.0.0.1:{port}"))
+        self.assertIn("Authentication required", self.start(node))
+        self.assertIn("another --port", self.start(node, f"--port={port}", STORE_PASSWORD="pw"))
+        url = self.start(node, "--proxy=127.0.0.1", STORE_PASSWORD="pw").split()[-1]
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as page:
+            self.assertRegex(page.headers["Set-Cookie"], "^__Host-shop=.*Secure; HttpOnly")
+
+
+if __name__ == "__main__":
+    unittest.main()
