@@ -38,7 +38,7 @@ app.config.update(SESSION_COOKIE_NAME="shop", SESSION_COOKIE_SAMESITE="Lax",
                   PERMANENT_SESSION_LIFETIME=timedelta(days=14), WTF_CSRF_TIME_LIMIT=None)
 # Files need no session, so they are served also while the store is away.
 app.wsgi_app = SharedDataMiddleware(  # type: ignore
-    app.wsgi_app, {"/static": f"{app.root_path}/static"})
+    app.wsgi_app, [("/static", f"{app.root_path}/static")])
 session = cast(CloakroomSession, flask.session)
 
 

@@ -1,11 +1,24 @@
 """A client of redis-py that knows several nodes of a cluster."""
 
 import collections
+import contextlib
 import urllib.parse
 from collections.abc import Sequence
 from typing import Any
 
 import redis
+
+_LOST = redis.ConnectionError, redis.TimeoutError
+_READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
+          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"}
+
+
+class _Client(redis.Redis):  # type: ignore[misc]
+    def execute_command(self, *command: Any, **options: Any) -> Any:
+        if command[0] in _READS:
+            with contextlib.suppress(*_LOST):
+                return super().execute_command(*command, **options)
+        return super().execute_command(*command, **options)
 
 
 def _address(node: str) -> tuple[str, int]:
@@ -21,7 +34,7 @@ def _address(node: str) -> tuple[str, int]:
 def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,
              **options: Any) -> Any:
     """A `redis.Redis` whose connections go to those of `nodes` that answer, in turn. It sends no
-    command twice. `options` are those of `redis.ConnectionPool`."""
+    write twice. `options` are those of `redis.ConnectionPool`."""
     if not nodes or isinstance(nodes, str):
         raise ValueError(f"any_node takes a list of addresses, not {nodes!r}")
     addresses = collections.deque(map(_address, nodes))
@@ -35,10 +48,10 @@ def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,
                 try:
                     super().connect()
                     return
-                except (redis.ConnectionError, redis.TimeoutError) as error:
+                except _LOST as error:
                     failure = error
             raise failure
 
     # A node holds a command for up to 5 s while a shard has no primary.
     options = {"socket_connect_timeout": 2, "socket_timeout": 10, **options}
-    return redis.Redis(connection_pool=redis.ConnectionPool(connection_class=Connection, **options))
+    return _Client(connection_pool=redis.ConnectionPool(connection_class=Connection, **options))

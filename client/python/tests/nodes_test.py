@@ -1,12 +1,11 @@
 """`any_node`, with single servers, which are easier to tell apart than nodes."""
 
-import socket
 import unittest
 
 import redis
 import servers
 
-from cloakroom import any_node
+from cloakroom import Cloakroom, any_node
 
 
 class NodesTest(unittest.TestCase):
@@ -20,16 +19,22 @@ class NodesTest(unittest.TestCase):
         nodes[2].stop()
         self.assertRaises(redis.ConnectionError, client.ping)
 
-    def test_a_silent_node_is_left(self):
-        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        ports = silent.getsockname()[1], self.enterContext(servers.cloakroom()).port
-        client = any_node([f"127.0.0.1:{port}" for port in ports], socket_timeout=3)
-        self.addCleanup(client.connection_pool.disconnect)
-        try:
-            count = client.incr("count")  # a newer redis-py finds out by its greeting
-        except redis.TimeoutError:
-            count = client.incr("count")
-        self.assertEqual(count, 1)
+    def test_after_a_lost_reply_only_a_read_goes_to_the_next_node(self):
+        nodes = [self.enterContext(servers.cloakroom()) for _ in range(2)]
+        room = Cloakroom(any_node([f"127.0.0.1:{node.port}" for node in nodes]), "shop")
+        self.addCleanup(room.client.connection_pool.disconnect)
+
+        def lose_next_reply():
+            def lose(*_, **__):
+                del room.client.parse_response
+                raise redis.TimeoutError()
+            room.client.parse_response = lose
+        room.create_user(1, {})
+        lose_next_reply()
+        self.assertIsNone(room.get_user(1))
+        lose_next_reply()
+        self.assertRaises(redis.TimeoutError, room.delete_user, 1)
+        self.assertEqual(room.get_user(1).id, "1")
 
     def test_wrong_addresses_are_refused(self):
         for nodes in ([], "a:1", ["a:b"], [""], ["a:65536"], ["redis://a"], ["me@a"]):

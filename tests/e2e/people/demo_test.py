@@ -93,7 +93,7 @@ class DemoTest(unittest.TestCase):
         self.assert_shows(phone, "You are logged out.")
 
     def kill_nodes(self, desk):
-        """Kills the user's primary, and the node that the site talks to unless it is the replica."""
+        """Kills the user's primary, and the site's node unless it is the replica."""
         def is_in_step():
             status = json.loads(self.nodes[0].execute_command("CLUSTER", "STATUS"))
             return len(status["voters"]) == 5 and all(node["in_step"] for node in status["nodes"])
