@@ -13,6 +13,8 @@ add_executable(cloakroom-bench load/main.cc)
 target_precompile_headers(cloakroom-bench REUSE_FROM cloakroom_headers)
 target_link_libraries(cloakroom-bench PRIVATE cloakroom_load cloakroom_load_options)
 
+add_executable(ok_server ok_server.cc)
+
 # cloakroom_bench(NAME TINY) builds micro/NAME.cc. The expression TINY picks the benchmarks that
 # `ctest -L bench` runs, once and briefly, so that they never rot.
 find_package(benchmark REQUIRED)

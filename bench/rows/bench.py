@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures cloakroom-server side by side with redis-server, for docs/performance.md."""
+"""Measures cloakroom-server side by side with Valkey and Redis, for docs/performance.md."""
 
 import argparse
 import os
@@ -11,12 +11,13 @@ import signal
 import subprocess
 import sys
 import time
+import traceback
 
 import cluster_rows
 import collection_rows
+import command_rows
 import durability_rows
 import express_rows
-import figures
 import friend_rows
 import id_rows
 import memory_rows
@@ -35,11 +36,14 @@ import user_rows
 from context import Context
 
 # A file of rows for each kind of question, in the order of the table.
-ROW_FILES = [throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
+ROW_FILES = [command_rows,
+             throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
              neighbour_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
              shard_rows, id_rows, user_rows, friend_rows, express_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
-RUNS = 7
+RUNS = 3
+# The page compares with both of these, in this version or a later one.
+PUBLISHED_PEERS = {"Valkey": (9, 1), "Redis": (8, 0)}
 REPORT = peers.ROOT / "docs" / "performance.md"
 ASIDE = peers.ROOT / "build" / "bench" / "figures.md"
 
@@ -52,16 +56,22 @@ def parse_arguments(arguments):
                "Rows that are not measured keep their figures.")
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure (default: all)")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
-                        help="one more server to measure, started with redis-server's options")
+                        help="a server to compare with, started with redis-server's options; it "
+                             "replaces one of the same name, such as redis or valkey")
     parser.add_argument("--runs", type=int, default=RUNS, help=f"runs of each row (default {RUNS})")
     parser.add_argument("--scale", type=float, default=1.0,
                         help="share of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
                         help="the page for the figures, with the raw results beside it (default: "
-                             "docs/performance.md, or build/bench/figures.md for a quick look and "
-                             "for a tree with changes; raw results in build/bench)")
+                             "docs/performance.md, or build/bench/figures.md for a quick look, "
+                             "for old peers and for a tree with changes; raw results in "
+                             "build/bench)")
     parser.add_argument("--quiet", action="store_true", help="print the figures only")
     options = parser.parse_args(arguments)
+    if options.rows == ["list"]:
+        for row in ROWS:
+            print(f"{row.name:20}{row.title}")
+        parser.exit()
     known = {row.name: row for row in ROWS}
     for name in options.rows:
         if name not in known:
@@ -72,7 +82,9 @@ def parse_arguments(arguments):
         parser.error(f"--scale {options.scale:g}: above 0 and up to 1")
     options.rows = [known[name] for name in dict.fromkeys(options.rows)] or ROWS
     options.peers = all_peers(parser, options.peer)
-    unfit = unfit_for_report(options.scale)
+    compared = [peer.version() for peer in options.peers[1:]]
+    print(f"compares with: {'; '.join(compared)}", file=sys.stderr)
+    unfit = unfit_for_report(options.scale, compared)
     if options.out is None:
         options.out = ASIDE if unfit else REPORT
         if unfit:
@@ -86,33 +98,39 @@ def parse_arguments(arguments):
     return options
 
 
-def unfit_for_report(scale):
+def unfit_for_report(scale, compared):
     """Why the figures must not go into docs/performance.md; empty when they may."""
     if scale != 1:
         return f"--scale {scale:g}: docs/performance.md keeps figures of full size only"
+    found = re.findall(r"(\w+) server v=(\d+)\.(\d+)", " ".join(compared))
+    for product, least in PUBLISHED_PEERS.items():
+        if not any(name == product and (int(major), int(minor)) >= least
+                   for name, major, minor in found):
+            return (f"docs/performance.md compares with {product} {least[0]}.{least[1]} or later: "
+                    f"install micromamba, or pass --peer {product.lower()}=BINARY")
     if wrong := results.unfit_tree(peers.ROOT):
         return f"{wrong}: nobody could tell later what docs/performance.md says was measured"
     return ""
 
 
 def all_peers(parser, more):
-    """Ours, redis-server, and those of --peer."""
-    redis = shutil.which("redis-server")
-    if redis is None:
-        parser.error("redis-server is not installed")
-    found = [peers.Peer(peers.OURS, peers.servers.BUILD / "cloakroom-server"),
-             peers.Peer(peers.REDIS, redis)]
+    """Ours, then those of --peer. Unless one is called redis, that is the installed one."""
+    binaries = {peers.OURS: peers.servers.BUILD / "cloakroom-server",
+                "redis": shutil.which("redis-server")}
     for text in more:
         name, equals, binary = text.partition("=")
         if not equals or not re.fullmatch(r"[a-z][a-z0-9.-]*", name):
             parser.error(f"--peer {text}: must be NAME=BINARY, the name in small letters")
-        if name in {peer.name for peer in found}:
+        if name == peers.OURS:
             parser.error(f"--peer {text}: the name is taken")
         path = shutil.which(binary)  # None for a folder too
         if path is None:
             parser.error(f"--peer {text}: cannot run '{binary}'")
         # Servers start in folders of their own, so the path must hold from there.
-        found.append(peers.Peer(name, os.path.abspath(path)))
+        binaries[name] = os.path.abspath(path)
+    if binaries["redis"] is None:
+        parser.error("redis-server is not installed")
+    found = [peers.Peer(name, binary) for name, binary in binaries.items()]
     for peer in found:
         if not os.access(peer.binary, os.X_OK):
             parser.error(f"{peer.binary} is not built")
@@ -143,40 +161,21 @@ def compiler():
 
 
 def versions(options):
-    return {**{peer.name: peer.version() for peer in options.peers},
+    return {**{peer.name: peer.version() for peer in options.peers[1:]},
             "kernel": platform.release(), "processor": processor(),
             "compiler": compiler(),
             "pinning": "one core: not pinned" if peers.SERVER_CORE is None
                        else "servers and load on a core each"}
 
 
-def command_of(options, row):
-    words = ["./dev bench", row.name]
-    if options.runs != RUNS:
-        words.append(f"--runs {options.runs}")
-    if options.scale != 1:
-        words.append(f"--scale {options.scale:g}")
-    # Where the other binary lies on this machine is nobody's business.
-    words += [f"--peer {text.partition('=')[0]}=..." for text in options.peer]
-    return " ".join(words)
-
-
 def print_row(row, measured, seconds):
     print(f"\n{row.name}: {row.title} ({seconds:.0f} s)")
-    for goal in row.goals:
-        values = results.goal_values(goal, measured)
-        kind = "ratio" if goal.kind == "ratio" else "ours"
-        print(f"  {goal.label} ({kind}): {figures.spread_text(values)}, at most {goal.limit:g}: "
-              f"{results.verdict(goal, measured)}")
-    table = row.table(measured) if row.table else results.details_table(row, measured)
+    table = row.table(measured) if row.table else (
+        f"{results.details_table(row, measured)}\n{page.HEAD}{page.figure_lines(row, measured)}")
     print("\n" + table, flush=True)
 
 
 def main(arguments):
-    if arguments == ["list"]:
-        for row in ROWS:
-            print(f"{row.name:24}{row.title}")
-        return 0
     # Also when it is told to end, no server must be left behind.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     options = parse_arguments(arguments)
@@ -185,25 +184,25 @@ def main(arguments):
     context = Context(options.peers, options.runs, options.scale, options.quiet)
     conditions = {"runs": options.runs, "scale": options.scale,
                   "commit": results.commit_of(peers.ROOT), "versions": versions(options)}
-    failed = 0
+    failed = []
     try:
         for row in options.rows:
             context.say(row.name)
             began = time.monotonic()
             try:
                 measured, curves = row.run(context)
-            except (peers.LoadFailed, OSError, RuntimeError) as error:
-                print(f"{row.name}: failed: {error}", file=sys.stderr)
+                stored = results.save(options.raw, row, measured, curves,
+                                      {**conditions, "tools": row.tools()})
+                print_row(row, measured, time.monotonic() - began)
+                page.write(options.out, row, ROWS, stored)
+            except Exception:  # the other rows are still worth measuring
+                print(f"{row.name}: failed: {traceback.format_exc()}", file=sys.stderr)
                 context.close()
-                failed += 1
-                continue
-            print_row(row, measured, time.monotonic() - began)
-            stored = results.save(options.raw, row, measured, curves,
-                                  {**conditions, "command": command_of(options, row),
-                                   "versions": conditions["versions"] | row.tools()})
-            page.write(options.out, row, ROWS, stored)
+                failed.append(row.name)
     finally:
         context.close()
+    if failed:
+        print(f"failed, and not written: {' '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0
 
 

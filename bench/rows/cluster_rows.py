@@ -1,6 +1,8 @@
 """Rows of clusters: how long writes stand still when a server dies or hands its role over, and what
 forwarding costs."""
 
+import contextlib
+import functools
 import itertools
 import threading
 import time
@@ -8,9 +10,10 @@ import typing
 
 import peers
 from peers import load
-from resp import Connection, ReplyError, encode
+from resp import Connection, ReplyError
 from row import Goal, Row
 from sites import Cluster, SentinelSite, Site
+from turns import Stopwatch, in_turns, median_of
 
 KILLS = 50
 HAND_OVERS = 20
@@ -140,7 +143,7 @@ def kill_row(name: str, words: str, settings: tuple[str, ...], kills: int) -> Ro
     title = (f"three servers under {WRITERS} writers, {kills} times kill -9 of the next one, "
              f"whatever its role; {words}")
     return Row(name, title, run, WORDS,
-               [Goal("p95_ms", "own", 1000, "p95, ms"), Goal("lost", "own", 0, "lost writes")])
+               [Goal("p95_ms", "own", 1000), Goal("lost", "own", 0)])
 
 
 class Visitor(Client):
@@ -227,35 +230,31 @@ def run_forwarded(context):
 
 def run_logout(context):
     """The reply to ours waits for the copies by itself. A client of Redis has to ask for that."""
-    ended = context.count(5000)
+    numbers = itertools.count()
 
-    def measure(peer):
-        site = site_of(peer, FAST)
-        client = site.connect()
-        waits = {"stays": [], "ends": []}
-        for number in range(ended):
-            if peer.name == peers.OURS:
-                token = client.call("SESSION.CREATE", "web", f"u{number}", "FIELDS", 1, "cart",
-                                    "x" * 100)[1]
-                commands = {"stays": [("SESSION.SET", token, "FIELDS", 1, "cart", "y")],
-                            "ends": [("SESSION.DESTROY", token)]}
-            else:
-                key = f"session:{number}"
-                client.call("HSET", key, "user", f"u{number}", "cart", "x" * 100)
-                commands = {"stays": [("HSET", key, "cart", "y")],
-                            "ends": [("DEL", key), ("WAIT", 1, 1000)]}
-            for kind, calls in commands.items():
-                begin_s = time.monotonic()
-                client.send_bytes(b"".join(encode(words) for words in calls))
-                for _ in calls:
-                    client.read()
-                waits[kind].append((time.monotonic() - begin_s) * 1e6)
-        client.close()
-        site.stop()
-        return {"stays_us": share(waits["stays"], 50), "ends_us": share(waits["ends"], 50),
-                "ends_p99_us": share(waits["ends"], 99)}
+    def logout_us(peer, client):
+        user, watch = f"u{next(numbers)}", Stopwatch()
+        if peer.has_sessions:
+            token = client.call("SESSION.CREATE", "web", user, "FIELDS", 1, "cart", "x" * 100)[1]
+            client.call("SESSION.SET", token, "FIELDS", 1, "cart", "y")
+            logout = [("SESSION.DESTROY", token)]
+        else:
+            client.call("HSET", f"session:{user}", "user", user, "cart", "x" * 100)
+            client.call("HSET", f"session:{user}", "cart", "y")
+            logout = [("DEL", f"session:{user}"), ("WAIT", 1, 0)]
+        if 0 in watch.ask({client: logout}):
+            raise RuntimeError(f"{peer.name}: {logout} has ended no session")
+        return watch.us
 
-    return context.each(measure), {}
+    sides = {}
+    with contextlib.ExitStack() as stack:
+        for peer in context.peers:
+            site = site_of(peer, ())
+            stack.callback(site.stop)
+            client = stack.enter_context(contextlib.closing(site.connect()))
+            sides[peer.name] = {"ends_us": median_of(context.count(300),
+                                                     functools.partial(logout_us, peer, client))}
+        return in_turns(context, 9, sides), {}
 
 
 def run_idle(context):
@@ -279,21 +278,19 @@ ROWS = [
         f"{WRITERS} writers and {WRITERS} clients that log in and out", run_promises,
         {"lost": "writes lost that WAIT 1 had confirmed", "ended": "sessions ended",
          "back": "ended sessions that came back"},
-        [Goal("lost", "own", 0, "lost writes"), Goal("back", "own", 0, "sessions that came back")]),
+        [Goal("lost", "own", 0), Goal("back", "own", 0)]),
     Row("cluster-hand-over", f"a planned failover, {HAND_OVERS} times, under {WRITERS} writers",
-        run_hand_over, WORDS, [Goal("most_ms", "own", 50, "longest wait, ms"),
-                               Goal("errors", "own", 0, "errors")]),
+        run_hand_over, WORDS, [Goal("most_ms", "own", 50),
+                               Goal("errors", "own", 0)]),
     Row("cluster-forward", "GET of 150 B, 50 clients, through a node that is not the primary: CPU "
         "of all nodes, times that of a GET sent to the primary", run_forwarded,
         {"p1_times": "one at a time, times", "p16_times": "pipeline 16, times",
          "p1_us": "one at a time, us", "p16_us": "pipeline 16, us"},
-        [Goal("p1_times", "own", 2.5, "one at a time"),
-         Goal("p16_times", "own", 2.5, "pipeline 16")]),
-    Row("cluster-logout", "a client ends sessions of 100 B, one at a time: SESSION.DESTROY, "
-        "which waits for the copies in step, against DEL with WAIT 1", run_logout,
-        {"stays_us": "change of a field, which does not wait, median, us",
-         "ends_us": "end of a session, median, us", "ends_p99_us": "p99, us"},
-        [], shown=("ends_us",)),
+        [Goal("p1_times", "own", 2.5),
+         Goal("p16_times", "own", 2.5)]),
+    Row("cluster-logout", "one client's SESSION.DESTROY, which waits for the replicas in step, "
+        "against DEL and WAIT 1 in one write", run_logout, {"ends_us": "median latency, us"},
+        [Goal("ends_us", "ratio", 1.0)]),
     Row("cluster-idle", "three servers without clients: CPU of each (Redis: with its Sentinel)",
-        run_idle, {"percent": "% of a core"}, [Goal("percent", "own", 0.5, "% of a core")]),
+        run_idle, {"percent": "% of a core"}, [Goal("percent", "own", 0.5)]),
 ]

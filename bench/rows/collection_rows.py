@@ -10,7 +10,7 @@ from peers import NOTHING_KEPT, Peer  # type: ignore[attr-defined]
 from context import Context
 from holdings import call_all
 from on_disk import wait_for
-from redis_tools import PIPELINE, cpu_us
+from redis_tools import PIPELINE, pipelined_cpu_us
 from row import Goal, Row
 from throughput_rows import CLIENTS
 
@@ -53,7 +53,7 @@ def times_of(peer: Peer, size: int, requests: int, rounds: int) -> Figures:
             call_all(server.control, list(additions("ZADD", "zset", range(size, size + requests),
                                                     draw, range(-requests, 0))))
             for name, words in commands.items():
-                times[name] += cpu_us(server, requests, "-P", PIPELINE, "-r", size, *words) / rounds
+                times[name] += pipelined_cpu_us(server, requests, size, *words) / rounds
     return times
 
 
@@ -84,45 +84,16 @@ def run_memory(context: Context) -> tuple[dict, dict]:
                                       for name, shape in SHAPES.items()}), {}
 
 
-def run_waiting(context: Context) -> tuple[dict, dict]:
-    count, requests = context.count(10_000), context.count(200_000)
-    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
-
-    def measure(peer: Peer) -> Figures:
-        with peer.start(*NOTHING_KEPT, "--maxclients", "11000") as server, \
-                contextlib.ExitStack() as waiters:
-            def push_us() -> float:
-                server.call("FLUSHALL", "SYNC")
-                return cpu_us(server, requests, "-r", requests, "LPUSH", "key:__rand_int__", "job")
-            push_us()
-            calm = push_us()
-            for number in range(1, count + 1):
-                waiter = waiters.enter_context(contextlib.closing(server.connect()))
-                waiter.send("BLPOP", f"queue:{number}", 3600 * (number % 2))
-                if number % 400 == 0 or number == count:  # the listener's backlog is limited
-                    wait_for(lambda: int(server.info("clients")["blocked_clients"]) == number)
-            beside = push_us()
-        return {"cpu_times": beside / calm, "calm_us": calm, "beside_us": beside}
-
-    return context.each(measure), {}
-
-
 ROWS = [
     Row("collections-p16", "a list and a sorted set of 100,000 elements of 16 B, and of 1M; "
         f"redis-benchmark with {CLIENTS} clients, pipeline {PIPELINE}", run_times,
         {metric: label for name, title in COMMANDS.items() for metric, label in (
             (name, f"{title}: server CPU, us"), (f"{name}_growth", "at 1M, times that"))},
         [goal for name in COMMANDS for goal in (
-            Goal(name, "ratio", 0.8, f"{name.upper()}, to Valkey", "valkey"),
-            Goal(f"{name}_growth", "own", 1.5, f"{name.upper()} at 1M, times"))]),
+            Goal(name, "ratio", 0.8),
+            Goal(f"{name}_growth", "own", 1.5))]),
     Row("rss-collections", "RSS beyond that of the empty server, with elements of 16 B and times "
         "in milliseconds as scores", run_memory, {name: f"{name}, B an element" for name in SHAPES},
-        [Goal(name, "ratio", shape[3], f"{name}, to Valkey", "valkey")
+        [Goal(name, "ratio", shape[3])
          for name, shape in SHAPES.items()]),
-    Row("waiting-clients", f"LPUSH by {CLIENTS} clients, pipeline 1, while 10,000 others wait in "
-        "BLPOP for other keys, half of them with a timeout", run_waiting,
-        {"cpu_times": "server CPU a command, times calm", "calm_us": "server CPU calm, us",
-         "beside_us": "server CPU beside them, us"},
-        [Goal("cpu_times", "own", 1.1, "server CPU, times calm")]),
 ]

@@ -109,10 +109,10 @@ ROWS = [
          "middleware_us": "time in the session middleware, us a page",
          "alone_cpu_us": "one request at a time: CPU of the server, us a page",
          "alone_middleware_us": "one request at a time: time in the middleware, us a page"},
-        [Goal("cpu_us", "ratio", 0.6, "CPU of the server, to Valkey", "valkey"),
-         Goal("middleware_us", "ratio", 0.8, "time in the middleware, to Valkey", "valkey"),
-         Goal("alone_cpu_us", "ratio", 0.6, "one at a time: CPU, to Valkey", "valkey"),
-         Goal("alone_middleware_us", "ratio", 0.8, "one at a time: time, to Valkey", "valkey")],
+        [Goal("cpu_us", "ratio", 0.6),
+         Goal("middleware_us", "ratio", 0.8),
+         Goal("alone_cpu_us", "ratio", 0.6),
+         Goal("alone_middleware_us", "ratio", 0.8)],
         note="No server keeps a log. The time includes writing the response, and the waits for "
         "the server, during which Node serves other requests.", tools=versions),
 ]

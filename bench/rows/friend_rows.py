@@ -58,11 +58,11 @@ ROWS = [
     Row("friend-list", f"FRIEND.LIST against ZREVRANGE WITHSCORES: the newest {PAGE} of "
         f"{LIST_SIZE} friends, of one of {LISTS:,} users; redis-benchmark with {CLIENTS} clients, "
         f"pipeline {PIPELINE}", run_list, {"cpu_us": "server CPU, us a command"},
-        [Goal("cpu_us", "ratio", 0.8, "server CPU, to Valkey", "valkey")]),
+        [Goal("cpu_us", "ratio", 0.8)]),
     Row("rss-friendships", "RSS beyond that of the empty server, with numbers as ids: both rows "
         "of FRIEND.ADD against an element in each of two sorted sets", run_memory,
         {name: f"{name}, B a friendship" for name in SHAPES},
-        [Goal(name, "ratio", 0.95, f"{name}, to Valkey", "valkey") for name in SHAPES]),
+        [Goal(name, "ratio", 0.95) for name in SHAPES]),
     Row("friendships", f"one client, {one_row_or_two.USERS:,} users with "
         f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
         one_row_or_two.run, one_row_or_two.COLUMNS, [],

@@ -21,7 +21,7 @@ def run_ids(context: Context) -> tuple[dict, dict]:
     requests = context.count(REQUESTS)
 
     def wall_us(server: Running, words: tuple) -> float:
-        return benchmark(server, requests, *words).wall_s * 1e6 / requests
+        return benchmark(server, requests, *words).wall_us
 
     running = context.filled("ids", lambda _: None, (*LOG, "--appendfsync", "always"))
     return in_turns(context, TURNS, {
@@ -35,5 +35,5 @@ ROWS = [
         "always`: the time of a run, divided by its commands", run_ids,
         {"next": "ID.NEXT against INCR, us an id",
          "block": f"ID.BLOCK against INCRBY, us for {BLOCK:,} ids", "uuid": "ID.UUID, us an id"},
-        [Goal("next", "ratio", 1.0, "ID.NEXT, to Valkey", "valkey")], shown=("block", "uuid")),
+        [Goal("next", "ratio", 1.0)], shown=("block", "uuid")),
 ]

@@ -26,7 +26,7 @@ def rss_row(name, title, goal, options_of, durability=()):
 
         return context.each(measure), {}
 
-    return Row(name, title, run, RSS_METRICS, [Goal("rss_mib", "ratio", goal, "RSS")])
+    return Row(name, title, run, RSS_METRICS, [Goal("rss_mib", "ratio", goal)])
 
 
 def session_options(*more):
@@ -78,7 +78,7 @@ def rows(suffix="", durability=()):
             lambda context: run_fragmentation(context, durability),
             {"rss_over_live": "RSS over live bytes", "fresh_over_live": "the same before the "
              "rounds", "rss_mib": "RSS, MiB"},
-            [Goal("rss_over_live", "own", 1.25, "RSS over live bytes")]),
+            [Goal("rss_over_live", "own", 1.25)]),
     ]
 
 

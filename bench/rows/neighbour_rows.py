@@ -101,12 +101,12 @@ ROWS = [
          "p99.9_times": "GET p99.9, times calm", "calm_p99.9_us": "GET p99.9 calm, us",
          "during_p99.9_us": "GET p99.9 from the deadline on, us",
          "living_mib": "RSS of the living alone, MiB", "full_mib": "RSS before the deadline, MiB"},
-        [Goal("back_s", "own", 3.0, "RSS back, s"),
-         Goal("p99.9_times", "own", 2.0, "GET p99.9, times calm")]),
+        [Goal("back_s", "own", 3.0),
+         Goal("p99.9_times", "own", 2.0)]),
     Row("calm-clients", "p99 of 50 calm clients (5,000 GET a second together) while one other "
         "keeps 100,000 GETs in flight", run_calm,
         {"p99_times": "p99 beside the flood, times calm", "calm_p99_us": "p99 calm, us",
          "beside_p99_us": "p99 beside the flood, us",
          "flood_throughput": "requests a second of the flood"},
-        [Goal("p99_times", "own", 3.0, "p99, times calm")]),
+        [Goal("p99_times", "own", 3.0)]),
 ]

@@ -27,8 +27,8 @@ METRICS = {
 }
 GET_METRICS = {"get_us": "server CPU a GET of a plain value, us",
                "get_extra_us": "what a GET of a packed value takes more, us"}
-COST_GOALS = [Goal("pack_cpu_s", "own", 6, "CPU to pack a million, s"),
-              Goal("slice_ms", "own", 0.5, "longest slice, ms")]
+COST_GOALS = [Goal("pack_cpu_s", "own", 6),
+              Goal("slice_ms", "own", 0.5)]
 SHOWN = ("plain_rss_mib", "stall_ms")
 
 
@@ -135,11 +135,11 @@ def run_sessions(context: Context) -> typing.Any:
 ROWS = [
     Row("pack-strings", "1M idle sessions of express-session and Laravel in strings of 250 B",
         run_strings, {**METRICS, **GET_METRICS},
-        [Goal("rss_mib", "ratio", 0.40, "RSS, to Valkey", "valkey"),
-         Goal("rss_mib", "ratio", 0.36, "RSS"),
-         Goal("get_extra_us", "own", 1.2, "CPU more for a packed GET, us"), *COST_GOALS],
+        [Goal("rss_mib", "ratio", 0.40),
+         Goal("rss_mib", "ratio", 0.36),
+         Goal("get_extra_us", "own", 1.2), *COST_GOALS],
         shown=SHOWN),
     Row("pack-sessions", "1M idle sessions of 20 fields, two a user: SESSION.* against HSET+EXPIRE",
         run_sessions, METRICS,
-        [Goal("rss_mib", "ratio", 0.20, "RSS, to Valkey", "valkey"), *COST_GOALS], shown=SHOWN),
+        [Goal("rss_mib", "ratio", 0.20), *COST_GOALS], shown=SHOWN),
 ]

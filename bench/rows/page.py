@@ -5,52 +5,45 @@ in the table in which it stands, so people arrange the tables and write the text
 
 import pathlib
 import re
+import statistics
 import typing
 
 import figures
 import results
-from peers import OURS, REDIS  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
 from row import Row
 
-HEAD = "| row | figure | Cloakroom | other server | ratio | goal |\n|---|---|---|---|---|---|\n"
+HEAD = "| row | figure | Cloakroom | best other | ratio | goal |\n|---|---|---|---|---|---|\n"
 SETUPS = re.compile(r"(?<=<!-- setups -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
 EMPTY = f"# Figures\n\n{HEAD}\n<!-- setups -->\n<!-- end -->\n"
 
 Stored = dict[str, typing.Any]  # what results.save returns
 
 
-def figure_line(row: Row, metric: str, peer: str, stored: Stored) -> str:
-    """The line that compares Cloakroom with `peer`. That of redis-server also has our figure."""
-    measured = stored["measured"]
-    ours, theirs = (measured.get(name, {}).get(metric, []) for name in (OURS, peer))
-    if not (ours if peer == REDIS else theirs):
-        return ""
-    goals = [goal for goal in row.goals if goal.metric == metric]
-    is_absolute = goals and all(goal.kind == "own" for goal in goals)
+def figure_line(row: Row, metric: str, measured: dict) -> str:
+    """The line that compares Cloakroom with the best other server. Where it loses, the ratio is
+    bold."""
+    ours = measured[OURS][metric]
+    peer, theirs = results.best_peer(measured, metric)
+    ratios = figures.ratios(ours, theirs)
+    bold = "**" if ratios and statistics.median(ratios) > 1 else ""
     limits = [f"{'ratio ' * (goal.kind == 'ratio')}≤ {goal.limit:g}"
               + ", **missed**" * (results.verdict(goal, measured) == "no")
-              for goal in goals if goal.peer == peer]
-    cells = [row.metrics[metric] if peer == REDIS else f"against {peer}",
-             figures.spread_text(ours) if peer == REDIS else "",
-             figures.spread_text(theirs),
-             "" if is_absolute else figures.spread_text(figures.ratios(ours, theirs)),
-             "; ".join(limits)]
+              for goal in row.goals if goal.metric == metric]
+    cells = [row.metrics[metric], figures.number(statistics.median(ours)),
+             f"{figures.number(statistics.median(theirs))} {peer}" if theirs else "",
+             f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else "", "; ".join(limits)]
     return "| | " + " | ".join(cells) + " |\n"
 
 
-def runs_of(stored: Stored) -> str:
-    scale = "" if stored["scale"] == 1 else f" at scale {stored['scale']:g}"
-    return f"{stored['runs']} run{'s' * (stored['runs'] != 1)}{scale}"
+def figure_lines(row: Row, measured: dict) -> str:
+    return "".join(figure_line(row, metric, measured) for metric in row.metrics)
 
 
 def lines_of(row: Row, stored: Stored, setup: int) -> str:
-    method = " ".join(filter(None, [f"{row.title}.", row.note,
-                                    f"({runs_of(stored)}, {stored['commit']}, setup {setup})"]))
-    shown = {*row.shown, *(goal.metric for goal in row.goals)}
-    others = [REDIS, *(name for name in stored["measured"] if name not in (OURS, REDIS))]
-    return f"| **{row.name}** | {method} | | | | |\n" + "".join(
-        figure_line(row, metric, peer, stored)
-        for metric in row.metrics if metric in shown for peer in others)
+    tools = "".join(f"{tool} {version}, " for tool, version in stored["tools"].items())
+    return (f"| **{row.name}** | *{row.title}* ({tools}setup {setup}) | | | | |\n"
+            + figure_lines(row, stored["measured"]))
 
 
 def place_of(text: str, row: Row, rows: list[Row]) -> tuple[int, int]:
@@ -63,10 +56,11 @@ def place_of(text: str, row: Row, rows: list[Row]) -> tuple[int, int]:
     return first, first
 
 
-def setup_of(stored: Stored) -> str:
-    """The row names the commit, so the version of Cloakroom is no part of the setup."""
-    return "; ".join(f"{what}: {version}" for what, version in sorted(stored["versions"].items())
-                     if what != OURS)
+def setup_of(stored: Stored, **more: str) -> str:
+    scale = "" if stored["scale"] == 1 else f" at scale {stored['scale']:g}"
+    return "; ".join([
+        f"commit {stored['commit']}", f"{stored['runs']} run{'s' * (stored['runs'] != 1)}{scale}",
+        *(f"{what}: {version}" for what, version in (stored["versions"] | more).items())])
 
 
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
@@ -80,8 +74,8 @@ def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> Non
     else:
         text = f"{page.read_text('utf-8') if page.exists() else EMPTY}\n{begin}{end}"
     head, _, rest = text.partition(begin)
-    page.write_text(f"{head}{begin}{table}\n`{stored['command']}`: {row.title}. {row.note} "
-                    f"({runs_of(stored)}, {stored['commit']}; {setup_of(stored)})\n"
+    page.write_text(f"{head}{begin}{table}\n`./dev bench {row.name}`: {row.title} "
+                    f"({setup_of(stored, **stored['tools'])}).\n"
                     f"{rest[rest.index(end):]}", "utf-8")
 
 
@@ -98,7 +92,7 @@ def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None
     begin, end = place_of(text, row, rows)
     text = text[:begin] + lines_of(row, stored, setups[setup]) + text[end:]
     used = "".join(f"- Setup {number}: {words}\n" for words, number in setups.items()
-                   if f", setup {number})" in text)
+                   if f"setup {number})" in text)
     page.write_text(SETUPS.sub(lambda _: used, text), "utf-8")
     if f"(plots/{row.name}.svg)" in text:
         results.draw(page.parent / "plots", stored)

@@ -50,7 +50,7 @@ def watched(context, server, event):
 
 
 def row(name, title, run):
-    return Row(name, title, run, METRICS, [Goal("process_ms", "own", 1.0, "longest pause, ms")])
+    return Row(name, title, run, METRICS, [Goal("process_ms", "own", 1.0)])
 
 
 def pause_row(name, title, prepare, event):

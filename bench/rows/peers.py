@@ -19,7 +19,6 @@ import resp  # noqa: E402
 import servers  # noqa: E402  (tests/e2e knows how to start and stop a server)
 
 OURS = "cloakroom"
-REDIS = "redis"
 NOTHING_KEPT = ("--save", "", "--appendonly", "no")
 # The log as it is by default, synced each second. Images are begun by hand, if at all, so that both
 # sides take them at the same moment of a run.
@@ -55,7 +54,7 @@ class Peer:
         """What the binary says of itself, without the numbers of its build."""
         words = subprocess.run([self.binary, "--version"], capture_output=True, text=True,
                                check=False).stdout.strip().split("\n")[0]
-        return re.sub(r" (?:sha|build|bits)=\S+", "", words)
+        return re.sub(r" (?:sha|build|bits|malloc)=\S+", "", words)
 
 
 class Running(servers.Server):

@@ -10,8 +10,8 @@ import typing
 # This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
 from peers import LOAD_CORE, Running  # type: ignore[attr-defined]
 from sites import cpu_s
-from throughput_rows import CLIENTS
 
+CLIENTS = 50
 PIPELINE = 16
 RANDOM = "__rand_int__"  # redis-benchmark fills in 12 digits, of a number below its option -r
 PINNED = [] if LOAD_CORE is None else ["taskset", "-c", LOAD_CORE]
@@ -19,32 +19,34 @@ PINNED = [] if LOAD_CORE is None else ["taskset", "-c", LOAD_CORE]
 
 @dataclasses.dataclass
 class Times:
-    wall_s: float
-    cpu_s: float  # of the server
+    """Microseconds of one command."""
+    wall_us: float  # the time of the run, divided by its commands
+    cpu_us: float  # of the server, without that for opening and closing the connections
+    p50_us: float  # in steps of 8
 
 
-def benchmark(server: Running, requests: int, *words: str | int) -> Times:
-    """One run of redis-benchmark. `words` are options and a command."""
-    command = [*PINNED, "redis-benchmark", "--csv", "-p", server.port, "-c", CLIENTS, "-n",
-               requests, *words]
-    before = cpu_s([server])
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
-    used_s = cpu_s([server]) - before
-    if done.returncode != 0:
-        raise RuntimeError(f"redis-benchmark {words}: {done.stderr}")
-    return Times(requests / float(next(csv.DictReader(done.stdout.splitlines()))["rps"]), used_s)
+def benchmark(server: Running, requests: int, *words: str | int, clients: int = CLIENTS,
+              pipeline: int = 1) -> Times:
+    """Runs redis-benchmark for about so many requests. `words` are options and a command."""
+    def run(*more: str | int) -> tuple[float, dict[str, str]]:
+        command = [*PINNED, "redis-benchmark", "--csv", "-p", server.port, "-c", clients, *more]
+        before = cpu_s([server])
+        done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
+        used_s = cpu_s([server]) - before
+        if done.returncode != 0:
+            raise RuntimeError(f"redis-benchmark {more}: {done.stderr}")
+        return used_s, next(csv.DictReader(done.stdout.splitlines()))
 
-
-def cpu_us(server: Running, requests: int, *words: str | int) -> float:
-    """The server's time for a command, without that for opening and closing the connections."""
-    overhead_s = benchmark(server, CLIENTS, "PING").cpu_s
-    return (benchmark(server, requests, *words).cpu_s - overhead_s) * 1e6 / requests
+    requests = max(requests // (clients * pipeline), 1) * clients * pipeline
+    overhead_s, _ = run("-n", clients, "PING")
+    used_s, said = run("-n", requests, "-P", pipeline, *words)
+    return Times(1e6 / float(said["rps"]), (used_s - overhead_s) * 1e6 / requests,
+                 float(said["p50_latency_ms"]) * 1e3)
 
 
 def pipelined_cpu_us(server: Running, requests: int, choices: int, *words: str | int) -> float:
-    """cpu_us() in pipelines, with RANDOM below `choices`."""
-    rounds = max(requests // (CLIENTS * PIPELINE), 1)
-    return cpu_us(server, rounds * CLIENTS * PIPELINE, "-P", PIPELINE, "-r", choices, *words)
+    """The server's time for a command in pipelines, with RANDOM below `choices`."""
+    return benchmark(server, requests, "-r", choices, *words, pipeline=PIPELINE).cpu_us
 
 
 def pipe(port: int, commands: typing.Iterable[str], connections: int = 1) -> None:

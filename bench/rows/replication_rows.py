@@ -143,7 +143,7 @@ def full_sync_row(name, title, durability):
     return Row(name, title, run,
                {"sync_s": "until it follows, s", "primary_mib": "RSS of the primary, MiB",
                 "replica_mib": "RSS of the replica, MiB"},
-               [Goal("sync_s", "ratio", 0.6, "time to sync")])
+               [Goal("sync_s", "ratio", 0.6)])
 
 
 def run_sync_load(context):
@@ -221,12 +221,12 @@ ROWS = [
         "primary", run_replica_set,
         {"cpu_us": "primary's CPU, us a command", "throughput": "requests a second",
          "p99_us": "p99, us", "full_syncs": "full syncs in all"},
-        [Goal("cpu_us", "ratio", 0.55, "primary's CPU a command")]),
+        [Goal("cpu_us", "ratio", 0.55)]),
     Row("replica-lag", "how far a replica is behind under 50,000 SETs of 150 B a second: from the "
         "reply to a write until the replica has answered with it", run_replica_lag,
         {"p50_ms": "median, ms", "p99_ms": "p99, ms", "most_ms": "most, ms",
          "throughput": "SETs a second"},
-        [Goal("p99_ms", "own", 5.0, "p99, ms")]),
+        [Goal("p99_ms", "own", 5.0)]),
     full_sync_row("full-sync", "a replica of 2M sessions of 6 fields, two a user: from REPLICAOF "
                   "until it follows", NOTHING_KEPT),
     full_sync_row("full-sync-log", "the same where both keep a log on disk", LOG),
@@ -236,16 +236,16 @@ ROWS = [
          "rss_times": "peak memory of the primary, times before", "sync_s": "the sync took, s",
          "calm_p99.9_us": "p99.9 calm, us", "during_p99.9_us": "p99.9 during the sync, us",
          "rss_mib": "RSS before, MiB"},
-        [Goal("p99.9_times", "own", 2.0, "p99.9, times calm"),
-         Goal("rss_times", "own", 1.05, "peak memory, times before")]),
+        [Goal("p99.9_times", "own", 2.0),
+         Goal("rss_times", "own", 1.05)]),
     Row("cut-link", f"the link to the replica carries nothing for {CUT_SECONDS} s, then breaks, "
         "under 20,000 SETs a second", run_cut_link,
         {"level_s": "from then on until the replica is level, s", "full_syncs": "full syncs",
          "partial_syncs": "partial syncs", "missing": "what was missing (records; Redis: bytes)"},
-        [Goal("level_s", "own", 2.0, "until level, s"),
-         Goal("full_syncs", "own", 0, "full syncs")]),
+        [Goal("level_s", "own", 2.0),
+         Goal("full_syncs", "own", 0)]),
     Row("follow-redis", "a redis-server of 2M strings of 150 B is followed: from REPLICAOF until "
         "all is there", run_follow_redis,
         {"sync_s": "until it follows, s", "copy_mib": "RSS of the follower, MiB"},
-        [Goal("sync_s", "ratio", 0.8, "time to sync")]),
+        [Goal("sync_s", "ratio", 0.8)]),
 ]

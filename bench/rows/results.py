@@ -5,7 +5,7 @@ import subprocess
 
 import curves
 import figures
-from peers import OURS, REDIS
+from peers import OURS
 
 # What a run of rows writes itself: rows measured one after another need no commit in between.
 OWN_FILES = (":!docs/*.md", ":!docs/plots")
@@ -43,8 +43,8 @@ def unfit_tree(root):
 
 
 def save(folder, row, measured, latency_curves, conditions):
-    """Writes ROW.json and ROW.svg, and returns what the former holds. `conditions` are the command,
-    commit, versions, runs and scale."""
+    """Writes ROW.json and ROW.svg, and returns what the former holds. `conditions` are the commit,
+    versions, tools, runs and scale."""
     folder.mkdir(parents=True, exist_ok=True)
     stored = {"row": row.name, **conditions, "measured": measured, "curves": latency_curves}
     (folder / f"{row.name}.json").write_text(json.dumps(stored) + "\n", "utf-8")
@@ -60,12 +60,19 @@ def draw(folder, stored):
             curves.draw(stored["row"] + ": latency by percentile", stored["curves"]), "utf-8")
 
 
+def best_peer(measured, metric):
+    """(name, values) of the other server with the lowest median; ("", []) where none has it."""
+    others = [(name, its[metric]) for name, its in measured.items()
+              if name != OURS and its.get(metric)]
+    return min(others, key=lambda each: figures.spread(each[1])[0], default=("", []))
+
+
 def goal_values(goal, measured):
-    """The figures of a goal, one a run; empty where its peer was not measured."""
-    ours = measured.get(OURS, {}).get(goal.metric, [])
+    """The figures of a goal, one a run; empty for a ratio without another server."""
+    ours = measured[OURS][goal.metric]
     if goal.kind == "own":
         return ours
-    return figures.ratios(ours, measured.get(goal.peer, {}).get(goal.metric, []))
+    return figures.ratios(ours, best_peer(measured, goal.metric)[1])
 
 
 def verdict(goal, measured):
@@ -76,16 +83,9 @@ def verdict(goal, measured):
 
 
 def details_table(row, measured):
-    """Every figure of every server, and every other server's ratio to redis-server."""
-    names = list(measured)
-    against = [name for name in names if name != REDIS and REDIS in measured]
-    head = ["", *names, *(f"{name} / {REDIS}" for name in against)]
-    lines = ["| " + " | ".join(head) + " |", "|" + "---|" * len(head)]
-    for metric, label in row.metrics.items():
-        cells = [figures.spread_text(measured[name].get(metric, [])) for name in names]
-        for name in against:
-            ratios = figures.ratios(measured[name].get(metric, []),
-                                    measured[REDIS].get(metric, []))
-            cells.append(figures.spread_text(ratios))
-        lines.append("| " + " | ".join([label, *cells]) + " |")
+    """Every figure of every server, also those that the page leaves out."""
+    lines = ["| | " + " | ".join(measured) + " |", "|---|" + "---|" * len(measured)]
+    for metric in measured[OURS]:
+        cells = [figures.spread_text(its.get(metric, [])) for its in measured.values()]
+        lines.append("| " + " | ".join([row.metrics.get(metric, metric), *cells]) + " |")
     return "\n".join(lines) + "\n"

@@ -32,7 +32,7 @@ def script_row(workload: str, pipeline: int, requests: int, goal: float) -> Row:
 
     title = f"EVALSHA, {TITLES[workload]}; {CLIENTS} clients, pipeline {pipeline}"
     return Row(f"{workload}-p{pipeline}", title, run, METRICS,
-               [Goal("cpu_us", "ratio", goal, "server CPU a call")])
+               [Goal("cpu_us", "ratio", goal)])
 
 
 ROWS = [script_row(workload, pipeline, requests, goal)

@@ -173,7 +173,7 @@ def run_login(context: typing.Any) -> typing.Any:
 JOIN_FIGURES = {"errors": "errors", "times": "p99 from the start of the nodes until the shards are "
                 "level, times calm", "calm_us": "p99, calm, us", "busy_us": "p99, meanwhile, us",
                 "took_s": "until the shards are level, s"}
-JOIN_GOALS = [Goal("errors", "own", 0, "errors"), Goal("times", "own", 3, "p99, times calm")]
+JOIN_GOALS = [Goal("errors", "own", 0), Goal("times", "own", 3)]
 JOINS = f"a fourth shard joins three, each of two nodes, under {RATE:,} commands a second:"
 
 ROWS = [
@@ -185,18 +185,18 @@ ROWS = [
         "shard, without replicas or clients. Redis: strings, by redis-cli --cluster reshard with a "
         "pipeline of 100. Valkey: by CLUSTER MIGRATESLOTS", run_move,
         {"seconds": "time to move, s", "mb_per_s": "MB of values a second"},
-        [Goal("seconds", "ratio", 0.3, "s"), Goal("seconds", "ratio", 1, "s, Valkey", "valkey")]),
+        [Goal("seconds", "ratio", 0.3), Goal("seconds", "ratio", 1)]),
     Row("shards-owner", "50 clients GET one key of 150 B at the node that owns it, in a cluster of "
         "three: CPU, times that of the same server alone", run_owner,
         {"times_p1": "one at a time, times", "us_p1": "us", "times_p16": "pipelines of 16, times",
          "us_p16": "us"},
-        [Goal("times_p1", "own", 1.05, "CPU, times alone"),
-         Goal("times_p16", "own", 1.05, "CPU in pipelines of 16, times alone")]),
+        [Goal("times_p1", "own", 1.05),
+         Goal("times_p16", "own", 1.05)]),
     Row("shards-login", "one client logs visitors in, in a cluster of three shards: the median for "
         "users of another shard, times that for users of the same", run_login,
         {"times_1": "with a replica each, times", "near_1": "same shard, us",
          "far_1": "another shard, us", "times_0": "without replicas, times",
          "near_0": "same shard, us", "far_0": "another shard, us"},
-        [Goal("times_1", "own", 3, "with replicas, times"),
-         Goal("times_0", "own", 3, "without replicas, times")]),
+        [Goal("times_1", "own", 3),
+         Goal("times_0", "own", 3)]),
 ]

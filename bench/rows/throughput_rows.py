@@ -50,24 +50,6 @@ def steady(context, filled, options_of, flows=False):
     return context.each(measure), curves
 
 
-def strings_row(verb, pipeline, keys, requests, goal, name, durability=()):
-    def run(context):
-        data = ("--keys", context.count(keys), "--value-size", 150)
-
-        def fill(server):
-            load(server, *data, "--preload-only", "--pipeline", 64)
-
-        filled = context.filled(f"{context.count(keys):,} strings of 150 B", fill, durability)
-        count = context.count(requests)
-        options = ("--workload", verb, *data, "--clients", CLIENTS, "--pipeline", pipeline,
-                   "--requests", count, "--warmup", max(count // 10, 1))
-        return steady(context, filled, lambda _: options)
-
-    title = (f"{verb.upper()} of 150 B, {CLIENTS} clients, pipeline {pipeline}, "
-             f"{keys // 1_000_000}M keys drawn uniformly{', with a log' if durability else ''}")
-    return Row(name, title, run, METRICS, [Goal("cpu_us", "ratio", goal, "server CPU a command")])
-
-
 # The goal was set for the first form; the others are held to it all the same.
 AWAITED = ("The goal of 0.35 is meant for this form: the plain flow pays a round trip for each of "
            "its commands, MULTI and EXEC included.")
@@ -99,20 +81,10 @@ def login_row(name, requests, how, note, *more):
     title = ("login flow (create, 5 reads that slide, 2 updates, list, logout), "
              f"{CLIENTS} clients, {how}: SESSION.* against plain commands with MULTI")
     return Row(name, title, run, FLOW_METRICS,
-               [Goal("cpu_us", "ratio", 0.35, "server CPU a flow")], note)
+               [Goal("cpu_us", "ratio", 0.35)], note)
 
 
 ROWS = [
-    *(strings_row(verb, pipeline, 1_000_000, requests, goal, f"{verb}-p{pipeline}")
-      for pipeline, requests, goal in ((1, 300_000, 0.88), (16, 2_000_000, 0.48),
-                                       (64, 3_000_000, 0.38))
-      for verb in ("get", "set")),
-    *(strings_row(verb, 16, 10_000_000, 2_000_000, 0.40, f"{verb}-10m")
-      for verb in ("get", "set")),
-    *(strings_row("get", pipeline, 1_000_000, requests, goal, f"get-p{pipeline}-log", LOG)
-      for pipeline, requests, goal in ((1, 300_000, 0.88), (16, 2_000_000, 0.48),
-                                       (64, 3_000_000, 0.38))),
-    strings_row("get", 16, 10_000_000, 2_000_000, 0.40, "get-10m-log", LOG),
     login_row("login-flow", 10_000, "each command sent and awaited, as blocking clients do",
               AWAITED, "--await-each"),
     login_row("login-flow-batched", 30_000, "a transaction in one write", BESIDE),

@@ -9,23 +9,28 @@ import peers  # noqa: F401  (makes the modules of tests/e2e known)
 from context import Context
 from resp import Connection, ReplyError, encode
 
+Figures = dict[str, float]
 Probe = typing.Callable[[], float]
 Measured = dict[str, dict[str, list[float]]]  # side -> metric -> the value of each run
+Sides = typing.Mapping[str, typing.Mapping[str, typing.Callable[[], float | Figures]]]
 
 
-def in_turns(context: Context, turns: int, sides: dict[str, dict[str, Probe]]) -> Measured:
-    """Calls each probe `turns` times a run, those of one metric right after one another. A run's
-    value is their median."""
-    metrics = dict.fromkeys(metric for probes in sides.values() for metric in probes)
-    measured: Measured = {side: {metric: [] for metric in sides[side]} for side in sides}
+def in_turns(context: Context, turns: int, sides: Sides) -> Measured:
+    """Calls each probe `turns` times a run, those of one name right after one another. A probe
+    returns the metric of its name, or several metrics. A run's value is the median of its turns."""
+    names = dict.fromkeys(name for probes in sides.values() for name in probes)
+    measured: Measured = {side: {} for side in sides}
     for run in range(context.runs):
-        for metric in metrics:
-            values: dict[str, list[float]] = {side: [] for side in sides if metric in sides[side]}
+        for name in names:
+            values: dict[str, list[Figures]] = {side: [] for side in sides if name in sides[side]}
             for turn in range(context.count(turns, 1)):
                 for side in reversed(values) if (run + turn) % 2 else values:
-                    values[side].append(sides[side][metric]())
+                    found = sides[side][name]()
+                    values[side].append(found if isinstance(found, dict) else {name: found})
             for side, its in values.items():
-                measured[side][metric].append(statistics.median(its))
+                for metric in its[0]:
+                    measured[side].setdefault(metric, []).append(
+                        statistics.median(each[metric] for each in its))
         context.say(f"run {run + 1} of {context.runs}")
     return measured
 

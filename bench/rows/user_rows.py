@@ -62,7 +62,7 @@ ROWS = [
     Row("users-login", f"USER.FIND by email, then SESSION.CREATE; {ONE_CLIENT}: the median wait",
         run_costs, {"login_times": "three shards, times one server", "login_one": "one server, us",
                     "login_three": "three shards, us"},
-        [Goal("login_times", "own", 2.5, "three shards, times one server")],
+        [Goal("login_times", "own", 2.5)],
         shown=("login_one", "login_three")),
     Row("users", f"{ONE_CLIENT}: the median wait", run_costs, COST_FIGURES, [],
         "Writes wait for the disk.", tuple(COST_FIGURES)),
@@ -70,13 +70,13 @@ ROWS = [
         f"{FRIENDS} friends; redis-benchmark with {CLIENTS} clients, pipeline {PIPELINE}",
         run_growth, {metric: label for verb in READS for metric, label in (
             (verb, f"{verb}: server CPU, us"), (f"{verb}_growth", "at 10M, times that"))},
-        [Goal(f"{verb}_growth", "own", 1.3, f"{verb} at 10M, times") for verb in READS],
+        [Goal(f"{verb}_growth", "own", 1.3) for verb in READS],
         "Nothing is packed. FRIEND.CHECK asks about two random users, who are hardly ever friends.",
         tuple(READS)),
     Row("users-import", f"`cloakroom-cli table import` of {user_import.USERS:,} users with two "
         "unique fields from CSV into one server with a log, against psql's `\\copy` into a table "
         "with a primary key and two unique indexes", user_import.run, {"seconds": "time, s"},
-        [Goal("seconds", "ratio", 3, "s, to PostgreSQL", postgres.NAME)],
+        [Goal("seconds", "ratio", 3)],
         "PostgreSQL has its default settings and the locale C, and folds no case.",
         tools=postgres.versions),
 ]
