@@ -65,6 +65,14 @@ cloakroom_library(cloakroom_words server ${words})
 target_compile_options(cloakroom_words PRIVATE ${cold} ${server_options})
 target_link_libraries(cloakroom_words PUBLIC cloakroom_store)
 
+# Commands that people type, and their replies.
+find_library(EDIT edit REQUIRED)
+file(GLOB talk CONFIGURE_DEPENDS cli/talk/*.cc)
+cloakroom_library(cloakroom_talk server ${talk})
+target_compile_options(cloakroom_talk PRIVATE ${cold} ${server_options})
+target_link_libraries(cloakroom_talk PUBLIC cloakroom_client cloakroom_server cloakroom_words
+                                     PRIVATE ${EDIT})
+
 # The work of `cloakroom-cli copy-in`.
 file(GLOB copy_in CONFIGURE_DEPENDS cli/copy_in/*.cc)
 cloakroom_library(cloakroom_copy_in server ${copy_in})
@@ -76,4 +84,5 @@ file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
-                                            cloakroom_copy_in cloakroom_tables CLI11::CLI11)
+                                            cloakroom_copy_in cloakroom_tables cloakroom_talk
+                                            CLI11::CLI11)

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 #include <sys/time.h>
+#include <unistd.h>
 
 #include <array>
 #include <cerrno>
@@ -111,6 +112,22 @@ Result<ReplyPtr> Link::Next() {
   return ReplyPtr(static_cast<redisReply*>(reply));
 }
 
+Result<size_t> Link::Read(std::span<char> out) {
+  if (tls_ != nullptr) {
+    const Result<size_t> size_bytes = tls_->Read(out);
+    return size_bytes ? size_bytes : LoseTls("connection lost: " + size_bytes.error().message);
+  }
+  ssize_t size_bytes = 0;
+  do {
+    size_bytes = read(socket(), out.data(), out.size());
+  } while (size_bytes < 0 && errno == EINTR);
+  if (size_bytes > 0) return static_cast<size_t>(size_bytes);
+  return Fail(Code::kUnavailable, "connection lost: {}",
+              size_bytes == 0   ? "Server closed the connection"
+              : errno == EAGAIN ? "the server has not answered in time"
+                                : std::strerror(errno));
+}
+
 void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
 
 /// A reply that comes late must not be taken for that of the next command.
@@ -135,9 +152,8 @@ Result<ReplyPtr> Link::NextOverTls() {
   void* reply = nullptr;
   while (redisReaderGetReply(reader, &reply) == REDIS_OK) {
     if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
-    const Result<size_t> size_bytes = tls_->Read(part);
-    if (!size_bytes) return LoseTls("connection lost: " + size_bytes.error().message);
-    if (redisReaderFeed(reader, part.data(), *size_bytes) != REDIS_OK) break;
+    TRY(const size_t size_bytes, Read(part));
+    if (redisReaderFeed(reader, part.data(), size_bytes) != REDIS_OK) break;
   }
   return LoseTls(fmt::format("the port is not one for clients: {}", reader->errstr));
 }

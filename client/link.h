@@ -78,6 +78,12 @@ class Link {
   /// Waits for another reply, such as a line of MONITOR.
   [[nodiscard]] Result<ReplyPtr> Next();
 
+  /// Waits for bytes, and returns how many are in `out`. For a caller that parses all further
+  /// replies itself, in place of Next.
+  [[nodiscard]] Result<size_t> Read(std::span<char> out);
+  /// The descriptor, to poll it or to shut it down.
+  [[nodiscard]] int socket() const { return context_->fd; }
+
  private:
   struct FreeContext {
     void operator()(redisContext* context) const { redisFree(context); }

@@ -31,7 +31,7 @@ cloakroom_precompiled(test_headers <random> <gmock/gmock.h> <gtest/gtest.h> supp
 target_compile_options(test_headers PRIVATE -O0)
 target_link_libraries(test_headers PRIVATE GTest::gmock)
 
-# cloakroom_test_program(NAME store|server|client PATTERN...) builds a program from the files that
+# cloakroom_test_program(NAME store|server|client|talk PATTERN...) builds a program from the files that
 # match, and links it with that library.
 function(cloakroom_test_program name part)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARGN})
@@ -102,9 +102,9 @@ target_compile_options(table_test PRIVATE -O1)  # its own loops take most of its
 set_target_properties(table_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_test(contract_test store unit contract/*.cc)
 cloakroom_test(client_test client unit unit/client/*.cc ../client/cli/cluster_report.cc
-               ../client/cli/reply_text.cc ../client/cli/ring_draw.cc
-               ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
-target_link_libraries(client_test PRIVATE cloakroom_server cloakroom_tables)
+               ../client/cli/ring_draw.cc ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
+target_link_libraries(client_test PRIVATE cloakroom_server cloakroom_tables cloakroom_talk)
+cloakroom_test(cli_test talk unit unit/cli/*.cc)
 if(CLOAKROOM_BENCH)
   cloakroom_test(load_test store unit unit/bench/*.cc)
   target_link_libraries(load_test PRIVATE cloakroom_load_options)
@@ -211,8 +211,8 @@ foreach(tool rdb_tool cluster_tool follow_tool)
   cloakroom_test_program(${tool} server e2e/${tool}.cc)
 endforeach()
 target_link_libraries(follow_tool PRIVATE cloakroom_malloc)
-# What tests preload into a server: a wall clock that they set, and a kernel that loses writes.
-foreach(stand_in clock_step lost_writes)
+# What tests preload into a server: a wall clock that they set, and disks that fail or stall.
+foreach(stand_in clock_step lost_writes stalled_disk)
   add_library(${stand_in} MODULE e2e/${stand_in}.cc)
   set_target_properties(${stand_in} PROPERTIES
                         PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/cli/arguments.h"
 #include "client/cli/cluster_apply.h"
 #include "client/cli/cluster_link.h"
 #include "client/cli/cluster_local.h"
@@ -230,8 +231,10 @@ CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
   local->add_option("--port", options.port, "Port of the first node; the next ones follow")
       ->check(CLI::Range(1, kLocalPortMax))
       ->capture_default_str();
-  local->add_option("--dir", options.directory,
-                    "Where they keep their data; default: a directory that is deleted at the end");
+  local
+      ->add_option("--dir", options.directory,
+                   "Where they keep their data; default: a directory that is deleted at the end")
+      ->type_name("FOLDER");
   return local;
 }
 
@@ -310,13 +313,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
   CLI::App* const local = AddLocalCommand(app, arguments.local);
 
-  try {
-    std::vector<std::string> rest(words.begin() + 1, words.end());
-    std::reverse(rest.begin(), rest.end());  // CLI11 takes the words in reverse order
-    app.parse(rest);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kWrongClusterUsage;
-  }
+  if (const auto code = ParseArguments(app, words)) return *code;
   if (local->parsed()) return RunLocalCluster(arguments.local);
   Result<std::string> text = std::string();
   if (create->parsed()) text = Create(endpoint);

@@ -29,6 +29,7 @@
 #include "client/cli/cluster_moves.h"
 #include "client/cli/cluster_progress.h"
 #include "client/cli/cluster_report.h"
+#include "client/cli/words/text_layout.h"
 #include "client/link.h"
 
 namespace cloakroom {
@@ -315,6 +316,13 @@ void PrintWhere(const LocalClusterOptions& options) {
   for (int i = 0; i < options.nodes; ++i) fmt::print("  {}:{}\n", kLocalHost, options.port + i);
   fmt::print("Clients that know Redis Cluster connect to port {}. The data is in {}\n",
              options.port + kAwareClientsDistance, options.directory);
+  const std::string tool = fmt::format("  {} -p {}", program_invocation_name, options.port);
+  fmt::print("\nTry next, in another terminal:\n{}",
+             TextTable({{tool + " SESSION.CREATE web ana", "# log a user in"},
+                        {tool + " sessions list web ana", "# her devices"},
+                        {tool + " cluster status", "# nodes and shards"},
+                        {tool + " console", "# all in a browser"},
+                        {tool, "# a prompt"}}));
   std::fflush(stdout);
 }
 

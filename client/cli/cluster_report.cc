@@ -6,6 +6,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "client/cli/words/text_layout.h"
+
 namespace cloakroom {
 namespace {
 
@@ -75,21 +77,6 @@ ClusterReport::Shard ReadShard(const json& object) {
   return shard;
 }
 
-using Row = std::vector<std::string>;
-
-/// Aligns the columns of a table. Two blanks stand between them.
-std::string Table(const std::vector<Row>& rows) {
-  std::vector<size_t> widths(rows.front().size());
-  for (const Row& row : rows)
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  std::string text;
-  for (const Row& row : rows) {
-    for (size_t i = 0; i + 1 < row.size(); ++i) text += fmt::format("{:<{}}  ", row[i], widths[i]);
-    text += row.back() + "\n";
-  }
-  return text;
-}
-
 std::string InSmallLetters(std::string_view text) {
   std::string small(text);
   for (char& c : small)
@@ -115,7 +102,7 @@ std::string HoldingsOf(const ClusterReport::Shard& shard) {
 
 std::string ShardTable(const ClusterReport& report) {
   const bool shows_friends = report.SeparatesFriends();
-  std::vector<Row> rows = {{"shard", "epoch", "primary", "slots", "weight"}};
+  std::vector<TextRow> rows = {{"shard", "epoch", "primary", "slots", "weight"}};
   if (shows_friends) rows.back().insert(rows.back().end(), {"friend slots", "holds"});
   for (const ClusterReport::Shard& shard : report.shards) {
     const ClusterReport::Node* const primary = report.Find(shard.primary);
@@ -126,7 +113,7 @@ std::string ShardTable(const ClusterReport& report) {
       rows.back().insert(rows.back().end(),
                          {std::to_string(shard.friend_slots), HoldingsOf(shard)});
   }
-  return Table(rows);
+  return TextTable(rows);
 }
 
 }  // namespace
@@ -189,7 +176,7 @@ std::string ClusterTables(const ClusterReport& report) {
   std::string text;
   if (!report.cluster.empty()) {
     text = fmt::format("cluster {}, version {}\n\n", report.cluster, report.version);
-    std::vector<Row> rows = {
+    std::vector<TextRow> rows = {
         {"node", "id", "role", "shard", "votes", "in step", "silent for", "newest record"}};
     for (const ClusterReport::Node& node : report.nodes) {
       const bool has_data = node.role == "primary" || node.role == "replica";
@@ -201,7 +188,7 @@ std::string ClusterTables(const ClusterReport& report) {
                       Silence(report, node),
                       has_data && node.newest ? std::to_string(*node.newest) : "-"});
     }
-    text += Table(rows);
+    text += TextTable(rows);
     if (!report.shards.empty()) text += "\n" + ShardTable(report);
   }
   if (report.slots_to_move > 0)
@@ -210,10 +197,10 @@ std::string ClusterTables(const ClusterReport& report) {
   for (const std::string& ns : report.scattered)
     text += "scattered: " + ns + " has sessions outside the slots of their users\n";
   if (!report.refusals.empty()) {
-    std::vector<Row> rows = {{"a second shard would refuse", "calls", "remedy"}};
+    std::vector<TextRow> rows = {{"a second shard would refuse", "calls", "remedy"}};
     for (const ClusterReport::Refusal& each : report.refusals)
       rows.push_back({each.command, std::to_string(each.calls), each.remedy});
-    text += "\n" + Table(rows);
+    text += "\n" + TextTable(rows);
   }
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";

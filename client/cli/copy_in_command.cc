@@ -12,6 +12,7 @@
 #include <set>
 #include <string_view>
 
+#include "client/cli/arguments.h"
 #include "client/cli/cluster_progress.h"
 #include "client/cli/cluster_report.h"
 #include "client/cli/copy_in/live_copy.h"
@@ -26,7 +27,6 @@ constexpr std::chrono::seconds kSourceTimeout(10);
 constexpr std::chrono::seconds kTargetTimeout(20);  // a node waits 5 s for a new primary
 
 constexpr const char* kCopyInHelp =
-    "cloakroom-cli [OPTIONS] copy-in redis://[[user:]password@]host[:port]\n"
     "Copies all keys of a Redis Cluster, or of one Redis or Valkey, into the server or cluster "
     "that\n"
     "OPTIONS name, and keeps them up to date. The address is that of any node; rediss:// asks for\n"
@@ -131,22 +131,26 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& w
   int patience_s = 60;
   bool finish = false;
   TlsOptions tls;
-  CLI::App app(kCopyInHelp, "cloakroom-cli");
+  CLI::App app(kCopyInHelp, "cloakroom-cli [OPTIONS] copy-in");
   app.set_help_flag("--help", "Print this and exit");
-  app.add_option("url", address, "Where from")->required();
+  app.add_option("URL", address, "Where from: redis://[[user:]password@]host[:port]")->required();
   app.add_flag("--finish", finish, "End as soon as all has arrived and the source gets no writes");
   app.add_flag("--replace", options.replace, "Overwrite keys that the target has from elsewhere");
   app.add_option("--import-other-types", other_types, "What becomes of streams and module data")
       ->check(CLI::IsMember({"refuse", "skip"}))
       ->capture_default_str();
   app.add_option("--patience", patience_s, "Seconds for which a server may fail")
+      ->type_name("SECONDS")
       ->check(CLI::Range(0, 86400))
       ->capture_default_str();
-  app.add_option("--source-user", user, "The user at the source, if the address names none");
-  app.add_option("--source-cacert", tls.ca_file, "Authorities to trust; default: the system's");
-  auto* const cert =
-      app.add_option("--source-cert", tls.cert_file, "The certificate to show there");
-  app.add_option("--source-key", tls.key_file, "Its private key")->needs(cert);
+  app.add_option("--source-user", user, "The user at the source, if the address names none")
+      ->type_name("NAME");
+  app.add_option("--source-cacert", tls.ca_file, "Authorities to trust; default: the system's")
+      ->type_name("FILE");
+  auto* const cert = app.add_option("--source-cert", tls.cert_file, "The certificate to show there")
+                         ->type_name("FILE");
+  app.add_option("--source-key", tls.key_file, "Its private key")->type_name("FILE")->needs(cert);
+  UsePlainHelp(app);
   try {
     std::vector<std::string> rest(words.rbegin(), words.rend() - 1);  // CLI11 takes them so
     app.parse(rest);

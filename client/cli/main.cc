@@ -1,7 +1,4 @@
-// cloakroom-cli sends a command and prints its reply. `cluster ...` manages a cluster. `copy-in`
-// follows a Redis into it. `copy-out` has the server copy itself into a Redis. `ready` and `alive`
-// ask admin-port. `ring ...` simulates and draws the ring. `table ...` imports, exports, checks and
-// drops users and friendships.
+// The options of cloakroom-cli, and which of its parts gets the other words.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -14,44 +11,44 @@
 #include <span>
 #include <string_view>
 
+#include "client/cli/arguments.h"
 #include "client/cli/cluster_command.h"
 #include "client/cli/copy_command.h"
 #include "client/cli/copy_in_command.h"
 #include "client/cli/ready_command.h"
-#include "client/cli/reply_text.h"
 #include "client/cli/ring_command.h"
+#include "client/cli/sessions_command.h"
 #include "client/cli/table_command.h"
+#include "client/cli/talk/shell.h"
 #include "client/link.h"
+#include "redis_compat/migrate/redis_url.h"
 #include "store/base/version.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr int kFailed = 1, kWrongUsage = 2;
+constexpr int kWrongUsage = 2;
 
-void Print(const redisReply& reply, bool raw) {
-  const std::string text = raw ? ReplyForPrograms(reply) : ReplyForPeople(reply);
-  std::fwrite(text.data(), 1, text.size(), stdout);
-  std::fflush(stdout);
-}
+constexpr const char* kToolHelp =
+    R"(Sends a command to a Cloakroom or Redis server, and prints the reply. Without a
+command it opens a prompt, or runs the lines of standard input.
 
-// Sends a command and prints its reply. For MONITOR, prints lines until the connection ends.
-int SendCommand(const Endpoint& endpoint, const std::vector<std::string>& words, bool raw) {
-  auto link = Link::Open(endpoint);
-  if (!link) {
-    fmt::print(stderr, "cloakroom-cli: {}\n", link.error().message);
-    return kFailed;
-  }
-  const bool endless = CLI::detail::to_lower(words.front()) == "monitor";
-  auto reply = link->Call(words);
-  while (reply) {
-    Print(**reply, raw);
-    if ((*reply)->type == REDIS_REPLY_ERROR) return kFailed;
-    if (!endless) return std::ferror(stdout) == 0 ? 0 : kFailed;
-    reply = link->Next();
-  }
-  fmt::print(stderr, "cloakroom-cli: {}\n", reply.error().message);
-  return kFailed;
+Commands of the tool itself, each with a --help of its own:
+  sessions              List or end the sessions of a user
+  cluster               Found, show and change a cluster
+  table                 Import and export users and friendships
+  copy-in               Take over the keys of a Redis or a Redis Cluster
+  copy-out              Keep a copy of all data in a Redis
+  ring                  Simulate and draw how keys are placed on shards
+
+Questions:
+  help [COMMAND]        What a command of the server does
+  -p ADMIN-PORT ready   Whether the server serves clients; needs no password
+  -p ADMIN-PORT alive   Whether its process works)";
+
+int Misused(std::string_view message) {
+  fmt::print(stderr, "cloakroom-cli: {}\n", message);
+  return kWrongUsage;
 }
 
 /// Overwrites passwords in the arguments, because every user of the machine can read them: the
@@ -74,17 +71,28 @@ struct TlsArguments {
   bool on = false;
   bool insecure = false;
   TlsOptions options;
+  std::vector<CLI::Option*> details;
 
   void AddTo(CLI::App& app) {
-    auto* const tls = app.add_flag("--tls", on, "Speak TLS");
-    app.add_option("--cacert", options.ca_file, "Authorities to trust; default: the system's")
-        ->needs(tls);
-    app.add_option("--cacertdir", options.ca_folder, "A folder of authorities")->needs(tls);
-    app.add_option("--cert", options.cert_file, "The certificate of this client")->needs(tls);
-    app.add_option("--key", options.key_file, "Its private key")->needs(tls);
-    app.add_option("--sni", options.server_name, "The name that the server's certificate must have")
-        ->needs(tls);
-    app.add_flag("--insecure", insecure, "Do not check the server's certificate")->needs(tls);
+    app.add_flag("--tls", on, "Speak TLS; the options below need this, or rediss://")->group("TLS");
+    const auto add = [&app](const char* name, const char* value, std::string& to,
+                            const char* help) {
+      return app.add_option(name, to, help)->type_name(value)->group("TLS");
+    };
+    details = {
+        add("--cacert", "FILE", options.ca_file, "Authorities to trust; default: the system's"),
+        add("--cacertdir", "FOLDER", options.ca_folder, "A folder of authorities"),
+        add("--cert", "FILE", options.cert_file, "The certificate of this client"),
+        add("--key", "FILE", options.key_file, "Its private key"),
+        add("--sni", "NAME", options.server_name,
+            "The name that the server's certificate must have"),
+        app.add_flag("--insecure", insecure, "Do not check the server's certificate")
+            ->group("TLS")};
+  }
+
+  void ThrowIfUnused() const {
+    for (const CLI::Option* const option : details)
+      if (!on && option->count() > 0) throw CLI::RequiresError(option->get_name(), "--tls");
   }
 
   /// Certificates that were made for Redis often name no host, because redis-cli asks for none. But
@@ -100,70 +108,96 @@ struct TlsArguments {
   }
 };
 
+/// Takes from the address of -u what no other option has said.
+void ApplyUrl(const CLI::App& app, const std::string& text, Endpoint& endpoint, TlsArguments& tls) {
+  const Result<RedisUrl> url = ParseRedisUrl(text);
+  if (!url) throw CLI::ValidationError("-u", url.error().message);
+  if (app.count("--host") == 0) endpoint.host = url->address.host;
+  if (app.count("--port") == 0) endpoint.port = url->address.port;
+  if (app.count("--user") == 0) endpoint.user = url->user;
+  if (app.count("--pass") == 0 && !url->password.empty()) endpoint.password = url->password;
+  if (app.count("-n") == 0) endpoint.database = static_cast<int>(url->db);
+  tls.on = tls.on || url->tls;
+}
+
+int RunWords(const ShellOptions& options, std::vector<std::string> words) {
+  if (words.empty()) return RunShell(options, words);
+  const std::string name = words.front();
+  if (name.starts_with('-')) return Misused("there is no option " + name);
+  int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
+  if (words.size() == 1 && (name == "ready" || name == "alive"))
+    part = [](const Endpoint& at, const auto& all) { return RunReadyCommand(at, all.front()); };
+  if (ManagesCluster(words))
+    part = [](const Endpoint& at, const auto& all) { return RunClusterCommand(at, all); };
+  if (name == "copy-in") part = RunCopyInCommand;
+  if (name == "copy-out") part = RunCopyCommand;
+  if (name == "table") part = RunTableCommand;
+  if (part == nullptr) return RunShell(options, words);
+  if (options.form == ReplyForm::kJson) {
+    if (name != "cluster" || words.size() < 2 || words[1] != "status")
+      return Misused("--json is for commands of the server, sessions and cluster status");
+    words.emplace_back("--json");
+  }
+  return part(options.endpoint, words);
+}
+
 int RunCommand(int argc, char** argv) {
   Endpoint endpoint;
   endpoint.timeout = {};  // a command may take long, and the user can interrupt it
   // Until HidePasswords has run, every user of the machine can read a password in the arguments. A
   // variable of the environment avoids that.
   if (const char* password = std::getenv("REDISCLI_AUTH")) endpoint.password = password;
-  bool raw = isatty(STDOUT_FILENO) == 0;
+  const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+  bool raw = !is_terminal;
+  bool as_json = false, as_resp2 = false, as_resp3 = false;
+  std::string url;
 
-  CLI::App app(
-      "cloakroom-cli [OPTIONS] COMMAND [ARGUMENT ...]: sends a command to a Cloakroom or Redis "
-      "server\n"
-      "and prints the reply.\n"
-      "  cloakroom-cli cluster --help         founds, shows and changes a cluster\n"
-      "  cloakroom-cli copy-in --help         takes over the keys of a Redis or a Redis Cluster\n"
-      "  cloakroom-cli copy-out --help        keeps a copy of all data in a Redis\n"
-      "  cloakroom-cli table --help           imports and exports users and friendships\n"
-      "  cloakroom-cli -p ADMIN-PORT ready    whether the server serves clients; needs no "
-      "password\n"
-      "  cloakroom-cli -p ADMIN-PORT alive    whether its process works\n"
-      "  cloakroom-cli ring simulate --help   keys that move when shards join or leave\n"
-      "  cloakroom-cli ring draw --help       the ring as a picture\n"
-      "Exits with 0, 1 when there was no reply or it was an error, 2 when an option is wrong.",
-      "cloakroom-cli");
+  CLI::App app(kToolHelp, "cloakroom-cli [OPTIONS] [COMMAND [ARGUMENT ...]]");
+  app.footer("Exits with 0, with 1 after an error or without a reply, 2 if an option is wrong.");
   app.set_help_flag("--help", "Print this and exit");
   app.set_version_flag(
       "--version", fmt::format("cloakroom-cli {} commit={}", kCloakroomVersion, kCloakroomCommit),
       "Print the version and exit");
   app.prefix_command();
-  app.add_option("-h,--host", endpoint.host, "The server's address")->capture_default_str();
+  app.add_option("-h,--host", endpoint.host, "The server's address")
+      ->type_name("HOST")
+      ->capture_default_str();
   auto* port = app.add_option("-p,--port", endpoint.port, "Its port");
   port->check(CLI::Range(1, 65535))->capture_default_str();
-  app.add_option("-s,--socket", endpoint.socket, "A unix socket, in place of address and port");
-  app.add_option("--user", endpoint.user, "The user to authenticate as");
-  app.add_option("-a,--pass", endpoint.password, "The password; or REDISCLI_AUTH");
+  app.add_option("-s,--socket", endpoint.socket, "A unix socket, in place of address and port")
+      ->type_name("PATH");
+  app.add_option("-u,--url", url,
+                 "redis://[[user:]password@]host[:port][/db], or rediss:// for TLS")
+      ->type_name("URL")
+      ->excludes("--socket");
+  app.add_option("--user", endpoint.user, "The user to authenticate as")->type_name("NAME");
+  app.add_option("-a,--pass", endpoint.password, "The password; or REDISCLI_AUTH")
+      ->type_name("PASSWORD");
   app.add_option("-n", endpoint.database, "The database")
       ->check(CLI::Range(0, 65535))
       ->capture_default_str();
-  app.add_flag("--raw,!--no-raw", raw, "Bytes as they are; the default unless on a terminal");
+  app.add_flag("--raw,!--no-raw", raw, "Bytes as they are, or quoted as on a terminal");
+  app.add_flag("--json", as_json, "Each reply as a line of JSON")->excludes("--raw");
+  app.add_flag("-2", as_resp2, "Speak RESP2, where maps are flat lists");
+  app.add_flag("-3", as_resp3, "Speak RESP3, as on a terminal and with --json")->excludes("-2");
   TlsArguments tls;
   tls.AddTo(app);
+  UsePlainHelp(app);
 
   try {
     app.parse(argc, argv);
+    if (app.count("--url") > 0) ApplyUrl(app, url, endpoint, tls);
+    tls.ThrowIfUnused();
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kWrongUsage;
   }
   endpoint.tls = tls.Chosen();
   const std::vector<std::string> words = app.remaining();
   HidePasswords({argv + 1, argv + argc}, endpoint.password);
-  if (words.empty()) {
-    fmt::print(stderr, "cloakroom-cli: which command? See cloakroom-cli --help\n");
-    return kWrongUsage;
-  }
-  if (words.front().starts_with('-')) {
-    fmt::print(stderr, "cloakroom-cli: there is no option {}\n", words.front());
-    return kWrongUsage;
-  }
-  if (words.size() == 1 && (words.front() == "ready" || words.front() == "alive"))
-    return RunReadyCommand(endpoint, words.front());
-  if (ManagesCluster(words)) return RunClusterCommand(endpoint, words);
-  if (words.front() == "copy-in") return RunCopyInCommand(endpoint, words);
-  if (words.front() == "copy-out") return RunCopyCommand(endpoint, words);
-  if (words.front() == "table") return RunTableCommand(endpoint, words);
-  return SendCommand(endpoint, words, raw);
+  using enum ReplyForm;
+  const ReplyForm form = as_json ? kJson : raw ? kRaw : is_terminal ? kTerminal : kQuoted;
+  const bool wants_resp3 = as_resp3 || (!as_resp2 && (form == kJson || form == kTerminal));
+  return RunWords({endpoint, form, wants_resp3, RunSessionsCommand}, words);
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/arguments.h"
 #include "client/cli/ring_draw.h"
 #include "client/cli/ring_simulate.h"
 #include "store/base/text_lines.h"
@@ -188,7 +189,8 @@ void AddSharedOptions(CLI::App& app, RingArguments& arguments) {
       ->check(CLI::Range(int64_t{1}, int64_t{kVirtualNodesMax}))
       ->capture_default_str();
   app.add_option("--weights", arguments.weights,
-                 "The shards' weights, as 1,1,2.5 (0 is drained); default: 1 for each");
+                 "The shards' weights, as 1,1,2.5 (0 is drained); default: 1 for each")
+      ->type_name("LIST");
 }
 
 }  // namespace
@@ -210,9 +212,11 @@ int RunRingCommand(int argc, const char* const* argv) {
   simulate
       ->add_option("--strategy", arguments.strategy, "One way to shard; default: a table of all")
       ->check(CLI::IsMember(names));
-  auto* keys = simulate->add_option("--keys", arguments.keys,
-                                    "A file with one key a line, - for standard input; "
-                                    "default: draw keys");
+  auto* keys = simulate
+                   ->add_option("--keys", arguments.keys,
+                                "A file with one key a line, - for standard input; "
+                                "default: draw keys")
+                   ->type_name("FILE");
   simulate->add_option("--count", arguments.count, "How many keys to draw")
       ->check(CLI::Range(int64_t{1}, kKeysMax))
       ->capture_default_str()
@@ -224,7 +228,8 @@ int RunRingCommand(int argc, const char* const* argv) {
   CLI::App* draw =
       app.add_subcommand("draw", "Draw the ring as an SVG, an arc in its owner's colour");
   AddSharedOptions(*draw, arguments);
-  draw->add_option("-o,--output", arguments.output, "The file to write; default: standard output");
+  draw->add_option("-o,--output", arguments.output, "The file to write; default: standard output")
+      ->type_name("FILE");
 
   // CLI11 would only report a missing subcommand.
   if (argc > 2 && argv[2][0] != '-' && !simulate->check_name(argv[2]) &&
@@ -232,11 +237,7 @@ int RunRingCommand(int argc, const char* const* argv) {
     fmt::print(stderr, "cloakroom-cli ring: \"{}\" is neither simulate nor draw\n", argv[2]);
     return 2;
   }
-  try {
-    app.parse(argc - 1, argv + 1);
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : 2;
-  }
+  if (const auto code = ParseArguments(app, {argv + 1, argv + argc})) return *code;
   if (add->count() + remove->count() == 0 && simulate->parsed()) arguments.add = 1;
   const bool drawing = draw->parsed();
   const Result<std::string> text = drawing ? Draw(arguments) : Simulate(arguments);

@@ -10,6 +10,7 @@
 #include <iostream>
 #include <optional>
 
+#include "client/cli/arguments.h"
 #include "client/cli/cluster_link.h"
 #include "client/cli/cluster_progress.h"
 #include "client/cli/table/columns.h"
@@ -41,6 +42,7 @@ CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, Tab
   command->add_option("--connections", a.connections, "For writes; default: by the shards")
       ->check(CLI::Range(1, 512));
   command->add_option("--patience", a.patience_s, "Seconds to try again while a server is away")
+      ->type_name("SECONDS")
       ->check(CLI::Range(0, 86'400))
       ->capture_default_str();
   return command;
@@ -52,16 +54,18 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       ->required();
   command.add_flag("--update", a.in.updates, "Also change users who exist");
   command.add_flag("--dry-run", a.in.only_checks, "Only read the file");
-  command.add_option("--refused", a.in.refused_path, "For refused rows; default: FILE.refused");
+  command.add_option("--refused", a.in.refused_path, "For refused rows; default: FILE.refused")
+      ->type_name("FILE");
   const auto add = [&command](const char* name, auto& value, const char* help) {
     return command.add_option(name, value, help)->group("What the file may not show");
   };
   add("--columns", file.columns, "Names of the columns, such as id,email,-,name; - leaves one out")
+      ->type_name("NAMES")
       ->delimiter(',')
       ->allow_extra_args(false);
   add("--header-line", file.header_line, "The line of the header")->check(CLI::PositiveNumber);
-  add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2");
-  add("--separator", a.separator, "One character, or `tab`");
+  add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2")->type_name("NAME");
+  add("--separator", a.separator, "One character, or `tab`")->type_name("CHAR");
   add("--quotes", a.quotes, "Whether quotes enclose cells")->check(CLI::IsMember({"yes", "no"}));
   add("--escapes", a.escapes, "Whether backslashes escape")->check(CLI::IsMember({"yes", "no"}));
   command
@@ -73,7 +77,8 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       ->check(CLI::IsMember({"day-first", "month-first"}));
   add("--time-unit", a.time_unit, "What a number in `since` counts; days: as in a spreadsheet")
       ->check(CLI::IsMember({"s", "ms", "days"}));
-  add("--zone", a.zone, "Of times without an offset, such as Europe/Berlin; default: UTC");
+  add("--zone", a.zone, "Of times without an offset, such as Europe/Berlin; default: UTC")
+      ->type_name("NAME");
   command.add_flag("--any-ids", file.any_ids, "Take ids such as 1.2E+15 as they are");
   command.add_flag("--keep-case", file.keeps_case, "Do not put the names of fields in lower case");
 }
@@ -173,12 +178,7 @@ int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& wo
   AddTableCommand(app, "check", "After lost data: repair the table, and raise its sequence", a);
   AddTableCommand(app, "drop", "Delete all rows", a)
       ->add_flag("-y,--yes", a.is_confirmed, "Do not ask");
-  try {
-    app.parse(
-        std::vector<std::string>(words.rbegin(), words.rend() - 1));  // CLI11 wants them reversed
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kTableMisused;
-  }
+  if (const auto code = ParseArguments(app, words)) return *code;
   const tables::Kind kind = a.kind == "users" ? tables::Kind::kUsers : tables::Kind::kFriends;
   Result<void> read = ReadFileWords(a, kind);
   if (a.target.ns.empty() || a.target.ns.size() > 255)

@@ -111,10 +111,13 @@ MAY_INCLUDE = {
     "client": [],
     "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
                    "client/cli/copy_in", "redis_compat/migrate/redis_url.h",
+                   "client/cli/talk", "client/cli/words",
                    "store/uv/uv_random.h"],
     "client/cli/copy_in": ["client", "client/cli/table", "redis_compat/migrate",
                            "redis_compat/modules/all_modules.h", "store/rdb", "store/tls",
                            "store/uv", "store/env"],
+    "client/cli/talk": ["client", "client/cli/words", "redis_compat/command", "redis_compat/resp",
+                        "redis_compat/modules/all_modules.h", "store/uv/uv_clock.h"],
     "client/cli/words": [],
     "client/cli/table": ["client", "store/uv/uv_clock.h"],
 }
@@ -131,7 +134,8 @@ LIBRARY_HOME = {
     r"hiredis/.*": ["client", "client/cli", "client/cli/table"],
     r"boost/(?:asio|beast)/.*": ["redis_compat/admin"],
     r"CLI/.*": ["client/cli"],
-    r"nlohmann/.*": ["client/cli", "client/cli/table", "redis_compat/modules/cluster"],
+    r"nlohmann/.*": ["client/cli", "client/cli/talk",
+                     "client/cli/table", "redis_compat/modules/cluster"],
     r"spdlog/.*": ["redis_compat"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],

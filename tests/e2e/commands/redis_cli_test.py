@@ -299,7 +299,7 @@ class OurCli(unittest.TestCase):
 
     def run_cli(self, *words):
         return subprocess.run([str(servers.BUILD / "cloakroom-cli"), *words], timeout=WAIT_S,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                              stdin=subprocess.DEVNULL, capture_output=True)
 
     def test_prints_as_redis_cli_does(self):
         for words in (("set", "k", "a\"b\n\x01"), ("get", "k"), ("get", "none"), ("strlen", "k"),

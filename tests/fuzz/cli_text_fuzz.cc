@@ -1,0 +1,44 @@
+// Any reply that cloakroom-cli parses must give valid JSON, and must not command a terminal. What
+// its history keeps of any line must be one line with as many words.
+
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <string_view>
+
+#include "client/cli/talk/command_help.h"
+#include "client/cli/talk/history.h"
+#include "client/cli/talk/reply_text.h"
+#include "redis_compat/modules/all_modules.h"
+#include "redis_compat/resp/inline_words.h"
+#include "store/base/check.h"
+
+namespace cloakroom {
+namespace {
+
+void ReadAsReply(std::string_view input) {
+  const Result<ReplyTree> reply = ParseReplyTree(input);
+  if (!reply) return;
+  CHECK(nlohmann::json::accept(ReplyText(*reply, ReplyForm::kJson)));
+  CHECK(ReplyText(*reply, ReplyForm::kTerminal).find('\x1b') == input.npos);
+  CHECK(CommandHelp(*reply).About("get").value_or("").find('\x1b') == input.npos);
+}
+
+void ReadAsLine(std::string_view input) {
+  static Registry registry;
+  if (registry.commands().empty()) RegisterAllModules(registry);
+  RequestWords typed, recalled;
+  if (!SplitInline(input, typed) || typed.views.empty()) return;
+  const std::string kept = HistoryLine(registry, {typed.views.begin(), typed.views.end()}, "");
+  CHECK(kept.find('\n') == kept.npos && SplitInline(kept, recalled));
+  CHECK(kept.empty() || recalled.views.size() == typed.views.size());
+}
+
+}  // namespace
+}  // namespace cloakroom
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  cloakroom::ReadAsReply(input);
+  cloakroom::ReadAsLine(input);
+  return 0;
+}
