@@ -56,8 +56,8 @@ std::string Distance(const ReplyTree& time) {
 }
 
 /// A table with the columns that all sessions have, and those of `more`. Empty without sessions.
-std::string SessionTable(const ReplyTree& sessions, const TextRow& more_heads,
-                         FunctionRef<TextRow(const ReplyTree&)> more) {
+std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
+                        FunctionRef<TextRow(const ReplyTree&)> more) {
   if (sessions.elements.empty()) return "";
   std::vector<TextRow> rows = {{"handle", "device", "address", "began", "last use"}};
   std::ranges::copy(more_heads, std::back_inserter(rows.back()));
@@ -80,8 +80,8 @@ Result<std::string> ShowLiveSessions(Conversation& server, const SessionsRequest
   TRY(const ReplyTree sessions, AllSessions(server, request));
   if (request.json) return SessionsAsJson(sessions);
   if (sessions.elements.empty()) return fmt::format("There are no sessions {}.\n", Whose(request));
-  return SessionTable(sessions, {"ends"},
-                      [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
+  return DeviceTable(sessions, {"ends"},
+                     [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
 }
 
 Result<std::string> ShowEndedSessions(Conversation& server, const SessionsRequest& request) {
@@ -95,7 +95,7 @@ Result<std::string> ShowEndedSessions(Conversation& server, const SessionsReques
           PrintableText(request.ns));
     return fmt::format("There are no ended sessions {}.\n", Whose(request));
   }
-  return SessionTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
+  return DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
     const std::string& by = each["by"].text;
     return TextRow{Distance(each["ended"]),
                    CellOf(each["reason"].text + (by.empty() ? "" : " by " + by))};
@@ -121,7 +121,7 @@ Result<std::string> RevokeAndShowSessions(Conversation& server, const SessionsRe
   if (count == 0 && !request.handles.empty())
     return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));
   if (request.json) return fmt::format("{{\"revoked\":{}}}\n", count);
-  return SessionTable(sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
+  return DeviceTable(sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
          fmt::format("Ended {} session{} {}.\n", count, count == 1 ? "" : "s", Whose(request));
 }
 
