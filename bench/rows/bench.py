@@ -21,7 +21,6 @@ import express_rows
 import friend_rows
 import id_rows
 import memory_rows
-import neighbour_rows
 import pack_rows
 import page
 import pause_rows
@@ -35,11 +34,10 @@ import tls_rows
 import user_rows
 from context import Context
 
-# A file of rows for each kind of question, in the order of the table.
-ROW_FILES = [command_rows,
-             throughput_rows, script_rows, tls_rows, memory_rows, pack_rows, collection_rows,
-             neighbour_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
-             shard_rows, id_rows, user_rows, friend_rows, express_rows]
+# A file of rows for each kind of question.
+ROW_FILES = [command_rows, collection_rows, script_rows, throughput_rows, express_rows, tls_rows,
+             memory_rows, pack_rows, pause_rows, durability_rows, replication_rows, cluster_rows,
+             shard_rows, id_rows, user_rows, friend_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.
@@ -185,22 +183,20 @@ def main(arguments):
     conditions = {"runs": options.runs, "scale": options.scale,
                   "commit": results.commit_of(peers.ROOT), "versions": versions(options)}
     failed = []
-    try:
-        for row in options.rows:
-            context.say(row.name)
-            began = time.monotonic()
-            try:
-                measured, curves = row.run(context)
-                stored = results.save(options.raw, row, measured, curves,
-                                      {**conditions, "tools": row.tools()})
-                print_row(row, measured, time.monotonic() - began)
-                page.write(options.out, row, ROWS, stored)
-            except Exception:  # the other rows are still worth measuring
-                print(f"{row.name}: failed: {traceback.format_exc()}", file=sys.stderr)
-                context.close()
-                failed.append(row.name)
-    finally:
-        context.close()
+    for row in options.rows:
+        context.say(row.name)
+        began = time.monotonic()
+        try:
+            measured, curves = row.run(context)
+            stored = results.save(options.raw, row, measured, curves,
+                                  {**conditions, "tools": row.tools()})
+            print_row(row, measured, time.monotonic() - began)
+            page.write(options.out, row, ROWS, stored)
+        except Exception:  # the other rows are still worth measuring
+            print(f"{row.name}: failed: {traceback.format_exc()}", file=sys.stderr)
+            failed.append(row.name)
+        finally:
+            context.stack.close()
     if failed:
         print(f"failed, and not written: {' '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0

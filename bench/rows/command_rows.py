@@ -10,7 +10,7 @@ from row import Goal, Row
 from turns import Figures, in_turns
 
 KEYS = 100_000
-TURNS = 9
+TURNS = 7
 KEY = "sess:" + "f" * 20 + RANDOM
 VALUE = "v" * 150
 FIELDS = " ".join(f"{name} {'v' * 26}" for name in ("name", "lang", "role", "cart", "csrf"))
@@ -24,8 +24,7 @@ def fill(context: Context, server: Running, command: str) -> None:
 
 
 def with_strings(context: Context, *durability: str) -> dict[str, Running]:
-    return context.filled("strings", lambda server: fill(context, server, " ".join(SET)),
-                          durability)
+    return context.filled(lambda server: fill(context, server, " ".join(SET)), durability)
 
 
 def cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -> float:
@@ -71,7 +70,7 @@ def run_set_log(context: Context) -> tuple[dict, dict]:
 
 
 def run_session_get(context: Context) -> tuple[dict, dict]:
-    running = context.filled("sessions", lambda server: fill(
+    running = context.filled(lambda server: fill(
         context, server, f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
         if server.peer.has_sessions else f"SET {KEY} {VALUE} EX 1800"))
     ours = {"full": ("SESSION.GET", KEY), "brief": ("SESSION.GET", KEY, "BRIEF")}

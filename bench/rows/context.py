@@ -1,5 +1,6 @@
-"""What the rows share: which servers, how many runs, how large, and servers that stay filled."""
+"""What the rows share: which servers, how many runs, how large, and what a row has started."""
 
+import contextlib
 import sys
 import time
 
@@ -10,9 +11,7 @@ class Context:
         self.runs = runs
         self.scale = scale
         self._quiet = quiet
-        self._filled_with = None
-        self._filled = {}
-        self._known = {}
+        self.stack = contextlib.ExitStack()  # what ends with the row
         self._began = time.monotonic()
 
     def peer(self, name):
@@ -30,25 +29,19 @@ class Context:
         if not self._quiet:
             print(f"{time.monotonic() - self._began:7.0f} s  {words}", file=sys.stderr, flush=True)
 
-    def filled(self, key, fill, durability=()):
+    def filled(self, fill=lambda _: None, durability=()):
         """The peers' servers, by name, started with `durability` and each filled by fill(server).
-        They stay for the next row that asks for the same: to load ten million entries takes longer
-        than to measure on them."""
-        if self._filled_with != (key, durability):
-            self.close()
-            self._filled_with = (key, durability)
-            for peer in self.peers:
-                self.say(f"{peer.name}: filling ({key})")
-                server = self._filled[peer.name] = peer.start(*durability)
-                fill(server)
-        return self._filled
+        They end with the row."""
+        running = {peer.name: self.stack.enter_context(peer.start(*durability))
+                   for peer in self.peers}
+        for server in running.values():
+            fill(server)
+        return running
 
-    def once(self, key, measure):
-        """What measure() returns, measured by the first row that asks for `key`: rows that look at
-        the same servers at different times share one run of them."""
-        if key not in self._known:
-            self._known[key] = measure()
-        return self._known[key]
+    def once(self, measure):
+        """As each(), but in one run only: for figures that hardly vary, such as memory."""
+        return {peer.name: {metric: [value] for metric, value in measure(peer).items()}
+                for peer in self.peers}
 
     def turns(self, run):
         """The peers in the order of this run: each other run backwards, so that none always comes
@@ -65,10 +58,3 @@ class Context:
                     measured[peer.name].setdefault(metric, []).append(value)
             self.say(f"run {run + 1} of {self.runs}")
         return measured
-
-    def close(self):
-        """Stops the servers that were kept."""
-        for server in self._filled.values():
-            server.stop()
-        self._filled = {}
-        self._filled_with = None

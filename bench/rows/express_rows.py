@@ -1,10 +1,10 @@
 """The row of the session store for Express: what a page costs that only reads its session."""
 
 import contextlib
+import functools
 import http.client
 import json
 import pathlib
-import statistics
 import subprocess
 import tempfile
 
@@ -13,14 +13,14 @@ from context import Context
 from peers import Running, servers  # type: ignore[attr-defined]  # see tls_rows.py
 from row import Goal, Row
 from sites import cpu_s
-from turns import Measured
+from turns import in_turns
 
 MODULES = peers.ROOT / "client" / "node" / "node_modules"
 USERS = 1000
 AT_ONCE = 10
-PAGES = 500  # of a turn, for each way to ask
-TURNS = 9
-WARMING_TURNS = 8  # until V8 has compiled the path of a page
+PAGES = 250  # of a turn, for each way to ask
+TURNS = 5
+WARMING_TURNS = 12  # until V8 has compiled the path of a page
 
 
 class Site:
@@ -74,23 +74,12 @@ def run_pages(context: Context) -> tuple[dict, dict]:
     if not MODULES.is_dir():
         raise RuntimeError("Express is not installed: run `npm ci` in client/node")
     pages = context.count(PAGES, 20)
-    with contextlib.ExitStack() as stack:
-        sites = {name: Site(stack, store, context.count(USERS, 10))
-                 for name, store in context.filled("express", lambda _: None).items()}
-        for site in sites.values():
-            site.turn(pages * context.count(WARMING_TURNS, 1))
-        measured: Measured = {name: {} for name in sites}
-        for run in range(context.runs):
-            turns: dict[str, list[dict[str, float]]] = {name: [] for name in sites}
-            for turn in range(context.count(TURNS, 1)):
-                for peer in context.turns(run + turn):
-                    turns[peer.name].append(sites[peer.name].turn(pages))
-            for name, its in turns.items():
-                for metric in its[0]:
-                    measured[name].setdefault(metric, []).append(
-                        statistics.median(each[metric] for each in its))
-            context.say(f"run {run + 1} of {context.runs}")
-    return measured, {}
+    sites = {name: Site(context.stack, store, context.count(USERS, 10))
+             for name, store in context.filled().items()}
+    for site in sites.values():
+        site.turn(pages * context.count(WARMING_TURNS, 1))
+    return in_turns(context, TURNS, {name: {"pages": functools.partial(site.turn, pages)}
+                                     for name, site in sites.items()}), {}
 
 
 def versions() -> dict[str, str]:
@@ -103,16 +92,15 @@ def versions() -> dict[str, str]:
 
 
 ROWS = [
-    Row("express-page", f"an Express page reads a session of five keys; {USERS:,} users, {AT_ONCE} "
-        "requests at once. cloakroom-session on Cloakroom, connect-redis on the others", run_pages,
-        {"cpu_us": "CPU of the store's server, us a page",
-         "middleware_us": "time in the session middleware, us a page",
-         "alone_cpu_us": "one request at a time: CPU of the server, us a page",
-         "alone_middleware_us": "one request at a time: time in the middleware, us a page"},
+    Row("express-page", "an Express page reads a session of five keys: cloakroom-session against "
+        "connect-redis", run_pages,
+        {"alone_cpu_us": "one request at a time: CPU of the store, us",
+         "alone_middleware_us": "one at a time: time in the middleware, us",
+         "cpu_us": f"{AT_ONCE} at once: CPU of the store, us",
+         "middleware_us": f"{AT_ONCE} at once: time in the middleware, us"},
         [Goal("cpu_us", "ratio", 0.6),
          Goal("middleware_us", "ratio", 0.8),
          Goal("alone_cpu_us", "ratio", 0.6),
          Goal("alone_middleware_us", "ratio", 0.8)],
-        note="No server keeps a log. The time includes writing the response, and the waits for "
-        "the server, during which Node serves other requests.", tools=versions),
+        tools=versions),
 ]

@@ -9,15 +9,14 @@ from peers import OURS, Peer, Running  # type: ignore[attr-defined]  # see tls_r
 import one_row_or_two
 from context import Context
 from made_up_tables import FIRST_SINCE_MS, NS, friendships
-from redis_tools import PIPELINE, RANDOM, pipe, pipelined_cpu_us
+from redis_tools import CLIENTS, PIPELINE, RANDOM, pipe, pipelined_cpu_us
 from row import Goal, Row
-from throughput_rows import CLIENTS
 from turns import in_turns
 
 PAGE = 20
 LISTS, LIST_SIZE = 1000, 200
-SHAPES = {"100,000 users with 20 friends": (100_000, 20),
-          "10,000 users with 200 friends": (10_000, 200)}
+SHAPES = {"50,000 users with 20 friends": (50_000, 20),
+          "5,000 users with 200 friends": (5000, 200)}
 
 
 def befriend(server: Running, rows: typing.Iterable[tuple[int | str, int, int]]) -> None:
@@ -28,13 +27,13 @@ def befriend(server: Running, rows: typing.Iterable[tuple[int | str, int, int]])
 
 
 def run_list(context: Context) -> tuple[dict, dict]:
-    lists, requests, draw = context.count(LISTS, 2), context.count(40_000), random.Random(1)
+    lists, requests, draw = context.count(LISTS, 2), context.count(16_000), random.Random(1)
     rows = [(f"{user:012}", other, FIRST_SINCE_MS + draw.randrange(10**11))
             for user in range(lists) for other in draw.sample(range(1_000_000), LIST_SIZE)]
     ours = ("FRIEND.LIST", NS, RANDOM, "COUNT", PAGE)
     plain = ("ZREVRANGE", f"f:{RANDOM}", 0, PAGE - 1, "WITHSCORES")
-    running = context.filled("friend lists", lambda server: befriend(server, rows))
-    return in_turns(context, 7, {
+    running = context.filled(lambda server: befriend(server, rows))
+    return in_turns(context, 5, {
         name: {"cpu_us": functools.partial(pipelined_cpu_us, server, requests, lists,
                                            *(ours if name == OURS else plain))}
         for name, server in running.items()}), {}
@@ -50,23 +49,20 @@ def run_memory(context: Context) -> tuple[dict, dict]:
             after = server.settled_rss(within=10 * context.scale)
             return float(after - before) / (users * friends // 2)
 
-    return context.each(lambda peer: {name: friendship_bytes(peer, *shape)
+    return context.once(lambda peer: {name: friendship_bytes(peer, *shape)
                                       for name, shape in SHAPES.items()}), {}
 
 
 ROWS = [
     Row("friend-list", f"FRIEND.LIST against ZREVRANGE WITHSCORES: the newest {PAGE} of "
-        f"{LIST_SIZE} friends, of one of {LISTS:,} users; redis-benchmark with {CLIENTS} clients, "
-        f"pipeline {PIPELINE}", run_list, {"cpu_us": "server CPU, us a command"},
-        [Goal("cpu_us", "ratio", 0.8)]),
-    Row("rss-friendships", "RSS beyond that of the empty server, with numbers as ids: both rows "
-        "of FRIEND.ADD against an element in each of two sorted sets", run_memory,
-        {name: f"{name}, B a friendship" for name in SHAPES},
+        f"{LIST_SIZE} friends; {CLIENTS} clients, pipeline {PIPELINE}", run_list,
+        {"cpu_us": "CPU, us"}, [Goal("cpu_us", "ratio", 0.8)]),
+    Row("rss-friendships", "RSS of FRIEND.ADD, against an element in each of two sorted sets",
+        run_memory, {name: f"{name}, B a friendship" for name in SHAPES},
         [Goal(name, "ratio", 0.95) for name in SHAPES]),
     Row("friendships", f"one client, {one_row_or_two.USERS:,} users with "
         f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
-        one_row_or_two.run, one_row_or_two.COLUMNS, [],
-        "A time is the median of the runs, with the least and the most in brackets.",
+        one_row_or_two.run, one_row_or_two.COLUMNS,
         table=one_row_or_two.table,
         tools=lambda: {"sqlite": sqlite3.sqlite_version, "pinning": "none"}),
 ]

@@ -4,14 +4,13 @@ import functools
 
 from peers import LOG, OURS, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
-from redis_tools import benchmark
+from redis_tools import CLIENTS, benchmark
 from row import Goal, Row
-from throughput_rows import CLIENTS
 from turns import in_turns
 
 BLOCK = 1000
-TURNS = 9
-REQUESTS = 20_000
+TURNS = 5
+REQUESTS = 5000
 OUR_COMMANDS: dict[str, tuple] = {"next": ("ID.NEXT", "ids"), "block": ("ID.BLOCK", "ids", BLOCK),
                                   "uuid": ("ID.UUID",)}
 PLAIN_COMMANDS: dict[str, tuple] = {"next": ("INCR", "ids"), "block": ("INCRBY", "ids", BLOCK)}
@@ -23,7 +22,7 @@ def run_ids(context: Context) -> tuple[dict, dict]:
     def wall_us(server: Running, words: tuple) -> float:
         return benchmark(server, requests, *words).wall_us
 
-    running = context.filled("ids", lambda _: None, (*LOG, "--appendfsync", "always"))
+    running = context.filled(durability=(*LOG, "--appendfsync", "always"))
     return in_turns(context, TURNS, {
         name: {metric: functools.partial(wall_us, server, words) for metric, words in
                (OUR_COMMANDS if name == OURS else PLAIN_COMMANDS).items()}
@@ -31,9 +30,9 @@ def run_ids(context: Context) -> tuple[dict, dict]:
 
 
 ROWS = [
-    Row("ids", f"{CLIENTS} clients of redis-benchmark take ids, pipeline 1, with `appendfsync "
-        "always`: the time of a run, divided by its commands", run_ids,
+    Row("ids", f"{CLIENTS} clients take ids with `appendfsync always`: the time of a run, divided "
+        "by its commands", run_ids,
         {"next": "ID.NEXT against INCR, us an id",
          "block": f"ID.BLOCK against INCRBY, us for {BLOCK:,} ids", "uuid": "ID.UUID, us an id"},
-        [Goal("next", "ratio", 1.0)], shown=("block", "uuid")),
+        [Goal("next", "ratio", 1.0)]),
 ]

@@ -18,7 +18,7 @@ from sqlite_forms import LAYOUTS, SqliteForm
 
 USERS = 20_000
 FRIENDS = 20
-TURNS = 15
+TURNS = 7
 TURN_US = 10_000  # a turn repeats its action until it has waited that long, or REPEATS times
 REPEATS = 50
 SITES = {"1 shard": 1, "3 shards": 3}

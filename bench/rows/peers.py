@@ -94,15 +94,6 @@ class Running(servers.Server):
                 last, since = now, time.monotonic()
         return self.rss()
 
-    def reset_longest_turn(self):
-        self.call("CONFIG", "RESETSTAT")
-
-    def longest_turn_ms(self):
-        """The server time of the longest pass of its event loop since the reset, by its own
-        account; None where it keeps none."""
-        micros = self.info("stats").get("eventloop_cpu_max_usec")
-        return None if micros is None else int(micros) / 1e3
-
     def stop(self):
         # Redis refuses to end by a signal while it writes its first log, as each new replica does.
         # Nobody will read a folder that goes, so it need not be whole.

@@ -2,77 +2,41 @@
 one has all. The primary has its core for itself; the replica shares the load's."""
 
 import contextlib
+import functools
 import os
 import time
 
-from durability_rows import MIB, fill_sessions, mix, resident
-from figures import thinned
-from peers import LOAD_CORE, LOG, NOTHING_KEPT, OURS, Load, load
-from replicas import Relay
+from durability_rows import (DISTURBANCE, DISTURBANCE_GOALS, POLL_SECONDS, UNDER_LOAD, disturbance,
+                             fill_sessions)
+from peers import LOAD_CORE, NOTHING_KEPT, OURS, Load, load
+from redis_tools import CLIENTS, PIPELINE
 from row import Goal, Row
+from throughput_rows import KEYS, TURNS, cpu_us
+from turns import in_turns
 
-POLL_SECONDS = 0.005
-CUT_SECONDS = 10
-LEVEL_LIMIT_SECONDS = 600
+LEVEL_LIMIT_SECONDS = 120
 # Both sides send the image from memory to the socket, and begin at once.
 REDIS_ONLY = ("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0")
 
 
-def options_of(peer, durability=NOTHING_KEPT):
-    return durability + (() if peer.name == OURS else REDIS_ONLY)
+def options_of(peer):
+    return NOTHING_KEPT + (() if peer.name == OURS else REDIS_ONLY)
 
 
-def state(server):
-    found = server.info("replication")
-    return found.get("master_link_status"), int(found.get("slave_repl_offset", -1))
-
-
-def newest(primary):
-    return int(primary.info("replication")["master_repl_offset"])
-
-
-def until_level(replica, began, wanted, watch=lambda: None):
-    """Seconds since `began` once the link is up and the replica has the record wanted() names;
-    watch() is called all the while."""
+def follow(replica, primary, watch=lambda: None):
+    """Seconds from REPLICAOF until the replica has what the primary had by then; watch() is called
+    all the while."""
+    least, began = int(primary.info("replication")["master_repl_offset"]), time.monotonic()
+    replica.call("REPLICAOF", "127.0.0.1", primary.port)
     while True:
-        least = wanted()
-        status, offset = state(replica)
+        found = replica.info("replication")
         seconds = time.monotonic() - began
-        if status == "up" and offset >= least:
+        if found.get("master_link_status") == "up" and int(found["slave_repl_offset"]) >= least:
             return seconds
         if seconds > LEVEL_LIMIT_SECONDS:
             raise RuntimeError(f"a replica was not level after {seconds:.0f} s")
         watch()
         time.sleep(POLL_SECONDS)
-
-
-def follow(replica, primary, port=None, watch=lambda: None):
-    """Seconds from REPLICAOF until the replica has what the primary had by then. The primary is at
-    `port`, if that is not its own."""
-    least, began = newest(primary), time.monotonic()
-    replica.call("REPLICAOF", "127.0.0.1", port or primary.port)
-    return until_level(replica, began, lambda: least, watch)
-
-
-def run_replica_set(context):
-    count = context.count(2_000_000)
-    sets = ("--workload", "set", "--keys", context.count(1_000_000), "--value-size", 150,
-            "--clients", 50, "--pipeline", 16)
-
-    def measure(peer):
-        with peer.start(*options_of(peer), "--repl-backlog-size", "256mb") as primary, \
-                peer.start(*options_of(peer), core=LOAD_CORE) as replica:
-            follow(replica, primary)
-            load(primary, *sets, "--preload-only")
-            measured = load(primary, *sets, "--requests", count, "--warmup", max(count // 10, 1))
-            follow(replica, primary)
-            partial = primary.info("stats")
-            return {"cpu_us": measured["server"]["cpu_us_per_command"],
-                    "throughput": measured["requests_per_second"],
-                    "p99_us": measured["latency_us"]["p99"],
-                    "full_syncs": int(partial["sync_full"])}
-
-    return context.each(measure), {}
 
 
 @contextlib.contextmanager
@@ -105,147 +69,53 @@ def lags(primary, replica, seconds):
     return sorted(found)
 
 
-def run_replica_lag(context):
-    def measure(peer):
-        with peer.start(*options_of(peer)) as primary, \
-                peer.start(*options_of(peer), core=LOAD_CORE) as replica:
-            follow(replica, primary)
-            writes = Load(primary, "--workload", "set", "--keys", context.count(1_000_000),
-                          "--value-size", 150, "--clients", 50, "--rate", 50_000, "--duration",
-                          3600)
-            time.sleep(1.0)
-            found = lags(primary, replica, context.seconds(20))
-            measured = writes.finish()
-        return {**{f"p{share:g}_ms": found[int(len(found) * share / 100)] for share in (50, 99)},
-                "most_ms": found[-1], "throughput": measured["requests_per_second"]}
+def run_replica(context):
+    sets = ("--workload", "set", "--keys", context.count(KEYS))
 
-    return context.each(measure), {}
+    def set_us(primary, replica):
+        used_us = cpu_us(context, primary, 60_000, *sets, "--pipeline", PIPELINE)
+        follow(replica, primary)
+        return used_us
 
+    def lag_ms(primary, replica):
+        writes = Load(primary, *sets, "--rate", 50_000, "--duration", 3600)
+        time.sleep(0.1)
+        found = lags(primary, replica, 0.5)
+        writes.finish()
+        return found[len(found) * 99 // 100]
 
-def full_sync_row(name, title, durability):
-    def run(context):
-        sessions = context.count(2_000_000)
-
-        def measure(peer):
-            kind = "session" if peer.has_sessions else "plain"
-            options = options_of(peer, durability)
-            with peer.start(*options) as primary, \
-                    peer.start(*options, core=LOAD_CORE) as replica:
-                load(primary, "--workload", f"{kind}-create", "--keys", sessions,
-                     "--sessions-per-user", 2, "--expire", 86400, "--preload-only", "--pipeline",
-                     64)
-                seconds = follow(replica, primary)
-                return {"sync_s": seconds, "primary_mib": primary.rss() / MIB,
-                        "replica_mib": replica.rss() / MIB}
-
-        return context.each(measure), {}
-
-    return Row(name, title, run,
-               {"sync_s": "until it follows, s", "primary_mib": "RSS of the primary, MiB",
-                "replica_mib": "RSS of the replica, MiB"},
-               [Goal("sync_s", "ratio", 0.6)])
+    sides = {}
+    for peer in context.peers:
+        primary = context.stack.enter_context(peer.start(*options_of(peer)))
+        replica = context.stack.enter_context(peer.start(*options_of(peer), core=LOAD_CORE))
+        load(primary, *sets, "--preload-only")
+        follow(replica, primary)
+        sides[peer.name] = {probe.__name__: functools.partial(probe, primary, replica)
+                            for probe in (set_us, lag_ms)}
+    return in_turns(context, TURNS, sides), {}
 
 
-def run_sync_load(context):
+def run_sync(context):
     """The replica gives way to the load, so that this measures what the primary does."""
-    sessions = context.count(2_000_000)
-    curves = {}
+    primaries, curves = {}, {}
+    for peer in context.peers:
+        primaries[peer.name] = context.stack.enter_context(peer.start(*options_of(peer)))
+        fill_sessions(context, primaries[peer.name])
 
     def measure(peer):
-        with peer.start(*options_of(peer)) as primary, \
-                peer.start(*options_of(peer), core=LOAD_CORE, background=True) as replica:
-            tokens = os.path.join(primary.folder, "tokens")
-            fill_sessions(primary, sessions, tokens)
-            before = primary.settled_rss()
-            calm = load(primary, *mix(primary, sessions, tokens, context.seconds(5)))
-            during = Load(primary, *mix(primary, sessions, tokens, 3600))
-            time.sleep(1.0)
-            sizes = [resident(primary)]
-            took = follow(replica, primary, watch=lambda: sizes.append(resident(primary)))
-            measured = during.finish()
-        curves[f"{peer.name}, calm"] = thinned(calm["curve_us"])
-        curves[f"{peer.name}, during a full sync"] = thinned(measured["curve_us"])
-        calm_us, during_us = calm["latency_us"]["p99.9"], measured["latency_us"]["p99.9"]
-        return {"p99.9_times": during_us / calm_us, "rss_times": max(sizes) / before,
-                "sync_s": took, "calm_p99.9_us": calm_us, "during_p99.9_us": during_us,
-                "rss_mib": before / MIB}
+        primary = primaries[peer.name]
+        with peer.start(*options_of(peer), core=LOAD_CORE, background=True) as replica:
+            return disturbance(context, primary, functools.partial(follow, replica, primary),
+                               curves)
 
     return context.each(measure), curves
 
 
-def run_cut_link(context):
-    def measure(peer):
-        with peer.start(*options_of(peer, LOG)) as primary, \
-                peer.start(*options_of(peer, LOG), core=LOAD_CORE) as replica, \
-                contextlib.closing(Relay(primary.port)) as link:
-            load(primary, "--workload", "set", "--keys", context.count(1_000_000), "--value-size",
-                 150, "--preload-only", "--pipeline", 64)
-            follow(replica, primary, link.port)
-            writes = Load(primary, "--workload", "set", "--keys", context.count(1_000_000),
-                          "--value-size", 150, "--clients", 50, "--rate", 20_000, "--duration",
-                          3600)
-            time.sleep(1.0)
-            before = primary.info("stats")
-            link.stall()
-            time.sleep(context.seconds(CUT_SECONDS))
-            missing = newest(primary) - state(replica)[1]
-            link.cut()
-            link.mend()
-            seconds = until_level(replica, time.monotonic(), lambda: newest(primary))
-            after = primary.info("stats")
-            writes.finish()
-        more = {name: int(after[name]) - int(before[name])
-                for name in ("sync_full", "sync_partial_ok")}
-        return {"level_s": seconds, "full_syncs": more["sync_full"],
-                "partial_syncs": more["sync_partial_ok"], "missing": missing}
-
-    return context.each(measure), {}
-
-
-def run_follow_redis(context):
-    keys = context.count(2_000_000)
-    source_peer = next(peer for peer in context.peers if peer.name == "redis")
-
-    def measure(peer):
-        with source_peer.start(*options_of(source_peer)) as source, \
-                peer.start(*options_of(peer), core=LOAD_CORE) as copy:
-            load(source, "--workload", "set", "--keys", keys, "--value-size", 150,
-                 "--preload-only", "--pipeline", 64)
-            return {"sync_s": follow(copy, source), "copy_mib": copy.rss() / MIB}
-
-    return context.each(measure), {}
-
-
 ROWS = [
-    Row("replica-set", "SET of 150 B, 50 clients, pipeline 16, with one replica: CPU of the "
-        "primary", run_replica_set,
-        {"cpu_us": "primary's CPU, us a command", "throughput": "requests a second",
-         "p99_us": "p99, us", "full_syncs": "full syncs in all"},
-        [Goal("cpu_us", "ratio", 0.55)]),
-    Row("replica-lag", "how far a replica is behind under 50,000 SETs of 150 B a second: from the "
-        "reply to a write until the replica has answered with it", run_replica_lag,
-        {"p50_ms": "median, ms", "p99_ms": "p99, ms", "most_ms": "most, ms",
-         "throughput": "SETs a second"},
-        [Goal("p99_ms", "own", 5.0)]),
-    full_sync_row("full-sync", "a replica of 2M sessions of 6 fields, two a user: from REPLICAOF "
-                  "until it follows", NOTHING_KEPT),
-    full_sync_row("full-sync-log", "the same where both keep a log on disk", LOG),
-    Row("sync-load", "a full sync of 2M sessions under 5,000 requests a second (80 % get, 15 % "
-        "update, 4 % touch, 1 % list)", run_sync_load,
-        {"p99.9_times": "p99.9 during the sync, times calm",
-         "rss_times": "peak memory of the primary, times before", "sync_s": "the sync took, s",
-         "calm_p99.9_us": "p99.9 calm, us", "during_p99.9_us": "p99.9 during the sync, us",
-         "rss_mib": "RSS before, MiB"},
-        [Goal("p99.9_times", "own", 2.0),
-         Goal("rss_times", "own", 1.05)]),
-    Row("cut-link", f"the link to the replica carries nothing for {CUT_SECONDS} s, then breaks, "
-        "under 20,000 SETs a second", run_cut_link,
-        {"level_s": "from then on until the replica is level, s", "full_syncs": "full syncs",
-         "partial_syncs": "partial syncs", "missing": "what was missing (records; Redis: bytes)"},
-        [Goal("level_s", "own", 2.0),
-         Goal("full_syncs", "own", 0)]),
-    Row("follow-redis", "a redis-server of 2M strings of 150 B is followed: from REPLICAOF until "
-        "all is there", run_follow_redis,
-        {"sync_s": "until it follows, s", "copy_mib": "RSS of the follower, MiB"},
-        [Goal("sync_s", "ratio", 0.8)]),
+    Row("replica", f"SET with one replica; {CLIENTS} clients", run_replica,
+        {"set_us": f"pipeline {PIPELINE}: CPU of the primary, us",
+         "lag_ms": "50,000 a second: until the replica has a write, p99, ms"},
+        [Goal("lag_ms", "own", 5.0)]),
+    Row("full-sync", f"a new replica copies {UNDER_LOAD}", run_sync, DISTURBANCE,
+        DISTURBANCE_GOALS),
 ]

@@ -24,7 +24,5 @@ class Row:
     run: typing.Callable
     metrics: dict
     goals: typing.Sequence[Goal] = ()
-    note: str = ""
-    shown: tuple = ()
     table: typing.Callable[[dict], str] | None = None
     tools: typing.Callable[[], dict[str, str]] = dict

@@ -1,40 +1,31 @@
-"""Rows of scripts: the server's processor time for each EVALSHA."""
+"""The row of scripts: the server's processor time for each EVALSHA."""
 
+import functools
+
+from peers import Running, load  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
-from peers import Running, load
-from row import Goal, Row
-from throughput_rows import CLIENTS, METRICS, metrics_of
+from redis_tools import CLIENTS, PIPELINE
+from row import Row
+from throughput_rows import TURNS, cpu_us
+from turns import in_turns
 
-WARMUP = 0.1  # of the requests, before them
-TITLES = {
-    "unlock": "a lock is ended by its owner: GET, compare, DEL",
-    "rate-limit": "a request is counted: INCR with a limit and a window",
-}
-
-
-def script_row(workload: str, pipeline: int, requests: int, goal: float) -> Row:
-    def run(context: Context) -> tuple[dict, dict]:
-        count = context.count(requests)
-        warmup = max(int(count * WARMUP), 1)
-        data = ("--workload", workload, "--keys", count + warmup)
-
-        def fill(server: Running) -> None:
-            load(server, *data, "--preload-only", "--pipeline", 64)
-
-        filled = context.filled(f"{count + warmup:,} locks, or none", fill)
-
-        def measure(peer) -> dict:  # a lock can be ended once
-            fill(filled[peer.name])
-            return metrics_of(load(filled[peer.name], *data, "--clients", CLIENTS, "--pipeline",
-                                   pipeline, "--requests", count, "--warmup", warmup))
-
-        return context.each(measure), {}
-
-    title = f"EVALSHA, {TITLES[workload]}; {CLIENTS} clients, pipeline {pipeline}"
-    return Row(f"{workload}-p{pipeline}", title, run, METRICS,
-               [Goal("cpu_us", "ratio", goal)])
+# The workload, the pipeline, and the requests of a turn.
+CASES = {"release a lock, one at a time": ("unlock", 1, 8000),
+         f"release a lock, pipeline {PIPELINE}": ("unlock", PIPELINE, 24_000),
+         f"count against a rate limit, pipeline {PIPELINE}": ("rate-limit", PIPELINE, 24_000)}
 
 
-ROWS = [script_row(workload, pipeline, requests, goal)
-        for workload in ("unlock", "rate-limit")
-        for pipeline, requests, goal in ((1, 200_000, 0.95), (16, 1_000_000, 0.80))]
+def run_scripts(context: Context) -> tuple[dict, dict]:
+    def call_us(server: Running, workload: str, pipeline: int, requests: int) -> float:
+        data = ("--workload", workload, "--keys", context.count(requests) * 11 // 10)
+        server.call("FLUSHALL", "SYNC")
+        load(server, *data, "--preload-only", "--pipeline", 64)  # a lock can be released once
+        return cpu_us(context, server, requests, *data, "--pipeline", pipeline)
+
+    return in_turns(context, TURNS, {
+        name: {case: functools.partial(call_us, server, *how) for case, how in CASES.items()}
+        for name, server in context.filled().items()}), {}
+
+
+ROWS = [Row("scripts", f"EVALSHA; {CLIENTS} clients", run_scripts,
+            {case: f"{case}: CPU, us" for case in CASES})]

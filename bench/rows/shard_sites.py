@@ -16,10 +16,6 @@ from resp import Connection
 SLOTS = 16384
 
 
-def pinned(core: int | None) -> tuple[str, ...]:
-    return () if core is None else ("taskset", "-c", str(core))
-
-
 def ask(port: int, *words: str | int) -> typing.Any:
     client = Connection(port, timeout=60)
     try:
@@ -29,11 +25,10 @@ def ask(port: int, *words: str | int) -> typing.Any:
 
 
 class Shards:
-    """Shards of ours, on any core or all on one."""
+    """Shards of ours."""
 
-    def __init__(self, count: int, replicas: int = 0, core: int | None = None) -> None:
+    def __init__(self, count: int, replicas: int = 0) -> None:
         self.replicas = replicas
-        self.core = core
         self.nodes: list[Node] = []
         self.grow(count)
 
@@ -57,7 +52,6 @@ class Shards:
     def start_nodes(self, count: int) -> None:
         while len(self.nodes) < count * (1 + self.replicas):
             node = Node()
-            node.under = pinned(self.core)
             joins = (["--cluster-join", f"127.0.0.1:{self.nodes[0].link_port}"] if self.nodes
                      else ["--cluster-replicas", str(self.replicas)])
             node.start(*joins, *peers.LOG)
@@ -73,11 +67,6 @@ class Shards:
     def aware_port(self) -> int:
         return int(self.nodes[0].client_port)
 
-    def owner_of(self, slot: int) -> servers.Server:
-        port = owners(self.aware_port())[slot]
-        return next(self.server(number) for number, node in enumerate(self.nodes)
-                    if node.client_port == port)
-
     def stop(self) -> None:
         for node in self.nodes:
             node.kill()
@@ -87,21 +76,20 @@ class Shards:
 class RedisCluster:
     """A cluster of Redis or Valkey. Slots move in the fastest way that the server has."""
 
-    def __init__(self, binary: str, count: int, replicas: int = 0, core: int | None = None) -> None:
+    def __init__(self, binary: str, count: int, replicas: int = 0) -> None:
         self.binary = binary
         self.replicas = replicas
-        self.core = core
         self.running: list[servers.Server] = []
         self.masters: list[servers.Server] = []
         for number in range(count):
             self.add_shard(range(SLOTS * number // count, SLOTS * (number + 1) // count))
-        self.await_agreement()
+        self.add_replicas(self.masters)
 
     def start(self) -> servers.Server:
         folder = tempfile.mkdtemp(prefix="cloakroom-bench-")
         port, bus_port = servers.free_port(), servers.free_port()
         server = servers.Server(
-            [*pinned(self.core), self.binary, "--port", str(port), "--cluster-port", str(bus_port),
+            [self.binary, "--port", str(port), "--cluster-port", str(bus_port),
              "--dir", folder, "--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0",
              *peers.LOG], port, folder, True)
         if self.running:
@@ -109,17 +97,20 @@ class RedisCluster:
         self.running.append(server)
         return server
 
-    def add_shard(self, slots: range) -> servers.Server:
+    def add_shard(self, slots: range) -> None:
         master = self.start()
         self.masters.append(master)
         if slots:
             ask(master.port, "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
-        for _ in range(self.replicas):
-            port = self.start().port
-            wait_for(lambda: self.id_of(master).encode() in ask(port, "CLUSTER", "NODES"), 60)
-            ask(port, "CLUSTER", "REPLICATE", self.id_of(master))
+
+    def add_replicas(self, masters: list[servers.Server]) -> None:
+        follows = {self.start().port: self.id_of(master) for master in masters * self.replicas}
+        for port, master in follows.items():
+            wait_for(lambda: master.encode() in ask(port, "CLUSTER", "NODES"), 60)
+            ask(port, "CLUSTER", "REPLICATE", master)
+        for port in follows:
             wait_for(lambda: b"master_link_status:up" in ask(port, "INFO", "replication"), 60)
-        return master
+        self.await_agreement()
 
     @staticmethod
     def id_of(server: servers.Server) -> str:
@@ -138,13 +129,15 @@ class RedisCluster:
     def prepare(self) -> None:
         """Starts the nodes of a further shard, which has no slots yet."""
         self.add_shard(range(0))
-        self.await_agreement()
+        self.add_replicas(self.masters[-1:])
 
     def level(self) -> None:
         """Gives the newest shard its share: the first slots of each other one."""
         *givers, taker = self.masters
         count = SLOTS // len(self.masters) // len(givers)
-        if not ask(taker.port, "COMMAND", "INFO", "cluster|migrateslots")[0]:
+        pushes, pulls = ask(taker.port, "COMMAND", "INFO", "cluster|migrateslots",
+                            "cluster|migration")
+        if not pushes and not pulls:
             subprocess.run(
                 ["redis-cli", "--cluster", "reshard", f"127.0.0.1:{givers[0].port}",
                  "--cluster-from", ",".join(map(self.id_of, givers)), "--cluster-to",
@@ -153,17 +146,17 @@ class RedisCluster:
             return
         for giver in givers:
             first = owners(giver.port).index(giver.port)
-            ask(giver.port, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, first + count - 1,
-                "NODE", self.id_of(taker))
-        while owners(taker.port).count(taker.port) < count * len(givers):
-            time.sleep(0.05)
+            last = first + count - 1
+            if pushes:
+                ask(giver.port, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE",
+                    self.id_of(taker))
+            else:  # a node of Redis runs one import at a time
+                ask(taker.port, "CLUSTER", "MIGRATION", "IMPORT", first, last)
+                wait_for(lambda: owners(taker.port)[last] == taker.port, 120)
+        wait_for(lambda: owners(taker.port).count(taker.port) == count * len(givers), 120)
 
     def aware_port(self) -> int:
         return int(self.masters[0].port)
-
-    def owner_of(self, slot: int) -> servers.Server:
-        port = owners(self.aware_port())[slot]
-        return next(server for server in self.masters if server.port == port)
 
     def stop(self) -> None:
         for server in self.running:

@@ -3,7 +3,6 @@
 import pathlib
 import shutil
 import tempfile
-import time
 import typing
 
 import peers
@@ -24,14 +23,8 @@ class Site(typing.Protocol):
 
     def kill(self, number: int) -> None: ...
 
-    def revive(self, number: int) -> None:
-        """Starts a server that was killed. Returns when it could replace another one."""
-
     def hand_over(self) -> None:
         """Has another server become the primary, as planned."""
-
-    def cpu_s(self) -> float:
-        """The processor time of all processes so far."""
 
     def stop(self) -> None: ...
 
@@ -70,10 +63,6 @@ class Cluster:
 
     def kill(self, number: int) -> None:
         self.nodes[number].kill()
-
-    def revive(self, number: int) -> None:
-        self.nodes[number].start(*peers.LOG)
-        wait_for(lambda: is_whole(self.nodes[number], 3))
 
     def hand_over(self) -> None:
         self.nodes[(self.primary() + 1) % 3].call("CLUSTER", "FAILOVER")
@@ -162,23 +151,13 @@ class SentinelSite:
         process.kill()
         process.wait()
 
-    def revive(self, number: int) -> None:
-        self.running[number] = self.start(number)  # a Sentinel has it follow the master
-        wait_for(lambda: self.has_replicas(self.primary(), 2), 120)
-
     def hand_over(self) -> None:
         before = self.master_port()
-        while True:
-            try:
-                self.ask(3, "SENTINEL", "FAILOVER", self.NAME)
-                break
-            except ReplyError:  # the last one is not over
-                time.sleep(0.1)
+        # Valkey's Sentinel can have the primary pause its writes until the replica is level.
+        can_pause = any(b"COORDINATED" in line for line in self.ask(3, "SENTINEL", "HELP"))
+        self.ask(3, "SENTINEL", "FAILOVER", self.NAME, *["COORDINATED"] * can_pause)
         wait_for(lambda: self.master_port() != before, 120)
         wait_for(lambda: self.has_replicas(self.primary(), 2), 120)
-
-    def cpu_s(self) -> float:
-        return cpu_s(self.running)
 
     def stop(self) -> None:
         for server in self.running:

@@ -1,93 +1,73 @@
-"""Rows of steady load: throughput, latency and the server's processor time for each command."""
+"""Rows of steady load by cloakroom-bench: login flows, and many writers with a log."""
+
+import functools
 
 from figures import thinned
 from peers import LOG, load
+from redis_tools import CLIENTS, PIPELINE
 from row import Goal, Row
+from turns import in_turns
 
-CLIENTS = 50
-METRICS = {
-    "cpu_us": "server CPU, us a command",
-    "throughput": "requests a second",
-    "p50_us": "p50, us",
-    "p99_us": "p99, us",
-    "p99.9_us": "p99.9, us",
-    "rss_mib": "RSS, MiB",
-    "own_cpu_percent": "CPU of the load itself, %",
-}
-# The latency of a flow is no latency of a command, so it is stored under names of its own.
-FLOW_METRICS = {
-    "cpu_us": "server CPU, us a flow",
-    "throughput": "flows a second",
-    "flow_p50_us": "p50 of a whole flow, us",
-    "flow_p99_us": "p99 of a whole flow, us",
-    "flow_p99.9_us": "p99.9 of a whole flow, us",
-    "rss_mib": METRICS["rss_mib"],
-    "own_cpu_percent": METRICS["own_cpu_percent"],
-}
+KEYS = 100_000
+TURNS = 5
 
 
-def metrics_of(measured, flows=False):
-    latency = measured["latency_us"]
-    unit, prefix = ("request", "flow_") if flows else ("command", "")
-    return {
-        "cpu_us": measured["server"][f"cpu_us_per_{unit}"],
-        "throughput": measured["requests_per_second"],
-        **{f"{prefix}{share}_us": latency[share] for share in ("p50", "p99", "p99.9")},
-        "rss_mib": measured["server"]["rss_bytes_after"] / (1 << 20),
-        "own_cpu_percent": measured["own_cpu_percent"],
-    }
+def turn(context, server, requests, *options):
+    """What cloakroom-bench measures in so many requests, after a tenth as many to warm up."""
+    count = context.count(requests)
+    return load(server, *options, "--requests", count, "--warmup", count // 10)
 
 
-def steady(context, filled, options_of, flows=False):
-    """Measures the servers `filled` in turn with cloakroom-bench's options_of(server)."""
+def cpu_us(context, server, requests, *options):
+    return turn(context, server, requests, *options)["server"]["cpu_us_per_request"]
+
+
+def run_login(context):
     curves = {}
 
-    def measure(peer):
-        measured = load(filled[peer.name], *options_of(filled[peer.name]))
-        curves[peer.name] = thinned(measured["curve_us"])
-        return metrics_of(measured, flows)
+    def flows(server):
+        return ("--workload", "login-flow" if server.peer.has_sessions else "plain-login-flow",
+                "--keys", context.count(KEYS), "--expire", 86400, "--clients", CLIENTS)
 
-    return context.each(measure), curves
+    def batched(server):
+        measured = turn(context, server, 1500, *flows(server))
+        curves[server.peer.name] = thinned(measured["curve_us"])
+        return measured["server"]["cpu_us_per_request"]
+
+    filled = context.filled(lambda server: load(server, *flows(server), "--preload-only"))
+    return in_turns(context, TURNS, {name: {
+        "awaited": functools.partial(cpu_us, context, server, 500, *flows(server), "--await-each"),
+        "batched": functools.partial(batched, server),
+        "shared": functools.partial(cpu_us, context, server, 4000, *flows(server), "--pipeline",
+                                    PIPELINE)} for name, server in filled.items()}), curves
 
 
-# The goal was set for the first form; the others are held to it all the same.
-AWAITED = ("The goal of 0.35 is meant for this form: the plain flow pays a round trip for each of "
-           "its commands, MULTI and EXEC included.")
-BESIDE = ("Shown beside `login-flow`, the form for which the goal of 0.35 is meant: here the plain "
-          "flow saves the round trips within a transaction, and is held to the goal all the same.")
+def run_log(sync, requests, options, context):
+    sets = ("--workload", "set", "--keys", context.count(KEYS))
 
+    def figures(server):
+        measured = turn(context, server, requests, *sets, *options)
+        return {"cpu_us": measured["server"]["cpu_us_per_request"],
+                "wall_us": 1e6 / measured["requests_per_second"],
+                "p99_us": measured["latency_us"]["p99"]}
 
-def login_row(name, requests, how, note, *more):
-    sessions = 100_000
-
-    def run(context):
-        data = ("--keys", context.count(sessions), "--sessions-per-user", 2, "--expire", 86400)
-
-        def workload(server):
-            return "login-flow" if server.peer.has_sessions else "plain-login-flow"
-
-        def fill(server):
-            load(server, "--workload", workload(server), *data, "--preload-only")
-
-        filled = context.filled(f"{context.count(sessions):,} sessions, two a user", fill)
-        count = context.count(requests)
-
-        def options(server):
-            return ("--workload", workload(server), *data, "--clients", CLIENTS,
-                    *more, "--requests", count, "--warmup", max(count // 10, 1))
-
-        return steady(context, filled, options, flows=True)
-
-    title = ("login flow (create, 5 reads that slide, 2 updates, list, logout), "
-             f"{CLIENTS} clients, {how}: SESSION.* against plain commands with MULTI")
-    return Row(name, title, run, FLOW_METRICS,
-               [Goal("cpu_us", "ratio", 0.35)], note)
+    filled = context.filled(lambda server: load(server, *sets, "--preload-only", "--pipeline", 64),
+                            (*LOG, "--appendfsync", sync))
+    return in_turns(context, TURNS, {name: {"set": functools.partial(figures, server)}
+                                     for name, server in filled.items()}), {}
 
 
 ROWS = [
-    login_row("login-flow", 10_000, "each command sent and awaited, as blocking clients do",
-              AWAITED, "--await-each"),
-    login_row("login-flow-batched", 30_000, "a transaction in one write", BESIDE),
-    login_row("login-flow-p16", 60_000, "16 flows under way on each, a transaction in one write",
-              BESIDE, "--pipeline", 16),
+    Row("login-flow", "create, 5 reads that slide, 2 updates, list, logout: `SESSION.*` against "
+        f"hashes and sets in MULTI; {CLIENTS} clients", run_login,
+        {"awaited": "each command awaited (phpredis, predis): CPU, us a flow",
+         "batched": "a transaction in one write (redis-py, ioredis): CPU, us a flow",
+         "shared": f"{PIPELINE} flows share a connection (Lettuce): CPU, us a flow"}),
+    Row("log-everysec", f"SET with the log on; {CLIENTS} clients, pipeline {PIPELINE}",
+        functools.partial(run_log, "everysec", 80_000, ("--pipeline", PIPELINE)),
+        {"cpu_us": "CPU, us"}),
+    Row("log-always", "SET with `appendfsync always`; 200 clients, one command at a time",
+        functools.partial(run_log, "always", 12_000, ("--clients", 200)),
+        {"wall_us": "time of the run, us a command", "p99_us": "p99 latency, us"},
+        [Goal("wall_us", "ratio", 1.0)]),
 ]

@@ -1,72 +1,49 @@
 """Rows with TLS: the server's processor time for each command, and for each new connection."""
 
-import contextlib
+import functools
 import pathlib
 import tempfile
-import typing
 
 # This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
 from peers import NOTHING_KEPT, load, servers  # type: ignore[attr-defined]
 from certificates import RSA, Authority
 from context import Context
+from redis_tools import CLIENTS, PIPELINE
 from row import Row
-from throughput_rows import CLIENTS, METRICS, steady
+from throughput_rows import KEYS, cpu_us
+from turns import in_turns
 
-KEYS = 1_000_000  # as in the rows without TLS
-CONNECTING_CLIENTS = 8
-CONNECTION_METRICS = {**METRICS, "cpu_us": "server CPU, us a connection",
-                      "throughput": "connections a second"}
+TURNS = 3
+RECONNECT = ("--clients", 8, "--reconnect", "--group", "X25519")
+# The requests of a turn, and their options.
+COMMANDS: dict[str, tuple] = {
+    f"GET, {CLIENTS} clients, one at a time": (6000,),
+    f"GET, pipeline {PIPELINE}": (40_000, "--pipeline", PIPELINE)}
+CONNECTIONS: dict[str, tuple] = {"a new connection with one GET": (80, *RECONNECT),
+                                 "one that resumes a session": (160, *RECONNECT, "--resume")}
 
 
-def measure(context: Context, mutual: bool, *options: object) -> typing.Any:
+def run_tls(mutual: bool, cases: dict[str, tuple], context: Context) -> tuple[dict, dict]:
     """Each peer gets a tls-port, and is filled through its plain port."""
-    data = ("--keys", context.count(KEYS), "--value-size", 150)
-    with contextlib.ExitStack() as stack:
-        ca = Authority(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()), "ca"), RSA)
-        shown = ca.cli_options() if mutual else ["--tls", "--cacert", ca.cert]
-        running = {}
-        for peer in context.peers:
-            port = servers.free_port()
-            server = running[peer.name] = stack.enter_context(peer.start(
-                *NOTHING_KEPT, "--tls-port", str(port), *ca.server_options(),
-                "--tls-auth-clients", "yes" if mutual else "no"))
-            load(server, *data, "--preload-only", "--pipeline", 64)
-            server.port = port
-        return steady(context, running, lambda _: ("--workload", "get", *data, *shown, *options))
+    data = ("--keys", context.count(KEYS))
+    folder = context.stack.enter_context(tempfile.TemporaryDirectory())
+    ca = Authority(pathlib.Path(folder, "ca"), RSA)
+    shown = ca.cli_options() if mutual else ["--tls", "--cacert", ca.cert]
+    sides = {}
+    for peer in context.peers:
+        port = servers.free_port()
+        server = context.stack.enter_context(peer.start(
+            *NOTHING_KEPT, "--tls-port", str(port), *ca.server_options(),
+            "--tls-auth-clients", "yes" if mutual else "no"))
+        load(server, *data, "--preload-only", "--pipeline", 64)
+        server.port = port
+        sides[peer.name] = {case: functools.partial(cpu_us, context, server, *how, *data, *shown)
+                            for case, how in cases.items()}
+    return in_turns(context, TURNS, sides), {}
 
 
-def amount(context: Context, requests: int) -> tuple[object, ...]:
-    count = context.count(requests)
-    return ("--requests", count, "--warmup", max(count // 10, 1))
-
-
-def command_row(pipeline: int, requests: int) -> Row:
-    def run(context: Context) -> typing.Any:
-        return measure(context, True, "--clients", CLIENTS, "--pipeline", pipeline,
-                       *amount(context, requests))
-
-    return Row(f"tls-get-p{pipeline}",
-               f"GET of 150 B over TLS 1.3, {CLIENTS} clients, pipeline {pipeline}", run, METRICS,
-               [], shown=("cpu_us",))
-
-
-def connection_row(name: str, how: str, mutual: bool, *more: str, group: str = "X25519") -> Row:
-    def run(context: Context) -> typing.Any:
-        return measure(context, mutual, "--clients", CONNECTING_CLIENTS, "--reconnect", *more,
-                       "--group", group, *amount(context, 2000))
-
-    return Row(name, f"a new connection with TLS 1.3 for each GET, RSA-2048, {group}, {how}",
-               run, CONNECTION_METRICS, [], shown=("cpu_us",))
-
-
-ROWS = [
-    command_row(1, 300_000),
-    command_row(16, 2_000_000),
-    connection_row("tls-connect", "clients without certificates", False),
-    connection_row("tls-connect-mutual", "clients with certificates", True),
-    connection_row("tls-resume", "resumed sessions of clients without certificates", False,
-                   "--resume"),
-    connection_row("tls-resume-mutual", "resumed sessions of clients with certificates", True,
-                   "--resume"),
-    connection_row("tls-connect-p384", "clients without certificates", False, group="P-384"),
-]
+ROWS = [Row(name, title, functools.partial(run_tls, mutual, cases),
+            {case: f"{case}: CPU, us" for case in cases})
+        for name, title, mutual, cases in (
+            ("tls", "clients without certificates", False, COMMANDS | CONNECTIONS),
+            ("tls-mutual", "clients with certificates", True, CONNECTIONS))]

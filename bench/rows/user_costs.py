@@ -16,10 +16,9 @@ from shard_sites import Shards
 from turns import Probe, Stopwatch, in_turns, median_of
 
 USERS = 100_000
-TURNS = 15
+TURNS = 7
 # The names of four fields, by how many of them are unique.
-NAMES = [("mail", "nick", "name", "pw"), ("email", "nick", "name", "pw"),
-         ("email", "username", "name", "pw")]
+NAMES = {0: ("mail", "nick", "name", "pw"), 2: ("email", "username", "name", "pw")}
 
 
 def creation(user: int, unique: int) -> tuple:
@@ -64,12 +63,13 @@ class Site:
         actions: dict[str, tuple[int, typing.Callable[[], object]]] = {
             "login": (200, self.login), "get": (100, self.get), "find": (100, self.find),
             **{f"create_{unique}": (20, functools.partial(self.create, unique))
-               for unique in range(len(NAMES))}}
+               for unique in NAMES}}
         return {name: median_of(count, self.watch.probe(action))
                 for name, (count, action) in actions.items()}
 
 
-def measure(context: Context) -> dict[str, list[float]]:
+def measure(context: Context) -> list[dict[str, list[float]]]:
+    """The figures of one server, and those of three shards."""
     count = context.count(USERS)
     with contextlib.ExitStack() as stack:
         alone = stack.enter_context(context.peer(OURS).start(*LOG, core=None))
@@ -85,5 +85,4 @@ def measure(context: Context) -> dict[str, list[float]]:
         scans = in_turns(context, 1, {side: {"scan": site.watch.probe(site.scan)}
                                       for side, site in sites.items()})
         rest = in_turns(context, TURNS, {side: site.probes() for side, site in sites.items()})
-    return {f"{metric}_{side}": values for side in sites
-            for metric, values in (rest[side] | scans[side]).items()}
+    return [rest[side] | scans[side] for side in sites]

@@ -17,7 +17,7 @@ from context import Context
 from made_up_tables import COLUMNS, NS, user_of
 from turns import in_turns
 
-USERS = 1_000_000
+USERS = 250_000
 
 
 def import_s(peer: Peer, file: pathlib.Path, count: int) -> float:

@@ -27,6 +27,7 @@ LOAD = servers.ROOT / "bench" / "rows"
 sys.path.insert(0, str(LOAD))
 
 import bench  # noqa: E402
+import command_rows  # noqa: E402
 import curves  # noqa: E402
 import figures  # noqa: E402
 import one_row_or_two  # noqa: E402
@@ -35,8 +36,6 @@ import peers  # noqa: E402
 import postgres  # noqa: E402
 import results  # noqa: E402
 import sqlite_forms  # noqa: E402
-import throughput_rows  # noqa: E402
-import turn_samples  # noqa: E402
 import user_import  # noqa: E402
 from context import Context  # noqa: E402
 
@@ -77,18 +76,6 @@ class Figures(unittest.TestCase):
         thin = figures.thinned(curve, 10)
         self.assertEqual((len(thin), thin[0], thin[-1]), (10, curve[0], curve[-1]))
         self.assertEqual(figures.thinned(curve[:5], 10), curve[:5])
-
-    def test_the_longest_turn_is_counted_in_samples(self):
-        lines = ["7 cpu-clock/freq=20000/: "] * 9  # before the first turn
-        for samples in [2, 5, 3]:
-            lines += [" 7 syscalls:sys_exit_epoll_wait: "]
-            lines += ["  7 cpu-clock/freq=20000/: "] * samples + [" 8 cpu-clock/freq=20000/: "]
-            lines += [" 8 syscalls:sys_enter_epoll_wait: ", "7 syscalls:sys_enter_epoll_wait: "]
-            lines += ["7 cpu-clock/freq=20000/: "] * 20  # while it waits
-        longest = turn_samples.longest_turns(lines, 7)
-        self.assertAlmostEqual(longest.loop_ms, 0.25)
-        self.assertAlmostEqual(longest.process_ms, 0.3)
-        self.assertIsNone(turn_samples.longest_turns(lines, 6))
 
     def test_plots_are_xml_whatever_they_show(self):
         for points in ([[1, 5.0]], [[0.5, 0.2], [0.999, 7e6], [1, 9e6]], [[1 - 1e-8, 5], [1, 6]],
@@ -350,40 +337,47 @@ class Page(unittest.TestCase):
     def write(self, name, rows=bench.ROWS, kernel="k", **others):
         """Enters a ratio of 0.7, and returns the page."""
         row = next(row for row in rows if row.name == name)
-        measured = {"cloakroom": {"cpu_us": [7]}, "redis": {"cpu_us": [10]}, **others}
+        measured = {"cloakroom": dict.fromkeys(row.metrics, [7]),
+                    "redis": dict.fromkeys(row.metrics, [10]), **others}
         page.write(self.page, row, rows, results.save(
             self.folder / "raw", row, measured, {"cloakroom": [[1, 5.0]]},
             {"commit": "c0ffee", "versions": {"kernel": kernel}, "runs": 1, "scale": 1,
-             "command": "run it"}))
+             "tools": {}}))
         return self.page.read_text("utf-8")
 
-    def test_the_page_has_only_rows_that_exist_and_each_once(self):
+    def test_the_page_has_each_row_once(self):
         names = re.findall(r"^\| \*\*(.*?)\*\*", self.page.read_text("utf-8"), re.MULTILINE)
-        self.assertEqual(sorted(names), sorted(self.rows.keys() & names))
+        self.assertCountEqual(names, [row.name for row in bench.ROWS if not row.table])
 
     def test_a_row_replaces_its_own_lines_and_no_others(self):
-        before = self.page.read_text("utf-8").splitlines()
-        after = self.write("get-p1").splitlines()
-        self.assertTrue(after.pop(-2).endswith(": kernel: k"), "the last of the setups")
-        changed = [new for old, new in zip(before, after, strict=True) if old != new]
-        self.assertEqual(len(changed), 2)
-        self.assertRegex(changed[0], r"^\| \*\*get-p1\*\* .*\(1 run, c0ffee, setup \d+\)")
-        self.assertIn("| 7.00 | 10.0 | 0.700 | ratio ≤ 0.88 |", changed[1])
+        self.write("set-p16")
+        before = self.write("get-p16", redis={"cpu_us": [14]}).splitlines()
+        after = self.write("get-p16").splitlines()
+        self.assertTrue(after[-2].endswith(": commit c0ffee; 1 run; kernel: k"), "the last setup")
+        self.assertEqual([pair for pair in zip(before, after, strict=True) if len(set(pair)) > 1], [
+            ("| | CPU, us | 7.00 | 14.0 redis | 0.500 | ratio ≤ 0.6 |",
+             "| | CPU, us | 7.00 | 10.0 redis | 0.700 | ratio ≤ 0.6, **missed** |")])
+
+    def test_each_figure_is_held_against_the_server_that_is_best_in_it(self):
+        text = self.write("session-get", other={"full": [5], "brief": [20]})
+        self.assertIn("| 7.00 | 5.00 other | **1.40** | ratio ≤ 0.85, **missed** |", text)
+        self.assertIn("| 7.00 | 10.0 redis | 0.700 | ratio ≤ 0.6, **missed** |", text)
 
     def test_what_a_row_had_from_its_last_run_goes(self):
-        text = self.write("get-p1", kernel="old", other={"cpu_us": [14]})
-        self.assertIn("| against other |  | 14.0 | 0.500 |", text)
-        self.assertNotRegex(self.write("get-p1"), "against other|kernel: old")
+        self.assertRegex(self.write("get-p16", kernel="old", other={"cpu_us": [8]}),
+                         "(?s)8.00 other.*kernel: old")
+        self.assertNotRegex(self.write("get-p16"), "8.00 other|kernel: old")
 
     def test_a_new_row_follows_the_one_before_it(self):
-        first = self.rows["get-p1"]
+        first = self.rows["get-p16"]
+        self.write("get-p16")
         text = self.write("new", [first, dataclasses.replace(first, name="new")])
-        self.assertRegex(text, r"\*\*get-p1\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p1\*\*")
+        self.assertRegex(text, r"\*\*get-p16\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p16\*\*")
 
     def test_only_the_plots_that_the_page_shows_are_drawn_beside_it(self):
-        self.write("get-p1")
-        self.write("set-p1")
-        self.assertEqual(os.listdir(self.folder / "plots"), ["get-p1.svg"])
+        self.write("image")
+        self.write("full-sync")
+        self.assertEqual(os.listdir(self.folder / "plots"), ["image.svg"])
 
     def test_a_table_of_its_own_goes_between_its_marks_in_any_page(self):
         other = self.folder / "other.md"
@@ -392,23 +386,12 @@ class Page(unittest.TestCase):
         row = dataclasses.replace(self.rows["get-p1"], table=lambda _: "new\n")
         self.assertEqual(self.write("get-p1", [row]), before)
         self.assertRegex(other.read_text("utf-8"), r"^a\n<!-- bench get-p1 -->\nnew\n\n"
-                         r"`run it`: .*\(1 run, c0ffee; kernel: k\)\n<!-- end -->\nz\n$")
+                         r"`./dev bench get-p1`: .*c0ffee; 1 run; kernel: k\)\.\n<!-- end -->\nz\n$")
 
     def test_each_table_of_its_own_has_one_place_in_the_docs(self):
         docs = "".join(each.read_text("utf-8") for each in bench.REPORT.parent.glob("*.md"))
         self.assertCountEqual(re.findall(r"^<!-- bench (.*) -->$", docs, re.MULTILINE),
                               [row.name for row in bench.ROWS if row.table])
-
-    # A goal that was set for one form of a flow stands beside other forms of it too.
-    def test_a_row_says_which_form_its_goal_is_meant_for(self):
-        self.page.unlink()
-        flows = [row for row in throughput_rows.ROWS if row.name.startswith("login-flow")]
-        self.assertEqual(len(flows), 3)
-        for row in flows:
-            text = self.write(row.name)
-            self.assertIn("0.35 is meant", row.note)
-            self.assertIn(row.note, text)
-        self.assertEqual(text.count("0.35, **missed**"), 3, "what is not met is said")
 
 
 class Peers(unittest.TestCase):
@@ -440,20 +423,39 @@ class Orchestrator(unittest.TestCase):
     def test_rows_are_measured_kept_and_rendered(self):
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "figures.md")
-            for row in ("get-p16", "rss-sessions", "full-sync", "tls-resume-mutual",
-                        "collections-p16"):
-                done = self.run_bench(row, "--runs", 1, "--scale", 0.001, "--out", report)
-                self.assertEqual(done.returncode, 0, done.stderr)
+            done = self.run_bench(*(row.name for row in command_rows.ROWS), "login-flow", "scripts",
+                                  "rss-sessions", "full-sync", "tls-mutual", "collections-p16",
+                                  "--runs", 1, "--scale", 0.001, "--out", report)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn("compares with: Redis server", done.stderr)
             stored = json.loads((report.parent / "get-p16.json").read_text("utf-8"))
             self.assertEqual(sorted(stored["measured"]), ["cloakroom", "redis"])
             self.assertEqual(len(stored["measured"]["redis"]["cpu_us"]), 1)
-            ElementTree.parse(report.parent / "get-p16.svg")
+            ElementTree.parse(report.parent / "login-flow.svg")
             self.assertRegex(stored["commit"], "^([0-9a-f]{10}(-dirty)?|unknown)$")
             text = report.read_text("utf-8")
-            self.assertIn("./dev bench get-p16", stored["command"])
             for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
-                             f"(1 run at scale 0.001, {stored['commit']}, setup 1)"):
+                             f"Setup 1: commit {stored['commit']}; 1 run at scale 0.001"):
                 self.assertIn(expected, text)
+
+    def test_reads_that_miss_are_not_measured(self):
+        context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.001)
+        with context.stack:
+            server = command_rows.with_strings(context)[peers.OURS]
+            server.call("DEL", *sorted(server.call("KEYS", "*"))[-10:])
+            with self.assertRaisesRegex(RuntimeError, "GET misses"):
+                command_rows.hit_cpu_us(context, server, command_rows.GET, 16)
+
+    def test_only_figures_against_both_new_peers_are_published(self):
+        valkey, redis = "Valkey server v=10.0.1", "Redis server v=8.0.2"
+        with unittest.mock.patch.object(results, "unfit_tree", lambda _: ""):
+            self.assertEqual(bench.unfit_for_report(1, [redis, valkey]), "")
+            self.assertIn("Valkey 9.1", bench.unfit_for_report(1, [redis]))
+            self.assertIn("Redis 8.0", bench.unfit_for_report(1, ["Redis server v=7.0.15", valkey]))
+
+    def test_the_last_peer_of_a_name_counts(self):
+        found = bench.all_peers(None, ["redis=/bin/false", "redis=/bin/true"])
+        self.assertEqual([(peer.name, peer.binary) for peer in found[1:]], [("redis", "/bin/true")])
 
     def test_the_rows_of_tables_have_all_their_figures(self):
         rows = [row for row in bench.ROWS if re.match("ids|users|friend|rss-friend", row.name)]
@@ -470,7 +472,7 @@ class Orchestrator(unittest.TestCase):
         self.assertRegex(text, r"3 shards \| one row, full pass .* \| 1,000 \| 3 \|")
         self.assertRegex(text, r"3 shards \| two rows.* \| 20 \| 1 \|")
         self.assertIn("MULTI-INDEX OR", text)
-        self.assertEqual("against postgresql" in text, postgres.programs() is not None)
+        self.assertEqual(" postgresql |" in text, postgres.programs() is not None)
 
     def test_an_express_page_is_measured_with_both_stores(self):
         with tempfile.TemporaryDirectory() as folder:
@@ -529,7 +531,7 @@ class Orchestrator(unittest.TestCase):
                                   "name another report with --out"),
                                  (("--out", LOAD / "README.md"), "no table of figures"),
                                  (("--peer", "x"), "NAME=BINARY"),
-                                 (("--peer", "redis=/bin/true"), "taken"),
+                                 (("--peer", "cloakroom=/bin/true"), "taken"),
                                  (("--peer", "other=/nowhere"), "cannot run"),
                                  (("--peer", "other=/tmp"), "cannot run")]:
             done = self.run_bench(*arguments)
