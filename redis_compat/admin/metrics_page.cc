@@ -8,6 +8,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/versions.h"
+#include "store/base/main_thread_usage.h"
 #include "store/base/number.h"
 
 namespace cloakroom {
@@ -15,9 +16,7 @@ namespace {
 
 using enum MetricsText::Type;
 
-double CpuSeconds(int who) {
-  rusage usage{};
-  ::getrusage(who, &usage);
+double CpuSeconds(const rusage& usage) {
   const auto us = [](const timeval& time) {
     return int64_t{time.tv_sec} * 1'000'000 + time.tv_usec;
   };
@@ -52,10 +51,12 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
   text.Gauge("start_time_seconds", "Unix time at which the process has started.",
              SecondsOfMs(source.started_wall_ms));
   text.Gauge("ready", "Whether clients are served, as /readyz says.", source.ready ? 1 : 0);
-  text.Counter("cpu_seconds_total", "Processor time of all threads.", CpuSeconds(RUSAGE_SELF));
+  rusage all{};
+  ::getrusage(RUSAGE_SELF, &all);
+  text.Counter("cpu_seconds_total", "Processor time of all threads.", CpuSeconds(all));
   text.Counter("main_thread_cpu_seconds_total",
                "Processor time of the thread that executes all commands.",
-               CpuSeconds(RUSAGE_THREAD));
+               CpuSeconds(MainThreadUsage()));
   text.Histogram("loop_turn_duration_seconds",
                  "How long turns of the event loop last. Clients wait meanwhile.",
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/uv/uv_loop.h"
 
 namespace cloakroom {
 
@@ -38,10 +39,11 @@ class JobOwner {
   bool closed_ = false;
 };
 
-/// Runs `work` on a thread of the pool. Then calls `done` on the loop with its result, unless
+/// Runs `work` as UvLoop::Submit does. Then calls `done` on the loop with its result, unless
 /// `owner` is closed. `work` may use nothing that the loop changes.
 template <typename Work, typename Done>
-void SubmitJob(uv_loop_t* loop, JobOwner& owner, Work work, Done done) {
+void SubmitJob(uv_loop_t* loop, JobOwner& owner, Work work, Done done,
+               UvLoop::Length length = UvLoop::Length::kAny) {
   struct Job {
     uv_work_t request{};
     JobOwner& owner;
@@ -52,18 +54,16 @@ void SubmitJob(uv_loop_t* loop, JobOwner& owner, Work work, Done done) {
   auto* const job = new Job{{}, owner, std::move(work), std::move(done), std::nullopt};
   job->request.data = job;
   owner.Begin();
-  const int queued = uv_queue_work(
-      loop, &job->request,
-      [](uv_work_t* request) {
-        auto* const self = static_cast<Job*>(request->data);
-        self->result.emplace(self->work());
-      },
-      [](uv_work_t* request, int /*status*/) {
-        const std::unique_ptr<Job> self(static_cast<Job*>(request->data));
-        if (!self->owner.closed()) self->done(*std::move(self->result));
-        self->owner.End();
-      });
-  CHECK(queued == 0);
+  const auto run = [](uv_work_t* request) {
+    auto* const self = static_cast<Job*>(request->data);
+    self->result.emplace(self->work());
+  };
+  const auto end = [](uv_work_t* request, int /*status*/) {
+    const std::unique_ptr<Job> self(static_cast<Job*>(request->data));
+    if (!self->owner.closed()) self->done(*std::move(self->result));
+    self->owner.End();
+  };
+  UvLoop::Of(loop).Submit({&job->request, run, end}, length);
 }
 
 }  // namespace cloakroom

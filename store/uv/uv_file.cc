@@ -14,6 +14,9 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kPageBytes = 4096;
+// A write into the kernel's cache takes microseconds, unless it is large or the disk is in trouble.
+constexpr size_t kQuickWriteBytesMax = size_t{64} << 10;
+constexpr uint64_t kQuickWriteNsMax = 200'000;
 
 Result<void> Allocate(int fd, uint64_t end, const std::string& path) {
   while (fallocate(fd, 0, 0, static_cast<off_t>(end)) != 0) {
@@ -50,16 +53,21 @@ void UvFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone done
     Result<void> result;
     std::string bytes;
   };
+  const bool is_quick =
+      then == Then::kNothing && bytes.size() <= kQuickWriteBytesMax && wrote_quickly_;
   SubmitJob(
       loop_, *this,
       [this, offset, then, bytes = std::move(bytes)]() mutable -> Outcome {
+        const uint64_t began_ns = uv_hrtime();
         Result<void> result = WriteNow(offset, bytes);
+        wrote_quickly_ = uv_hrtime() - began_ns <= kQuickWriteNsMax;
         if (result && then == Then::kSync) result = SyncNow();
         return {std::move(result), std::move(bytes)};
       },
       [done = std::move(done)](Outcome outcome) {
         done(std::move(outcome.result), std::move(outcome.bytes));
-      });
+      },
+      is_quick ? UvLoop::Length::kMicroseconds : UvLoop::Length::kAny);
 }
 
 void UvFile::Read(uint64_t offset, size_t size_bytes, ReadDone done) {

@@ -51,8 +51,9 @@ class UvFile final : public DiskFile, public JobOwner {
   uv_loop_t* const loop_;
   const int fd_;
   const std::string path_;
-  std::atomic<int> lost_ = 0;             // errno of a lost write, or 0
-  std::atomic<uint32_t> write_outs_ = 0;  // begun and ended WriteOuts: odd while one runs
+  std::atomic<int> lost_ = 0;                // errno of a lost write, or 0
+  std::atomic<uint32_t> write_outs_ = 0;     // begun and ended WriteOuts: odd while one runs
+  std::atomic<bool> wrote_quickly_ = false;  // whether the last Write took only microseconds
 };
 
 }  // namespace cloakroom

@@ -80,6 +80,13 @@ void SleepNs(long ns) {
   nanosleep(&pause, nullptr);  // a signal may cut it short
 }
 
+/// The cache of a thread that seldom runs would keep what it frees, and maxmemory would count that.
+void DisableThreadCache() {
+  bool caches = false;
+  if (mallctl != nullptr)
+    mallctl("thread.tcache.enabled", nullptr, nullptr, &caches, sizeof caches);
+}
+
 void KeepAwake(uv_idle_t* /*handle*/) {}
 
 void CloseRest(uv_handle_t* handle, void* /*arg*/) {
@@ -103,10 +110,12 @@ UvLoop::UvLoop() {
 }
 
 UvLoop::~UvLoop() {
+  standby_.reset();
   uv_close(reinterpret_cast<uv_handle_t*>(&check_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&awake_), nullptr);
   uv_walk(&loop_, CloseRest, nullptr);
-  uv_run(&loop_, UV_RUN_DEFAULT);
+  while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {  // a Stop between iterations ends the first call
+  }
   CHECK(uv_loop_close(&loop_) == 0);
 }
 
@@ -125,18 +134,42 @@ void UvLoop::SetTurn(std::function<bool()> turn) {
 void UvLoop::RequestTurn() { uv_idle_start(&awake_, KeepAwake); }
 
 void UvLoop::Offload(std::function<void()> work) {
-  using Job = Owned<uv_work_t>;
-  auto* const job = new Job([work = std::move(work)] {
-    // The thread's cache would keep what the work frees, and maxmemory would count that.
-    bool caches = false;
-    if (mallctl != nullptr)
-      mallctl("thread.tcache.enabled", nullptr, nullptr, &caches, sizeof caches);
+  using Work = Owned<uv_work_t>;
+  auto* const job = new Work([work = std::move(work)] {
+    DisableThreadCache();
     work();
   });
   const auto end = [](uv_work_t* request, int /*status*/) {
-    delete static_cast<Job*>(request->data);
+    delete static_cast<Work*>(request->data);
   };
-  CHECK(uv_queue_work(&loop_, &job->handle, Job::Fire, end) == 0);
+  Submit({&job->handle, Work::Fire, end}, Length::kAny);
+}
+
+void UvLoop::Submit(const Job& job, Length length) {
+  if (length == Length::kMicroseconds && takes_job_ && !own_job_ && turn_ && HasStandby()) {
+    own_job_ = job;
+    RequestTurn();  // a poll in this iteration must not wait
+  } else {
+    CHECK(uv_queue_work(&loop_, job.request, job.work, job.done) == 0);
+  }
+}
+
+bool UvLoop::HasStandby() {
+  if (!standby_)
+    standby_.emplace(&loop_, [this] {
+      DisableThreadCache();
+      return Iterate();
+    });
+  return standby_->started();
+}
+
+void UvLoop::RunOwnJob(Job job) {
+  own_job_.reset();
+  takes_job_ = false;
+  standby_->Cover([&job] { job.work(job.request); });
+  takes_job_ = true;
+  job.done(job.request, 0);
+  if (turn_ && !stopped_) Turn();
 }
 
 void UvLoop::OnSignal(int number, std::function<void()> handle) {
@@ -154,7 +187,7 @@ void UvLoop::Turn() {
   const bool awake = uv_is_active(reinterpret_cast<uv_handle_t*>(&awake_)) != 0;
   if (more && !awake) uv_idle_start(&awake_, KeepAwake);
   if (!more && awake) uv_idle_stop(&awake_);
-  if (coalescer_.NeedsAfterTurn()) {
+  if (coalescer_.NeedsAfterTurn() && !own_job_) {
     const auto now_us = static_cast<int64_t>(uv_hrtime() / 1000);
     const uint32_t pause_us = coalescer_.AfterTurn(now_us);
     if (pause_us != 0 && !more) SleepNs(long{pause_us} * 1000);
@@ -176,10 +209,24 @@ void UvLoop::LendCoreTo(uv_sem_t* thread) {
   LendCore();
 }
 
-void UvLoop::Run() { uv_run(&loop_, UV_RUN_DEFAULT); }
+/// Runs one iteration. Returns whether the loop goes on.
+bool UvLoop::Iterate() {
+  return !stopped_ && uv_run(&loop_, own_job_ ? UV_RUN_NOWAIT : UV_RUN_ONCE) != 0 && !stopped_;
+}
+
+void UvLoop::Run() {
+  takes_job_ = true;
+  while (Iterate())
+    if (own_job_) RunOwnJob(*own_job_);
+  takes_job_ = stopped_ = false;
+  if (const std::optional<Job> left = std::exchange(own_job_, {})) Submit(*left, Length::kAny);
+}
 
 void UvLoop::RunOnce() { uv_run(&loop_, UV_RUN_NOWAIT); }
 
-void UvLoop::Stop() { uv_stop(&loop_); }
+void UvLoop::Stop() {
+  stopped_ = true;
+  uv_stop(&loop_);
+}
 
 }  // namespace cloakroom

@@ -5,9 +5,11 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "store/env/scheduler.h"
 #include "store/uv/poll_coalescer.h"
+#include "store/uv/standby_thread.h"
 
 namespace cloakroom {
 
@@ -35,6 +37,19 @@ class UvLoop final : public Scheduler {
   /// Ends what LendCoreTo has begun. Any thread may call this.
   void TakeCoreBack() { lends_core_.store(false, std::memory_order_relaxed); }
 
+  /// How long a job is expected to take.
+  enum class Length : uint8_t { kAny, kMicroseconds };
+  /// The arguments of uv_queue_work.
+  struct Job {
+    uv_work_t* request;
+    uv_work_cb work;
+    uv_after_work_cb done;
+  };
+  /// Runs a job that may block, without holding up the loop. Mostly a thread of the pool does that.
+  /// In Run, the main thread takes one job of kMicroseconds after each iteration, covered by a
+  /// StandbyThread. A turn follows that job without a poll.
+  void Submit(const Job& job, Length length);
+
   /// Calls `handle` on the loop whenever the process gets signal `number`.
   void OnSignal(int number, std::function<void()> handle);
 
@@ -56,12 +71,19 @@ class UvLoop final : public Scheduler {
  private:
   static void AfterPoll(uv_check_t* handle);
   void Turn();
+  [[nodiscard]] bool Iterate();
+  [[nodiscard]] bool HasStandby();
+  void RunOwnJob(Job job);
   void LendCore();
 
   uv_loop_t loop_{};
   uv_check_t check_{};
   uv_idle_t awake_{};  // while it runs, a poll does not wait
   std::function<bool()> turn_;
+  bool stopped_ = false;
+  bool takes_job_ = false;      // whether the main thread is in Run, and not in a job
+  std::optional<Job> own_job_;  // what the main thread does after this iteration
+  std::optional<StandbyThread> standby_;
   PollCoalescer coalescer_;
   std::atomic<bool> lends_core_ = false;
   uint64_t lent_at_ns_ = 0;

@@ -8,6 +8,7 @@
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/info.h"
+#include "store/base/main_thread_usage.h"
 
 namespace cloakroom {
 namespace {
@@ -80,10 +81,9 @@ void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
 void InfoCpu(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
   rusage self{};
   rusage children{};
-  rusage thread{};
+  const rusage thread = MainThreadUsage();
   ::getrusage(RUSAGE_SELF, &self);
   ::getrusage(RUSAGE_CHILDREN, &children);
-  ::getrusage(RUSAGE_THREAD, &thread);  // this is the main thread, which serves
   info.Section("CPU");
   info.Microseconds("used_cpu_sys", Seconds(self.ru_stime));
   info.Microseconds("used_cpu_user", Seconds(self.ru_utime));

@@ -1,10 +1,13 @@
 #include "store/uv/uv_loop.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <memory>
 #include <vector>
+
+#include "store/uv/disk_job.h"
 
 namespace cloakroom {
 namespace {
@@ -20,6 +23,37 @@ TEST(UvLoopTest, ATurnWithMoreToDoIsRunAgainAtOnce) {
   loop.RequestTurn();
   loop.Run();
   EXPECT_EQ(turns, 5);
+}
+
+// Only a timer of the loop can end these jobs, so the test hangs if a job holds up the loop.
+TEST(UvLoopTest, TheLoopGoesOnWhileAJobBlocksTheMainThread) {
+  struct : JobOwner {
+  } owner;
+  UvLoop loop;
+  uv_sem_t gate;
+  ASSERT_EQ(uv_sem_init(&gate, 0), 0);
+  const std::unique_ptr<Timer> opener = loop.MakeTimer([&] { uv_sem_post(&gate); });
+  int begun = 0;
+  int ended = 0;
+  const auto work = [&] {
+    uv_sem_wait(&gate);
+    return gettid();
+  };
+  loop.SetTurn([&] {
+    if (begun > ended) return false;
+    ++begun;
+    opener->Start(10);
+    const auto done = [&](pid_t thread) {
+      EXPECT_EQ(thread, getpid());
+      if (++ended == 5) loop.Stop();
+    };
+    SubmitJob(loop.raw(), owner, work, done, UvLoop::Length::kMicroseconds);
+    return false;
+  });
+  loop.RequestTurn();
+  loop.Run();
+  EXPECT_EQ(ended, 5);
+  uv_sem_destroy(&gate);
 }
 
 TEST(UvLoopTest, ATimerFiresOnceAndMayStartItselfAnew) {

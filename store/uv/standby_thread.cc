@@ -1,0 +1,72 @@
+#include "store/uv/standby_thread.h"
+
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/wipe_stack.h"
+
+namespace cloakroom {
+
+StandbyThread::StandbyThread(uv_loop_t* loop, std::function<bool()> iterate)
+    : iterate_(std::move(iterate)),
+      alarm_(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)),
+      wake_(new uv_async_t{}) {
+  CHECK(uv_async_init(loop, wake_, nullptr) == 0);
+  uv_unref(reinterpret_cast<uv_handle_t*>(wake_));
+  CHECK(uv_mutex_init(&running_) == 0);
+  uv_mutex_lock(&running_);
+  const auto watch = [](void* self) { static_cast<StandbyThread*>(self)->Watch(); };
+  started_ = alarm_ >= 0 && uv_thread_create(&thread_, watch, this) == 0;
+}
+
+StandbyThread::~StandbyThread() {
+  if (started_) {
+    ends_ = true;
+    SetAlarm(1);
+    CHECK(uv_thread_join(&thread_) == 0);
+  }
+  if (alarm_ >= 0) close(alarm_);
+  uv_mutex_unlock(&running_);
+  uv_mutex_destroy(&running_);
+  uv_close(reinterpret_cast<uv_handle_t*>(wake_),
+           [](uv_handle_t* closed) { delete reinterpret_cast<uv_async_t*>(closed); });
+}
+
+void StandbyThread::Cover(FunctionRef<void()> call) {
+  // Invariant: the alarm rings after the mutex was released.
+  // Why: the thread tries the mutex once for each alarm.
+  // Frequent calls put the alarm off before it rings, so that the thread sleeps on.
+  uv_mutex_unlock(&running_);
+  if (const uint64_t now_ns = uv_hrtime(); now_ns - alarm_set_ns_ > kTakeoverNs / 2) {
+    alarm_set_ns_ = now_ns;
+    SetAlarm(kTakeoverNs);
+  }
+  call();
+  if (uv_mutex_trylock(&running_) == 0) return;
+  main_waits_ = true;
+  CHECK(uv_async_send(wake_) == 0);
+  uv_mutex_lock(&running_);
+  main_waits_ = false;
+}
+
+void StandbyThread::SetAlarm(uint64_t in_ns) const {
+  itimerspec once{};
+  once.it_value.tv_nsec = static_cast<long>(in_ns);
+  CHECK(timerfd_settime(alarm_, 0, &once, nullptr) == 0);
+}
+
+void StandbyThread::Watch() {
+  while (!ends_) {
+    uint64_t rings = 0;
+    if (read(alarm_, &rings, sizeof rings) < 0 || uv_mutex_trylock(&running_) != 0) continue;
+    while (!main_waits_ && iterate_()) {
+    }
+    uv_mutex_unlock(&running_);
+    WipeStack();  // commands have left copies of passwords there
+  }
+}
+
+}  // namespace cloakroom
