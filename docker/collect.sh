@@ -27,6 +27,10 @@ done
 # iconv loads these when `table import` meets an encoding other than UTF-8.
 dpkg-query -L libc6 | grep -E '/gconv/(gconv-modules|UTF-16.so|CP1252.so|ISO8859-15?.so)$' |
   xargs cp -L --parents -t "$root"
+# The prompt of cloakroom-cli needs these to edit lines, and to take more than ASCII.
+dpkg-query -L ncurses-base libc-bin | grep -E '/(x/xterm(-256color)?|C.utf8/LC_CTYPE)$' |
+  xargs cp -L --parents -t "$root"
+describe ncurses-base
 ../redis_compat/install/notices.sh >"$root/usr/share/doc/cloakroom/copyright"
 install -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"  # where OpenSSL looks

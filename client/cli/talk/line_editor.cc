@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <clocale>
 #include <cstdio>
-#include <cstdlib>
 #include <utility>
 
 #include "client/cli/talk/history.h"
@@ -40,7 +39,7 @@ LineEditor::LineEditor(std::function<const CommandHelp&()> help) : help_(std::mo
   el_set(editor_, EL_BIND, "^I", "complete", nullptr);
   el_set(editor_, EL_BIND, "^C", "cancel", nullptr);
   // While a line is edited, Ctrl-C is a key. libedit would miss a signal between two reads.
-  el_set(editor_, EL_SETTY, "-d", "intr=", nullptr);
+  el_set(editor_, EL_SETTY, "-d", "-intr", "intr=", nullptr);
 }
 
 LineEditor::~LineEditor() {

@@ -324,6 +324,7 @@ class LocalTest(unittest.TestCase):
         self.assertEqual(tool.wait(WAIT_S), 0)
         self.assertFalse(any(map(is_running, pids)))
         self.assertFalse(data.exists())
+        self.assertIn(f"cloakroom-cli -p {self.port} cluster status", tool.stdout.read())
 
     def test_data_in_a_given_directory_stays(self):
         tool = self.start("--nodes", 1, "--dir", self.folder / "mine")

@@ -1,0 +1,233 @@
+#!/usr/bin/env python3
+"""cloakroom-cli as people and scripts use it: on a terminal, and through pipes."""
+
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import select
+import subprocess
+import tempfile
+import termios
+import unittest
+
+import certificates
+import servers
+
+CLI = str(servers.BUILD / "cloakroom-cli")
+WAIT_S = 60
+FIREFOX = "Mozilla/5.0 (Windows NT 10.0; Win64; x64; rv:128.0) Gecko/20100101 Firefox/128.0"
+DATE = r"20\d\d-\d\d-\d\d \d\d:\d\d:\d\d JST"
+CTRL_C, CTRL_D, UP = "\x03", "\x04", "\x1b[A"
+
+
+class Terminal:
+    """The tool on a pseudo-terminal that controls it, so that Ctrl-C is a signal."""
+
+    def __init__(self, command, environment):
+        self.file, inner = pty.openpty()
+        termios.tcsetwinsize(inner, (50, 200))
+        self.process = subprocess.Popen(["setsid", "--ctty", *command], env=environment,
+                                        stdin=inner, stdout=inner, stderr=inner)
+        os.close(inner)
+        self.unread = b""
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        os.close(self.file)
+
+    def type(self, keys, until=r"\n127\.0\.0\.1:\S+> "):
+        """Returns what is printed up to `until`, by default the next prompt."""
+        os.write(self.file, keys.encode())
+        while not (found := re.search(until.encode(), self.unread)):
+            assert select.select([self.file], [], [], WAIT_S)[0], (until, self.unread)
+            self.unread += os.read(self.file, 1 << 16).replace(b"\r", b"")
+        printed, self.unread = self.unread[:found.end()], self.unread[found.end():]
+        return printed.decode()
+
+
+class CliCase(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(servers.cloakroom())
+        self.call = self.enterContext(contextlib.closing(self.server.connect())).call
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.environment = {"HOME": str(self.home), "TERM": "xterm", "TZ": "JST-9"}
+        self.tool = [CLI, "-p", str(self.server.port)]
+
+    def cli(self, *words, lines="", code=0):
+        done = subprocess.run([*self.tool, *words], input=lines, encoding="utf-8", timeout=WAIT_S,
+                              capture_output=True, env=self.environment)
+        self.assertEqual(done.returncode, code, done)
+        return done.stdout + done.stderr
+
+    def terminal(self, *words):
+        return self.enterContext(
+            contextlib.closing(Terminal([*self.tool, *words], self.environment)))
+
+    def prompt(self, *words):
+        terminal = self.terminal(*words)
+        terminal.type("")
+        return terminal
+
+    def log_in(self, agent=FIREFOX):
+        reply = self.call("SESSION.CREATE", "web", "ana", "META", 2, "agent", agent, "ip", "::1")
+        return reply[1].decode(), reply[3].decode()
+
+
+class PipeTest(CliCase):
+    def test_maps_are_flat_unless_asked_for(self):
+        self.call("HSET", "h", "f", "1")
+        self.assertEqual(self.cli("hgetall", "h"), "f\n1\n")
+        self.assertEqual(self.cli("--no-raw", "hgetall", "h"), '1) "f"\n2) "1"\n')
+        self.assertEqual(self.cli("--no-raw", "-3", "hgetall", "h"), '1# "f" => "1"\n')
+        self.assertEqual(self.cli("--json", "hgetall", "h"), '{"f":"1"}\n')
+        self.assertIn("WRONGTYPE", json.loads(self.cli("--json", "get", "h", code=1))["error"])
+        self.assertIn("session.get", json.loads(self.cli("--json", "command", "docs")))
+
+    def test_lines_share_a_connection(self):
+        lines = "\ufeffselect 1\r\n\n # it's a note\nmulti\nset k 'a b'\nexec\nget k"
+        self.assertEqual(self.cli(lines=lines), "OK\nOK\nQUEUED\nOK\na b\n")
+        self.assertRegex(self.cli(lines="nope\nping\nquit\nping", code=1), r"\AERR.*\nPONG\n\Z")
+        for protocol in ("-2", "-3"):
+            self.assertEqual(self.cli(protocol, lines="unsubscribe a b\nping").split(),
+                             "unsubscribe a 0 unsubscribe b 0 PONG".split())
+
+    def test_a_broken_line_commits_nothing(self):
+        self.assertIn("line 3: a quote", self.cli(lines="multi\nincr k\nset j 'a\nexec", code=1))
+        self.assertIn("no EXEC", self.cli(lines="multi\nincr k", code=1))
+        self.assertIsNone(self.call("GET", "k"))
+
+    def test_a_url_names_server_account_and_database(self):
+        self.call("ACL", "SETUSER", "bob", "on", ">s3@me", "+@all")
+        self.tool = [CLI, "-u", f"redis://bob:s3%40me@127.0.0.1:{self.server.port}/2"]
+        self.assertRegex(self.cli("client", "info"), " db=2 .* user=bob ")
+        self.assertIn(" db=3 ", self.cli("-n", "3", "client", "info"))
+        self.assertIn("requires --tls", self.cli("--insecure", "ping", code=2))
+        self.tool[-1] += "x"
+        self.assertNotIn("s3", self.cli("ping", code=2))
+
+    def test_subscribe_stays_until_the_server_ends(self):
+        tool = self.enterContext(subprocess.Popen([*self.tool, "--json", "subscribe", "a"],
+                                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(tool.kill)
+        self.assertEqual(tool.stdout.readline(), b'["subscribe","a",1]\n')
+        self.call("PUBLISH", "a", "rain")
+        self.assertEqual(tool.stdout.readline(), b'["message","a","rain"]\n')
+        self.server.stop()
+        self.assertEqual(tool.wait(WAIT_S), 1)
+
+    def test_no_help_has_the_notation_of_the_parser(self):
+        pages = [[]]
+        for page in pages:
+            text = subprocess.check_output([CLI, *page, "--help"], text=True)
+            self.assertNotRegex(text, r"\b(TEXT|U?INT|FLOAT|REQUIRED|POSITIVE|SUBCOMMAND)\b|[{}]"
+                                      r"|Needs:|Excludes:|Positionals|\w=\w| in \[")
+            commands = text.partition("of its own:\n")[2].partition("\n\n")[0]
+            pages += [[*page, name] for name in re.findall(r"(?m)^  (\S+)", commands)]
+        self.assertIn(["table", "import"], pages)
+
+    def test_help_is_that_of_the_server_or_else_the_tools(self):
+        self.assertIn("user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]\n",
+                      self.cli("help", "session.revoke"))
+        self.assertIn("HGETALL key\n", self.cli("help", "@hash"))
+        self.cli("help", "xlen", code=1)
+        self.call("ACL", "SETUSER", "default", "-command")
+        self.assertIn("CONFIG SET parameter", self.cli("help", "config"))
+        self.tool[-1] = str(self.enterContext(servers.redis()).port)
+        self.assertIn("XLEN key\n", self.cli("help", "xlen"))
+
+
+class SessionsTest(CliCase):
+    def test_list_revoke_and_ended(self):
+        self.assertIn("SET history", self.cli("sessions", "ended", "web", "ana"))
+        self.call("SESSION.POLICY", "web", "SET", "history", "1d", "idle", "5d")
+        (token, handle), (_, other) = self.log_in(), self.log_in("\x1b[2J\nx")
+        table = self.cli("sessions", "list", "web", "ana")
+        self.assertRegex(table, rf"{handle}  Firefox on Windows  ::1 +{DATE} .* in 5 days\n")
+        self.assertIn(r"\x1b[2J\x0ax", table)
+        for wrong in ("", "--" + "A" * 14, "-" + "A" * 15):
+            self.cli("sessions", "revoke", "web", "ana", "--handle", wrong, code=1)
+        self.assertRegex(self.cli("sessions", "revoke", "web", "ana", "--handle", other),
+                         rf"use\n{other} .*\nEnded 1 session of ana in web")
+        self.assertRegex(self.cli("sessions", "ended", "web", "ana"),
+                         rf"why\n{other} .* revoked by default\n\Z")
+        self.call("ACL", "SETUSER", "default", "-session.list")
+        self.assertIn("NOPERM", self.cli("sessions", "list", "web", "ana", code=1))
+        self.assertEqual(self.cli("--json", "sessions", "revoke", "web", "ana"), '{"revoked":1}\n')
+        self.assertIsNone(self.call("SESSION.GET", token))
+        self.cli("sessions", "revoke", "web", code=2)
+
+    def test_a_list_has_all_pages(self):
+        self.cli(lines="SESSION.CREATE web ana META 1 ip ::1\n" * 1001)
+        listed = json.loads(self.cli("sessions", "list", "web", "ana", "--json"))
+        self.assertEqual([each["meta"] for each in listed], [{"ip": "::1"}] * 1001)
+
+
+class TerminalTest(CliCase):
+    def test_a_session_is_a_map_with_dates(self):
+        printed = self.terminal("session.get", self.log_in("José")[0]).type("", "fields")
+        self.assertRegex(printed, rf'"abs" => {DATE}, in 30 days')
+        self.assertIn('"agent" => "José"', printed)
+
+    def test_editing_and_completion(self):
+        prompt = self.prompt()
+        prompt.type("set dropped 1" + CTRL_C)
+        self.assertIn("\nOK\n", prompt.type("set k é keep\t\n"))
+        self.assertEqual(self.call("MGET", "k", "dropped"), ["é".encode(), None])
+        prompt.type("multi\n", r"\(TX\)> ")
+        prompt.type("STRL\t\t", r"\nSTRLEN key\n[^>]*> ")
+        prompt.type("k\n")
+        self.assertIn("\n1) (integer) 2\n127", prompt.type("exec\n"))
+        self.assertIn("no sessions", prompt.type("sessions li\tweb ana\n"))
+        prompt.type(CTRL_D, "")
+        self.assertEqual(prompt.process.wait(WAIT_S), 0)
+
+    def test_the_history_lasts_and_has_no_secrets(self):
+        history = self.home / ".cloakroom_history"
+        prompt = self.prompt()
+        for line in ("incr n", "auht s3same", "auth 's3same", " echo s3same", "auth s3same",
+                     f"session.get {self.log_in()[0]}"):
+            prompt.type(line + "\n")
+        self.assertIn("has not kept", prompt.type(UP + "\n"))
+        self.assertEqual(history.read_text(), "incr n\nauth (redacted)\nsession.get (redacted)\n")
+        self.assertEqual(history.stat().st_mode & 0o777, 0o600)
+        history.write_text("ping\n" * 2000 + "incr n\n")
+        self.assertIn("(integer) 2", self.prompt().type(UP + "\n"))
+        self.assertEqual(history.read_text().count("\n"), 1000)
+
+    def test_account_database_and_maps_outlive_ctrl_c(self):
+        self.call("CONFIG", "SET", "requirepass", "s3same")
+        prompt = self.prompt()
+        for line in ("auth s3same", "auth wrong", "multi", "select 2", "hset h f 1", "exec"):
+            prompt.type(line + "\n")
+        self.assertIn('1# "f" => "1"', prompt.type("hgetall h\n"))
+        prompt.type("subscribe a\n", "integer")
+        self.call("PUBLISH", "a", "rain")
+        prompt.type("", "rain")
+        self.assertIn("[2]> ", prompt.type(CTRL_C))
+        self.assertIn('1# "f" => "1"', prompt.type("hgetall h\n"))
+
+    def test_a_lost_connection_is_replaced_but_not_within_multi(self):
+        prompt = self.prompt()
+        for first, expected in (("ping", "(integer) 1"), ("multi", "MULTI has ended")):
+            prompt.type(first + "\n")
+            self.server.stop()
+            self.server = self.enterContext(servers.cloakroom(port=self.server.port))
+            self.assertIn(expected, prompt.type("incr n\n"))
+        self.assertIn("(nil)", prompt.type("get n\n"))
+
+
+class TlsTest(CliCase, certificates.TlsCase):
+    def test_a_prompt_over_tls(self):
+        self.tool = [CLI, "-u", f"rediss://127.0.0.1:{self.start().port}"]
+        prompt = self.prompt(*(word for word in self.ca.cli_options() if word != "--tls"))
+        prompt.type("monitor\n", "OK")
+        prompt.type(CTRL_C)
+        self.assertIn("PONG", prompt.type("ping\n"))
+
+
+if __name__ == "__main__":
+    unittest.main()
