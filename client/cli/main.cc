@@ -120,9 +120,24 @@ void ApplyUrl(const CLI::App& app, const std::string& text, Endpoint& endpoint, 
   tls.on = tls.on || url->tls;
 }
 
-int RunWords(const ShellOptions& options, std::vector<std::string> words) {
-  if (words.empty()) return RunShell(options, words);
-  const std::string name = words.front();
+bool AsksClusterStatus(const std::vector<std::string>& words) {
+  return words.size() > 1 && words[0] == "cluster" && words[1] == "status";
+}
+
+/// The commands of the tool that also work at the prompt and from standard input.
+std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::string>& words,
+                                 bool as_json) {
+  if (server.in_transaction()) return std::nullopt;
+  if (words.front() == "sessions") return RunSessionsCommand(server, words, as_json);
+  if (!AsksClusterStatus(words)) return std::nullopt;
+  std::vector<std::string> all = words;
+  if (as_json) all.emplace_back("--json");
+  return RunClusterCommand(server.endpoint(), all);
+}
+
+int RunWords(const ShellOptions& options, const std::vector<std::string>& words) {
+  if (words.empty() || AsksClusterStatus(words)) return RunShell(options, words);
+  const std::string& name = words.front();
   if (name.starts_with('-')) return Misused("there is no option " + name);
   int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
   if (words.size() == 1 && (name == "ready" || name == "alive"))
@@ -133,11 +148,8 @@ int RunWords(const ShellOptions& options, std::vector<std::string> words) {
   if (name == "copy-out") part = RunCopyCommand;
   if (name == "table") part = RunTableCommand;
   if (part == nullptr) return RunShell(options, words);
-  if (options.form == ReplyForm::kJson) {
-    if (name != "cluster" || words.size() < 2 || words[1] != "status")
-      return Misused("--json is for commands of the server, sessions and cluster status");
-    words.emplace_back("--json");
-  }
+  if (options.form == ReplyForm::kJson)
+    return Misused("--json is for commands of the server, sessions and cluster status");
   return part(options.endpoint, words);
 }
 
@@ -197,7 +209,7 @@ int RunCommand(int argc, char** argv) {
   using enum ReplyForm;
   const ReplyForm form = as_json ? kJson : raw ? kRaw : is_terminal ? kTerminal : kQuoted;
   const bool wants_resp3 = as_resp3 || (!as_resp2 && (form == kJson || form == kTerminal));
-  return RunWords({endpoint, form, wants_resp3, RunSessionsCommand}, words);
+  return RunWords({endpoint, form, wants_resp3, RunOwnCommand}, words);
 }
 
 }  // namespace

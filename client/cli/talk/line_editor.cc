@@ -27,11 +27,10 @@ LineEditor::LineEditor(std::function<const CommandHelp&()> help) : help_(std::mo
   el_set(editor_, EL_SIGNAL, 1);
   el_set(editor_, EL_PROMPT, Prompt);
   el_set(editor_, EL_HIST, history, lines_);
-  constexpr std::pair<const char*, const char*> kKeys[] = {{"^R", "em-inc-search-prev"},
-                                                           {"^W", "ed-delete-prev-word"},
-                                                           {"\\e[3~", "ed-delete-next-char"},
-                                                           {"\\e[1;5C", "em-next-word"},
-                                                           {"\\e[1;5D", "ed-prev-word"}};
+  constexpr std::pair<const char*, const char*> kKeys[] = {
+      {"^R", "em-inc-search-prev"}, {"^W", "ed-delete-prev-word"},     {"\\e[1~", "ed-move-to-beg"},
+      {"\\e[4~", "ed-move-to-end"}, {"\\e[3~", "ed-delete-next-char"}, {"\\e[1;5C", "em-next-word"},
+      {"\\e[1;5D", "ed-prev-word"}};
   for (const auto& [key, action] : kKeys) el_set(editor_, EL_BIND, key, action, nullptr);
   el_source(editor_, nullptr);  // to choose the keys of vi resets all, so two are bound afterwards
   el_wset(editor_, EL_ADDFN, L"complete", L"Complete the word", Complete);
@@ -53,9 +52,9 @@ std::optional<std::string> LineEditor::Read(const std::string& prompt) {
   el_set(editor_, EL_PREP_TERM, 1);  // else the prompt shows before the terminal passes keys on
   int count = 0;
   const char* const line = el_gets(editor_, &count);
-  if (line != nullptr && !is_cancelled_) return line;
-  const bool goes_on = is_cancelled_ || (count < 0 && errno == EINTR);
-  std::puts(goes_on ? "^C" : "");
+  if (line != nullptr) return is_cancelled_ ? "" : line;
+  const bool goes_on = count < 0 && errno == EINTR;
+  std::puts("");
   return goes_on ? std::optional<std::string>("") : std::nullopt;
 }
 
@@ -76,7 +75,8 @@ char* LineEditor::Prompt(EditLine* editor) { return Of(editor).prompt_.data(); }
 
 unsigned char LineEditor::Cancel(EditLine* editor, wint_t /*key*/) {
   Of(editor).is_cancelled_ = true;
-  return CC_NEWLINE;
+  el_push(editor, "\x05^C\n");  // Ctrl-E goes to the end of the line
+  return CC_NORM;
 }
 
 unsigned char LineEditor::Complete(EditLine* editor, wint_t /*key*/) {

@@ -81,10 +81,8 @@ class Shell {
       const auto text = Help().About(absl::StrJoin(words.begin() + 1, words.end(), " "));
       return !text ? Complain(text.error().message) : Print(*text) ? 0 : kFailed;
     }
-    if (words[0] == "sessions") {
-      if (server_.in_transaction()) return Complain("sessions cannot be a part of MULTI");
-      return options_.run_sessions(server_, words, options_.form == ReplyForm::kJson);
-    }
+    if (const auto code = options_.run_own(server_, words, options_.form == ReplyForm::kJson))
+      return *code;
     if (TurnsRepliesOff(words)) return Complain("CLIENT REPLY: this tool waits for each reply");
     bool owes_hint =
         options_.form == ReplyForm::kTerminal && IsEndless(words) && !server_.in_transaction();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,9 +13,9 @@ struct ShellOptions {
   Endpoint endpoint;
   ReplyForm form = ReplyForm::kRaw;
   bool wants_resp3 = false;
-  /// Runs a command that begins with `sessions`, and returns its exit code.
-  int (*run_sessions)(Conversation& server, const std::vector<std::string>& words,
-                      bool json) = nullptr;
+  /// Runs a command of the tool itself, and returns its exit code. Nothing: it is for the server.
+  std::optional<int> (*run_own)(Conversation& server, const std::vector<std::string>& words,
+                                bool json) = nullptr;
 };
 
 /// Runs the command `words`, and prints its replies. Without words, it runs what is typed at a

@@ -109,6 +109,11 @@ class PipeTest(CliCase):
         self.tool[-1] += "x"
         self.assertNotIn("s3", self.cli("ping", code=2))
 
+    def test_cluster_status_is_the_tools_also_among_lines(self):
+        self.assertEqual(self.cli(lines="cluster status", code=1),
+                         self.cli("cluster", "status", code=1))
+        self.assertIn("--json is for", self.cli("--json", "cluster", "secret", code=2))
+
     def test_subscribe_stays_until_the_server_ends(self):
         tool = self.enterContext(subprocess.Popen([*self.tool, "--json", "subscribe", "a"],
                                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE))
