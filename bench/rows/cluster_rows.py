@@ -64,7 +64,8 @@ class Writer(threading.Thread):
 
 
 def site_of(stack: contextlib.ExitStack, peer: Peer, *settings: str) -> Site:
-    site: Site = Cluster() if peer.name == OURS else SentinelSite(peer.binary, *settings)
+    site: Cluster | SentinelSite = (Cluster() if peer.name == OURS
+                                    else SentinelSite(peer.binary, *settings))
     stack.callback(site.stop)
     return site
 

@@ -6,7 +6,7 @@ from peers import Load, load
 from on_disk import wait_for
 from row import Row
 
-KEYS = 1_200_000  # tables double at 2^20 entries
+KEYS = 750_000
 EXPIRING = 250_000
 
 

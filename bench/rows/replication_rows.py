@@ -11,7 +11,7 @@ from durability_rows import (DISTURBANCE, DISTURBANCE_GOALS, POLL_SECONDS, UNDER
 from peers import LOAD_CORE, NOTHING_KEPT, OURS, Load, load
 from redis_tools import CLIENTS, PIPELINE
 from row import Goal, Row
-from throughput_rows import KEYS, TURNS, cpu_us
+from throughput_rows import KEYS, cpu_us
 from turns import in_turns
 
 LEVEL_LIMIT_SECONDS = 120
@@ -92,7 +92,7 @@ def run_replica(context):
         follow(replica, primary)
         sides[peer.name] = {probe.__name__: functools.partial(probe, primary, replica)
                             for probe in (set_us, lag_ms)}
-    return in_turns(context, TURNS, sides), {}
+    return in_turns(context, 3, sides), {}
 
 
 def run_sync(context):

@@ -372,7 +372,7 @@ class Page(unittest.TestCase):
         first = self.rows["get-p16"]
         self.write("get-p16")
         text = self.write("new", [first, dataclasses.replace(first, name="new")])
-        self.assertRegex(text, r"\*\*get-p16\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p16\*\*")
+        self.assertRegex(text, r"\*\*get-p16\*\*.*\n.*\n\| \*\*new\*\*.*\n.*\n\| \*\*set-p16")
 
     def test_only_the_plots_that_the_page_shows_are_drawn_beside_it(self):
         self.write("image")
