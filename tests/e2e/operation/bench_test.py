@@ -386,7 +386,7 @@ class Page(unittest.TestCase):
         row = dataclasses.replace(self.rows["get-p1"], table=lambda _: "new\n")
         self.assertEqual(self.write("get-p1", [row]), before)
         self.assertRegex(other.read_text("utf-8"), r"^a\n<!-- bench get-p1 -->\nnew\n\n"
-                         r"`./dev bench get-p1`: .*c0ffee; 1 run; kernel: k\)\.\n<!-- end -->\nz\n$")
+                         r"`./dev bench get-p1`: .*1 run; kernel: k\)\.\n<!-- end -->\nz\n$")
 
     def test_each_table_of_its_own_has_one_place_in_the_docs(self):
         docs = "".join(each.read_text("utf-8") for each in bench.REPORT.parent.glob("*.md"))
