@@ -23,11 +23,6 @@ PrimaryChannel* ClientRoute::watching() const {
   return nullptr;
 }
 
-void ClientRoute::Select(uint32_t db) {
-  if (std::exchange(connection_.client.db, db) == db) return;
-  for (const auto& channel : channels_) channel->BeforeHere(nullptr);
-}
-
 bool ClientRoute::BeforeWait(bool is_here) {
   const SlotRouter& router = context_.router;
   const auto is_home = [&router](const auto& channel) { return channel->shard() == router.home(); };

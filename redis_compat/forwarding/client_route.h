@@ -41,7 +41,7 @@ class ClientRoute {
   ///   returns  false: the replies to earlier requests must come first
   [[nodiscard]] bool BeforeWait(bool is_here);
   /// Gives the client another database, of which the primaries are told with its next requests.
-  void Select(uint32_t db);
+  void Select(uint32_t db) { connection_.client.db = db; }
   /// The connection will have another route, or none.
   void Detach() { connection_.route = nullptr; }
 

@@ -18,6 +18,9 @@ using Kind = SlotRouter::Route::Kind;
 
 bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
 
+/// Whether the command goes to the owner of `to.slot`.
+bool HasSlot(SlotRouter::Route to) { return to.kind == Kind::kSlot || to.kind == Kind::kSends; }
+
 std::string_view LostJobError(const CommandSpec& spec) {
   if ((spec.flags & kSendsValue) != 0)
     return "UNCERTAIN The primary was lost: the command may or may not have been executed";
@@ -219,14 +222,11 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   }
   if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
   // The cluster may have got further shards, of which this node has not heard yet.
-  SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
-  if (to.kind == Kind::kSends) to.kind = Kind::kSlot;
+  const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command->spec->flags & (kWrite | kReadonly)) != 0;
   if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
-  const bool has_slot = to.kind == Kind::kSlot;
-  return ForwardTo(connection, router_.home(), *command, words,
-                   has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
+  return ForwardTo(connection, router_.home(), *command, words, to, bytes);
 }
 
 /// Has a request wait until this node knows which shards there are. Every few seconds, those that
@@ -270,16 +270,13 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
 
 /// Forwards a request to the primary of one shard.
 Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
-                                          const Command& command, Args words, int32_t slot,
+                                          const Command& command, Args words, SlotRouter::Route to,
                                           std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   ClientRoute& route = RouteOf(connection);
   const bool blocks = (spec.flags & kBlocking) != 0;
-  if (blocks ? !route.order().idle() : route.order().gathering() != nullptr) {
-    route.order().ContinueAt(0);
-    return Verdict::kWait;
-  }
+  if (!route.order().Admit(/*alone=*/blocks || to.kind == Kind::kSends)) return Verdict::kWait;
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]] {
     route.order().ContinueAt(route.order().unanswered() / 2);
@@ -287,7 +284,9 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   }
   if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
   const ForwardedRequests::Request request{
-      .silent = !WantsReply(connection.client), .repeatable = IsRepeatable(spec), .slot = slot};
+      .silent = !WantsReply(connection.client),
+      .repeatable = IsRepeatable(spec),
+      .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
   if (blocks) [[unlikely]]
     channel.ForwardBlocking(spec, words, request);
   else
@@ -427,8 +426,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   if (HasBegun(connection.client, command)) return Verdict::kHere;
   ClientRoute* const route = connection.route;
   const bool is_idle = route == nullptr || route->order().idle();
-  if (to.kind == Kind::kSlot || to.kind == Kind::kHome) {
-    const bool has_slot = to.kind == Kind::kSlot;
+  if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kHome) {
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
     if ((spec.flags & kPrimaryOnly) != 0) {  // WATCH and UNWATCH
       const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
@@ -455,8 +453,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       return Verdict::kHere;
     }
     RouteOf(connection).NoteMoves(router_.moves());
-    return ForwardTo(connection, shard, command, words,
-                     has_slot ? static_cast<int32_t>(to.slot) : -1, bytes);
+    return ForwardTo(connection, shard, command, words, to, bytes);
   }
   if (to.ObstacleFor(false) != Obstacle::kNone)
     return Refuse(connection, &command, std::string(kCrossSlot));
@@ -582,7 +579,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   }
   if (IsPaused(plan.repeatable())) return Verdict::kPaused;
   ClientRoute& route = RouteOf(connection);
-  if (!route.order().idle()) {
+  if (!route.order().idle() || !route.order().Admit(/*alone=*/plan.db() >= 0)) {
     route.order().ContinueAt(0);
     return Verdict::kWait;
   }

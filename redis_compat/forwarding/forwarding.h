@@ -111,7 +111,7 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args words,
                                   const KeyRef& first_key);
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
-                                  Args words, int32_t slot, std::string_view bytes);
+                                  Args words, SlotRouter::Route to, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
   void Misroute(std::string error);
   [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,

@@ -29,7 +29,7 @@ std::string CeilingOf(const ClientState& client) {
 }  // namespace
 
 bool PrimaryChannel::differs() const {
-  return differs_ || told_rights_ != connection_.client.rights;
+  return differs_ || told_rights_ != connection_.client.rights || told_.db != connection_.client.db;
 }
 
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {

@@ -39,8 +39,7 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] bool idle() const { return requests_.empty(); }
   /// Whether the next request must wait for replies.
   [[nodiscard]] bool full() const {
-    return requests_.size() >= kRequestsMax || requests_.bytes() >= kBytesMax ||
-           (!idle() && requests_.back().db >= 0);
+    return requests_.size() >= kRequestsMax || requests_.bytes() >= kBytesMax;
   }
   /// Whether the primary watches keys for the client.
   [[nodiscard]] bool watches() const { return watches_; }

@@ -16,6 +16,15 @@ size_t ReplyOrder::unanswered() const {
   return count;
 }
 
+bool ReplyOrder::Admit(bool alone) {
+  if ((alone || last_is_alone_ || gathering_ != nullptr) && !idle()) {
+    ContinueAt(0);
+    return false;
+  }
+  last_is_alone_ = alone;
+  return true;
+}
+
 uint32_t ReplyOrder::TakeTicket(const ForwardedRequests& channel) {
   if (gathering_ != nullptr) return 0;  // the client gets one reply, and no other is under way
   if (tickets_.empty()) {

@@ -28,6 +28,9 @@ class ReplyOrder {
   [[nodiscard]] size_t unanswered() const;
   /// Has the client continue when at most `requests` are not answered.
   void ContinueAt(size_t requests) { continue_at_ = requests; }
+  /// Whether the next request may leave now. If not, the client continues when all are answered.
+  ///   alone  no other request of the client may be under way together with it
+  [[nodiscard]] bool Admit(bool alone);
 
   // Several replies for one request.
 
@@ -74,6 +77,7 @@ class ReplyOrder {
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
+  bool last_is_alone_ = false;  // see Admit
 };
 
 }  // namespace cloakroom

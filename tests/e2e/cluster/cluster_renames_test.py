@@ -9,7 +9,7 @@ import unittest
 import servers
 from clusters import ShardsCase, is_level, shard_of
 from on_disk import wait_for
-from resp import Connection, ReplyError
+from resp import Connection, ReplyError, encode
 
 MAKERS = [
     [("SET", "text")],
@@ -55,6 +55,7 @@ class RenamesTest(ShardsCase):
 
     def test_on_three_shards(self):
         for check in (self.check_answers_as_redis, self.check_fields_and_databases,
+                      self.check_pipelines_keep_their_order,
                       self.check_events, self.check_what_stays_refused, self.check_blocked_client,
                       self.check_members_in_both_directions, self.check_full_target,
                       self.check_readers_wait, self.check_crash_of_source, self.check_growth):
@@ -92,6 +93,17 @@ class RenamesTest(ShardsCase):
         self.assertEqual(client.call("RENAME", target, source), b"OK")
         self.assertEqual(client.call("HPEXPIRETIME", source, "FIELDS", 2, "a", "b"),
                          [4102444800123, -1])
+
+    def check_pipelines_keep_their_order(self):
+        for node in self.nodes:
+            client = self.connect(node)
+            for a, b, c in itertools.permutations(map(self.key_at, self.nodes)):
+                steps = [(("SADD", a, "m", "n"), 2), (("RENAME", a, b), b"OK"),
+                         (("EXPIRE", b, 1000), 1), (("COPY", b, c), 1), (("PERSIST", c), 1),
+                         (("SMOVE", c, a, "m"), 1), (("DEL", a), 1), (("RENAMENX", b, a), 1),
+                         (("SCARD", a), 2), (("DEL", a, b, c), 2)]
+                client.send_bytes(b"".join(encode(command) for command, _ in steps))
+                self.assertEqual([(command, client.read()) for command, _ in steps], steps)
 
     def check_events(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])

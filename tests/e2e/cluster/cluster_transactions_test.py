@@ -48,6 +48,7 @@ class TransactionsTest(ShardsCase):
         self.assertRegex(transact(client, COUNT_ALL), b"CROSSSLOT .* CLUSTER SET MULTI SPLIT")
         self.split(nodes)
         for check in (self.check_refusals, self.check_messages_and_silence, self.check_long_queue,
+                      self.check_select_holds_for_all_shards,
                       self.check_replies_are_those_of_redis, self.check_full_and_dead_shard):
             with self.subTest(check.__name__):
                 client.call("FLUSHALL")
@@ -82,6 +83,14 @@ class TransactionsTest(ShardsCase):
         self.assertEqual(sorted(node.info("cmdstat_publish")[:8] for node in nodes),
                          ["", "", "calls=1,"])
         self.assertEqual([node.info("cmdstat_exec")[:8] for node in nodes], ["calls=1,"] * 3)
+
+    def check_select_holds_for_all_shards(self, nodes):
+        """A transaction of one slot goes to one shard, and the next commands to all."""
+        client = self.connect(nodes[0])
+        for db, key in enumerate(KEYS):
+            commands = [("MULTI",), ("GET", key), ("SELECT", db), ("EXEC",), *COUNT_ALL]
+            client.send_bytes(b"".join(map(encode, commands)))
+            self.assertEqual([client.read() for _ in commands][4:], [1] * len(KEYS))
 
     def check_long_queue(self, nodes):
         reply = transact(self.connect(nodes[0]), [("SET", i, i) for i in range(20000)])
