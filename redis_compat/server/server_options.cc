@@ -6,6 +6,7 @@
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/key_events.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
@@ -20,6 +21,14 @@ namespace {
 
 constexpr std::string_view kSecretFile = "cluster-secret-file";
 constexpr std::string_view kEventsOption = "notify-keyspace-events";  // and a setting
+
+/// All letters of the option. As in Redis, CONFIG GET hides `n` behind `A`, which does not imply
+/// it.
+std::string EventsOf(const Config& config) {
+  const uint32_t classes = config.settings().event_classes;
+  const uint32_t hidden = classes & BitOf(EventClass::kNew);
+  return EventClassLetters(classes & ~hidden) + EventClassLetters(hidden);
+}
 
 bool Names(const std::vector<std::pair<std::string, std::string>>& settings,
            std::string_view option) {
@@ -90,7 +99,7 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
   JobId job = kNoJob;
   if (parts_.cluster != nullptr) {
     if (Names(values, kEventsOption)) {
-      TRY(job, ShareEvents(changed.Get(kEventsOption).value_or("")));
+      TRY(job, ShareEvents(EventsOf(changed)));
     }
     TRY_VOID(parts_.cluster->SetSecrets(secrets));
     parts_.cluster->SetOptions(changed.settings());
@@ -118,14 +127,14 @@ Result<JobId> ServerOptions::ShareEvents(const std::string& letters) {
     return kNoJob;
   }
   // All instances of an application may ask at once.
-  if (IsSharing() && config_.Get(kEventsOption) == letters) return sharing_;
+  if (IsSharing() && EventsOf(config_) == letters) return sharing_;
   const Result<JobId> job = parts_.cluster->requests().SetEverywhere(kEventsOption, letters);
   if (!job)
     return Fail(Code::kUnavailable,
                 "CONFIG SET failed (possibly related to argument '{}') - it holds for the whole "
                 "cluster, and {}",
                 kEventsOption, job.error().message);
-  if (!own_events_) own_events_ = config_.Get(kEventsOption);
+  if (!own_events_) own_events_ = EventsOf(config_);
   return sharing_ = *job;
 }
 
@@ -149,9 +158,9 @@ bool ServerOptions::FollowCluster() {
     letters = *agreed;
     offers_events_ = false;
   } else if (offers_events_ && !letters && MayShareEvents()) {
-    static_cast<void>(ShareEvents(config_.Get(kEventsOption).value_or("")));  // or at the next call
+    static_cast<void>(ShareEvents(EventsOf(config_)));  // or at the next call
   }
-  if (!letters || letters == config_.Get(kEventsOption)) return false;
+  if (!letters || letters == EventsOf(config_)) return false;
   if (!config_.Set({{std::string(kEventsOption), *letters}})) return false;  // of a newer build
   Log(LogLevel::kNotice, "{} is \"{}\", as the cluster has it", kEventsOption, *letters);
   return true;

@@ -152,12 +152,12 @@ class TwoShardsTest(ScriptsCase):
                 replies = [client.raw(*words) for client in (ours, theirs)]
                 self.assertEqual(*(b"-" if each[:1] == b"-" else each for each in replies), words)
 
-    def hear(self, listeners):
+    def hear(self, listeners, channel="__keyevent@0__:set"):
         """What each gets of a write to all KEYS, and of a message from a script in each shard."""
         client = self.connect(self.nodes[0])
         pipeline(client, [("SET", key, 1) for key in KEYS])
         for key in KEYS:
-            client.call("EVAL", "return redis.call('PUBLISH', '__keyevent@0__:set', '')", 1, key)
+            client.call("EVAL", "return redis.call('PUBLISH', ARGV[1], '')", 1, key, channel)
         heard = []
         for listener in listeners:
             keys = []
@@ -178,6 +178,15 @@ class TwoShardsTest(ScriptsCase):
         self.assertEqual(heard[:2], [sorted(KEYS)] * 2)
         for keys, node in zip(heard[2:], self.primaries):
             self.assertEqual(keys, sorted(map(bytes.decode, self.aware(node).call("KEYS", "*"))))
+
+    def test_a_class_that_config_get_hides_reaches_all_nodes(self):
+        self.replicas[0].call("CONFIG", "SET", EVENTS, "AE")
+        self.replicas[0].call("CONFIG", "SET", EVENTS, "AEn")
+        self.replicas[0].call("DEL", *KEYS)
+        listeners = list(map(self.connect, self.primaries))
+        for listener in listeners:
+            listener.call("SUBSCRIBE", "__keyevent@0__:new")
+        self.assertEqual(self.hear(listeners, "__keyevent@0__:new"), [sorted(KEYS)] * 2)
 
     def test_many_instances_set_the_events_at_once(self):
         clients = [self.connect(node) for node in [*self.nodes, *[self.nodes[1]] * 100]]
