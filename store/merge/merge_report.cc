@@ -74,7 +74,10 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
   if (used.any() && plan.parts.back().source->dump == nullptr)
     report.facts.emplace_back(
         "Where a backup and a dump file have the same key, the backup counts");
-  if (const SlotSet gap = UnlikelyGap(used); gap.any())
+  // Of the files of `redis-cli --cluster backup`, those with sessions are backups. They fill gaps.
+  const auto may_fill = [](const MergePart& part) { return !part.source->image.empty(); };
+  if (const SlotSet gap = UnlikelyGap(used);
+      gap.any() && std::ranges::none_of(plan.parts, may_fill))
     report.warnings.push_back(fmt::format(
         "No dump file has a key in {}: that of a shard may be missing", KeySlotsText(gap)));
 }

@@ -78,6 +78,7 @@ class MergeDumpsTest(unittest.TestCase):
                                 source.everything() | {b"s1": (b"string", -1, b"of the backup")})
                 self.assertIsNotNone(client.call("SESSION.GET", token))
                 self.assertEqual(client.call("SESSION.POLICY", "default"), policy)
+            self.assertNotIn("may be missing", self.merge(f"{self.folder}/own.rdb", *dumps[:2]))
 
     def test_files_that_cannot_be_merged_are_named(self):
         redis = self.enterContext(servers.redis())
