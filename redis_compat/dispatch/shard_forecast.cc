@@ -70,9 +70,18 @@ void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
   if (HasManyShards()) return;
   QueueSlots slots;
   for (const ClientState::WatchedKey& watched : client.watched) slots.AddSlot(SlotOf(watched.key));
-  client.queue.ForEach([&slots](const Command& command, Args words) {
-    if (NeedsPrimary(*command.spec)) slots.Add(command, words, PlaceOf(*command.spec, words, {}));
+  bool needs_primary = !client.watched.empty();
+  const Command* of_node = nullptr;  // changes the connection, or administers the node
+  client.queue.ForEach([&](const Command& command, Args words) {
+    if (NeedsPrimary(*command.spec)) {
+      needs_primary = true;
+      slots.Add(command, words, PlaceOf(*command.spec, words, {}));
+    } else if ((command.spec->flags & kNoScript) != 0) {
+      of_node = &command;
+    }
   });
+  if (needs_primary && of_node != nullptr && !client.cluster_aware)
+    Count(*of_node, Obstacle::kNested);
   Count(slots.misfit() != nullptr ? *slots.misfit() : exec,
         slots.ObstacleFor({.watches = !client.watched.empty(),
                            .cluster_aware = client.cluster_aware,

@@ -74,6 +74,9 @@ TEST_F(ShardForecastTest, EachObstacleIsCountedOnceACall) {
               ElementsAre("exec watch 1"));
   EXPECT_THAT(Counted({{"MULTI"}, {"RENAME", "a", "b"}, {"EXEC"}, {"MULTI"}, {"DBSIZE"}, {"EXEC"}}),
               ElementsAre("dbsize nested 1", "rename nested 1"));
+  EXPECT_THAT(Counted({{"MULTI"}, {"CLIENT", "ID"}, {"GET", "a"}, {"EXEC"}}),
+              ElementsAre("client|id nested 1"));
+  EXPECT_THAT(Counted({{"MULTI"}, {"CLIENT", "ID"}, {"EXEC"}}), IsEmpty());
   EXPECT_THAT(Counted({{"SORT", "s", "BY", "w*", "GET", "v*"}, {"SWAPDB", "0", "1"}}),
               ElementsAre("sort pattern 1", "swapdb databases 1"));
   EXPECT_THAT(Counted({{"EVAL", "redis.call('GET', 'b') redis.call('GET', 'c')", "1", "a"},
