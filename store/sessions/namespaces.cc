@@ -24,6 +24,8 @@ SessionCounters& SessionCounters::operator+=(const SessionCounters& other) {
   evicted += other.evicted;
   revoked += other.revoked;
   reuse += other.reuse;
+  logins += other.logins;
+  logouts += other.logouts;
   refused += other.refused;
   return *this;
 }

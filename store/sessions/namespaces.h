@@ -39,6 +39,8 @@ struct SessionCounters {
   uint64_t revoked = 0;
   uint64_t reuse = 0;
   uint64_t refused = 0;  // commands, by the quota
+  uint64_t logins = 0;   // sessions that have got a user, at their creation or later
+  uint64_t logouts = 0;  // sessions of users, by DESTROY and SET ... LOGOUT
 
   SessionCounters& operator+=(const SessionCounters& other);
 };

@@ -161,6 +161,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
     ++ns.counters.expired;
   else if (counted) {  // revocations have counted what they cover
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
+    if (ending.reason == SessionEnd::kDestroyed && !session.anonymous()) ++ns.counters.logouts;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
     if (ChangeOf(ending.reason) == SessionChange::kRevoked) ++ns.counters.revoked;
   }
@@ -224,6 +225,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
       CHECK(old.anonymous());  // a session never goes from one user to another
       quotas_.RemoveVisitor(old);
     }
+    if (!op.user.empty()) ++ns.counters.logins;
     // Earlier revocations do not cover the session, as its owner is new.
     draft_.head.serial = sessions_.NextSerial();
   }
@@ -337,6 +339,7 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
     CHECK(old.anonymous());
     head.serial = sessions_.NextSerial();
     head.logged_out = 0;
+    ++ns.counters.logins;
   }
   head.flags = static_cast<uint8_t>((head.flags & ~SessionView::kByPut) |
                                     (op.nonce.chosen() ? SessionView::kByPut : 0));
@@ -373,6 +376,7 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   Report(old, SessionChange::kDestroyed);
   ++ns.counters.destroyed;
   ++ns.counters.created;
+  if (!old.anonymous()) ++ns.counters.logouts;
   sessions_.namespaces().CountStray(old, -1);
   if (old.anonymous())
     quotas_.RemoveVisitor(old);
@@ -465,7 +469,9 @@ void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
 void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   for (const PlacedToken& token : op.tokens) Vacate(token.key, time, 0);
   VacateTwins(time, op);
-  const Namespace& ns = sessions_.namespaces().Make(op.ns);
+  Namespace& ns = sessions_.namespaces().Make(op.ns);
+  // A login from another shard begins its lifetime here. A session of a moving slot is older.
+  if (!op.user.empty() && op.abs_start == time) ++ns.counters.logins;
   draft_.Clear();
   SessionView& head = draft_.head;
   head.ns = ns.id;

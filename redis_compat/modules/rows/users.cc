@@ -68,10 +68,8 @@ Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
-Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckRowNames(args, 0));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptNames));
+/// Has `write(id, row, at)` reply with the holder of `ns field value`, if there is one.
+Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const auto& write) {
   TRY(const std::optional<RowKey> index, IndexKey(args[1], args[2], args[3]));
   if (!index) return reply.Null();
   const RowName name{args[1], HolderOf(ctx.keys, *index), index->bytes};
@@ -81,7 +79,7 @@ Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
   if (rows.context().Serves(key.slot())) {
     const UserRow row = ReadUser(ctx, key);
     if (row.ValueOf(args[2]) != args[3] && !row.Has(name.ns, name.rest)) return reply.Null();
-    WantedFields(options).Write(name.user, row, rows.context().ReadAt(), reply);
+    write(name.user, row, rows.context().ReadAt());
     return {};
   }
   if (ctx.dispatcher.shard().following())
@@ -90,8 +88,27 @@ Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
   if (answer == nullptr) return AwaitRows(ctx);
   if (answer->verdict == RowAnswer::Verdict::kSilent) return OtherShardIsSilent();
   if (answer->verdict != RowAnswer::Verdict::kDone) return reply.Null();
-  WantedFields(options).Write(name.user, UserRow(answer->text), answer->wall, reply);
+  write(name.user, UserRow(answer->text), answer->wall);
   return {};
+}
+
+/// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
+Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptNames));
+  return ReplyWithHolder(ctx, args, reply, [&](std::string_view id, const UserRow& row, TimeMs at) {
+    WantedFields(options).Write(id, row, at, reply);
+  });
+}
+
+/// USER.ID ns field value -> nil, or the id. The field `id` asks whether the user exists.
+Result<void> UserIdOf(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  if (args[2] == "id")
+    return UserKey(args[1], args[3]).Find(ctx.keys) != nullptr ? reply.Bulk(args[3]) : reply.Null();
+  return ReplyWithHolder(
+      ctx, args, reply,
+      [&](std::string_view id, const UserRow& /*row*/, TimeMs /*at*/) { reply.Bulk(id); });
 }
 
 /// USER.SCAN ns [CURSOR c] [COUNT n] [FIELDS n f ...] -> cursor, users.
@@ -214,6 +231,7 @@ RowKey UserOf(Args args) { return UserKey(args[1], args[2]); }
 
 /// A value without an index entry leads to any slot, whose shard refuses it or answers nil.
 RowKey IndexEntryOf(Args args) {
+  if (args[2] == "id") return UserKey(args[1], args[3]);
   return IndexKey(args[1], args[2], args[3]).value_or(std::nullopt).value_or(UserOf(args));
 }
 
@@ -249,6 +267,10 @@ constexpr CommandSpec kUsers[] = {
                            IndexEntryOf, "Reads the user who has a unique value",
                            "ns field value [FIELDS n field [field ...]]", UserFind),
                 RedactUser<3, 4>),
+    WithSecrets(
+        RowCommand("user.id", 4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
+                   IndexEntryOf, "Finds a user, and shows no fields", "ns field value", UserIdOf),
+        RedactUser<3, 4>),
     WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
                            "Deletes and sets fields of a user",
                            "ns user-id [IFVER version] [DEL n field [field ...]] "

@@ -266,7 +266,9 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
       {"revoked", counters.revoked},
       {"reuse", counters.reuse},
       {"refused", counters.refused},
-      {"scattered", TellsScattered(ctx, args.size() == 2 ? args[1] : "") ? 1 : 0}};
+      {"scattered", TellsScattered(ctx, args.size() == 2 ? args[1] : "") ? 1 : 0},
+      {"logins", counters.logins},
+      {"logouts", counters.logouts}};
   reply.Map(std::size(rows));
   for (const auto& [name, value] : rows) {
     reply.Bulk(name);

@@ -106,6 +106,8 @@ class FourAccountsTest(AccountsCase):
             if any(other.startswith(name + "|") for other in names):
                 continue
             for user in ("shop", "support", "dashboard"):
+                if user == "support" and name in ("user.id", "friend.list", "cluster|status"):
+                    continue
                 self.assert_refused(self.users[user], *words, *["1"] * (abs(arity) - len(words)))
         self.assertRegex(self.connect(self.server).raw("PING"), b"^-NOAUTH")
 

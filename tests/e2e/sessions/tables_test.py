@@ -21,7 +21,7 @@ COMMANDS = [line.split() for line in (
     "USER.GET web 1", "USER.FIND web email a@b", "USER.SET web 1 FIELDS 1 a b", "USER.SCAN web",
     "USER.REPAIR web 1", "USER.DELETE web 1", "FRIEND.ADD web 1 2", "FRIEND.CHECK web 1 2",
     "FRIEND.LIST web 1", "FRIEND.COUNT web 1", "FRIEND.SCAN web", "FRIEND.REPAIR web 1 2",
-    "FRIEND.REMOVE web 1 2", "FRIEND.CLEAR web 1")]
+    "FRIEND.REMOVE web 1 2", "FRIEND.CLEAR web 1", "USER.ID web email a@b")]
 
 
 class TablesCase(InFolder):
@@ -82,6 +82,9 @@ class CommandsTest(TablesCase):
                     ("USER.SET web 7 IFVER 1 DEL 1 pw FIELDS 2 email c@d city Rome", 2),
                     ("USER.CREATE web 7 FIELDS 2 email c@d city Rome", "EXISTS"),
                     ("USER.FIND web email a@b", None), ("USER.REPAIR web 7", b"OK"),
+                    ("USER.ID web email C@D", b"7"), ("USER.ID web email a@b", None),
+                    ("USER.ID web id 7", b"7"), ("USER.ID web id 70", None),
+                    ("USER.ID web city Rome", "ERR the field is not unique"),
                     ("USER.FIND web city Rome", "ERR the field is not unique"),
                     ("USER.SET web 8 FIELDS 1 email a@b", 2), ("USER.SET web 8 DEL 1 username", 3),
                     ("USER.FIND web username ben", None))
