@@ -79,10 +79,12 @@ cloakroom_library(cloakroom_copy_in server ${copy_in})
 target_compile_options(cloakroom_copy_in PRIVATE ${cold} ${server_options})
 target_link_libraries(cloakroom_copy_in PUBLIC cloakroom_tables cloakroom_server)
 
+add_subdirectory(cli/console)
+
 # The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
                                             cloakroom_copy_in cloakroom_tables cloakroom_talk
-                                            CLI11::CLI11)
+                                            cloakroom_console CLI11::CLI11)

@@ -5,7 +5,7 @@
 
 namespace cloakroom {
 
-HttpConnection::HttpConnection(const Env& env, StreamPtr stream, const AnswerHttp& answer,
+HttpConnection::HttpConnection(const Env& env, StreamPtr stream, const HandleHttp& answer,
                                std::function<void()> ended)
     : env_(env),
       stream_(std::move(stream)),
@@ -21,6 +21,7 @@ HttpConnection::HttpConnection(const Env& env, StreamPtr stream, const AnswerHtt
 void HttpConnection::Close() {
   if (std::exchange(state_, State::kClosed) == State::kClosed) return;
   timer_->Stop();
+  asked_.reset();
   stream_.reset();
   ended_();
 }
@@ -55,8 +56,26 @@ void HttpConnection::AnswerRequests() {
     if (wrong)
       Send({.status = 400, .body = input.fault + "\n"}, input.request, true);
     else
-      Send(answer_(input.request), input.request, !input.request.keep_alive || unread_);
+      Ask(input.request);
   }
+}
+
+void HttpConnection::Ask(HttpRequest request) {
+  request.peer = stream_->info().peer;
+  asked_ = std::make_shared<HttpRequest>(request);
+  answer_(request, [this, weak = std::weak_ptr(asked_)](const HttpResponse& response) {
+    const std::shared_ptr<HttpRequest> asked = weak.lock();
+    if (!asked) return;
+    asked_.reset();
+    const bool is_late = state_ == State::kAwaiting;
+    if (is_late) stream_->StartReading();
+    Send(response, *asked, !asked->keep_alive || unread_);
+    if (is_late) AnswerRequests();
+  });
+  if (!asked_) return;
+  state_ = State::kAwaiting;
+  stream_->StopReading();
+  timer_->Start(kPatienceMs);
 }
 
 void HttpConnection::Send(const HttpResponse& response, const HttpRequest& request, bool last) {

@@ -17,6 +17,10 @@
 namespace cloakroom {
 
 using AnswerHttp = std::function<HttpResponse(const HttpRequest& request)>;
+/// Takes the answer to a request, once. Does nothing if the peer has left.
+using RespondHttp = std::function<void(const HttpResponse& response)>;
+/// Calls `respond` at once, or later from the loop.
+using HandleHttp = std::function<void(const HttpRequest& request, const RespondHttp& respond)>;
 
 /// One peer that speaks HTTP. Its requests are answered one after the other: while it does not take
 /// an answer, nothing more is read from it.
@@ -34,7 +38,7 @@ class HttpConnection final : private StreamEvents {
     Scheduler& scheduler;
   };
   /// `ended` is called once, when the stream has been closed. It must not destroy the connection.
-  HttpConnection(const Env& env, StreamPtr stream, const AnswerHttp& answer,
+  HttpConnection(const Env& env, StreamPtr stream, const HandleHttp& answer,
                  std::function<void()> ended);
   HttpConnection(const HttpConnection&) = delete;
   HttpConnection& operator=(const HttpConnection&) = delete;
@@ -48,6 +52,7 @@ class HttpConnection final : private StreamEvents {
  private:
   enum class State : uint8_t {
     kReading,    // waits for a request
+    kAwaiting,   // waits for an answer that comes later
     kWriting,    // waits until the peer has taken an answer
     kLingering,  // the last answer is sent: drops what still comes
     kClosed,
@@ -61,12 +66,14 @@ class HttpConnection final : private StreamEvents {
   void Written() override;
 
   void AnswerRequests();
+  void Ask(HttpRequest request);
   void Send(const HttpResponse& response, const HttpRequest& request, bool last);
   void Answered();
 
   Env env_;
   StreamPtr stream_;
-  const AnswerHttp& answer_;
+  const HandleHttp& answer_;
+  std::shared_ptr<HttpRequest> asked_;  // the request whose answer is being made
   std::function<void()> ended_;
   std::unique_ptr<Timer> timer_;
   State state_ = State::kReading;

@@ -1,5 +1,7 @@
 #include "redis_compat/admin/http_request.h"
 
+#include <absl/strings/ascii.h>
+
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <cstdlib>
@@ -50,6 +52,13 @@ HttpInput ReadHttpRequest(std::string_view input) {
   const std::string_view target(head.target().data(), head.target().size());
   read.request.method = method;
   read.request.path = target.substr(0, target.find('?'));
+  if (const size_t mark = target.find('?'); mark != std::string_view::npos)
+    read.request.query = target.substr(mark + 1);
+  for (const auto& field : head) {
+    std::string& value =
+        read.request.fields[absl::AsciiStrToLower(std::string(field.name_string()))];
+    value.append(value.empty() ? "" : ",").append(field.value().data(), field.value().size());
+  }
   read.request.keep_alive = head.version() == kVersion11 && parser.keep_alive();
   read.request.has_body = parser.chunked() || parser.content_length().value_or(0) > 0;
   return read;

@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -13,6 +15,16 @@ struct HttpRequest {
   std::string path;         // the target without its query
   bool keep_alive = false;  // another request may follow on the connection; not in HTTP/1.0
   bool has_body = false;
+  std::string query{};  // what follows the "?", as it was sent
+  std::string peer{};   // as in Stream::Info
+  // By names in small letters. The values of a repeated field are joined by commas.
+  std::map<std::string, std::string, std::less<>> fields{};
+
+  /// Empty: there is no such field.
+  [[nodiscard]] std::string_view Field(std::string_view name) const {
+    const auto found = fields.find(name);
+    return found == fields.end() ? std::string_view() : found->second;
+  }
 };
 
 /// What stands at the beginning of a connection's input.

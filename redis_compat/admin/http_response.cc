@@ -14,10 +14,16 @@ std::string_view ReasonOf(int status) {
       return "OK";
     case 400:
       return "Bad Request";
+    case 401:
+      return "Unauthorized";
+    case 403:
+      return "Forbidden";
     case 404:
       return "Not Found";
     case 405:
       return "Method Not Allowed";
+    case 429:
+      return "Too Many Requests";
     case 503:
       return "Service Unavailable";
     default:
@@ -46,6 +52,7 @@ std::string FormatHttpResponse(const HttpResponse& response, TimeMs wall_ms, boo
   AppendFormat(out, "Content-Type: {}\r\n", response.content_type);
   AppendFormat(out, "Content-Length: {}\r\n", response.body.size());
   if (!response.allow.empty()) AppendFormat(out, "Allow: {}\r\n", response.allow);
+  out += response.fields;
   out += "Cache-Control: no-store\r\n";
   if (!keep_alive) out += "Connection: close\r\n";
   out += "\r\n";

@@ -13,6 +13,7 @@ struct HttpResponse {
   std::string_view content_type = "text/plain; charset=utf-8";
   std::string_view allow = {};  // the methods that the path has, if the request's is none of them
   std::string body;
+  std::string fields{};  // further lines of the head, each with its CR LF
 };
 
 /// The response as it is sent.

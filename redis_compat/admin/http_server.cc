@@ -6,6 +6,13 @@
 namespace cloakroom {
 
 HttpServer::HttpServer(const Env& env, size_t connections_max, AnswerHttp answer)
+    : HttpServer(
+          env, connections_max,
+          [at_once = std::move(answer)](const HttpRequest& request, const RespondHttp& respond) {
+            respond(at_once(request));
+          }) {}
+
+HttpServer::HttpServer(const Env& env, size_t connections_max, HandleHttp answer)
     : env_(env),
       connections_max_(connections_max),
       answer_(std::move(answer)),

@@ -24,12 +24,15 @@ class HttpServer {
   };
   /// `answer` is called between turns. Clients wait while it works.
   HttpServer(const Env& env, size_t connections_max, AnswerHttp answer);
+  HttpServer(const Env& env, size_t connections_max, HandleHttp answer);
 
   /// Listens at `host`. If it begins with "-", the machine need not have that address.
   ///   errors  those of Network::Listen
   [[nodiscard]] Result<void> Listen(std::string_view host, uint16_t port);
   [[nodiscard]] Result<void> Listen(const ListenAddress& address);
 
+  /// The port of the last Listen. Precondition: that has succeeded.
+  [[nodiscard]] uint16_t port() const { return listeners_.back()->port(); }
   [[nodiscard]] size_t connected() const { return connections_.size(); }
 
  private:
@@ -38,7 +41,7 @@ class HttpServer {
 
   Env env_;
   const size_t connections_max_;
-  AnswerHttp answer_;
+  HandleHttp answer_;
   std::unique_ptr<Timer> removal_;  // a connection cannot be destroyed from one of its own events
   std::vector<std::unique_ptr<HttpConnection>> connections_;
   std::vector<ListenerPtr> listeners_;

@@ -21,6 +21,8 @@ Command = list[str]
 # The linters and type checkers of the packages, which run in their folders.
 PACKAGES = {
     "client/node": [["npm", "run", "--silent", "lint"]],
+    "client/cli/console": [["../../node/node_modules/.bin/eslint", "--max-warnings", "0"],
+                           ["../../node/node_modules/.bin/tsc"]],
     "client/python": [["mypy", "cloakroom"]],
     "client/php": [["phpcs", "-q"]],
     "client/ruby": [

@@ -1,0 +1,182 @@
+#include "client/cli/console/gateway.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_join.h>
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "client/cli/console/pages.h"
+#include "client/cli/words/agent_words.h"
+
+namespace cloakroom::console {
+namespace {
+
+constexpr TimeMs kUpkeepMs = 1000;
+
+HttpResponse Response(int status, std::string_view body,
+                      std::string_view type = "text/plain; charset=utf-8") {
+  return {.status = status,
+          .content_type = type,
+          .body = std::string(body),
+          .fields =
+              "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
+              "img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
+              "frame-ancestors 'none'; require-trusted-types-for 'script'\r\n"
+              "Cross-Origin-Opener-Policy: same-origin\r\n"
+              "Cross-Origin-Resource-Policy: same-origin\r\n"
+              "Referrer-Policy: same-origin\r\n"
+              "X-Content-Type-Options: nosniff\r\n"};
+}
+
+HttpResponse WrongMethod(std::string_view allowed) {
+  HttpResponse response = Response(405, fmt::format("This path takes {}.", allowed));
+  response.allow = allowed;
+  return response;
+}
+
+HttpResponse Failure(const Error& error) {
+  if (error.code == Code::kVerbatim) return Response(401, "Wrong account or password.");
+  return Response(503, "The store does not answer: " + error.message);
+}
+
+HttpResponse Page(const HttpRequest& request) {
+  const std::string name = request.path == "/" ? "/index.html" : request.path;
+  const std::string_view file = PageFile(name);
+  if (file.empty()) return Response(404, "There is no such page.");
+  if (request.method != "GET" && request.method != "HEAD") return WrongMethod("GET, HEAD");
+  if (name.ends_with(".js")) return Response(200, file, "text/javascript; charset=utf-8");
+  if (name.ends_with(".css")) return Response(200, file, "text/css; charset=utf-8");
+  return Response(200, file, name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8");
+}
+
+/// Ids and fields are any bytes, so JSON has them in base64.
+std::string JsonOf(std::string_view bytes) {
+  return '"' + absl::Base64Escape(std::string(bytes)) + '"';
+}
+
+std::string JsonArray(const Words& elements) { return '[' + absl::StrJoin(elements, ",") + ']'; }
+
+/// A map of meta gets the further pair "agent in words".
+std::string JsonOf(const redisReply& reply, bool is_meta = false) {
+  if (reply.type == REDIS_REPLY_NIL) return "null";
+  if (reply.type == REDIS_REPLY_INTEGER) return std::to_string(reply.integer);
+  if (reply.type == REDIS_REPLY_ERROR) return R"({"error":)" + JsonOf(TextIn(reply)) + '}';
+  if (reply.type != REDIS_REPLY_ARRAY) return JsonOf(TextIn(reply));
+  Words elements;
+  std::string_view agent;
+  for (size_t i = 0; i < reply.elements; ++i) {
+    const std::string_view name = i % 2 == 1 ? TextIn(*reply.element[i - 1]) : "";
+    if (name == "agent") agent = TextIn(*reply.element[i]);
+    elements.push_back(JsonOf(*reply.element[i], name == "meta"));
+  }
+  if (is_meta)
+    elements.insert(elements.end(), {JsonOf("agent in words"), JsonOf(AgentInWords(agent))});
+  return JsonArray(elements);
+}
+
+std::string JsonOf(const std::vector<Nodes::Answer>& answers) {
+  Words nodes;
+  for (const Nodes::Answer& answer : answers) {
+    Words replies;
+    for (const ReplyPtr& reply : answer.replies) replies.push_back(JsonOf(*reply));
+    nodes.push_back(JsonArray(replies));
+  }
+  return JsonArray(nodes);
+}
+
+}  // namespace
+
+Gateway::Gateway(const Env& env, Reach reach, Account own)
+    : env_(env),
+      reach_(std::move(reach)),
+      own_(std::move(own)),
+      upkeep_(env.scheduler.MakeTimer([this] { KeepUp(); })) {
+  upkeep_->Start(0);
+}
+
+void Gateway::Handle(const HttpRequest& request, const RespondHttp& respond) {
+  if (!HasOwnHost(request, reach_))
+    return respond(Response(403, "The console does not go by this name. --allow-host adds one."));
+  if (!request.path.starts_with("/api/")) return respond(Page(request));
+  if (request.method != "POST") return respond(WrongMethod("POST"));
+  if (IsCrossSite(request)) return respond(Response(403, "The request comes from another site."));
+  if (request.path == "/api/login") return LogIn(request, respond);
+  const std::string ticket(request.Field("authorization"));
+  if (request.path == "/api/any" || request.path == "/api/each")
+    return PassOn(request, ticket, respond);
+  if (request.path != "/api/logout") return respond(Page(request));
+  logins_.Remove(ticket);
+  respond(Response(200, ""));
+}
+
+void Gateway::LogIn(const HttpRequest& request, const RespondHttp& respond) {
+  const std::optional<Account> named = AccountOf(request);
+  if (!named) return respond(Response(400, "Authorization has no account and password."));
+  const std::string address = ClientAddress(request, reach_);
+  if (const TimeMs seconds = (brake_.Attempt(address, Now()) + 999) / 1000; seconds > 0) {
+    HttpResponse response =
+        Response(429, fmt::format("Too many failed logins. Try again in {} s.", seconds));
+    response.fields += fmt::format("Retry-After: {}\r\n", seconds);
+    return respond(response);
+  }
+  env_.nodes.AskEach(*named, {}, 0,
+                     [this, account = *named, address, respond](const Nodes::Answers& answers) {
+                       if (answers || answers.error().code != Code::kVerbatim)
+                         brake_.Forgive(address);
+                       if (!answers) return respond(Failure(answers.error()));
+                       if (reach_.exposed)
+                         return AdmitIfProtected(*answers->front().node, account, respond);
+                       Admit(account, respond);
+                     });
+}
+
+/// An account without a password takes any. So the node that has taken one must refuse another.
+void Gateway::AdmitIfProtected(NodeLinks& node, const Account& account,
+                               const RespondHttp& respond) {
+  node.Ask({account.user, DrawSecret(env_.random)}, {},
+           [this, account, respond](const Replies& taken) {
+             if (taken || account.password.empty())
+               return respond(
+                   Response(403, "This account has no password, so it works only on loopback."));
+             if (taken.error().code != Code::kVerbatim) return respond(Failure(taken.error()));
+             Admit(account, respond);
+           });
+}
+
+void Gateway::Admit(const Account& account, const RespondHttp& respond) {
+  env_.nodes.Discover(account, [this, account, respond](bool discovers) {
+    const std::string ticket = "Bearer " + DrawSecret(env_.random);
+    logins_.Add(ticket, {account, Now(), Now(), discovers});
+    respond(Response(200, ticket));
+  });
+}
+
+void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
+                     const RespondHttp& respond) {
+  const Logins::Login* const login = logins_.Use(ticket, Now());
+  if (login == nullptr) return respond(Response(401, "Your login has ended."));
+  const Result<Commands> commands = CommandsOf(request);
+  if (!commands) return respond(Response(400, commands.error().message));
+  const auto done = [this, ticket, respond](const Nodes::Answers& answers) {
+    if (answers) return respond(Response(200, JsonOf(*answers), "application/json"));
+    if (answers.error().code == Code::kVerbatim) logins_.Remove(ticket);
+    respond(Failure(answers.error()));
+  };
+  if (request.path == "/api/any") return env_.nodes.AskAny(login->account, *commands, done);
+  env_.nodes.AskEach(login->account, *commands, Nodes::kStragglerMs, done);
+}
+
+void Gateway::KeepUp() {
+  logins_.Expire(Now());
+  const Logins::Login* const login = logins_.Discoverer();
+  const Account* const account = own_ ? &*own_ : login != nullptr ? &login->account : nullptr;
+  if (account == nullptr) return upkeep_->Start(kUpkeepMs);
+  env_.nodes.Discover(*account, [this](bool again) {
+    constexpr TimeMs kAfterRefusalMs = 30'000;  // each refusal is an entry of ACL LOG
+    upkeep_->Start(again || own_ ? kUpkeepMs : kAfterRefusalMs);
+    if (!again) own_.reset();
+  });
+}
+
+}  // namespace cloakroom::console

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/cli/console/logins.h"
+#include "client/cli/console/nodes.h"
+#include "client/cli/console/requests.h"
+#include "redis_compat/admin/http_connection.h"
+
+namespace cloakroom::console {
+
+/// Answers browsers: serves the pages, logs people in, and passes their commands on to the nodes.
+class Gateway {
+ public:
+  struct Env {
+    Clock& clock;
+    Scheduler& scheduler;
+    Random& random;
+    Nodes& nodes;
+  };
+  /// `own` is used only to list the nodes.
+  Gateway(const Env& env, Reach reach, Account own);
+
+  void Handle(const HttpRequest& request, const RespondHttp& respond);
+
+ private:
+  [[nodiscard]] TimeMs Now() const { return env_.clock.BootUs() / 1000; }
+  void LogIn(const HttpRequest& request, const RespondHttp& respond);
+  void AdmitIfProtected(NodeLinks& node, const Account& account, const RespondHttp& respond);
+  void Admit(const Account& account, const RespondHttp& respond);
+  void PassOn(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
+  void KeepUp();
+
+  Env env_;
+  const Reach reach_;
+  std::optional<Account> own_;
+  Logins logins_;
+  LoginBrake brake_;
+  std::unique_ptr<Timer> upkeep_;
+};
+
+}  // namespace cloakroom::console

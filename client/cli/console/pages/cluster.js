@@ -1,0 +1,150 @@
+// The ring of slots, the nodes by machine, moves and warnings; or a server without a cluster.
+
+import { askEach, infoOf, isDenied, named } from './store.js';
+import { card, count, duration, facts, gauge, h, live, make, number, size, table }
+  from './view.js';
+
+/** @typedef {import('./store.js').Fields} Fields */
+
+const SLOTS = 16384;
+const SILENT_MS = 1000;
+
+/** @param {number} shard */
+const colour = shard => `shard${shard % 8}`;
+/** @param {number} shard */
+const shardName = shard => h('span.shard', h(`i.${colour(shard)}`), `Shard ${shard}`);
+/** @param {Fields} node */
+const address = ({ host, port }) => host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+/** @param {Fields | undefined} info */
+const memory = info => info?.used_memory ? gauge(+info.used_memory, +info.maxmemory, size) : '–';
+
+/** @param {number} shard @param {number} first @param {number} last */
+function arc(shard, first, last) {
+  const gap = Math.min(20, (last - first) / 8);
+  const [from, middle, to] = [first + gap, (first + last + 1) / 2, last + 1 - gap]
+    .map(slot => 2 * Math.PI * slot / SLOTS)
+    .map(angle => `${84 * Math.sin(angle)} ${-84 * Math.cos(angle)}`);
+  return make(`path.${colour(shard)}`, { d: `M${from}A84 84 0 0 1 ${middle}A84 84 0 0 1 ${to}` },
+    h('title', `Shard ${shard}: slots ${first} to ${last}`));
+}
+
+/** @param {any[][]} shards the reply of CLUSTER SHARDS @param {Map<string, Fields>} nodes */
+function ring(shards, nodes) {
+  const arcs = shards.map(named).flatMap(({ slots, nodes: [copy = []] }) => {
+    const shard = nodes.get(named(copy).id)?.shard ?? null;
+    return shard === null ? [] : Array.from({ length: slots.length / 2 },
+      (_, i) => arc(shard, slots[2 * i], slots[2 * i + 1]));
+  });
+  return make('svg.ring', { viewBox: '-100 -100 200 200', role: 'img',
+    'aria-label': 'The slots of each shard, on a ring' }, ...arcs,
+  make('text.big', { y: 2 }, count(shards.length, 'shard')),
+  make('text', { y: 20 }, count(SLOTS, 'slot')));
+}
+
+/** @param {Fields} shard @param {Fields | undefined} primary */
+function shardRow(shard, primary) {
+  const [tone, state] = !primary || primary.isSilent ? ['bad', 'no primary']
+    : shard.leaves ? ['warn', 'leaving']
+      : shard.moves ? ['warn', 'moving slots'] : ['good', 'serving'];
+  return [shardName(shard.id), primary ? address(primary) : '–',
+    h('span', number(shard.slots), shard.friend_slots !== shard.slots
+      && h('small', count(shard.friend_slots ?? shard.slots, 'friend slot'))),
+    String(shard.epoch), h(`span.badge.${tone}`, state)];
+}
+
+/** @param {Fields} node @param {Fields[]} primarySees the nodes, as its primary tells them */
+function nodeRow(node, primarySees) {
+  const own = primarySees.find(each => each.id === node.id);
+  const primary = primarySees.find(each => each.shard === node.shard && each.role === 'primary');
+  const lag = (primary?.newest ?? NaN) - (own?.newest ?? NaN);
+  const isReplica = node.role === 'replica';
+  const [tone, state] = node.isSilent ? ['bad', 'silent']
+    : isReplica && !node.in_step ? ['warn', 'catching up'] : ['good', 'up'];
+  return [address(node),
+    h('span', h(node.role === 'primary' ? 'b' : 'span', node.role), node.voter && ', votes'),
+    node.shard === null ? '–' : shardName(node.shard),
+    isReplica && !node.isSilent && !isNaN(lag) ? count(Math.max(0, lag), 'record') : '–',
+    memory(node.info), h(`span.badge.${tone}`, state)];
+}
+
+/** @param {Fields} status */
+function moves(status) {
+  const pace = status.moves_stopped ? ', but moves are stopped' : status.move_seconds_left > 0
+    && `: ${size(status.move_bytes_left)} at ${size(status.move_bytes_per_second)}/s, about `
+      + duration(status.move_seconds_left);
+  return status.slots_to_move > 0
+    && h('p.notice', `${count(status.slots_to_move, 'slot')} to move`, pace, '.');
+}
+
+/** @param {Fields[]} views what each node tells, the one that knows most first */
+function cluster(views) {
+  const [status] = views;
+  /** @type {{shards: Fields[], nodes: Fields[]}} */
+  const { shards, nodes: listed } = /** @type {any} */ (status);
+  /** @param {string} id */
+  const viewOf = id => views.find(view => view.self === id);
+  /** @type {Fields[]} */
+  const nodes = listed.map(node => ({ ...node, info: viewOf(node.id)?.info,
+    isSilent: (node.silent_ms ?? SILENT_MS) >= SILENT_MS }));
+  nodes.sort((a, b) => address(a).localeCompare(address(b), 'en', { numeric: true }));
+  const byId = new Map(nodes.map(node => [node.id, node]));
+  const machines = [...new Set(nodes.map(node => node.host))].map(host => {
+    const here = nodes.filter(node => node.host === host);
+    return card(`Machine ${host}`, h('span.badges', here[0].zone && h('span.badge', here[0].zone),
+      h('span.badge', count(here.length, 'node'))),
+    table(['Node', 'Role', 'Shard', 'Lag', 'Memory', 'State'], here.map(node =>
+      nodeRow(node, viewOf(shards.find(each => each.id === node.shard)?.primary)?.nodes ?? []))));
+  });
+  /** @type {string[]} */
+  const warnings = status.warnings;
+  return [
+    card('Shards', warnings.length > 0 ? h('span.badge.warn', count(warnings.length, 'warning'))
+      : h('span.badge.good', 'No warnings'),
+    h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId),
+      table(['Shard', 'Primary', 'Slots', 'Epoch', 'State'],
+        shards.map(shard => shardRow(shard, byId.get(shard.primary)))))),
+    h('div.notices', moves(status), ...warnings.map(text => h('p.notice.warn', text))),
+    ...machines];
+}
+
+/** @param {Record<string, string>} info */
+function server(info) {
+  const replicas = Object.keys(info).filter(name => /^slave\d+$/.test(name))
+    .map(name => named(info[name].split(/[,=]/)));
+  return card(`Server on port ${info.tcp_port}`,
+    info.master_link_status === 'down' && h('span.badge.bad', 'cut off from its primary'),
+    facts([
+      ['Role', info.master_host ? `replica of ${info.master_host}:${info.master_port}` : 'primary'],
+      ['Memory', memory(info)], ['Up for', duration(+info.uptime_in_seconds, Math.round)]]),
+    replicas.length > 0 && table(['Replica', 'Lag', 'State'], replicas.map(each => [
+      address({ host: each.ip, port: each.port }),
+      count(Math.max(0, +info.master_repl_offset - each.offset), 'record'), each.state])));
+}
+
+/** @param {Fields} status */
+const heard = status =>
+  status.nodes.filter((/** @type {Fields} */ node) => node.silent_ms < SILENT_MS).length;
+
+export function clusterPage() {
+  const questions = new Map([['status', ['CLUSTER', 'STATUS']], ['arcs', ['CLUSTER', 'SHARDS']],
+    ['info', ['INFO', 'server', 'memory', 'replication', 'cluster']]]);
+  return live(300, async () => {
+    const names = [...questions.keys()];
+    const answers = (await askEach([...questions.values()]))
+      .map(replies => Object.fromEntries(names.map((name, i) => [name, replies[i]])));
+    // To repeat what is refused would fill the nodes' ACL LOG and their counts of errors.
+    for (const name of names) {
+      const isRefused = answers.every(each =>
+        isDenied(each[name]) || each[name].message?.startsWith('ERR'));
+      if (isRefused && questions.size > 1) questions.delete(name);
+    }
+    const views = answers.filter(each => typeof each.status === 'string')
+      .map(each => ({ ...JSON.parse(each.status), arcs: each.arcs, info: infoOf(each.info) }))
+      .sort((a, b) => b.version - a.version || heard(b) - heard(a) || a.self.localeCompare(b.self));
+    if (views.length > 0) return cluster(views);
+    const infos = answers.map(each => infoOf(each.info)).filter(info => info.role)
+      .sort((a, b) => a.run_id.localeCompare(b.run_id));
+    return [h('p.notice', infos[0]?.cluster_enabled === '0' ? 'This server is in no cluster.'
+      : 'Shards and warnings need the right to CLUSTER STATUS.'), ...infos.map(server)];
+  });
+}

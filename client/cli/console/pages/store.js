@@ -1,0 +1,117 @@
+// Commands to the store, by way of the console. README.md describes the requests.
+
+/** @typedef {Record<string, any>} Fields */
+
+const QUERY_BYTES_MAX = 3000;
+const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Of a text that is no UTF-8, bytes above 127 become lone surrogates. @param {string} base64 */
+export function decode(base64) {
+  const bytes = Uint8Array.from(atob(base64), each => each.charCodeAt(0));
+  try {
+    return utf8.decode(bytes);
+  } catch {
+    return Array.from(bytes, byte => String.fromCharCode(byte | (byte > 127 ? 0xdc00 : 0)))
+      .join('');
+  }
+}
+
+/** The reverse of `decode`. @param {string} text */
+export function encode(text) {
+  return btoa(text.replace(/[^]/gu, each => /\p{Surrogate}/u.test(each)
+    ? String.fromCharCode(each.charCodeAt(0) & 255)
+    : String.fromCharCode(...new TextEncoder().encode(each))));
+}
+
+/** @param {string} path @param {string} authorization */
+async function post(path, authorization = sessionStorage.ticket) {
+  const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization } })
+    .catch(() => { throw new Error('The console does not answer.'); });
+  const text = await response.text();
+  if (response.status === 401 && path !== 'login') leave('Your login has ended.');
+  if (!response.ok) throw new Error(text);
+  return text;
+}
+
+/** Forgets all that the account has seen. @param {string} farewell */
+function leave(farewell) {
+  sessionStorage.clear();
+  sessionStorage.farewell = farewell;
+  location.reload();
+}
+
+/** @param {string} account @param {string} password */
+export async function logIn(account, password) {
+  const ticket = await post('login', `Account ${encode(account)}.${encode(password)}`);
+  sessionStorage.clear();
+  Object.assign(sessionStorage, { ticket, account });
+}
+
+export async function logOut() {
+  history.replaceState(null, '', location.pathname);
+  await post('logout').finally(() => leave(''));
+}
+
+/** @param {string[]} words */
+const packed = words => words.map(encode).join('.');
+
+/** @param {string} path @returns {Promise<any[][]>} */
+async function replies(path) {
+  return JSON.parse(await post(path), (_, value) => {
+    if (typeof value === 'string') return decode(value);
+    return value?.error ? new Error(value.error) : value;
+  });
+}
+
+/** The replies of each node that answers. An error reply is an Error. @param {string[][]} all */
+export const askEach = all => replies(`each?${all.map(packed)}`);
+
+/** The replies of any node. An error reply is an Error. @param {string[][]} commands */
+export async function ask(commands) {
+  const [rest, all] = [commands.map(packed), /** @type {any[]} */ ([])];
+  while (rest.length > 0) {
+    let query = rest.shift() ?? '';
+    while (rest.length > 0 && (query + rest[0]).length < QUERY_BYTES_MAX) {
+      query += `,${rest.shift()}`;
+    }
+    all.push(...(await replies(`any?${query}`))[0]);
+  }
+  return all;
+}
+
+/** @param {unknown} reply */
+export const isDenied = reply => reply instanceof Error && reply.message.startsWith('NOPERM');
+
+/** Undefined if the account may not read it. Throws other errors. @param {any} reply */
+export function allowed(reply) {
+  if (isDenied(reply)) return undefined;
+  if (reply instanceof Error) throw reply;
+  return reply;
+}
+
+/** @param {...string} words */
+export const read = async (...words) => allowed((await ask([words]))[0]);
+
+/** @param {any[]} flat names and values in turn @returns {Fields} */
+export const named = flat =>
+  Object.fromEntries(flat.flatMap((name, i) => i % 2 ? [] : [[name, flat[i + 1]]]));
+
+/** @param {unknown} reply of INFO @returns {Record<string, string>} */
+export function infoOf(reply) {
+  const lines = typeof reply === 'string' ? reply.matchAll(/^(\w+):(.*)$/gm) : [];
+  return Object.fromEntries(Array.from(lines, line => line.slice(1)));
+}
+
+let mayListNamespaces = true;
+
+/** The namespaces that the account can learn of. @returns {Promise<string[]>} */
+export async function namespaces() {
+  let names = mayListNamespaces ? await read('SESSION.NAMESPACES') : undefined;
+  if (!names) {
+    mayListNamespaces = false;
+    const lines = (await askEach([['INFO', 'sessions']])).join('\n');
+    names = lines.match(/^.+(?=:live=)/gm) ?? [];
+  }
+  return [...new Set(names)]
+    .sort((a, b) => Number(a === 'default') - Number(b === 'default') || a.localeCompare(b));
+}

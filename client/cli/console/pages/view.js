@@ -1,0 +1,148 @@
+// The parts of pages. Strings become text nodes, and never markup.
+
+/** @typedef {Node | string | false | null | undefined} Child */
+
+const SVG_TAGS = ['svg', 'circle', 'path', 'text', 'title'];
+
+/**
+ * @param {string} kind a tag, and classes behind dots
+ * @param {Record<string, string | number | ((event: Event) => unknown)>} attributes or listeners
+ * @param {...Child} children
+ */
+export function make(kind, attributes, ...children) {
+  const [tag, ...classes] = kind.split('.');
+  const element = SVG_TAGS.includes(tag)
+    ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
+  element.classList.add(...classes.filter(Boolean));
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === 'function') element.addEventListener(name, value);
+    else element.setAttribute(name, String(value));
+  }
+  for (const child of children) if (child) element.append(child);
+  return element;
+}
+
+/** @param {string} kind @param {...Child} children */
+export const h = (kind, ...children) => make(kind, {}, ...children);
+
+/**
+ * Makes `old` like `next`. What is the same stays, with its focus and selection.
+ * @param {Element} old @param {Element} next
+ */
+export function update(old, next) {
+  for (const { name } of [...old.attributes]) {
+    if (name !== 'open' && !next.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of next.attributes) old.setAttribute(name, value);
+  const children = [...next.childNodes];
+  while (old.childNodes.length > children.length) old.lastChild?.remove();
+  children.forEach((child, i) => {
+    const had = old.childNodes[i];
+    if (!had) old.append(child);
+    else if (had.isEqualNode(child)) return;
+    else if (had instanceof Element && child instanceof Element && had.tagName === child.tagName) {
+      update(had, child);
+    } else had.replaceWith(child);
+  });
+}
+
+/** @param {number} ms */
+export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+/** @param {unknown} error @param {string} lead */
+export const failure = (error, lead = '') =>
+  make('p.notice.bad', { role: 'alert' }, lead, error instanceof Error && error.message);
+
+/**
+ * An element that is drawn anew while it is on the page. After an error, the last picture fades.
+ * @param {number} pauseMs @param {() => Promise<Child[]>} draw
+ */
+export function live(pauseMs, draw) {
+  const [trouble, content] = [h('div'), h('div', h('p.empty', 'Loading…'))];
+  (async () => {
+    do {
+      try {
+        update(content, h('div.stack', ...await draw()));
+        trouble.replaceChildren();
+      } catch (error) {
+        update(trouble, h('div', failure(error, 'Not up to date. ')));
+        content.classList.add('stale');
+      }
+      await pause(pauseMs);
+    } while (content.isConnected);
+  })();
+  return h('div.stack', trouble, content);
+}
+
+/** @param {Child} title @param {Child} aside @param {...Child} children */
+export const card = (title, aside, ...children) =>
+  h('section.card', h('div.head', h('h2', title), aside), ...children);
+
+/** @param {string[]} heads @param {Child[][]} rows */
+export const table = (heads, rows) => h('table',
+  h('thead', h('tr', ...heads.map(head => h('th', head)))),
+  h('tbody', ...rows.map(row =>
+    h('tr', ...row.map((cell, i) => make('td', { 'data-head': heads[i] }, cell))))));
+
+/** @param {Child[][]} pairs */
+export const facts = pairs =>
+  h('dl', ...pairs.map(([name, value]) => h('div', h('dt', name), h('dd', value))));
+
+/** @param {string} label @param {Record<string, string>} attributes */
+export const field = (label, attributes) => h('label', label,
+  make('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes }));
+
+/**
+ * @param {string} kind @param {(values: Record<string, string>) => unknown} submit
+ * @param {...Child} children
+ */
+export const form = (kind, submit, ...children) => make(kind, {
+  submit(event) {
+    event.preventDefault();
+    const values = [...new FormData(/** @type {HTMLFormElement} */ (event.target))];
+    submit(Object.fromEntries(values.map(([name, value]) => [name, String(value)])));
+  },
+}, ...children);
+
+/** @param {string} question @param {Child} detail @param {string} yes @param {() => void} act */
+export function confirmThen(question, detail, yes, act) {
+  const dialog = /** @type {HTMLDialogElement} */ (
+    make('dialog.card', { 'aria-label': question, close: () => dialog.remove() }));
+  dialog.append(h('h2', question), h('p', detail), h('div.buttons',
+    make('button', { autofocus: '', click: () => dialog.close() }, 'Cancel'),
+    make('button.danger.solid', { click() { dialog.close(); act(); } }, yes)));
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+/** @param {number} value */
+export const number = value => value.toLocaleString('en', { maximumFractionDigits: 1 });
+
+/** @param {number} value @param {string} noun */
+export const count = (value, noun) => `${number(value)} ${noun}${number(value) === '1' ? '' : 's'}`;
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${number(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+/** @param {number} seconds @param {(value: number) => number} round */
+export function duration(seconds, round = value => value) {
+  const [unit, length] = Object.entries({ day: 86400, hour: 3600, minute: 60 })
+    .find(each => seconds >= each[1]) ?? ['second', 1];
+  return count(round(seconds / length), unit);
+}
+
+/** @param {number} ms a unix time */
+export function moment(ms) {
+  const ahead = (ms - Date.now()) / 1000;
+  const distance = duration(Math.abs(ahead), Math.round);
+  return h('span', ahead > 5 ? `in ${distance}` : ahead > -5 ? 'just now' : `${distance} ago`,
+    h('small', new Date(ms).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })));
+}
+
+/** @param {number} used @param {number} max 0: none @param {(value: number) => string} words */
+export const gauge = (used, max, words) => h('span', words(used), max > 0 && ` of ${words(max)}`,
+  max > 0 && make(`progress.${used >= 0.9 * max ? 'bad' : ''}`,
+    { value: used, max, 'aria-label': 'Part in use' }));
