@@ -13,6 +13,7 @@
 
 #include "client/cli/arguments.h"
 #include "client/cli/cluster_command.h"
+#include "client/cli/console_command.h"
 #include "client/cli/copy_command.h"
 #include "client/cli/copy_in_command.h"
 #include "client/cli/ready_command.h"
@@ -35,6 +36,7 @@ command it opens a prompt, or runs the lines of standard input.
 
 Commands of the tool itself, each with a --help of its own:
   sessions              List or end the sessions of a user
+  console               Show users, applications and the cluster in a browser
   cluster               Found, show and change a cluster
   table                 Import and export users and friendships
   copy-in               Take over the keys of a Redis or a Redis Cluster
@@ -144,6 +146,7 @@ int RunWords(const ShellOptions& options, const std::vector<std::string>& words)
     part = [](const Endpoint& at, const auto& all) { return RunReadyCommand(at, all.front()); };
   if (ManagesCluster(words))
     part = [](const Endpoint& at, const auto& all) { return RunClusterCommand(at, all); };
+  if (name == "console") part = RunConsoleCommand;
   if (name == "copy-in") part = RunCopyInCommand;
   if (name == "copy-out") part = RunCopyCommand;
   if (name == "table") part = RunTableCommand;
