@@ -23,11 +23,12 @@ struct NodeLinks::Exchange {
   std::function<void(Replies)> done;
   std::multiset<int64_t>::iterator asked;
   std::optional<Link> link{};
-  Replies replies{};
+  std::vector<ReplyPtr> replies{};
+  Result<void> talked{};
   uv_work_t work{};
 
   /// Runs on a thread of the pool.
-  Replies Talk() {
+  Result<void> Talk() {
     if (!link || link->HasReply({})) {  // an idle connection has input only if it has ended
       TRY(link, Link::Open(node->endpoint_));
     }
@@ -35,19 +36,18 @@ struct NodeLinks::Exchange {
     if (login->type == REDIS_REPLY_ERROR)
       return Fail(TextIn(*login).starts_with("WRONGPASS") ? Code::kVerbatim : Code::kUnavailable,
                   "{}", TextIn(*login));
-    std::vector<ReplyPtr> all;
     for (const Words& words : commands) {
       TRY(ReplyPtr reply, link->Call(words));
-      all.push_back(std::move(reply));
+      replies.push_back(std::move(reply));
     }
-    return all;
+    return {};
   }
 
   void Finish() {
     node->asked_us_.erase(asked);
-    if (replies) node->answered_us_ = node->clock_.MonotonicUs();
-    if (replies && link && node->idle_.size() < kIdleLinksMax)
-      node->idle_.push_back(*std::move(link));
+    if (!talked) return done(tl::unexpected(talked.error()));
+    node->answered_us_ = node->clock_.MonotonicUs();
+    if (link && node->idle_.size() < kIdleLinksMax) node->idle_.push_back(*std::move(link));
     done(std::move(replies));
   }
 };
@@ -70,7 +70,7 @@ void NodeLinks::Ask(Account account, Commands commands, std::function<void(Repli
   exchange->work.data = exchange;
   const auto talk = [](uv_work_t* work) {
     auto* const own = static_cast<Exchange*>(work->data);
-    own->replies = own->Talk();
+    own->talked = own->Talk();
   };
   const auto finish = [](uv_work_t* work, int /*status*/) {
     std::unique_ptr<Exchange>(static_cast<Exchange*>(work->data))->Finish();
