@@ -379,7 +379,11 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
     refusal.reset();
   if (!refusal && impl.rows.leaving().any()) [[unlikely]] {
     Result<bool> waits = AwaitLockedKeys(impl.rows.leaving(), client, *command, args);
-    if (waits && *waits) return {.postponed = true};
+    if (waits && *waits) {
+      // The end of a lock wakes no client that waits for an element.
+      if (client.blocking == Blocking::kOnKeys) client.blocking = Blocking::kHeld;
+      return {.postponed = true};
+    }
     if (!waits) refusal = std::move(waits).error();
   }
   if (refusal) client.EndWait();

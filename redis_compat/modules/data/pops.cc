@@ -28,8 +28,10 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
   if (!is_blocked) {
     client.blocking = Blocking::kOnKeys;
     client.block = {.type = keys.type, .first_key = keys.first, .keys = keys.count};
-    // The turn's time is rounded down, and the wait must not be too short.
-    if (timeout_ms != 0) client.wait_until_ms = ctx.dispatcher.shard().steady() + timeout_ms + 1;
+    // The turn's time is rounded down, and the wait must not be too short. A client that has
+    // waited for a locked key in between keeps its deadline.
+    if (timeout_ms != 0 && !client.wait_until_ms)
+      client.wait_until_ms = ctx.dispatcher.shard().steady() + timeout_ms + 1;
   }
   ctx.waits = true;
   return PopSource{};

@@ -58,7 +58,8 @@ class RenamesTest(ShardsCase):
                       self.check_pipelines_keep_their_order,
                       self.check_events, self.check_what_stays_refused, self.check_blocked_client,
                       self.check_members_in_both_directions, self.check_full_target,
-                      self.check_readers_wait, self.check_crash_of_source, self.check_growth):
+                      self.check_readers_wait, self.check_blocked_client_outlasts_the_lock,
+                      self.check_crash_of_source, self.check_growth):
             with self.subTest(check.__name__):
                 check()
 
@@ -197,6 +198,16 @@ class RenamesTest(ShardsCase):
         self.assertEqual(self.nodes[1].call("PING"), b"PONG")
         self.nodes[2].server.process.send_signal(signal.SIGCONT)
         self.assertEqual([each.read() for each in (renamer, *readers)], [b"OK", None, None, [None]])
+
+    def check_blocked_client_outlasts_the_lock(self):
+        source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
+        jobs, blocked = f"{{{source}}}:jobs", self.connect(self.nodes[0])
+        blocked.send("BLMOVE", jobs, source, "LEFT", "LEFT", 0)
+        wait_for(lambda: self.nodes[1].info("blocked_clients") == "1")
+        renamer = self.begin_rename(source, target)
+        self.client.call("RPUSH", jobs, "job")
+        self.nodes[2].server.process.send_signal(signal.SIGCONT)
+        self.assertEqual([renamer.read(), blocked.read()], [b"OK", b"job"])
 
     def check_crash_of_source(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
