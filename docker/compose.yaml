@@ -1,23 +1,23 @@
-# A cluster of four nodes, which make two shards, and a small login site:
+# What `./dev demo` runs: three shards, the example site with made-up people, and the console.
 #
-#   export STORE_PASSWORD=$(openssl rand -hex 16) SITE_PASSWORD=$(openssl rand -hex 8)
+#   for name in STORE SHOP SUPPORT SITE; do export ${name}_PASSWORD=$(openssl rand -hex 12); done
 #   docker compose -f docker/compose.yaml up --build --detach
-#   echo "user ana, password $SITE_PASSWORD, at http://localhost:8080"
+#   echo "the shop, http://localhost:8080: ana@example.org $SITE_PASSWORD"
+#   echo "the console, http://localhost:8081: support $SUPPORT_PASSWORD, admin $STORE_PASSWORD"
 #
-# This shows the nodes and shards:
-#
-#   docker compose -f docker/compose.yaml exec store-1 cloakroom-cli cluster status
-#
-# If a container dies, the others go on. To add a node, copy the lines of `store-4` and its volume, name
-# it under `cluster`, and run the `up` above again. Two more nodes make a third shard.
+# If a container dies, the others go on. To add a node, copy the lines of `store-6` and its volume, name
+# it under `cluster`, and run the `up` above again. Two more nodes make a fourth shard.
 
-x-store: &store
-  image: cloakroom
-  pull_policy: never  # store-1 builds it
+x-confined: &confined
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+
+x-store: &store
+  <<: *confined
+  image: cloakroom
+  pull_policy: never  # store-1 builds it
   environment:
     REDISCLI_AUTH: ${STORE_PASSWORD:?set it, as the top of this file says}  # for cloakroom-cli
   networks: {default: {aliases: [store]}}  # any node will do for a client
@@ -54,6 +54,20 @@ services:
               "--cluster-join", "store-1:16379", "store-2:16379"]
     volumes: ["store-4:/data", "secret:/secret:ro"]
 
+  store-5:
+    <<: *store
+    command: ["--requirepass", "${STORE_PASSWORD}", "--maxmemory", "256mb", "--cluster-enabled", "yes",
+              "--cluster-secret-file", "/secret/cluster", "--cluster-announce-hostname", "store-5",
+              "--cluster-join", "store-1:16379", "store-2:16379"]
+    volumes: ["store-5:/data", "secret:/secret:ro"]
+
+  store-6:
+    <<: *store
+    command: ["--requirepass", "${STORE_PASSWORD}", "--maxmemory", "256mb", "--cluster-enabled", "yes",
+              "--cluster-secret-file", "/secret/cluster", "--cluster-announce-hostname", "store-6",
+              "--cluster-join", "store-1:16379", "store-2:16379"]
+    volumes: ["store-6:/data", "secret:/secret:ro"]
+
   cluster:  # founds the cluster when there is none, has each node call itself a master, and ends
     <<: *store
     restart: "no"
@@ -61,15 +75,14 @@ services:
     depends_on: [store-1]
     healthcheck: {disable: true}
     entrypoint: ["cloakroom-cli", "cluster", "apply", "--role", "master"]
-    command: ["store-1", "store-2", "store-3", "store-4"]
+    command: &nodes ["store-1", "store-2", "store-3", "store-4", "store-5", "store-6"]
 
   secret:  # makes the secret of the cluster when there is none, and ends
+    <<: *confined
+    restart: "no"
     image: debian:bookworm-slim
     network_mode: none
-    read_only: true
-    cap_drop: [ALL]
     cap_add: [CHOWN]
-    security_opt: ["no-new-privileges:true"]
     volumes: ["secret:/secret"]
     command:
       - sh
@@ -83,24 +96,52 @@ services:
         chown 10001 next  # the user of the stores
         mv next cluster
 
-  site:
+  seed:  # makes the accounts and the people, and ends
+    <<: *confined
+    restart: "no"
     image: cloakroom-site
-    build: site
-    restart: unless-stopped
-    read_only: true
-    cap_drop: [ALL]
-    security_opt: ["no-new-privileges:true"]
+    pull_policy: never
+    build: {context: .., dockerfile: docker/site/Dockerfile}
+    entrypoint: ["python3", "seed.py"]
+    command: *nodes
     environment:
-      STORE_HOST: store
       STORE_PASSWORD: ${STORE_PASSWORD}
+      SHOP_PASSWORD: ${SHOP_PASSWORD:?set it, as the top of this file says}
+      SUPPORT_PASSWORD: ${SUPPORT_PASSWORD:?set it, as the top of this file says}
       SITE_PASSWORD: ${SITE_PASSWORD:?set it, as the top of this file says}
-    ports: ["127.0.0.1:8080:8080"]
     depends_on:
       cluster: {condition: service_completed_successfully}
+
+  site:
+    <<: *confined
+    image: cloakroom-site
+    pull_policy: never  # seed builds it
+    command: *nodes
+    environment:
+      STORE_USER: shop
+      STORE_PASSWORD: ${SHOP_PASSWORD}
+    ports: ["127.0.0.1:8080:8080"]
+    depends_on:
+      seed: {condition: service_completed_successfully}
+
+  console:  # its proxy is Docker's, which has no TLS: publish the port on loopback only
+    <<: *confined
+    image: cloakroom
+    pull_policy: never
+    healthcheck: {disable: true}
+    entrypoint: ["cloakroom-cli", "-h", "store", "--user", "support", "console"]
+    command: ["--listen", "0.0.0.0:8081", "--behind-proxy"]
+    environment:
+      REDISCLI_AUTH: ${SUPPORT_PASSWORD}  # to learn the other nodes
+    ports: ["127.0.0.1:8081:8081"]
+    depends_on:
+      seed: {condition: service_completed_successfully}
 
 volumes:
   store-1:
   store-2:
   store-3:
   store-4:
+  store-5:
+  store-6:
   secret:

@@ -105,7 +105,10 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                           "--port", options.site_port if is_free(options.site_port) else 0, *nodes,
                           STORE_USER="shop", STORE_PASSWORD=passwords["SHOP_PASSWORD"])
     listen = f"{HOST}:{options.console_port if is_free(options.console_port) else 0}"
-    console = programs.start("the console", URL, CLI, "-p", ports[0], "console", "--listen", listen)
+    # With an account, the console learns the other nodes before anybody has logged in.
+    console = programs.start("the console", URL, CLI, "-p", ports[0], "--user", "support",
+                             "console", "--listen", listen,
+                             REDISCLI_AUTH=passwords["SUPPORT_PASSWORD"])
     print(WELCOME.format(site=site, console=console, nodes=" ".join(nodes), port=ports[-1],
                          cli=os.path.relpath(CLI), primary=primary, **passwords), flush=True)
     programs.watch()

@@ -7,4 +7,4 @@ rule_files: [alerts.yml]
 scrape_configs:
   - job_name: cloakroom
     static_configs:
-      - targets: ["store-1:9121", "store-2:9121", "store-3:9121", "store-4:9121"]
+      - targets: ["store-1:9121", "store-2:9121", "store-3:9121", "store-4:9121", "store-5:9121", "store-6:9121"]

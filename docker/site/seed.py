@@ -17,7 +17,8 @@ ACCOUNTS = {
     "admin": ("STORE_PASSWORD", "+@all ~* &*"),
     "shop": ("SHOP_PASSWORD", "+@session +@id +@user +@friend -@dangerous ns:shop "
                               "+incr +expire +del ~shop:*"),
-    "support": ("SUPPORT_PASSWORD", "+session.list +session.revoke ns:*"),
+    "support": ("SUPPORT_PASSWORD", "+session.list +session.ended +session.revoke +user.id "
+                                    "+session.namespaces +friend.list +cluster|status ns:*"),
 }
 PASSWORDS = ["SITE_PASSWORD", *(variable for variable, _ in ACCOUNTS.values())]
 NAMES = "Ana Ben Chloe Dev Emil Farah Goran Hana Ivo Jun Kofi Lena".split()

@@ -135,6 +135,17 @@ class DemoTest(unittest.TestCase):
         desk.refresh()
         self.assert_logged_out(desk)
 
+    def call_support(self, desk, phone):
+        self.log_in(phone, EMAIL, PASSWORD)
+        desk.get(self.console)
+        desk.fill(account="support", password=self.password_of("support") + "\n")
+        desk.fill(ns="shop", user=EMAIL + "\n")
+        desk.click("End all sessions")
+        desk.click("Yes, log out")
+        desk.sees("Revoked by support")
+        phone.refresh()
+        self.assert_shows(phone, "You were logged out because our support")
+
     def change_password(self, desk, phone):
         for browser in (desk, phone):
             self.log_in(browser, EMAIL, PASSWORD)
@@ -174,6 +185,7 @@ class DemoTest(unittest.TestCase):
         self.assert_shows(phone, "1 × Umbrella", "#cart")
         phone.shoot("site-cart-phone")
         self.end_devices(desk, phone)
+        self.call_support(desk, phone)
         self.change_password(desk, phone)
         self.delete_account(desk, phone)
         self.assertEqual(desk.errors() + phone.errors(), [])
