@@ -127,7 +127,8 @@ class PipeTest(CliCase):
     def test_no_help_has_the_notation_of_the_parser(self):
         pages = [[]]
         for page in pages:
-            text = subprocess.check_output([CLI, *page, "--help"], text=True)
+            tool = [CLI] if "ring" in page else self.tool
+            text = subprocess.check_output([*tool, *page, "--help"], text=True)
             self.assertNotRegex(text, r"\b(TEXT|U?INT|FLOAT|REQUIRED|POSITIVE|SUBCOMMAND)\b|[{}]"
                                       r"|Needs:|Excludes:|Positionals|\w=\w| in \[")
             commands = text.partition("of its own:\n")[2].partition("\n\n")[0]
