@@ -148,6 +148,7 @@ void Gateway::Admit(const Account& account, const RespondHttp& respond) {
   env_.nodes.Discover(account, [this, account, respond](bool discovers) {
     const std::string ticket = "Bearer " + DrawSecret(env_.random);
     logins_.Add(ticket, {account, Now(), Now(), discovers});
+    if (discovers) upkeep_->Start(kUpkeepMs);
     respond(Response(200, ticket));
   });
 }
@@ -170,12 +171,12 @@ void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
 void Gateway::KeepUp() {
   logins_.Expire(Now());
   const Logins::Login* const login = logins_.Discoverer();
-  const Account* const account = own_ ? &*own_ : login != nullptr ? &login->account : nullptr;
+  const Account* const account = login != nullptr ? &login->account : own_ ? &*own_ : nullptr;
   if (account == nullptr) return upkeep_->Start(kUpkeepMs);
   env_.nodes.Discover(*account, [this](bool again) {
     constexpr TimeMs kAfterRefusalMs = 30'000;  // each refusal is an entry of ACL LOG
-    upkeep_->Start(again || own_ ? kUpkeepMs : kAfterRefusalMs);
-    if (!again) own_.reset();
+    upkeep_->Start(again ? kUpkeepMs : kAfterRefusalMs);
+    if (!again && own_ && own_->password.empty()) own_.reset();
   });
 }
 

@@ -51,13 +51,18 @@ async function sample() {
   }));
 }
 
-/** Takes samples from now on, whichever page is shown. A reload keeps those of 100 namespaces. */
-export async function startSampling() {
+/**
+ * Takes samples from now on, whichever page is shown. A reload keeps those of 100 namespaces.
+ * @param {() => boolean} isAllowed
+ */
+export async function startSampling(isAllowed) {
   addEventListener('pagehide', () => {
     if (!sessionStorage.ticket) return;
     sessionStorage.applications = JSON.stringify([...applications].slice(0, 100));
   });
-  for (let round = sampled = sample(); ; round = sample()) {
+  while (isAllowed()) {
+    const round = sample();
+    sampled ??= round;
     await Promise.allSettled([round]);
     sampled = round;
     await pause(STEP_MS);
@@ -114,6 +119,7 @@ function application([ns, { stats, policy, samples }]) {
 
 export const applicationsPage = () => live(500, async () => {
   await sampled;
-  return applications.size > 0 ? [...applications].map(application)
+  const note = h('small', 'The plots begin at your login, and keep five minutes.');
+  return applications.size > 0 ? [note, ...[...applications].map(application)]
     : [h('p.card.empty', 'This account sees no namespace with sessions or a policy.')];
 });

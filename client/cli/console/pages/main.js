@@ -25,43 +25,56 @@ function showLogin() {
   document.querySelector('input')?.focus();
 }
 
-/** Tries commands on the empty namespace, which cannot exist. @returns {Promise<boolean[]>} */
-async function findRights() {
-  const replies = await ask([
-    ['SESSION.REVOKE', '', '', 'ALL'], ['SESSION.STATS', '', ''], ['INFO', 'cluster'],
-    ['CLUSTER', 'SHARDS'], ['SESSION.LIST', '', ''], ['SESSION.ENDED', '', ''],
-    ['USER.GET', '', ''], ['USER.ID', '', '', ''], ['FRIEND.LIST', '', '']]);
-  return replies.map(reply => !isDenied(reply) || !reply.message.includes(' to run '));
+// Commands that tell a right, and do nothing: no namespace has the empty name.
+const TRIALS = {
+  revoke: [['SESSION.REVOKE', '', '', 'ALL']],
+  Support: [['SESSION.LIST', '', ''], ['SESSION.ENDED', '', ''], ['USER.GET', '', ''],
+    ['USER.ID', '', '', ''], ['FRIEND.LIST', '', ''], ['SESSION.REVOKE', '', '', 'ALL']],
+  Applications: [['SESSION.STATS', '']],
+  Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
+};
+
+/** Whether the account is known to have none of these commands. @param {string[][]} commands */
+async function lacks(commands) {
+  for (const command of commands) {
+    const [reply] = await ask([command]).catch(() => []);
+    if (!isDenied(reply) || !reply.message.includes(' to run ')) return false;
+  }
+  return true;
 }
 
 async function showConsole() {
-  const [nav, main] = [h('nav'), make('main.stack', { tabindex: -1 })];
+  const [nav, main] = [h('nav'), make('main.stack', { tabindex: -1, 'aria-busy': 'true' })];
   document.body.replaceChildren(h('header', brand(), nav, h('span.account',
     h('bdi', sessionStorage.account), make('button', { click: logOut }, 'Log out'))), main);
-  let rights;
-  while (!(rights = await findRights().catch(error => main.replaceChildren(failure(error))))) {
-    await pause(1000);
-  }
-  const [revoke, stats, info, shards, ...support] = rights;
-  /** @type {Map<string, (words: string[]) => Element>} */
-  const pages = new Map();
-  if (revoke || support.includes(true)) pages.set('Support', words => supportPage(words, revoke));
-  if (stats) pages.set('Applications', applicationsPage);
-  if (info || shards) pages.set('Cluster', clusterPage);
-  if (stats) startSampling();
+  const denied = new Set();
+  /** @type {Record<string, (words: string[]) => Element>} */
+  const pages = {
+    Support: words => supportPage(words, !denied.has('revoke')),
+    Applications: applicationsPage,
+    Cluster: clusterPage,
+  };
 
   function route() {
     const [wanted, ...words] = location.hash.slice(1).split('.');
-    const names = [...pages.keys()];
+    const names = Object.keys(pages).filter(name => !denied.has(name));
     const shown = names.find(name => name.toLowerCase() === wanted) ?? names[0] ?? 'No rights';
     nav.replaceChildren(...names.map(name => make('a', {
       href: `#${name.toLowerCase()}`, 'aria-current': name === shown ? 'page' : 'false' }, name)));
     document.title = `${shown} · Cloakroom`;
     document.querySelector('dialog')?.remove();
-    main.replaceChildren(h('h1', shown), pages.get(shown)?.(words)
+    main.replaceChildren(h('h1', shown), pages[shown]?.(words)
       ?? h('p.card.empty', 'This account may read nothing that the console shows.'));
     main.focus({ preventScroll: true });
   }
+
+  const tried = Promise.all(Object.entries(TRIALS).map(async ([name, commands]) => {
+    if (!await lacks(commands)) return;
+    denied.add(name);
+    if (main.hasChildNodes()) route();
+  })).then(() => main.removeAttribute('aria-busy'));
+  await Promise.race([tried, pause(1000)]);  // a command that is allowed may wait for a dead shard
+  startSampling(() => !denied.has('Applications'));
   window.onhashchange = route;
   route();
 }

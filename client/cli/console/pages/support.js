@@ -112,7 +112,7 @@ async function profile(user, foundBy, mayRevoke) {
     notice.replaceChildren(reply instanceof Error
       ? failure(reply, 'Failed: the user may still be logged in. Try again. ')
       : h('p.notice.good', `Ended ${count(reply, 'session')}.`));
-    show();
+    if (!(reply instanceof Error)) show();
   }
   show();
   const name = fields?.name || fields?.username;

@@ -4,6 +4,10 @@
 
 const SVG_TAGS = ['svg', 'circle', 'path', 'text', 'title'];
 
+/** Shows bytes that are no UTF-8 as \xHH. @param {string} text */
+const legible = text =>
+  text.replace(/\p{Surrogate}/gu, each => `\\x${(each.charCodeAt(0) & 255).toString(16)}`);
+
 /**
  * @param {string} kind a tag, and classes behind dots
  * @param {Record<string, string | number | ((event: Event) => unknown)>} attributes or listeners
@@ -18,7 +22,9 @@ export function make(kind, attributes, ...children) {
     if (typeof value === 'function') element.addEventListener(name, value);
     else element.setAttribute(name, String(value));
   }
-  for (const child of children) if (child) element.append(child);
+  for (const child of children) {
+    if (child) element.append(typeof child === 'string' ? legible(child) : child);
+  }
   return element;
 }
 
@@ -139,7 +145,8 @@ export function moment(ms) {
   const ahead = (ms - Date.now()) / 1000;
   const distance = duration(Math.abs(ahead), Math.round);
   return h('span', ahead > 5 ? `in ${distance}` : ahead > -5 ? 'just now' : `${distance} ago`,
-    h('small', new Date(ms).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })));
+    h('small', new Date(ms).toLocaleString([],
+      { dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23' })));
 }
 
 /** @param {number} used @param {number} max 0: none @param {(value: number) => string} words */

@@ -1,0 +1,297 @@
+"""`cloakroom-cli console`: its guards by plain HTTP, and its pages in Chromium."""
+
+import base64
+import http.client
+import json
+import pathlib
+import re
+import signal
+import subprocess
+import unittest
+
+from selenium.webdriver.common.keys import Keys
+
+import servers
+from browser import Browser
+from certificates import TlsCase
+from clusters import ShardsCase, nodes_of
+
+DOCS = pathlib.Path(__file__).parents[3] / "docs"
+FIREFOX = "Mozilla/5.0 (Windows NT 10.0; Win64; x64; rv:133.0) Gecko/20100101 Firefox/133.0"
+SAFARI = ("Mozilla/5.0 (iPhone; CPU iPhone OS 18_1 like Mac OS X) AppleWebKit/605.1.15 "
+          "(KHTML, like Gecko) Version/18.1 Mobile/15E148 Safari/604.1")
+MARKUP = "<img src=x onerror=alert(1)>"
+
+
+def support_rules(page):
+    return re.search(r"SETUSER support on >\S+ (.*)", (DOCS / page).read_text())[1].split()
+
+
+def populate(call):
+    """Returns the tokens of Ana's two devices."""
+    call("ACL", "SETUSER", "support", "on", ">pw", *support_rules("operations.md"))
+    call("ACL", "SETUSER", "admin", "on", ">pw", "+@all", "~*")
+    call("SESSION.POLICY", "shop", "SET", "history", "7d", "max-sessions", 900)
+    for number, name in enumerate(["Ana", "Bruno", "Chloé"], 1):
+        call("USER.CREATE", "shop", number, "FIELDS", 3, "username", name,
+             "email", f"{name.lower()}@example.org", "pw", "$argon2id$abc")
+    call("FRIEND.ADD", "shop", 1, 2)
+    call("FRIEND.ADD", "shop", 1, 3)
+    tokens = [call("SESSION.CREATE", "shop", 1, "META", 2, "agent", agent, "ip", f"192.0.2.{i}")[1]
+              for i, agent in enumerate([FIREFOX, SAFARI, "Kiosk"], 7)]
+    call("SESSION.DESTROY", tokens.pop())
+    return tokens
+
+
+def packed(*words):
+    return ".".join(base64.b64encode(word.encode()).decode() for word in words)
+
+
+def command_line(port, *options):
+    return [servers.BUILD / "cloakroom-cli", "-p", str(port), "console", *options]
+
+
+class Console:
+    def __init__(self, case, port, *options, tls=None):
+        process = case.enterContext(subprocess.Popen(
+            command_line(port, "--listen", "127.0.0.1:0", *options), stdout=subprocess.PIPE))
+        case.addCleanup(lambda: case.assertEqual(process.wait(), 0))
+        case.addCleanup(process.terminate)
+        self.url = process.stdout.readline().split()[-1].decode()
+        address = self.url.split("/")[2]
+        self.link = (http.client.HTTPSConnection(address, context=tls) if tls
+                     else http.client.HTTPConnection(address))
+        case.addCleanup(self.link.close)
+
+    def send(self, path, method="POST", **fields):
+        self.link.request(method, path, headers={
+            name.replace("_", "-"): value for name, value in fields.items()})
+        response = self.link.getresponse()
+        response.text = response.read().decode()
+        return response
+
+    def log_in(self, account, password="pw", **fields):
+        return self.send("/api/login", authorization="Account " + packed(account, password),
+                         **fields)
+
+    def ask(self, ticket, line, **fields):
+        return self.send("/api/any?" + packed(*line.split()), authorization=ticket, **fields)
+
+
+def single_server(case):
+    server = case.enterContext(servers.cloakroom())
+    client = server.connect()
+    case.addCleanup(client.close)
+    return server.port, client.call
+
+
+class Guards(TlsCase):
+    def setUp(self):
+        self.port, self.call = single_server(self)
+        self.tokens = populate(self.call)
+
+    def test_wrong_options_are_named(self):
+        for options, fault in [("--listen 0.0.0.0:0", "need TLS"), ("--listen 80", "HOST:PORT"),
+                               ("--https-cert a", "--https-key"), ("--allow-host *", "one name"),
+                               ("--https-cert /none --https-key /none", "cannot read /none")]:
+            done = subprocess.run(command_line(self.port, *options.split()), text=True,
+                                  capture_output=True, timeout=60)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(fault, done.stderr)
+
+    def test_only_the_own_pages_of_a_login_change_anything(self):
+        console = Console(self, self.port)
+        ticket, revoke = console.log_in("admin").text, "SESSION.REVOKE shop 1 ALL"
+        for fields in [{"host": "other.test"}, {"host": "127.0.0.1.other.test"},
+                       {"origin": "http://127.0.0.1:1"}, {"origin": "null"},
+                       {"sec_fetch_site": "same-site"}]:
+            self.assertEqual(console.ask(ticket, revoke, **fields).status, 403, fields)
+        self.assertEqual(console.ask(ticket, revoke, method="GET").status, 405)
+        self.assertEqual(console.ask("", revoke).status, 401)
+        for line in ["FLUSHALL", "SESSION.CREATE shop 1", "SESSION.POLICY shop SET max 1", ""]:
+            self.assertEqual(console.ask(ticket, line).status, 400, line)
+        self.assertEqual(json.loads(console.ask(ticket, revoke).text), [[2]])
+        console.send("/api/logout", authorization=ticket)
+        self.assertEqual(console.ask(ticket, revoke).status, 401)
+        self.assertIn("default-src 'none'",
+                      console.send("/", "GET").getheader("Content-Security-Policy"))
+
+    def test_a_shared_connection_lends_no_rights(self):
+        self.assertEqual(support_rules("console.md"), support_rules("operations.md"))
+        console = Console(self, self.port)
+        admin, support = (console.log_in(each).text for each in ("admin", "support"))
+        self.assertIn(packed("$argon2id$abc"), console.ask(admin, "USER.GET shop 1").text)
+        self.assertIn(packed("NOPERM"), console.ask(support, "USER.GET shop 1").text)
+        self.call("ACL", "SETUSER", "support", "off")
+        self.assertEqual(console.ask(support, "SESSION.REVOKE shop 1 ALL").status, 401)
+        self.assertIsNotNone(self.call("SESSION.GET", self.tokens[0]))
+
+    def test_an_account_without_a_password_works_only_on_loopback(self):
+        self.assertEqual(Console(self, self.port).log_in("default", "").status, 200)
+        console = Console(self, self.port, "--behind-proxy", "--allow-host", "Console.test")
+        for password in ("", "any"):
+            self.assertEqual(console.log_in("default", password).status, 403)
+        self.assertEqual(console.log_in("support", host="console.test:443").status, 200)
+
+    def test_guessing_is_slowed_for_the_address_that_the_proxy_names(self):
+        console = Console(self, self.port, "--behind-proxy")
+        statuses = [console.log_in("admin", password, x_forwarded_for=f"a{i}, 192.0.2.1").status
+                    for i, password in enumerate(["wrong", "pw"] * 10)]
+        self.assertEqual(statuses[:2], [401, 200])
+        self.assertIn(429, statuses)
+        self.assertEqual(console.log_in("admin", x_forwarded_for="192.0.2.2").status, 200)
+
+    def test_https(self):
+        console = Console(self, self.port, "--https-cert", self.ca.server.cert,
+                          "--https-key", self.ca.server.key, tls=self.ca.context(None))
+        self.assertRegex(console.url, "^https:")
+        self.assertEqual(console.ask(console.log_in("admin").text, "INFO").status, 200)
+
+
+class Pages(ShardsCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.page = cls.enterClassContext(Browser())
+
+    def open(self, port):
+        self.page.get(Console(self, port).url)
+        self.addCleanup(self.page.get, "about:blank")
+        self.page.errors()
+        return self.page
+
+    def log_in(self, account):
+        self.page.fill(account=account, password="pw" + Keys.ENTER)
+        self.page.until(lambda: self.page.texts("header + main:not([aria-busy]) h1"), "page")
+
+    def find(self, user, shown):
+        self.page.fill(ns="shop", user=user + Keys.ENTER)
+        self.page.until(lambda: shown in (text := self.page.text()) and "Loading" not in text,
+                        shown)
+
+    def press(self, keys):
+        self.page.switch_to.active_element.send_keys(keys)
+
+    def check_looks(self, name):
+        for look, options in [("phone", (360, 1300)), ("dark", (1200, 860, True)),
+                              ("desktop", (1200, 860))]:
+            self.page.look(*options)
+            self.page.shoot(f"console-{name}-{look}")
+            self.assertFalse(self.page.overflows(), look)
+
+    def test_support_finds_a_user_and_ends_sessions(self):
+        port, call = single_server(self)
+        firefox, safari = populate(call)
+        page = self.open(port)
+        page.fill(account="support", password="wrong" + Keys.ENTER)
+        page.sees("Wrong account or password")
+        self.check_looks("login")
+        page.errors()
+        self.log_in("support")
+        self.assertEqual(page.texts("nav a"), ["Support"])
+        for user, shown in [("nobody", "No user"), ("2", "User 2 shop"), ("CHLOÉ", "User 3 shop"),
+                            ("ana@example.org", "Firefox on Windows")]:
+            self.find(user, shown)
+        for shown in ("192.0.2.7", "Kiosk", "Logged out", "User 3"):
+            self.assertIn(shown, page.text())
+        for secret in ("argon2", firefox.decode()):
+            self.assertNotIn(secret, page.page_source)
+        self.check_looks("support")
+
+        page.click("End", beside="Safari")
+        page.shoot("console-confirm")
+        self.press(Keys.ENTER)  # Cancel
+        page.click("End", beside="Firefox")
+        self.press(Keys.TAB + Keys.ENTER)
+        page.sees("Revoked by support")
+        self.assertIsNone(call("SESSION.GET", firefox))
+        self.assertIsNotNone(call("SESSION.GET", safari))
+        page.click("End all sessions")
+        page.click("Yes, log out")
+        page.sees("Not logged in anywhere")
+        self.assertIsNone(call("SESSION.GET", safari))
+        self.assertEqual(page.errors(), [])
+
+    def test_text_stays_text_and_fewer_rights_see_less(self):
+        port, call = single_server(self)
+        populate(call)
+        call("USER.CREATE", "shop", b"\xff/", "FIELDS", 2, "username", MARKUP, MARKUP, "x" * 900)
+        for _ in range(101):
+            call("SESSION.CREATE", "shop", b"\xff/", "META", 2, "agent", MARKUP, "ip", MARKUP)
+        call("ACL", "SETUSER", "reader", "on", ">pw", "+session.list", "ns:shop")
+        call("ACL", "SETUSER", "dashboard", "on", ">pw", "+info", "+session.stats", "ns:*")
+        page = self.open(port)
+        self.log_in("admin")
+        self.find(MARKUP, "x" * 900)
+        page.click("Show more")
+        page.until(lambda: page.texts(".device") == [MARKUP] * 101, "second page")
+        self.assertEqual(page.texts("main img") + page.errors(), [])
+        self.check_looks("markup")
+
+        page.follow("Log out")
+        self.log_in("reader")
+        self.find("1", "Firefox on Windows")
+        self.assertEqual(page.texts(".card h2, main button"), ["Find", "Devices"])
+        page.fill(ns="bank" + Keys.ENTER)
+        page.sees("no right to this namespace")
+
+        page.follow("Log out")
+        self.log_in("dashboard")
+        self.assertEqual(page.texts("nav a"), ["Applications", "Cluster"])
+        page.sees("Sessions 103")
+        for user in range(3):
+            token = call("SESSION.ROTATE", call("SESSION.ANON", "shop")[1], "USER", user)[1]
+        call("SESSION.DESTROY", token, call("SESSION.ANON", "shop")[1])
+        page.until(lambda: page.texts("strong")[:3] == ["105", "3", "1"], "logins and logouts")
+        page.click("Cluster")
+        page.sees("in no cluster")
+        call("ACL", "DELUSER", "dashboard")
+        page.sees("Your login has ended")
+
+    def test_a_cluster_is_summed_and_shown_while_its_nodes_fail(self):
+        nodes = self.grow(6, 1)
+        call = nodes[0].insist
+        populate(call)
+        shards = nodes[0].status()["shards"]
+        page = self.open(nodes[0].port)
+        self.log_in("admin")
+        page.click("Applications")
+        page.sees("2 of 900")
+        for user in range(10, 22):
+            call("SESSION.ROTATE", call("SESSION.ANON", "shop")[1], "USER", user)
+        # A busy machine may cause a failover, across which the plots count nothing.
+        page.until(lambda: page.texts("strong")[:3] == ["14", "12", "0"]
+                   or nodes[0].status()["shards"] != shards, "sums")
+        self.check_looks("applications")
+
+        page.click("Cluster")
+        page.sees("3 shards")
+        page.sees("0 records")
+        self.assertEqual(sum(int(last) - int(first) + 1 for first, last in re.findall(
+            r"(\d+) to (\d+)", page.text(".ring title"))), 16384)
+        self.check_looks("cluster")
+        call("SESSION.PUT", "shop", "an-id-in-the-first-shard-2", 1)  # so REVOKE asks all shards
+        call("CLUSTER", "SET", "MOVES", "NO")
+        call("CLUSTER", "REWEIGH", 1, 2)
+        page.sees("slots to move, but moves are stopped")
+        page.until(lambda: not nodes[0].status()["warnings"], "copies in step")
+        primary, replica = nodes_of(nodes, 0)
+        primary.server.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(primary.server.process.kill)
+        page.sees(f"Shard 0 127.0.0.1:{replica.port}", ".shards")
+        page.sees("silent", ".badge")
+        page.sees("Only the primary has all data of shard 0")
+        page.shoot("console-failover")
+        primary.kill()
+        page.follow("Log out")
+        self.log_in("support")
+        self.find("ana", "Firefox on Windows")
+
+        replica.kill()
+        page.click("End all sessions")
+        page.click("Yes, log out")
+        page.sees("Failed: the user may still be logged in", ".bad")
+        page.shoot("console-partial")
+
+
+if __name__ == "__main__":
+    unittest.main()
