@@ -212,7 +212,7 @@ TEST_F(SessionModuleTest, PolicyAndStatsAreMaps) {
   Create("ana");
   h.Run("SESSION.ANON", "shop");
   const std::string stats = h.Run("SESSION.STATS", "shop");
-  EXPECT_EQ(stats.substr(0, 5), "*22\r\n");
+  EXPECT_EQ(stats.substr(0, 5), "*26\r\n");
   EXPECT_EQ(After(stats, "live"), ":2\r\n");
   EXPECT_EQ(After(stats, "anonymous"), ":1\r\n");
   EXPECT_EQ(After(stats, "created"), ":2\r\n");
