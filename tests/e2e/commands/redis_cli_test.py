@@ -315,7 +315,7 @@ class OurCli(unittest.TestCase):
     def test_exit_codes(self):
         port = str(self.server.port)
         self.assertEqual(self.run_cli("-p", port, "nope").returncode, 1)
-        self.assertEqual(self.run_cli("-p", "1", "ping").returncode, 1)
+        self.assertEqual(self.run_cli("-p", str(servers.free_port()), "ping").returncode, 1)
         self.assertEqual(self.run_cli("-p", "x", "ping").returncode, 2)
         self.assertEqual(self.run_cli("-p", port).returncode, 2)
         path = os.path.join(self.server.folder, "cloakroom.sock")
