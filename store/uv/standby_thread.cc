@@ -3,12 +3,26 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <utility>
 
 #include "store/base/check.h"
 #include "store/base/wipe_stack.h"
 
 namespace cloakroom {
+namespace {
+
+/// The kernel leaves a signal to the main thread, even if that waits for the disk. Another thread
+/// gets it by unblocking it.
+void TakePendingSignals() {
+  sigset_t all;
+  sigset_t usual;
+  sigfillset(&all);
+  pthread_sigmask(SIG_BLOCK, &all, &usual);
+  pthread_sigmask(SIG_SETMASK, &usual, nullptr);
+}
+
+}  // namespace
 
 StandbyThread::StandbyThread(uv_loop_t* loop, std::function<bool()> iterate)
     : iterate_(std::move(iterate)),
@@ -62,8 +76,7 @@ void StandbyThread::Watch() {
   while (!ends_) {
     uint64_t rings = 0;
     if (read(alarm_, &rings, sizeof rings) < 0 || uv_mutex_trylock(&running_) != 0) continue;
-    while (!main_waits_ && iterate_()) {
-    }
+    while (!main_waits_ && iterate_()) TakePendingSignals();
     uv_mutex_unlock(&running_);
     WipeStack();  // commands have left copies of passwords there
   }

@@ -6,6 +6,7 @@
 #include <ctime>
 #include <fstream>
 #include <string>
+#include <utility>
 
 namespace cloakroom {
 namespace {
@@ -39,7 +40,14 @@ bool UvClock::IsSynchronised() {
   return adjtimex(&state) >= 0 && (state.status & STA_UNSYNC) == 0;
 }
 
-int64_t UvClock::ThreadCpuUs() { return ReadUs(CLOCK_THREAD_CPUTIME_ID); }
+/// Adds up the threads that run the loop in turns, so that the time never goes back.
+int64_t UvClock::ThreadCpuUs() {
+  static int64_t total_us = 0;
+  thread_local int64_t counted_us = 0;
+  const int64_t own_us = ReadUs(CLOCK_THREAD_CPUTIME_ID);
+  total_us += own_us - std::exchange(counted_us, own_us);
+  return total_us;
+}
 
 void UvClock::Sleep(TimeMs span_ms) { uv_sleep(static_cast<unsigned>(span_ms)); }
 

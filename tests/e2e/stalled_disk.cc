@@ -3,20 +3,34 @@
 // must wait puts its id into that file.
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/file.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <cstdio>
 
 namespace {
+
+/// No signal interrupts a wait for the disk. Nor does it interrupt that for a child of CLONE_VFORK.
+void LockUninterruptibly(int fd) {
+  const auto lock = [](void* gate) {
+    dup2(*static_cast<int*>(gate), 0);
+    closefrom(1);  // the child must not keep the server's sockets and locks
+    return flock(0, LOCK_SH);
+  };
+  alignas(16) std::array<char, size_t{32} << 10> stack{};
+  waitpid(clone(lock, stack.end(), CLONE_VM | CLONE_VFORK, &fd), nullptr, __WALL);
+}
 
 void Pass(const char* gate) {
   const int fd = open(gate, O_WRONLY | O_APPEND | O_CLOEXEC);
   if (fd < 0) return;
   if (flock(fd, LOCK_SH | LOCK_NB) != 0) {
     dprintf(fd, "%d\n", gettid());
-    flock(fd, LOCK_SH);
+    LockUninterruptibly(fd);
   }
   close(fd);
 }
