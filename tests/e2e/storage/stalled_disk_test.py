@@ -86,6 +86,7 @@ class OneServerTest(InFolder):
 
     def test_a_stop_during_a_stalled_write_keeps_the_record(self):
         with main_thread_in_write(self.server, "key"):
+            self.page("/healthz")
             self.server.process.terminate()
             wait_for(lambda: "Received SIGTERM" in self.server.log())
         self.assertEqual(self.server.process.wait(60), 0)
