@@ -93,9 +93,11 @@ std::string ServerProgram() {
   return access(beside.c_str(), X_OK) == 0 ? beside.string() : "cloakroom-server";
 }
 
-/// The last line of a log, which says why a server has ended.
-std::string LastLine(const std::string& path) {
-  std::ifstream file(path);
+/// Why a server has ended with this status of waitpid: a signal, or the last line of its log.
+std::string WhyEnded(int status, const std::string& log) {
+  if (WIFSIGNALED(status))
+    return fmt::format("signal {} ({})", WTERMSIG(status), strsignal(WTERMSIG(status)));
+  std::ifstream file(log);
   std::string last;
   for (std::string line; std::getline(file, line);)
     if (!line.empty()) last = line;
@@ -297,7 +299,7 @@ void Children::Reap() {
     if (child == children_.end()) continue;
     failed_ = failed_ || !WIFEXITED(status) || WEXITSTATUS(status) != 0;
     if (child->port != 0) {
-      const std::string why = LastLine(DirectoryOf(child->port) + "/" + kLogName);
+      const std::string why = WhyEnded(status, DirectoryOf(child->port) + "/" + kLogName);
       fmt::print(stderr, "the node at port {} has ended{}{}\n", child->port,
                  why.empty() ? "" : ": ", why);
     }

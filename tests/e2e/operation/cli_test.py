@@ -8,6 +8,7 @@ import pathlib
 import pty
 import re
 import select
+import shutil
 import subprocess
 import tempfile
 import termios
@@ -224,6 +225,19 @@ class TerminalTest(CliCase):
             self.server = self.enterContext(servers.cloakroom(port=self.server.port))
             self.assertIn(expected, prompt.type("incr n\n"))
         self.assertIn("(nil)", prompt.type("get n\n"))
+
+
+class LocalClusterTest(unittest.TestCase):
+    def test_a_killed_node_is_reported_by_its_signal_and_not_by_its_log(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        server = folder / "cloakroom-server"  # the tool starts the one beside it
+        server.write_text('#!/bin/sh\necho ready >"$4/cloakroom.log"\nkill -9 $$\n')
+        server.chmod(0o755)
+        port = str(servers.free_port() // 2)  # leaves room for a node's other ports; none is used
+        done = subprocess.run(
+            [shutil.copy(CLI, folder), "-p", port, "cluster", "local", "--nodes", "1", "--port",
+             port], capture_output=True, text=True, timeout=WAIT_S)
+        self.assertEqual(done.stderr, f"the node at port {port} has ended: signal 9 (Killed)\n")
 
 
 class TlsTest(CliCase, certificates.TlsCase):
