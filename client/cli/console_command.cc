@@ -34,13 +34,17 @@ int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& 
                "cloakroom-cli [OPTIONS] console");
   app.set_help_flag("--help", "Print this and exit");
   app.add_option("--listen", options.listen, "HOST:PORT; port 0 takes a free one")
+      ->type_name("ADDRESS")
       ->capture_default_str();
   CLI::Option* const cert =
-      app.add_option("--https-cert", options.cert_file, "Serve HTTPS with this PEM file");
-  cert->needs(
-      app.add_option("--https-key", options.key_file, "The key of that certificate")->needs(cert));
+      app.add_option("--https-cert", options.cert_file, "Serve HTTPS with this PEM file")
+          ->type_name("FILE");
+  cert->needs(app.add_option("--https-key", options.key_file, "The key of that certificate")
+                  ->type_name("FILE")
+                  ->needs(cert));
   app.add_flag("--behind-proxy", options.behind_proxy, "Only a proxy with TLS reaches the port");
-  app.add_option("--allow-host", options.hosts, "A name by which browsers call the console");
+  app.add_option("--allow-host", options.hosts, "A name by which browsers call the console")
+      ->type_name("NAME");
   if (const auto code = ParseArguments(app, words)) return *code;
   const Result<void> served = console::Serve(
       endpoint, options, [&](std::string_view status) { return MembershipOf(status, endpoint); });

@@ -1,18 +1,53 @@
 #include "client/cli/console/node_links.h"
 
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
+#include <array>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "store/base/result.h"
+#include "store/uv/uv_resolver.h"
 
 namespace cloakroom::console {
 namespace {
 
 constexpr std::chrono::seconds kReplyTimeout{15};  // a node takes less to answer PARTIAL
+constexpr std::chrono::seconds kProbeTimeout{2};
+constexpr int kRedirectionsMax = 3;
 constexpr size_t kIdleLinksMax = 4;
 constexpr size_t kStuckQuestions = 4;
 constexpr int64_t kStuckUs = 1'000'000;
+
+bool IsMoved(const redisReply& reply) {
+  return reply.type == REDIS_REPLY_ERROR && TextIn(reply).starts_with("MOVED ");
+}
+
+/// Replaces a host name that has several addresses by the first one that answers, if any does.
+/// hiredis gives up after the first address.
+Endpoint WithLiveAddress(const Endpoint& named) {
+  if (!named.socket.empty()) return named;
+  const HostAddresses addresses = LookUpNow(named.host).value_or(HostAddresses());
+  if (addresses.size() < 2) return named;
+  Endpoint one = named;
+  one.timeout = kProbeTimeout;
+  if (one.tls && one.tls->server_name.empty()) one.tls->server_name = named.host;
+  for (const int family : {AF_INET, AF_INET6}) {  // the order of hiredis
+    for (const sockaddr_storage& address : addresses) {
+      if (address.ss_family != family) continue;
+      std::array<char, INET6_ADDRSTRLEN> text{};
+      uv_ip_name(reinterpret_cast<const sockaddr*>(&address), text.data(), text.size());
+      one.host = text.data();
+      Result<Link> probe = Link::Open(one);
+      if (!probe || !probe->Call(Words{"QUIT"})) continue;  // QUIT needs no account
+      one.timeout = named.timeout;
+      return one;
+    }
+  }
+  return named;
+}
 
 }  // namespace
 
@@ -23,6 +58,7 @@ struct NodeLinks::Exchange {
   std::function<void(Replies)> done;
   std::multiset<int64_t>::iterator asked;
   std::optional<Link> link{};
+  std::map<std::string, Link> owners{};  // by the address that MOVED has named
   std::vector<ReplyPtr> replies{};
   Result<void> talked{};
   uv_work_t work{};
@@ -30,21 +66,48 @@ struct NodeLinks::Exchange {
   /// Runs on a thread of the pool.
   Result<void> Talk() {
     if (!link || link->HasReply({})) {  // an idle connection has input only if it has ended
-      TRY(link, Link::Open(node->endpoint_));
+      TRY(link, Link::Open(WithLiveAddress(node->endpoint_)));
     }
-    TRY(const ReplyPtr login, link->Call(Words{"AUTH", account.user, account.password}));
-    if (login->type == REDIS_REPLY_ERROR)
-      return Fail(TextIn(*login).starts_with("WRONGPASS") ? Code::kVerbatim : Code::kUnavailable,
-                  "{}", TextIn(*login));
+    TRY_VOID(LogIn(*link));
     for (const Words& words : commands) {
       TRY(ReplyPtr reply, link->Call(words));
+      for (int hops = 0; hops < kRedirectionsMax && IsMoved(*reply); ++hops) {
+        TRY(reply, Follow(TextIn(*reply), words));
+      }
       replies.push_back(std::move(reply));
     }
     return {};
   }
 
+  Result<void> LogIn(Link& to) const {
+    TRY(const ReplyPtr login, to.Call(Words{"AUTH", account.user, account.password}));
+    if (login->type != REDIS_REPLY_ERROR) return {};
+    return Fail(TextIn(*login).starts_with("WRONGPASS") ? Code::kVerbatim : Code::kUnavailable,
+                "{}", TextIn(*login));
+  }
+
+  /// Sends a command to the node of "MOVED slot host:port". That is a reply of
+  /// cluster-client-port, where the console reaches nodes with TLS.
+  Result<ReplyPtr> Follow(std::string_view moved, const Words& words) {
+    const std::string address(moved.substr(moved.rfind(' ') + 1));
+    if (!owners.contains(address)) {
+      const size_t colon = address.rfind(':');
+      Endpoint owner = node->endpoint_;
+      owner.socket.clear();
+      owner.host = address.substr(0, colon);
+      if (!absl::SimpleAtoi(address.substr(colon + 1), &owner.port))
+        return Fail(Code::kUnavailable, "'{}' names no port", moved);
+      TRY(Link opened, Link::Open(owner));
+      TRY_VOID(LogIn(opened));
+      owners.emplace(address, std::move(opened));
+    }
+    return owners.at(address).Call(words);
+  }
+
   void Finish() {
     node->asked_us_.erase(asked);
+    // Each further connection to a hung node would cost another timeout.
+    if (!talked && talked.error().code == Code::kUnavailable) node->idle_.clear();
     if (!talked) return done(tl::unexpected(talked.error()));
     node->answered_us_ = node->clock_.MonotonicUs();
     if (link && node->idle_.size() < kIdleLinksMax) node->idle_.push_back(*std::move(link));

@@ -96,7 +96,8 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
                       gateway.Handle(request, respond);
                     });
   if (const Result<void> listens = server.Listen(address); !listens)
-    return Fail(Code::kUnavailable, "{}; --listen names another address", listens.error().message);
+    return Fail(Code::kUnavailable, "cannot listen on {}: {}; --listen names another address",
+                options.listen, listens.error().message);
   // There is nothing to save, and a thread may be waiting for a hung node.
   for (const int number : {SIGINT, SIGTERM}) loop.OnSignal(number, [] { std::_Exit(0); });
   fmt::print("The console is at {}://{}:{}/\n", https ? "https" : "http", ShownHost(reach),

@@ -15,6 +15,7 @@ import servers
 from browser import Browser
 from certificates import TlsCase
 from clusters import ShardsCase, nodes_of
+from isolation import own_spaces
 
 DOCS = pathlib.Path(__file__).parents[3] / "docs"
 FIREFOX = "Mozilla/5.0 (Windows NT 10.0; Win64; x64; rv:133.0) Gecko/20100101 Firefox/133.0"
@@ -47,14 +48,15 @@ def packed(*words):
     return ".".join(base64.b64encode(word.encode()).decode() for word in words)
 
 
-def command_line(port, *options):
-    return [servers.BUILD / "cloakroom-cli", "-p", str(port), "console", *options]
+def command_line(port, *options, to_nodes=()):
+    return [servers.BUILD / "cloakroom-cli", "-p", str(port), *to_nodes, "console", *options]
 
 
 class Console:
-    def __init__(self, case, port, *options, tls=None):
+    def __init__(self, case, port, *options, tls=None, to_nodes=(), under=()):
         process = case.enterContext(subprocess.Popen(
-            command_line(port, "--listen", "127.0.0.1:0", *options), stdout=subprocess.PIPE))
+            [*under, *command_line(port, "--listen", "127.0.0.1:0", *options, to_nodes=to_nodes)],
+            stdout=subprocess.PIPE))
         case.addCleanup(lambda: case.assertEqual(process.wait(), 0))
         case.addCleanup(process.terminate)
         self.url = process.stdout.readline().split()[-1].decode()
@@ -146,6 +148,64 @@ class Guards(TlsCase):
                           "--https-key", self.ca.server.key, tls=self.ca.context(None))
         self.assertRegex(console.url, "^https:")
         self.assertEqual(console.ask(console.log_in("admin").text, "INFO").status, 200)
+
+
+class WaysToNodes(TlsCase):
+    def assert_reaches(self, console, server):
+        login = console.log_in("default", "")
+        self.assertEqual(login.status, 200, login.text)
+        [[info]] = json.loads(console.ask(login.text, "INFO server").text)
+        self.assertIn(f"process_id:{server.process.pid}\r", base64.b64decode(info).decode())
+
+    def test_a_unix_socket(self):
+        path = self.folder / "socket"
+        server = self.enterContext(servers.cloakroom("--unixsocket", path))
+        self.assert_reaches(Console(self, servers.free_port(), to_nodes=["-s", path]), server)
+
+    def test_tls(self):
+        server = self.start()
+        console = Console(self, server.port, to_nodes=self.ca.cli_options())
+        self.assert_reaches(console, server)
+        self.assertEqual(console.log_in("client").status, 401)
+        wary = Console(self, server.port, to_nodes=self.stranger.cli_options(self.ca.client))
+        self.assertIn("certificate", wary.log_in("default", "").text)
+
+    def test_users_of_all_shards_are_read_over_tls(self):
+        """With TLS the console reaches nodes at cluster-client-port, which answers MOVED."""
+        secret = self.folder / "secret"
+        secret.touch(0o600)
+        secret.write_text("s" * 32)
+        first, second = (
+            self.start("--cluster-enabled", "yes", "--cluster-secret-file", secret,
+                       "--cluster-replicas", 0, "--cluster-port", servers.free_port(),
+                       "--cluster-client-port", servers.free_port(), "--appendonly", "yes")
+            for _ in range(2))
+        for words in (["create"], ["add", f"127.0.0.1:{second.port}"]):
+            subprocess.run([servers.BUILD / "cloakroom-cli", "-p", str(first.port),
+                            *self.ca.cli_options(), "cluster", *words],
+                           stdout=subprocess.DEVNULL, check=True, timeout=120)
+        client = first.connect()
+        self.addCleanup(client.close)
+        populate(client.call)
+        redirecting = int(client.call("CONFIG", "GET", "cluster-client-port")[1])
+        query = ",".join(packed("USER.GET", "shop", user) for user in "123")
+        for port in (first.port, redirecting):
+            console = Console(self, port, to_nodes=self.ca.cli_options())
+            rows = console.send("/api/any?" + query, authorization=console.log_in("admin").text)
+            self.assertEqual(rows.text.count(packed("$argon2id$abc")), 3, rows.text)
+
+    def test_a_name_outlives_its_first_address(self):
+        port, hosts = servers.free_port(), self.folder / "hosts"
+        hosts.write_text("127.0.0.1 store.test\n127.0.0.2 store.test\n")
+        # With --fork, unshare would not pass SIGTERM on.
+        under = [*(word for word in own_spaces("--mount") if word != "--fork"), "sh", "-ec",
+                 'mount --bind "$0" /etc/hosts; RESOLV_MULTI=on exec "$@"', hosts]
+        first, second = (self.enterContext(servers.cloakroom("--bind", host, host=host, port=port))
+                         for host in ("127.0.0.1", "127.0.0.2"))
+        console = Console(self, port, to_nodes=["-h", "store.test"], under=under)
+        self.assertEqual(console.log_in("default", "").status, 200)
+        first.stop()
+        self.assert_reaches(console, second)
 
 
 class Pages(ShardsCase):
