@@ -17,11 +17,6 @@ def contents(folders: list[str]) -> dict[pathlib.Path, tuple[int, int]]:
             for folder in folders for path in pathlib.Path(folder).rglob("*")}
 
 
-def entries(node: Node) -> int:
-    """How many keys the node has in memory, also of slots that are on their way."""
-    return int((node.info("db0") or "keys=0").split(",")[0].removeprefix("keys="))
-
-
 class ClusterRecoveryTest(ShardsCase):
     def begin(self, *arguments: str) -> Node:
         node = Node()
@@ -57,9 +52,9 @@ class ClusterRecoveryTest(ShardsCase):
         tokens = [made[1] for made in
                   call_all(client, [("SESSION.CREATE", "web", key) for key in KEYS])]
         giver.call("CONFIG", "SET", "migration-bandwidth", "20kb")
-        before = entries(taker)
+        before = int(taker.info("aof_current_size"))
         client.call("CLUSTER", "REWEIGH", 0, 0)
-        wait_for(lambda: entries(taker) > before)
+        wait_for(lambda: int(taker.info("aof_current_size")) > before + 8000)  # keys have come
         giver.call("CONFIG", "SET", "migration-bandwidth", "1kb")  # the move must outlast the kill
         client.call("SESSION.DESTROY", *tokens)
         call_all(client, [("SET", key, "new") for key in KEYS[::2]] + [("DEL", *KEYS[1::2])])
