@@ -40,6 +40,10 @@ if(CLOAKROOM_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # g++ takes each file that a unit includes for a header, whose types should have linkage.
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.
+  add_compile_options(-mstringop-strategy=libcall)
+endif()
 if(CLOAKROOM_SANITIZE)
   add_compile_options(-fsanitize=${CLOAKROOM_SANITIZE} -fno-sanitize-recover=all
                       -fno-omit-frame-pointer)
