@@ -20,6 +20,9 @@ struct Chunk {
   size_t capacity = 0;
   size_t used = 0;
   uint64_t first = 0;  // sequence number of its first record
+  // The record at which the last reader began. The next one mostly wants the same or a later one.
+  uint64_t sought = 0;
+  size_t sought_at = 0;
 
   [[nodiscard]] size_t room() const { return capacity - used; }
 };
@@ -33,16 +36,19 @@ void WriteRecord(char* out, const RecordHeader& header, std::string_view ops) {
 }
 
 /// Visits the records of `chunk` from `sequence` on. False: `visit` has returned false.
-bool ReadChunk(const Chunk& chunk, uint64_t sequence,
+bool ReadChunk(Chunk& chunk, uint64_t sequence,
                FunctionRef<bool(const RecordHeader& header, std::string_view ops)> visit) {
-  const char* at = chunk.bytes.get();
-  const char* const end = at + chunk.used;
-  while (at < end) {
+  for (size_t offset = sequence >= chunk.sought ? chunk.sought_at : 0; offset < chunk.used;) {
+    const char* const at = chunk.bytes.get() + offset;
     const std::string_view ops(at + OpLog::kHeaderBytes, LoadInt<uint32_t>(at));
     const RecordHeader header{.sequence = LoadInt<uint64_t>(at + 4),
                               .epoch = LoadInt<uint64_t>(at + 12),
                               .time_ms = LoadInt<TimeMs>(at + 20)};
-    at = ops.data() + ops.size();
+    if (header.sequence == sequence) {
+      chunk.sought = sequence;
+      chunk.sought_at = offset;
+    }
+    offset += OpLog::kHeaderBytes + ops.size();
     if (header.sequence >= sequence && !visit(header, ops)) return false;
   }
   return true;
@@ -79,13 +85,10 @@ Chunk* OpLog::Impl::ChunkFor(size_t size, uint64_t sequence) {
   const uint64_t usual = std::min(kChunkBytesMax, std::max(bytes_max / kChunksMin, uint64_t{1}));
   const uint64_t wanted = std::max<uint64_t>(usual, size);
   MakeRoom(wanted, sequence);
-  Chunk chunk;
-  if (spare.capacity == wanted)
-    chunk = std::exchange(spare, Chunk{});
-  else
-    chunk = Chunk{.bytes = std::make_unique_for_overwrite<char[]>(wanted), .capacity = wanted};
-  chunk.used = 0;
-  chunk.first = sequence;
+  Chunk chunk{.bytes = spare.capacity == wanted ? std::exchange(spare, Chunk{}).bytes
+                                                : std::make_unique_for_overwrite<char[]>(wanted),
+              .capacity = wanted,
+              .first = sequence};
   capacity += chunk.capacity;
   chunks.push_back(std::move(chunk));
   return &chunks.back();
@@ -180,7 +183,7 @@ bool OpLog::ReadSome(
     uint64_t sequence,
     FunctionRef<bool(const RecordHeader& header, std::string_view ops)> visit) const {
   if (sequence < first()) return false;
-  const auto& chunks = impl_->chunks;
+  auto& chunks = impl_->chunks;
   auto chunk = std::upper_bound(chunks.begin(), chunks.end(), sequence,
                                 [](uint64_t wanted, const Chunk& c) { return wanted < c.first; });
   if (chunk != chunks.begin()) --chunk;

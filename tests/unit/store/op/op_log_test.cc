@@ -115,6 +115,21 @@ TEST(OpLogTest, FollowsItsLimit) {
   EXPECT_EQ(ReadFrom(log, 1001).at(0).ops, "y");
 }
 
+// A reader begins where the one before began, if it can. The memory of old records is used again.
+TEST(OpLogTest, ReadersAtDifferentRecordsDoNotDisturbEachOther) {
+  std::mt19937_64 random(78);
+  OpLog log(8000);
+  for (uint64_t last = 1; last <= 1000; ++last) {
+    log.Append({.sequence = last}, std::string(random() % 50, 'x'));
+    for (int reader = 0; reader < 3; ++reader) {
+      const uint64_t from = last - random() % std::min<uint64_t>(last, 30);
+      const std::vector<Record> read = ReadFrom(log, from);
+      ASSERT_EQ(read.size(), last - from + 1);
+      ASSERT_EQ(read.front().header.sequence, from);
+    }
+  }
+}
+
 // Records for a slow follower are held beyond the backlog, up to a second limit.
 TEST(OpLogTest, HoldsTheRecordsThatAFollowerNeeds) {
   OpLog log(1000);
