@@ -266,6 +266,9 @@ void SlabHeap::FreePage(Page* page) {
   c.pages[page->span] -= 1;
   Release(page);
   if (c.capacity > 0) return;
+  // The class begins anew with malloc. Else a lone block that comes and goes would take a page from
+  // the kernel each time.
+  classes_->malloc_bytes[c.number] = 0;
   --classes_->count;
   classes_->made[c.number].reset();
 }

@@ -69,6 +69,21 @@ TEST(SlabHeapTest, BlocksAreApart) {
   EXPECT_EQ(heap.page_bytes(), 0U) << "empty pages go back";
 }
 
+// A page that comes and goes costs a page fault and a system call.
+TEST(SlabHeapTest, TheOnlyBlockOfASizeSeldomTakesAPage) {
+  SlabHeap heap;
+  const Block large = heap.Allocate(1 << 20);  // a small heap has no pages at all
+  int pages = 0;
+  for (int i = 0; i < 1000; ++i) {
+    const Block block = heap.Allocate(100);
+    pages += heap.page_bytes() > 0 ? 1 : 0;
+    heap.Free(block);
+  }
+  EXPECT_GT(pages, 0);
+  EXPECT_LT(pages, 50);
+  heap.Free(large);
+}
+
 // Free pages must not count as used. Otherwise entries would be evicted without need.
 TEST(PageArenaTest, FreePagesAmongOthersAreNotInUse) {
   constexpr size_t kSpan = 1;
