@@ -120,7 +120,7 @@ def run_logout(context: Context) -> tuple[dict, dict]:
     """The reply to ours waits for the copies by itself. A client of Redis has to ask for that."""
     numbers = itertools.count()
 
-    def logout_us(peer: Peer, client: Connection) -> float:
+    def logout_us(peer: Peer, client: Connection, replicas: int) -> float:
         user, watch = f"u{next(numbers)}", Stopwatch()
         if peer.has_sessions:
             token = client.call("SESSION.CREATE", "web", user, "FIELDS", 1, "cart", "x" * 100)[1]
@@ -129,7 +129,7 @@ def run_logout(context: Context) -> tuple[dict, dict]:
         else:
             client.call("HSET", f"session:{user}", "user", user, "cart", "x" * 100)
             client.call("HSET", f"session:{user}", "cart", "y")
-            logout = [("DEL", f"session:{user}"), ("WAIT", 1, 0)]
+            logout = [("DEL", f"session:{user}"), ("WAIT", replicas, 0)]
         if 0 in watch.ask({client: logout}):
             raise RuntimeError(f"{peer.name}: {logout} has ended no session")
         return watch.us
@@ -138,14 +138,16 @@ def run_logout(context: Context) -> tuple[dict, dict]:
     for peer in context.peers:
         site = site_of(context.stack, peer)
         client = context.stack.enter_context(contextlib.closing(site.connect()))
-        sides[peer.name] = {"ends_us": median_of(context.count(300),
-                                                 functools.partial(logout_us, peer, client))}
-    return in_turns(context, 9, sides), {}
+        sides[peer.name] = {
+            name: median_of(context.count(150), functools.partial(logout_us, peer, client, count))
+            for name, count in (("ends_us", 1), ("both_us", 2))}
+    return in_turns(context, 19, sides), {}
 
 
 ROWS = [
-    Row("cluster-logout", "one client's SESSION.DESTROY, which waits for the replicas in step, "
-        "against DEL and WAIT 1 in one write", run_logout, {"ends_us": "median latency, us"},
+    Row("cluster-logout", "one client's SESSION.DESTROY, which waits for both replicas, against "
+        "DEL and WAIT in one write", run_logout,
+        {"ends_us": "WAIT 1: median latency, us", "both_us": "WAIT 2: median latency, us"},
         [Goal("ends_us", "ratio", 1.0)]),
     Row("cluster-kill", f"kill -9 of the primary, under {WRITERS} writers",
         functools.partial(run_failover, lambda site: site.kill(site.primary())), WAITS,
