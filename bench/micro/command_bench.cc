@@ -33,7 +33,8 @@ class Commands {
     harness_.shard.BeginTurn();
     for (auto _ : state) {
       const Args args(views_[i]);
-      const Dispatcher::Prepared prepared = harness_.dispatcher.Prepare(harness_.client(), args);
+      Dispatcher::Prepared prepared;
+      harness_.dispatcher.Prepare(harness_.client(), args, prepared);
       out.clear();
       harness_.dispatcher.Execute(harness_.client(), args, prepared, out);
       benchmark::DoNotOptimize(out.data());

@@ -40,7 +40,7 @@ char* PutShortHead(char* out, char type, size_t n) {
 
 /// Writes a bulk string of at most kShortBulkBytes to `out`, which needs room for two more bytes.
 /// Returns the end.
-char* PutShortBulk(char* out, std::string_view bytes) {
+inline char* PutShortBulk(char* out, std::string_view bytes) {
   out = PutBytes(PutShortHead(out, '$', bytes.size()), bytes);
   StoreInt(out, static_cast<uint16_t>('\r' | '\n' << 8));
   return out + 2;

@@ -302,28 +302,27 @@ Dispatcher::Dispatcher(const Registry& registry, Shard& shard, ServerControl& se
     : impl_(std::make_unique<Impl>(*this, registry, shard, server, clock, random)) {}
 Dispatcher::~Dispatcher() = default;
 
-Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) const {
+void Dispatcher::Prepare(const ClientState& client, Args args, Prepared& prepared) const {
   impl_->chained = false;
-  Prepared prepared;
   prepared.command = impl_->registry.Resolve(args);
   prepared.db = client.db;
   if (prepared.command == nullptr) [[unlikely]] {
     if (client.is_forwarded && IsSentByNodes(args[0]))
       prepared.command = impl_->registry.ResolveOriginal(args);
-    return prepared;
+    return;
   }
-  if (client.in_multi) return prepared;
+  if (client.in_multi) return;
   const CommandSpec& spec = *prepared.command->spec;
   const size_t at = FirstKeyAt(spec, args);
-  if (at == 0) return prepared;
+  if (at == 0) return;
   const std::string_view first = args[at];
   const Keyspace& keys = std::as_const(impl_->shard).keys();
   if ((spec.flags & kSessionKeys) == 0) {
     prepared.first_key = keys.Ref(first);
-    return prepared;
+    return;
   }
   if (spec.row_key != nullptr) {
-    if (!ArityFits(spec.arity, args.size())) return prepared;
+    if (!ArityFits(spec.arity, args.size())) return;
     const RowKey row = spec.row_key(args);
     Position position = keys.Ref(row.bytes).position;
     // A table looks only at the bits of the key slot, so the row is found by its friend slot, too.
@@ -338,7 +337,6 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) c
     prepared.first_key = {first, Position{SlotOf(first), 0}};
   }
   prepared.of_user = (spec.flags & kUserSessions) != 0;
-  return prepared;
 }
 
 void Dispatcher::PrefetchBucket(const Prepared& prepared) const {

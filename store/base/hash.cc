@@ -35,7 +35,9 @@ uint16_t Crc16(std::string_view bytes) {
   const auto* p = reinterpret_cast<const unsigned char*>(bytes.data());
   size_t left = bytes.size();
   uint16_t crc = 0;
-  while (left >= 8) {
+  // The odd bytes come first. While the CRC is 0, none of them depends on the one before.
+  while (left % 8 != 0) crc ^= kCrc16Tables[--left % 8][*p++];
+  while (left > 0) {
     crc = static_cast<uint16_t>(
         kCrc16Tables[7][p[0] ^ (crc >> 8)] ^ kCrc16Tables[6][p[1] ^ (crc & 255)] ^
         kCrc16Tables[5][p[2]] ^ kCrc16Tables[4][p[3]] ^ kCrc16Tables[3][p[4]] ^
@@ -43,8 +45,6 @@ uint16_t Crc16(std::string_view bytes) {
     p += 8;
     left -= 8;
   }
-  while (left-- > 0)
-    crc = static_cast<uint16_t>((crc << 8) ^ kCrc16Tables[0][((crc >> 8) ^ *p++) & 255]);
   return crc;
 }
 

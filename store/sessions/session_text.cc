@@ -55,12 +55,23 @@ constexpr Alphabet<64> kWord("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 constexpr Alphabet<64> kLine("abcdefghijklmnopqrstuvwxyz0123456789 .,:;@/-_+=%&?!*'\"()[]{}<>|#");
 constexpr Alphabet<16> kHex("0123456789abcdef");
 
-constexpr std::array<std::array<char, 2>, 256> MakeDigitPairs() {
-  std::array<std::array<char, 2>, 256> pairs{};
-  for (size_t i = 0; i < pairs.size(); ++i) pairs[i] = {kHex.chars[i / 16], kHex.chars[i % 16]};
+/// Two characters by their bits together.
+template <size_t kSize>
+using CharPairs = std::array<std::array<char, 2>, kSize * kSize>;
+
+template <size_t kSize>
+constexpr CharPairs<kSize> PairsOf(const Alphabet<kSize>& alphabet, std::endian order) {
+  CharPairs<kSize> pairs{};
+  for (size_t i = 0; i < pairs.size(); ++i) {
+    const char high = alphabet.chars[i / kSize];
+    const char low = alphabet.chars[i % kSize];
+    pairs[i] = order == std::endian::big ? std::array{high, low} : std::array{low, high};
+  }
   return pairs;
 }
-constexpr std::array<std::array<char, 2>, 256> kDigitPairs = MakeDigitPairs();
+constexpr CharPairs<16> kDigitPairs = PairsOf(kHex, std::endian::big);
+constexpr CharPairs<64> kWordPairs = PairsOf(kWord, std::endian::little);
+constexpr CharPairs<64> kLinePairs = PairsOf(kLine, std::endian::little);
 
 char* PutDigits(char* out, const char* bytes, size_t count) {
   for (size_t i = 0; i < count; ++i, out += 2)
@@ -133,21 +144,18 @@ char* PutSixBits(char* out, std::string_view text, const Alphabet<64>& alphabet)
   return out + SixBitBytes(left);
 }
 
-std::string_view SixBitText(const char* at, size_t chars, const Alphabet<64>& alphabet,
+std::string_view SixBitText(const char* at, size_t chars, const CharPairs<64>& pairs,
                             SessionText& buffer) {
   char* out = buffer.data();
   const auto put_four = [&](uint32_t bits) {
-    out[0] = alphabet.chars[bits & 63];
-    out[1] = alphabet.chars[bits >> 6 & 63];
-    out[2] = alphabet.chars[bits >> 12 & 63];
-    out[3] = alphabet.chars[bits >> 18];
+    std::memcpy(out, pairs[bits & 4095].data(), 2);
+    std::memcpy(out + 2, pairs[bits >> 12].data(), 2);
     out += 4;
   };
   size_t left = chars;
-  for (; left >= 4; left -= 4, at += 3)
-    put_four(LoadInt<uint16_t>(at) | uint32_t{static_cast<uint8_t>(at[2])} << 16);
+  // Reads bytes together with those before them. With the code there are always four.
+  for (; left >= 4; left -= 4, at += 3) put_four(LoadInt<uint32_t>(at - 1) >> 8);
   if (left > 0) {
-    // Reads the last bytes together with those before them. With the code there are always four.
     const size_t bytes = SixBitBytes(left);
     put_four(LoadInt<uint32_t>(at + bytes - 4) >> (32 - 8 * bytes));
   }
@@ -285,17 +293,17 @@ size_t StoredText::TextSize() const {
 
 std::string_view StoredText::Text(SessionText& buffer) const {
   if (code_ < kWordCode) return {data(), count_};
-  if (code_ < kHexCode) return SixBitText(data(), count_, kWord, buffer);
+  if (code_ < kHexCode) return SixBitText(data(), count_, kWordPairs, buffer);
   if (code_ < kLineCode || code_ == kLongHexCode) {
     PutDigits(buffer.data(), data(), count_);
     return {buffer.data(), count_ * size_t{2}};
   }
-  if (code_ < kIntegerCode) return SixBitText(data(), count_, kLine, buffer);
+  if (code_ < kIntegerCode) return SixBitText(data(), count_, kLinePairs, buffer);
   if (code_ < kUuidCode)
     return IntegerText(IntegerOf(data(), count_, code_ >= kNegativeCode), buffer);
   if (code_ == kUuidCode) return UuidText(data(), buffer);
-  if (code_ == kLongWordCode) return SixBitText(data(), count_, kWord, buffer);
-  if (code_ == kLongLineCode) return SixBitText(data(), count_, kLine, buffer);
+  if (code_ == kLongWordCode) return SixBitText(data(), count_, kWordPairs, buffer);
+  if (code_ == kLongLineCode) return SixBitText(data(), count_, kLinePairs, buffer);
   if (code_ == kDeletedCode) return {};
   return {data(), count_};
 }

@@ -233,8 +233,8 @@ void ForEachMeta(const SessionView& session, const FieldNames& names,
   WalkMeta(session, names, &buffer, visit);
 }
 
-void ForEachField(const SessionView& session, const FieldNames& names,
-                  FunctionRef<void(const SessionItem&)> visit) {
+[[gnu::flatten]] void ForEachField(const SessionView& session, const FieldNames& names,
+                                   FunctionRef<void(const SessionItem&)> visit) {
   SessionText buffer;
   WalkFields(session, names, &buffer, visit);
 }

@@ -24,10 +24,13 @@ Table::~Table() {
   });
 }
 
-Entry* Table::Find(const KeyRef& key) const {
-  const Segment::Place place = impl_->index.Search(
-      key.position, [&key](const Entry* entry) { return entry->key() == key.bytes; });
-  return place ? EntryOf(place.Load()) : nullptr;
+[[gnu::flatten]] Entry* Table::Find(const KeyRef& key) const {
+  Entry* found = nullptr;
+  impl_->index.Search(key.position, [&](Entry* entry) {
+    if (entry->key() == key.bytes) found = entry;
+    return found != nullptr;
+  });
+  return found;
 }
 
 void Table::ForEachAt(const BriefPosition& at, FunctionRef<void(Entry*)> visit) const {

@@ -44,8 +44,9 @@ SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& 
 FoundSession FindSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
                          std::string_view only_ns) {
   FoundSession found{space.Find(token, now)};
+  if (found.entry != nullptr && !only_ns.empty() && space.NamespaceOf(found.view).name != only_ns)
+    found = {};
   if (found.entry == nullptr) return found;
-  if (!only_ns.empty() && space.NamespaceOf(found.view).name != only_ns) return {};
   found.cut = CutToPreset(space.PolicyOf(&space.NamespaceOf(found.view)), found.view.idle_ms,
                           found.view.abs_ms);
   if (found.cut && found.view.deadline() <= now) found.state = SessionSpace::TokenState::kEnded;

@@ -55,7 +55,8 @@ class SimProcess {
     Dispatcher::Outcome outcome;
     do {
       shard.BeginTurn();
-      const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
+      Dispatcher::Prepared prepared;
+      dispatcher_.Prepare(client_, args, prepared);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
       if (client_.awaited_log_bytes == 0) continue;

@@ -66,7 +66,8 @@ class Harness {
   std::string RunAs(ClientState& as, const std::vector<std::string_view>& words) {
     const Args args(words);
     shard.BeginTurn();
-    const Dispatcher::Prepared prepared = dispatcher.Prepare(as, args);
+    Dispatcher::Prepared prepared;
+    dispatcher.Prepare(as, args, prepared);
     dispatcher.PrefetchEntry(prepared);
     std::string out;
     last_outcome = dispatcher.Execute(as, args, prepared, out);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <limits>
 
 #include "redis_compat/command/cluster_control.h"
@@ -90,6 +91,22 @@ constexpr std::array kRows = {
     OptionRow{"LOGOUT", kOptLogout, Form::kFlag},
     OptionRow{"BRIEF", kOptBrief, Form::kFlag},
 };
+
+/// The rows by the number of their option's bit.
+constexpr auto kRowOfBit = [] {
+  std::array<const OptionRow*, kRows.size()> rows{};
+  for (const OptionRow& row : kRows) rows[std::countr_zero<uint64_t>(row.option)] = &row;
+  return rows;
+}();
+
+/// The option among `taken` that `word` names, or nullptr.
+const OptionRow* FindOptionRow(std::string_view word, uint64_t taken) {
+  for (; taken != 0; taken &= taken - 1) {
+    const OptionRow* const row = kRowOfBit[std::countr_zero(taken)];
+    if (word.size() == row->word.size() && EqualsIgnoreCase(word, row->word)) return row;
+  }
+  return nullptr;
+}
 
 /// Options that exclude each other.
 struct Exclusion {
@@ -196,6 +213,26 @@ Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOpti
   return 0;
 }
 
+Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions& out) {
+  size_t counted = 0;
+  for (size_t i = from; i < args.size(); ++i) {
+    const OptionRow* const row = FindOptionRow(args[i], taken);
+    if (row == nullptr) return UnknownOption(args, i, taken, counted);
+    if (out.has(row->option)) return Fail(Code::kInvalid, "{} is given twice", row->word);
+    out.given |= row->option;
+    TRY(const size_t words, ReadOption(args, i, *row, out));
+    counted = row->form == Form::kNames || row->form == Form::kPairs ? i : 0;
+    i += words;
+  }
+  for (const Exclusion& each : kExclusions)
+    if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
+  if (out.has(kOptSince) != out.has(kOptUnchanged))
+    return Fail(Code::kInvalid, "SINCE and UNCHANGED need each other");
+  if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
+  if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
+  return {};
+}
+
 /// Which words of a command may be shown. Numbers and flags always may.
 struct ShownWords {
   std::string_view command;
@@ -275,26 +312,11 @@ std::string_view Shown(std::string_view word) {
 }
 
 Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint64_t taken) {
-  SessionOptions out;
-  size_t counted = 0;
-  for (size_t i = from; i < args.size(); ++i) {
-    const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
-      return (taken & each.option) != 0 && args.Is(i, each.word);
-    });
-    if (row == kRows.end()) return UnknownOption(args, i, taken, counted);
-    if (out.has(row->option)) return Fail(Code::kInvalid, "{} is given twice", row->word);
-    out.given |= row->option;
-    TRY(const size_t words, ReadOption(args, i, *row, out));
-    counted = row->form == Form::kNames || row->form == Form::kPairs ? i : 0;
-    i += words;
-  }
-  for (const Exclusion& each : kExclusions)
-    if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
-  if (out.has(kOptSince) != out.has(kOptUnchanged))
-    return Fail(Code::kInvalid, "SINCE and UNCHANGED need each other");
-  if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
-  if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
-  return out;
+  Result<SessionOptions> options;  // filled in place, because it is large
+  if (from >= args.size()) return options;
+  if (Result<void> read = ReadOptions(args, from, taken, *options); !read)
+    options = tl::unexpected(std::move(read).error());
+  return options;
 }
 
 SetSessionRequest ChangesOf(const SessionOptions& options) {

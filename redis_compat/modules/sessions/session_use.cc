@@ -73,7 +73,7 @@ void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Nam
 /// deadline, abs, reauth and, if the options do not exclude them, meta and fields. With BRIEF:
 /// nil, or the user, the version, and the fields with their values.
 Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options,
+  TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
                               kOptNs | kOptBrief));
@@ -109,7 +109,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.SET token [options] -> the version.
 Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options,
+  TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields |
                               kOptNs | kOptIdle | kOptAbs | kOptLogout));
@@ -126,7 +126,7 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.INCR token field increment [NS ns] -> the value.
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t increment, args.Integer(3, "increment is not an integer or out of range"));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptNs));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 4, kOptNs));
   const auto value = IncrementSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options.ns),
                                       args[2], increment, ctx.now, ctx.batch);
   if (!value) return Refuse(ctx, value.error(), reply);
@@ -135,7 +135,7 @@ Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.TOUCH token [IDLE seconds] [NS ns] -> milliseconds left.
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptIdle | kOptNs));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 2, kOptIdle | kOptNs));
   const auto left = TouchSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options.ns),
                                  options.get(kOptIdle, options.idle_ms), ctx.now, ctx.batch);
   if (!left) return Refuse(ctx, left.error(), reply);
@@ -145,7 +145,7 @@ Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.DESTROY token [token ...] [NS ns] -> how many sessions have ended.
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const size_t end = DestroyedEnd(args);
-  TRY(const SessionOptions options, ParseSessionOptions(args, end, kOptNs));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, end, kOptNs));
   size_t elsewhere = 0;
   if (ctx.keys.sessions().had_store_forms()) {
     TRY(elsewhere, OtherShards(ctx, options).EndHeirs(args.words().subspan(1, end - 1)));
