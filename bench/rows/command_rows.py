@@ -10,7 +10,7 @@ from row import Goal, Row
 from turns import Figures, in_turns
 
 KEYS = 100_000
-TURNS = 7
+TURNS = 25
 KEY = "sess:" + "f" * 20 + RANDOM
 VALUE = "v" * 150
 FIELDS = " ".join(f"{name} {'v' * 26}" for name in ("name", "lang", "role", "cart", "csrf"))
@@ -33,7 +33,7 @@ def cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -> fl
 
 
 def requests_of(context: Context, pipeline: int) -> int:
-    return int(CLIENTS * pipeline * context.count(400 if pipeline == 1 else 125, 2))
+    return int(CLIENTS * pipeline * context.count(200 if pipeline == 1 else 75, 2))
 
 
 def hit_cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -> float:

@@ -15,9 +15,15 @@ Measured = dict[str, dict[str, list[float]]]  # side -> metric -> the value of e
 Sides = typing.Mapping[str, typing.Mapping[str, typing.Callable[[], float | Figures]]]
 
 
+def middle_mean(values: list[float]) -> float:
+    """The mean of the middle half. A median would jump where a machine has two speeds."""
+    quarter = (len(values) + 1) // 4
+    return statistics.fmean(sorted(values)[quarter:len(values) - quarter])
+
+
 def in_turns(context: Context, turns: int, sides: Sides) -> Measured:
     """Calls each probe `turns` times a run, those of one name right after one another. A probe
-    returns the metric of its name, or several metrics. A run's value is the median of its turns."""
+    returns the metric of its name, or several metrics. A run's value is their middle_mean()."""
     names = dict.fromkeys(name for probes in sides.values() for name in probes)
     measured: Measured = {side: {} for side in sides}
     for run in range(context.runs):
@@ -30,7 +36,7 @@ def in_turns(context: Context, turns: int, sides: Sides) -> Measured:
             for side, its in values.items():
                 for metric in its[0]:
                     measured[side].setdefault(metric, []).append(
-                        statistics.median(each[metric] for each in its))
+                        middle_mean([each[metric] for each in its]))
         context.say(f"run {run + 1} of {context.runs}")
     return measured
 
