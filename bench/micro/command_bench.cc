@@ -33,8 +33,7 @@ class Commands {
     harness_.shard.BeginTurn();
     for (auto _ : state) {
       const Args args(views_[i]);
-      Dispatcher::Prepared prepared;
-      harness_.dispatcher.Prepare(harness_.client(), args, prepared);
+      const Dispatcher::Prepared prepared = harness_.dispatcher.Prepare(harness_.client(), args);
       out.clear();
       harness_.dispatcher.Execute(harness_.client(), args, prepared, out);
       benchmark::DoNotOptimize(out.data());

@@ -191,16 +191,16 @@ void Turn::Parse(Connection& connection) {
   const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
   const size_t items_before = items_.size();
   while (items_.size() < items_max) {
-    Item& item = items_.emplace_back(connection, words_);  // filled in place: a copy is slow
+    Item item{&connection, words_.views.size(), 0, 0, false, {}};
     if (ParseItem(item, limits) == RequestParser::Status::kNeedMore) {
       visit.more = false;
-      if (items_.size() > items_before + 1)
-        items_.end()[-2].bytes += item.bytes;
+      if (items_.size() > items_before)
+        items_.back().bytes += item.bytes;
       else
         connection.Executed(item.bytes);
-      items_.pop_back();
       break;
     }
+    items_.push_back(item);
     if (item.malformed) break;
   }
   visits_.push_back(visit);
@@ -214,7 +214,7 @@ inline RequestParser::Status Turn::ParseItem(Item& item, const RequestLimits& li
   if (status == RequestParser::Status::kNeedMore) return status;
   item.malformed = status == RequestParser::Status::kError;
   item.words = words_.views.size() - item.first_word;
-  if (!item.malformed) dispatcher_.Prepare(item.connection->client, Words(item), item.prepared);
+  if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, Words(item));
   return status;
 }
 
@@ -360,7 +360,7 @@ void Turn::ServeBlocked() {
   if (stopped_ || dispatcher_.busy()) return;
   blocked_.Serve([this](Connection& connection, std::string_view key) {
     queues_.MoveTo(connection, Queue::kRunning);
-    Item item(connection, words_);
+    Item item{&connection, words_.views.size(), 0, 0, false, {}};
     (void)ParseItem(item, {.word_bytes_max = kWordBytesMax, .unauthenticated = false});
     connection.client.block.ready_key = key;
     if (forwarder_ == nullptr || !Forwards(item)) Execute(item);

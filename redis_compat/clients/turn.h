@@ -114,13 +114,11 @@ class Turn final : public ConnectionEvents {
 
   /// A request of the group. If malformed, its connection is to be closed with an error.
   struct Item {
-    Item(Connection& from, const RequestWords& before)
-        : connection(&from), first_word(before.views.size()) {}
     Connection* connection;
     size_t first_word;
-    size_t words = 0;
-    size_t bytes = 0;  // its length in the connection's input
-    bool malformed = false;
+    size_t words;
+    size_t bytes;  // its length in the connection's input
+    bool malformed;
     Dispatcher::Prepared prepared;
   };
 

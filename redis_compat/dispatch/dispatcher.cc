@@ -302,27 +302,28 @@ Dispatcher::Dispatcher(const Registry& registry, Shard& shard, ServerControl& se
     : impl_(std::make_unique<Impl>(*this, registry, shard, server, clock, random)) {}
 Dispatcher::~Dispatcher() = default;
 
-void Dispatcher::Prepare(const ClientState& client, Args args, Prepared& prepared) const {
+Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) const {
   impl_->chained = false;
+  Prepared prepared;
   prepared.command = impl_->registry.Resolve(args);
   prepared.db = client.db;
   if (prepared.command == nullptr) [[unlikely]] {
     if (client.is_forwarded && IsSentByNodes(args[0]))
       prepared.command = impl_->registry.ResolveOriginal(args);
-    return;
+    return prepared;
   }
-  if (client.in_multi) return;
+  if (client.in_multi) return prepared;
   const CommandSpec& spec = *prepared.command->spec;
   const size_t at = FirstKeyAt(spec, args);
-  if (at == 0) return;
+  if (at == 0) return prepared;
   const std::string_view first = args[at];
   const Keyspace& keys = std::as_const(impl_->shard).keys();
   if ((spec.flags & kSessionKeys) == 0) {
     prepared.first_key = keys.Ref(first);
-    return;
+    return prepared;
   }
   if (spec.row_key != nullptr) {
-    if (!ArityFits(spec.arity, args.size())) return;
+    if (!ArityFits(spec.arity, args.size())) return prepared;
     const RowKey row = spec.row_key(args);
     Position position = keys.Ref(row.bytes).position;
     // A table looks only at the bits of the key slot, so the row is found by its friend slot, too.
@@ -337,6 +338,7 @@ void Dispatcher::Prepare(const ClientState& client, Args args, Prepared& prepare
     prepared.first_key = {first, Position{SlotOf(first), 0}};
   }
   prepared.of_user = (spec.flags & kUserSessions) != 0;
+  return prepared;
 }
 
 void Dispatcher::PrefetchBucket(const Prepared& prepared) const {

@@ -75,8 +75,8 @@ class Dispatcher {
       return !has_token && !of_user && first_key.bytes.data() != nullptr;
     }
   };
-  /// Finds the command and hashes its first key, into a new `prepared`. O(1).
-  void Prepare(const ClientState& client, Args args, Prepared& prepared) const;
+  /// Finds the command and hashes its first key. O(1).
+  [[nodiscard]] Prepared Prepare(const ClientState& client, Args args) const;
   /// Prefetches the table's bucket for the first key. Called for a group of commands in a row, so
   /// that their cache misses overlap.
   void PrefetchBucket(const Prepared& prepared) const;

@@ -55,8 +55,7 @@ class SimProcess {
     Dispatcher::Outcome outcome;
     do {
       shard.BeginTurn();
-      Dispatcher::Prepared prepared;
-      dispatcher_.Prepare(client_, args, prepared);
+      const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
       if (client_.awaited_log_bytes == 0) continue;

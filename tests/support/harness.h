@@ -66,8 +66,7 @@ class Harness {
   std::string RunAs(ClientState& as, const std::vector<std::string_view>& words) {
     const Args args(words);
     shard.BeginTurn();
-    Dispatcher::Prepared prepared;
-    dispatcher.Prepare(as, args, prepared);
+    const Dispatcher::Prepared prepared = dispatcher.Prepare(as, args);
     dispatcher.PrefetchEntry(prepared);
     std::string out;
     last_outcome = dispatcher.Execute(as, args, prepared, out);
