@@ -86,7 +86,8 @@ class ServerImpl final : public Server {
   void GiveUp(const Error& error);
   bool RunTurn();
   bool RunBusyTurn();
-  bool RunUpkeep();
+  [[nodiscard]] bool DefersUpkeep() const;
+  bool RunUpkeep(uint32_t executed);
   bool StepRows();
   void Sweep(bool served);
   void Housekeep();
@@ -124,8 +125,9 @@ class ServerImpl final : public Server {
 
   std::function<void()> ready_;
   std::function<void(const Error& error)> failed_;
-  uint64_t synced_ = 0;  // the newest record on disk, as of the last turn
-  bool serves_ = false;  // BeginServing was called
+  uint64_t synced_ = 0;           // the newest record on disk, as of the last turn
+  uint32_t executed_before_ = 0;  // requests of the last turn, if it has deferred its upkeep
+  bool serves_ = false;           // BeginServing was called
   bool has_failed_ = false;
   bool stops_after_script_ = false;  // SaveAndStop was called while a slow script was under way
 };
@@ -367,24 +369,38 @@ bool ServerImpl::RunTurn() {
   if (forwarding_ != nullptr && forwarding_->EndTurn()) more = true;
   if (dispatcher_.busy()) [[unlikely]]
     return true;  // what follows may change something
+  if (!more && DefersUpkeep()) {
+    executed_before_ = turn_.executed();
+    static_cast<void>(role_.Step());  // the replicas work during the write
+    return true;
+  }
+  const uint32_t executed = std::exchange(executed_before_, 0) + turn_.executed();
   if (persistence_ != nullptr && persistence_->loading()) {
     if (!stop_.began() && LoadSlice()) more = true;
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
-    if (RunUpkeep()) more = true;
+    if (RunUpkeep(executed)) more = true;
   }
   if (turn_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {
     stop_.Advance();
     more = false;
   }
-  meter_.TurnEnded(turn_.executed(), more);
+  meter_.TurnEnded(executed, more);
   return more;
+}
+
+/// Whether replies wait for a write of the log, which mostly ends before the next turn.
+/// That turn sends them, and then does the upkeep of both. The two are measured as one.
+bool ServerImpl::DefersUpkeep() const {
+  return turn_.executed() > 0 && executed_before_ == 0 && !stop_.began() && !shard_.loading() &&
+         shard_.durability().promised() == AckLevel::kOs &&
+         shard_.Reached(AckLevel::kOs) < shard_.last_change();
 }
 
 /// Does what follows the clients' commands in a turn. It may add to the log. Returns whether there
 /// is more to do at once.
-bool ServerImpl::RunUpkeep() {
-  const bool served = turn_.executed() > 0;
+bool ServerImpl::RunUpkeep(uint32_t executed) {
+  const bool served = executed > 0;
   bool more = StepRows();
   Sweep(served);
   if (sweeper_.more()) more = true;
@@ -395,9 +411,8 @@ bool ServerImpl::RunUpkeep() {
     synced_ = synced;
     clients_.OnAcknowledged();  // WAITAOF may wait for this disk
   }
-  const int64_t now_us = env_.clock.MonotonicUs();
   if (cluster_ != nullptr &&
-      cluster_->EndTurn(upkeep_.LimitUs(now_us, served, 2), turn_.executed()))
+      cluster_->EndTurn(upkeep_.LimitUs(env_.clock.MonotonicUs(), served, 2), executed))
     more = true;
   if (cluster_ != nullptr)
     dispatcher_.forecast().Tell(shard_.steady(), [this](NodeId to, std::string_view payload) {

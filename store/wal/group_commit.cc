@@ -32,7 +32,10 @@ GroupCommit::GroupCommit(Clock& clock, Scheduler& scheduler, Disk& disk, Options
       events_(std::move(events)),
       writer_(disk, options_.log, [this] { NoteRoom(); }),
       salt_(WalSalt(options_.log.history)),
-      sync_timer_(scheduler.MakeTimer([this] { Advance(); })),
+      sync_timer_(scheduler.MakeTimer([this] {
+        sync_is_timed_ = false;
+        Advance();
+      })),
       retry_timer_(scheduler.MakeTimer([this] { Retry(); })) {
   writer_.set_fill(FillFor(options_.policy));
 }
@@ -179,9 +182,10 @@ void GroupCommit::SyncIfDue() {
   const bool older = !writer_.OnlyNewestUnsynced();
   if (written_ == synced_ && !older) return;
   if (older || WantsDisk() || stopped_) return BeginSync();
-  if (options_.policy == SyncPolicy::kNever) return;
+  if (options_.policy == SyncPolicy::kNever || sync_is_timed_) return;
   const int64_t left_us = sync_began_us_ + kSecondUs - clock_.MonotonicUs();
   if (left_us <= 0) return BeginSync();
+  sync_is_timed_ = true;
   sync_timer_->Start((left_us + 999) / 1000);
 }
 

@@ -134,6 +134,7 @@ class GroupCommit {
   uint32_t salt_;
   std::unique_ptr<Timer> sync_timer_;
   std::unique_ptr<Timer> retry_timer_;
+  bool sync_is_timed_ = false;  // sync_timer_ fires when the next sync is due, or sooner
 
   std::string pending_;       // frames that are not handed to the disk yet
   std::string spare_;         // a buffer: the memory of the last batch
