@@ -144,8 +144,6 @@ void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
 void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now) {
   const Namespace* const found = FindNamespace(ns);
   if (found == nullptr || PolicyOf(found).history_ms == 0) return;
-  // The index lacks the covered sessions of a user who has got many others since.
-  if (!found->revocations.empty() && users_.ManyOf(*found, user) != nullptr) FreeRevoked(now);
   for (const SessionKey& key : users_.DeadOf(*found, user, now)) {
     Entry* const entry = At(key);
     const std::optional<SessionEnding> ending = EndOf(*entry, View(*entry), now);

@@ -217,20 +217,26 @@ bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& s
 
 bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
   std::vector<UserSession> living;
-  std::vector<SessionKey> covered;
+  std::vector<UserSession> covered;
   uint64_t bytes = 0;
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
-    const SessionKey key = SessionKey::FromBytes(session.key);
-    if (sessions_.Covered(session)) return covered.push_back(key);
-    living.push_back({session.seen, session.serial, session.handle(), key});
+    const UserSession found{session.seen, session.serial, session.handle(),
+                            SessionKey::FromBytes(session.key)};
+    if (sessions_.Covered(session)) return covered.push_back(found);
+    living.push_back(found);
     bytes += sessions_.CountsOfOne(entry, session).bytes;
   });
   if (living.size() <= UserIndex::kFewMax) return true;
-  // Covered sessions need no order. They are treated as if a revocation had set them aside.
-  for (const UserSession& session : living) covered.push_back(session.key);
-  for (const SessionKey& key : covered) {
-    index_->RemoveFew(ns.id, user, key);
-    StoreOrdered(*sessions_.At(key), true);
+  for (const auto* const part : {&covered, &living})
+    for (const UserSession& session : *part) {
+      index_->RemoveFew(ns.id, user, session.key);
+      StoreOrdered(*sessions_.At(session.key), true);
+    }
+  // Covered sessions are set aside, where the history finds them. It has one record for a handle.
+  if (!covered.empty()) {
+    CHECK(index_->Order(ns.id, user, {}, 0));
+    for (const UserSession& session : covered) (void)index_->AddOrdered(ns.id, user, session);
+    set_aside_.push_back({ns.id, std::string(user), 0, index_->Detach(ns.id, user)});
   }
   if (!index_->Order(ns.id, user, living, sessions_.serial())) return false;
   index_->AddBytes(ns.id, user, bytes, 0);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "store/base/hash.h"
+#include "store/sessions/ended_sessions.h"
 #include "store/types/session.h"
 #include "store/types/token.h"
 #include "store/types/user.h"
@@ -14,6 +15,21 @@ namespace cloakroom {
 namespace {
 
 // ---- caps and revocation
+
+// The index of a user changes its form when it grows. Sessions that are not freed must stay known.
+TEST_F(SessionTest, TheHistoryHasRevokedSessionsOfAUserWhoHasGotManySince) {
+  Policy("history", "3600");
+  Create("ana");
+  Create("ana");
+  RevokeNamespace(space(), "shop", shard.now, shard.batch);
+  shard.Commit();
+  for (size_t i = 0; i <= UserIndex::kFewMax; ++i) Create("ana");
+  const std::vector<std::string> unswept = EndedOfUser(space(), "shop", "ana", shard.now);
+  EXPECT_EQ(unswept.size(), 2U);
+  shard.SweepAll();
+  EXPECT_EQ(EndedOfUser(space(), "shop", "ana", shard.now), unswept);
+  EXPECT_TRUE(space().Inconsistencies().empty());
+}
 
 TEST_F(SessionTest, CapEvictsTheLeastRecentlySeen) {
   SessionRequest request = Request("ana");
