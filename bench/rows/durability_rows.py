@@ -16,7 +16,7 @@ TAIL = 100_000
 POLL_SECONDS = 0.05
 UNDER_LOAD = f"{SESSIONS:,} sessions under 5,000 requests a second"
 DISTURBANCE = {"seconds": "time, s", "during_us": "p99.9 latency meanwhile, us",
-               "p99.9_times": "times that before", "rss_times": "peak memory, times that before"}
+               "p99.9_times": "times the usual", "rss_times": "peak memory, times the usual"}
 DISTURBANCE_GOALS = [Goal("p99.9_times", "own", 2.0), Goal("rss_times", "own", 1.05)]
 
 

@@ -42,6 +42,6 @@ ROWS = [
     Row("shards-join", f"a fourth shard joins three, each of two nodes, under {RATE:,} GET and SET "
         f"a second on {KEYS:,} keys, from a client that knows Redis Cluster", run_join,
         {"took_s": "until the shards are level, s", "busy_us": "p99 latency meanwhile, us",
-         "times": "times that before", "errors": "errors"},
+         "times": "times the usual", "errors": "errors"},
         [Goal("errors", "own", 0), Goal("times", "own", 3)]),
 ]

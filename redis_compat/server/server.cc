@@ -390,7 +390,8 @@ bool ServerImpl::RunTurn() {
 }
 
 /// Whether replies wait for a write of the log, which mostly ends before the next turn.
-/// That turn sends them, and then does the upkeep of both. The two are measured as one.
+/// That turn sends them, and then does the upkeep of both. The two share one time limit, and are
+/// measured as one.
 bool ServerImpl::DefersUpkeep() const {
   return turn_.executed() > 0 && executed_before_ == 0 && !stop_.began() && !shard_.loading() &&
          shard_.durability().promised() == AckLevel::kOs &&
