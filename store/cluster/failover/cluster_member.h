@@ -88,6 +88,10 @@ class ClusterMember {
   [[nodiscard]] const Topology* topology() const { return register_->newest(); }
   /// See TopologyRegister::newest_heard.
   [[nodiscard]] const Topology* newest_heard() const { return register_->newest_heard(); }
+  /// See TopologyRegister::AskIfPrimariesKnow.
+  [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version) {
+    return register_->AskIfPrimariesKnow(version);
+  }
   /// For how long nothing was heard of a node. No value: it was never heard.
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
   /// The silence by which nodes are placed: see Attendance::SilentMs. That of this node is 0.

@@ -42,13 +42,21 @@ bool Release(Topology& next, const std::string& name, ShardId self) {
 
 }  // namespace
 
-bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, std::string_view ns) {
+bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, std::string_view ns,
+                                FunctionRef<bool(uint64_t version)> all_know) {
   const std::string name = std::string(kScatteredSetting) += ns;
-  wanted_us_[name] = clock_.MonotonicUs();
+  const int64_t now_us = clock_.MonotonicUs();
+  wanted_us_[name] = now_us;
   const auto setting = newest.settings.find(name);
   const auto proposed = proposed_.find(name);
-  return setting != newest.settings.end() && !IsMarked(setting->second, self) &&
-         (proposed == proposed_.end() || proposed->second < newest.version);
+  if (setting == newest.settings.end() || IsMarked(setting->second, self) ||
+      (proposed != proposed_.end() && proposed->second >= newest.version)) {
+    standing_.erase(name);
+    return false;
+  }
+  // A primary that lacks the setting would log a user out without asking this shard.
+  const Since since = standing_.try_emplace(name, Since{newest.version, now_us}).first->second;
+  return now_us - since.us >= kSpreadUs || all_know(since.version);
 }
 
 bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
@@ -78,6 +86,7 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
       unneeded.push_back(name);
   for (const std::string& name : unneeded) {
     if (!Release(next, name, self)) continue;
+    standing_.erase(name);
     proposed_[name] = next.version;
     changes = true;
   }

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/function_ref.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
 #include "store/shard/shard.h"
@@ -18,19 +19,32 @@ class ScatteredNamespaces {
  public:
   /// How long a shard does not say that it has no strays after it was asked to admit one.
   static constexpr int64_t kWantedUs = 1'000'000;
+  /// How long a stray waits for a silent primary. By then that one has asked the voters for news,
+  /// or has lost its lease.
+  static constexpr int64_t kSpreadUs = 1'500'000;
 
   ScatteredNamespaces(Clock& clock, const Shard& shard) : clock_(clock), shard_(shard) {}
 
   /// Whether this shard may get a session of `ns` that is not in the slot of its user. If not,
   /// Change sees to it, and the caller asks again.
-  [[nodiscard]] bool Admit(const Topology& newest, ShardId self, std::string_view ns);
+  ///   all_know  whether all primaries know a version of the topology
+  [[nodiscard]] bool Admit(const Topology& newest, ShardId self, std::string_view ns,
+                           FunctionRef<bool(uint64_t version)> all_know);
+  /// Called when this node ceases to serve. Another primary may then remove settings.
+  void Stop() { standing_.clear(); }
   /// Adds to `next` what the other nodes must know. Returns whether `next` is to be proposed.
   [[nodiscard]] bool Change(Topology& next, ShardId self);
 
  private:
+  struct Since {
+    uint64_t version;
+    int64_t us;
+  };
+
   Clock& clock_;
   const Shard& shard_;
-  // Both by the name of the setting.
+  // All by the name of the setting.
+  std::map<std::string, Since> standing_;     // when Admit first found it without this shard's mark
   std::map<std::string, int64_t> wanted_us_;  // when Admit was called last
   // The version from which this shard has proposed that it has no strays. Until there is a later
   // one, that proposal may still be accepted.

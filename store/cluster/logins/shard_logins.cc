@@ -73,12 +73,15 @@ bool ShardLogins::Change(Topology& next) {
 }
 
 bool ShardLogins::Admit(std::string_view ns) {
-  if (epoch_ == 0 || scattered_.Admit(*member_.topology(), member_.shard(), ns)) return true;
+  const auto all_know = [this](uint64_t version) { return member_.AskIfPrimariesKnow(version); };
+  if (epoch_ == 0 || scattered_.Admit(*member_.topology(), member_.shard(), ns, all_know))
+    return true;
   member_.Consider();
   return false;
 }
 
 void ShardLogins::Stop() {
+  scattered_.Stop();
   cross_shard_.Stop();
   arrivals_.Stop();
   checks_.Stop();

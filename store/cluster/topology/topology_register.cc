@@ -12,6 +12,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kNewsMs = 500;
+constexpr int64_t kAskPrimariesUs = 10'000;
 // How long a node that has just started waits for others to tell it the newest document, before it
 // asks the voters itself. Up to kHearMs are added at random.
 constexpr TimeMs kHearMs = 300;
@@ -25,6 +26,7 @@ constexpr TimeMs kSettleSpreadMs = 200;
 // How long a voter waits to hear that a document which it has accepted is chosen, before it
 // finishes that document itself. Up to kHearMs are added at random.
 constexpr TimeMs kFinishMs = 500;
+constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
 
 bool ChangesVoters(const Topology& topology) { return topology.list == topology.version; }
 
@@ -210,11 +212,28 @@ bool TopologyRegister::HasNewerVote() const {
 void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
                               const RegisterMessage& message) {
   TellAddresses(from, address);
+  if (message.version != kAboveAllVersions) versions_[from] = message.version;
   const RegisterMessage own = News();
   if (own.version < message.version) return Send(from, address, own);
   if (own.version == message.version) return;
   Send(from, address,
        {.kind = NodeMessageKind::kChosen, .ballot = newest_ballot_, .document = newest_});
+}
+
+bool TopologyRegister::AskIfPrimariesKnow(uint64_t version) {
+  const int64_t now_us = clock_.MonotonicUs();
+  const bool asks = now_us >= asks_primaries_us_;
+  bool all_know = true;
+  for (const TopologyShard& shard : newest()->shards) {
+    const TopologyNode* const other = newest()->Find(shard.primary);
+    if (other == nullptr || other->id == node() || versions_[other->id] >= version) continue;
+    all_know = false;
+    if (!asks) continue;
+    asks_primaries_us_ = now_us + kAskPrimariesUs;
+    Send(other->id, other->link_address(),
+         {.kind = NodeMessageKind::kNews, .version = kAboveAllVersions});
+  }
+  return all_know;
 }
 
 RegisterMessage TopologyRegister::News() const {

@@ -114,6 +114,10 @@ class TopologyRegister {
   /// The newest document that this node has heard of, whether it is chosen or not. nullptr: none.
   [[nodiscard]] const Topology* newest_heard() const;
 
+  /// Whether the primaries of all shards have said that they know `version`. The others are asked,
+  /// and get newest(). Precondition: there is one.
+  [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version);
+
   /// Sends a message that is not the register's own to another node, which is at `address`.
   void Post(NodeId to, const PeerAddress& address, NodeMessageKind kind, std::string_view payload);
 
@@ -177,6 +181,8 @@ class TopologyRegister {
   bool upkeep_due_ = false;                 // see Advance
   bool refreshes_ = false;                  // Refresh was called after the present attempt began
   NodeAddresses addresses_;                 // where each node was last heard
+  std::map<NodeId, uint64_t> versions_;     // of each node's last News
+  int64_t asks_primaries_us_ = 0;           // they are not asked again before
   std::vector<RegisterMessage> to_itself_;  // messages of this node to itself
 
   std::unique_ptr<Timer> loop_;    // runs Loop soon

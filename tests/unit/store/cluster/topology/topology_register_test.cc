@@ -46,6 +46,26 @@ TEST_F(TopologyRegisterTest, AChangeReachesAllNodes) {
   for (size_t i = 0; i < 5; ++i) EXPECT_EQ(Newest(i).settings["x"], "1") << i;
 }
 
+TEST_F(TopologyRegisterTest, APrimaryThatHasMissedAVersionIsToldWhenItIsAsked) {
+  machines.Form(3);
+  machines.passes = [](const RegisterMachines::Message& message) { return message.to != 4; };
+  Topology next = Newest(0);
+  next.shards = {{.id = 0,
+                  .primary = machines[4].id,
+                  .run = 1,
+                  .replicas = {{.node = machines[4].id, .incarnation = 1, .in_step = true}}}};
+  ASSERT_EQ(machines.Replace(0, next), Outcome::kOk);
+  const auto knows_soon = [this] {
+    for (int i = 0; i < 10; ++i, machines.Pass(10))
+      if (machines[0].node->AskIfPrimariesKnow(machines[0].version())) return true;
+    return false;
+  };
+  EXPECT_FALSE(knows_soon());
+  machines.passes = [](const RegisterMachines::Message& /*message*/) { return true; };
+  EXPECT_TRUE(knows_soon());
+  EXPECT_EQ(machines[4].version(), machines[0].version());
+}
+
 // The files may be from a time when the cluster had not grown yet.
 TEST_F(TopologyRegisterTest, AnOnlyVoterWhoseFilesMayBeOldFirstListensToOthers) {
   machines.Form(1);
