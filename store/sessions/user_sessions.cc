@@ -232,7 +232,8 @@ bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
       index_->RemoveFew(ns.id, user, session.key);
       StoreOrdered(*sessions_.At(session.key), true);
     }
-  // Covered sessions are set aside, where the history finds them. It has one record for a handle.
+  // Covered sessions are set aside, where the history finds them.
+  // A handle that occurs twice is left out, because the history has one record for each.
   if (!covered.empty()) {
     CHECK(index_->Order(ns.id, user, {}, 0));
     for (const UserSession& session : covered) (void)index_->AddOrdered(ns.id, user, session);

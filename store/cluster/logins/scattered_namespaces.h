@@ -19,8 +19,7 @@ class ScatteredNamespaces {
  public:
   /// How long a shard does not say that it has no strays after it was asked to admit one.
   static constexpr int64_t kWantedUs = 1'000'000;
-  /// How long a stray waits for a silent primary. By then that one has asked the voters for news,
-  /// or has lost its lease.
+  /// How long a stray waits for a silent primary. Nodes exchange news about once a second.
   static constexpr int64_t kSpreadUs = 1'500'000;
 
   ScatteredNamespaces(Clock& clock, const Shard& shard) : clock_(clock), shard_(shard) {}

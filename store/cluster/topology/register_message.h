@@ -22,6 +22,7 @@ namespace cloakroom {
 ///   kAccepted  ballot
 ///   kChosen    ballot: the one in which the document was chosen; document
 ///   kNews      version: the newest one that the sender knows as chosen, or 0
+///              UINT64_MAX only asks for that of the receiver
 struct RegisterMessage {
   NodeMessageKind kind{};
   Ballot ballot{};
