@@ -310,6 +310,18 @@ class Php(Pages):
         self.assertEqual(self.page(f"""{self.LOGIN} session_write_close();
             $_SERVER['REQUEST_TIME_FLOAT']++; session_start(); return $_SESSION;"""), [])
 
+    def test_a_connection_with_an_unread_reply_is_closed(self) -> None:
+        for connect in ("connect", "pconnect"):
+            self.assertEqual(self.page(f"""ini_set('redis.pconnect.echo_check_liveness', '0');
+                $redis = new Redis(); $redis->{connect}('127.0.0.1', {self.place.port});
+                $redis->select(2); $redis->set('key', 'mine');
+                $connection = new Cloakroom\\Internal\\Connection(fn () => $redis);
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 0.1);
+                try {{ $connection->call('BLPOP', 'nothing', 2); }}
+                catch (Cloakroom\\StoreException) {{}}
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
+                return [$connection->call('GET', 'key'), $redis->get('key')];"""), ["mine"] * 2)
+
     def test_symfony(self) -> None:
         begin = """require 'Symfony/Component/HttpFoundation/autoload.php';
             $redis = new Redis(); $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));

@@ -24,14 +24,9 @@ final class Connection
         try {
             $redis = ($this->client)();
             if ($redis instanceof \Redis) {
-                // phpredis throws for most errors, but returns false for ERR, as it does for nil.
-                $redis->clearLastError();
-                $reply = $redis->rawCommand(...$words);
-                $error = $reply === false ? $redis->getLastError() : null;
-            } else {
-                $reply = $redis->executeRaw($words, $failed);
-                $error = $failed ? $reply : null;
+                return PhpRedis::call($redis, $words);
             }
+            $reply = $redis->executeRaw($words, $failed);
         } catch (\RedisException | \Predis\PredisException $e) {
             $failure = new StoreException($e->getMessage(), $e);
             if ($failure->is('')) {
@@ -39,10 +34,7 @@ final class Connection
             }
             throw $failure;
         }
-        if ($error !== null) {
-            throw new StoreException(rtrim($error));
-        }
-        return $reply === false ? null : $reply;
+        return $failed ? throw new StoreException($reply) : $reply;
     }
 
     /**
