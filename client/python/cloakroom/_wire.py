@@ -4,8 +4,10 @@ yields commands, is sent their replies, and returns the result."""
 import contextlib
 import functools
 from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
+from types import SimpleNamespace
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
+import redis
 from redis.exceptions import ResponseError
 
 from ._errors import BY_CODE
@@ -48,6 +50,30 @@ def _typed_errors() -> Iterator[None]:
         raise
 
 
+@contextlib.contextmanager
+def _undecoded(parser: Any) -> Iterator[None]:
+    """Before redis-py 5.1, the asyncio parser for hiredis can ignore NEVER_DECODE. This gives it a
+    reader that does not decode, for one reply."""
+    reader = getattr(parser, "_reader", None)
+    if reader:
+        parser._reader = SimpleNamespace(feed=reader.feed, gets=lambda *_: reader.gets(False))
+    try:
+        yield
+    finally:
+        if reader and parser._reader:  # a disconnect removes it
+            parser._reader = reader
+
+
+async def _execute_undecoded(client: Any, *command: Word, **options: object) -> Any:
+    connection = await client.connection_pool.get_connection(command[0])
+    try:
+        await connection.send_command(*command)
+        with _undecoded(connection._parser):
+            return await client.parse_response(connection, command[0], **options)
+    finally:
+        await client.connection_pool.release(connection)
+
+
 class Sender:
     def __init__(self, client: Client, namespace: str) -> None:
         self.client = client
@@ -62,6 +88,10 @@ class Sender:
             options["NEVER_DECODE"] = True
         if name in _FOR_ANY_NODE and hasattr(self.client, "get_random_node"):
             options["target_nodes"] = self.client.get_random_node()
+        pool = getattr(self.client, "connection_pool", None)
+        if (isinstance(self, Awaiting) and options and redis.VERSION < (5, 1)
+                and pool and pool.connection_kwargs.get("decode_responses")):
+            return _execute_undecoded(self.client, name, *encoded, **options)
         return self.client.execute_command(name, *encoded, **options)
 
 

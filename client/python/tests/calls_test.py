@@ -5,8 +5,8 @@ import inspect
 import unittest
 from datetime import datetime, timezone
 
+import clients
 import redis
-import redis.asyncio
 import servers
 
 import cloakroom
@@ -14,17 +14,14 @@ from cloakroom import AsyncCloakroom, Cloakroom, Friend, FriendCounts, Page, Ses
 
 
 class Calls:
-    asynchronous = False
-    options = {}
-
     @classmethod
     def setUpClass(cls):
         cls.server = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", ""))
 
     def setUp(self):
-        module, kind = (redis.asyncio, AsyncCloakroom) if self.asynchronous else (redis, Cloakroom)
-        client = module.Redis(host="127.0.0.1", port=self.server.port, **self.options)
-        self.room = kind(client, self._testMethodName)
+        client, self.asynchronous = self.kind.connect(self.server.port), self.kind.asynchronous
+        calls = AsyncCloakroom if self.asynchronous else Cloakroom
+        self.room = calls(client, self._testMethodName)
         self.loop = self.enterContext(asyncio.Runner())
         self.addCleanup(lambda: self.result(client.connection_pool.disconnect()))
 
@@ -71,6 +68,12 @@ class Calls:
         self.assertIsNone(self.call("get_user", 1))
         self.assertIsNone(self.call("find_user", "email", "straße@example.org"))
         self.refusal(cloakroom.Revoked, "login", 1, auth_at=user.at)
+
+    def test_the_client_s_own_commands_are_decoded_as_it_was_told(self):
+        self.call("send", "SET", "key", "é")
+        self.assertIsNone(self.call("get_user", 1))
+        self.assertEqual(self.result(self.room.client.get("key")),
+                         "é" if self.kind.decode else "é".encode())
 
     def test_refusals_tell_their_cause(self):
         self.call("create_user", "ana maria", {"email": "a@b"})
@@ -135,10 +138,5 @@ class Calls:
         self.assertEqual(self.call("end_all_devices", 1), 1)
 
 
-for protocol in (2, 3) if redis.VERSION >= (5,) else (2,):
-    for asynchronous in (False, True):
-        for decode in (False, True):
-            name = f"{'Asyncio' if asynchronous else 'Blocking'}Resp{protocol}{'Decoded' * decode}"
-            options = {"decode_responses": decode} | ({"protocol": 3} if protocol == 3 else {})
-            globals()[name] = type(name, (Calls, unittest.TestCase),
-                                   {"asynchronous": asynchronous, "options": options})
+for kind in clients.KINDS:
+    globals()[str(kind)] = type(str(kind), (Calls, unittest.TestCase), {"kind": kind})
