@@ -1,9 +1,10 @@
-"""A cluster whose nodes get another build one by one. CLOAKROOM_OLD_BUILD names the folder with the
-last release's cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
+"""A cluster whose nodes get another build one by one. CLOAKROOM_OLD_BUILD names the folder with a
+release's cloakroom-server. Without it there is nothing to compare, and the test is skipped."""
 
 import itertools
 import os
 import pathlib
+import subprocess
 import sys
 import unittest
 import unittest.mock
@@ -18,8 +19,7 @@ from resp import ReplyError
 OLD_BUILD = os.environ.get("CLOAKROOM_OLD_BUILD", "")
 
 
-@unittest.skipUnless(OLD_BUILD, "CLOAKROOM_OLD_BUILD is not set")
-class UpgradeTest(ShardsCase):
+class UpgradeCase(ShardsCase):
     def form_old(self, count: int) -> list[Node]:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             return self.form(count)
@@ -30,6 +30,8 @@ class UpgradeTest(ShardsCase):
         self.add(member, [node])
         return node
 
+
+class AnyRelease(UpgradeCase):
     def test_nodes_are_replaced_one_by_one(self) -> None:
         nodes = self.form_old(3)
         first = nodes[0]
@@ -55,6 +57,41 @@ class UpgradeTest(ShardsCase):
         wait_for(lambda: is_level(first, 2))
         self.assertEqual(site.end(), {})
         self.assertEqual(nodes[3].call("GET", "old"), b"value")
+
+    def test_a_cluster_with_an_old_node_grows(self) -> None:
+        nodes = self.form_old(3)
+        for node in nodes[:2]:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_whole(nodes[2], 3))
+        nodes.append(self.join_one(nodes[0]))
+        wait_for(lambda: len(nodes[2].status()["nodes"]) == 4)
+        nodes[0].call("CLUSTER", "SET", "SHARDS", 0)
+        for i in range(50):
+            nodes[i % 4].call("SET", f"key:{i}", i)
+        wait_for(lambda: is_level(nodes[0], 2))
+        self.assertEqual(nodes[2].call("DBSIZE"), 50)
+
+    def test_two_shards_are_upgraded_under_load(self) -> None:
+        nodes = self.form_old(3)
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes.append(self.join_one(nodes[0]))
+        wait_for(lambda: is_level(nodes[0], 2))
+        tokens = [nodes[0].call("SESSION.CREATE", "web", number)[1] for number in range(20)]
+        for node, other in zip(nodes, nodes[1:] + nodes):
+            site = Site(other, f"site {other.port}")
+            site.start()
+            wait_for(lambda: site.done > 100)
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_level(other, 2) and is_level(node, 2))
+            self.assertEqual(site.end(), {})
+        self.assertEqual([int(nodes[0].call("SESSION.GET", each, "BRIEF")[0]) for each in tokens],
+                         list(range(20)))
+
+
+class From010(UpgradeCase):
+    """The features of 0.2.0 in a cluster that still has a node of 0.1.0."""
 
     def upgrade_all_but_one(self):
         """Returns an old replica, and two upgraded nodes of which one is the primary."""
@@ -135,22 +172,9 @@ class UpgradeTest(ShardsCase):
         primary_of(nodes).kill()
         self.assertEqual(last.insist("EVALSHA", sha, 0), 7)
 
-    def test_a_cluster_with_an_old_node_grows(self) -> None:
-        nodes = self.form_old(3)
-        for node in nodes[:2]:
-            node.server.stop()
-            node.start()
-            wait_for(lambda: is_whole(nodes[2], 3))
-        nodes.append(self.join_one(nodes[0]))
-        wait_for(lambda: len(nodes[2].status()["nodes"]) == 4)
-        nodes[0].call("CLUSTER", "SET", "SHARDS", 0)
-        for i in range(50):
-            nodes[i % 4].call("SET", f"key:{i}", i)
-        wait_for(lambda: is_level(nodes[0], 2))
-        self.assertEqual(nodes[2].call("DBSIZE"), 50)
-
 
 if __name__ == "__main__":
     if not OLD_BUILD:
         sys.exit(77)  # ctest then says that it was skipped
-    unittest.main()
+    version = subprocess.check_output([f"{OLD_BUILD}/cloakroom-server", "--version"], text=True)
+    unittest.main(defaultTest=None if "0.1.0" in version else "AnyRelease")

@@ -31,7 +31,8 @@ def plain(value: Any) -> Any:
     if isinstance(value, list):
         return [plain(each) for each in value]
     if isinstance(value, dict):
-        return {plain(name): plain(each) for name, each in value.items() if name != b"reauth"}
+        return {plain(name): plain(each) for name, each in value.items()
+                if name not in (b"reauth", b"at")}
     return value
 
 
@@ -41,14 +42,20 @@ def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
     asked += [["SESSION.POLICY", "forum"], ["ACL", "USERS"]]
     asked += [["SESSION.GET", token, "NOTOUCH"] for token in tokens]
     asked += [["SESSION.LIST", "web", user, "COUNT", "100"] for user in USERS]
-    reads = {b"string": "GET", b"hash": "HGETALL", b"set": "SMEMBERS"}
+    asked += [["SESSION.ENDED", "web", user] for user in USERS]
+    for number in map(str, range(1, 26)):
+        asked += [[name, "web", number] for name in ("USER.GET", "FRIEND.LIST", "FRIEND.COUNT")]
+        asked += [["USER.ID", "web", "unique:phone", f"+49{number}"]]
+    reads = {b"string": ["GET"], b"hash": ["HGETALL"], b"set": ["SMEMBERS"],
+             b"list": ["LRANGE", "0", "-1"], b"zset": ["ZRANGE", "0", "-1", "WITHSCORES"]}
     for db in range(16):
         client.call("SELECT", db)
         keys = sorted(client.call("KEYS", "*"))
         asked += [["SELECT", str(db)]] if keys else []
         for key in keys:
             name = key.decode("latin-1")
-            asked += [[reads[client.call("TYPE", key)], name], ["PEXPIRETIME", name]]
+            read, *options = reads[client.call("TYPE", key)]
+            asked += [[read, name, *options], ["PEXPIRETIME", name]]
             if name == "timed":
                 asked += [["HPEXPIRETIME", name, "FIELDS", "2", "code", "stays"]]
     return asked
