@@ -1,5 +1,4 @@
-"""An application under test and what surrounds it: browsers before it, a tap on its connections to
-the store behind it."""
+"""An application under test, and the browsers that use it."""
 
 import contextlib
 import copy
@@ -10,24 +9,21 @@ import os
 import pathlib
 import signal
 import socket
-import socketserver
 import subprocess
 import tempfile
-import threading
 import time
 import typing
 import urllib.parse
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import servers
 from on_disk import wait_for
-from resp import Connection, encode
+from tap import Tap
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMESPACE = "shop"
 PATIENCE = 30  # seconds
-# What clients send by themselves when they connect.
-GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
+PYTHON = os.environ.get("CLOAKROOM_PYTHON", "/usr/bin/python3")  # it has Django and Flask
 
 
 class Unexpected(Exception):
@@ -42,58 +38,18 @@ def description(folder: pathlib.Path) -> dict[str, typing.Any]:
     return json.loads((folder / "app.json").read_text("utf-8"))
 
 
-class Accepted(Connection):
-    def __init__(self, accepted: socket.socket) -> None:
-        accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.socket, self.buffer, self.at = accepted, b"", 0
-
-
-class Tap(socketserver.ThreadingTCPServer):
-    """Passes commands on to the store. When that is away, it closes the client's connection."""
-    daemon_threads = True
-    request_queue_size = 64
-
-    def __init__(self, store_port: int) -> None:
-        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
-        self.store_port = store_port
-        self.hook: Callable[[bytes], bytes | None] | None = None
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
-        client = Accepted(request)
-        with (contextlib.suppress(OSError, EOFError),
-              contextlib.closing(Connection(self.store_port)) as store):
-            while True:
-                words = client.read()
-                name, hook = words[0].upper(), self.hook
-                reply = hook(name) if hook and name not in GREETINGS else None
-                if reply is None:
-                    store.send_bytes(encode(words))
-                    reply = store.read_raw()
-                client.send_bytes(reply)
-
-    @contextlib.contextmanager
-    def calling(self, hook: Callable[[bytes], bytes | None]) -> Iterator[None]:
-        """Meanwhile `hook` gets the name of each command first, and may answer for the store."""
-        self.hook = hook
-        try:
-            yield
-        finally:
-            self.hook = None
-
-    def __exit__(self, *_: object) -> None:
-        self.shutdown()
-        self.server_close()
-
-
 class App(contextlib.ExitStack):
     """The process of an application. It starts when made, and serves when entered, so that several
-    can start at once. With `installed`, these variables replace those that lead to the checkout."""
+    can start at once. With `installed`, these variables replace those that lead to the checkout.
+    `worker` asks for one long-lived worker."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
-                 installed: dict[str, str] | None = None) -> None:
+                 installed: dict[str, str] | None = None, *, worker: bool = False,
+                 timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT) -> None:
         super().__init__()
         self.about = description(folder)
+        if worker:
+            self.about |= self.about.get("worker", {})
         self.mode = mode
         self.tap = self.enter_context(Tap(store_port))
         self.port = servers.free_port()
@@ -101,15 +57,16 @@ class App(contextlib.ExitStack):
         self.log_path = pathlib.Path(scratch, "app.out")
 
         def filled(word: str) -> str:
-            for name, value in (("app", folder), ("root", servers.ROOT), ("port", self.port)):
+            for name, value in (("app", folder), ("root", root), ("port", self.port),
+                                ("python", PYTHON), ("scratch", scratch)):
                 word = word.replace(f"{{{name}}}", str(value))
             return word
 
         own = self.about.get("env", {}) | (
             self.about.get("checkout", {}) if installed is None else installed)
         environment = os.environ | {name: filled(value) for name, value in own.items()} | {
-            "PORT": str(self.port), "STORE_PORT": str(self.tap.server_address[1]),
-            "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode,
+            "PORT": str(self.port), "STORE_PORT": str(self.tap.port),
+            "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
             "STORE_CLIENT": client or self.about["clients"][0],
             "SWITCHED_AT": str(time.time_ns() // 10**6)}
         with self.log_path.open("ab") as log:
@@ -142,25 +99,27 @@ class App(contextlib.ExitStack):
 
 
 class Browser:
-    """One device with its cookie. It sends the cookie even when that has expired."""
+    """One device with its cookies. It sends them even when they have expired."""
 
     def __init__(self, app: App, agent: str = "Phone") -> None:
         self.app = app
         self.agent = agent
-        self.cookie = ""
+        self.cookie = ""  # the session's, as name=value
         self.cookie_end = 0.0
+        self.other_cookies: dict[str, str] = {}
 
     def copy(self, app: App | None = None) -> "Browser":
         """Somebody who has the present cookie, and shows it to this or to another application."""
         other = copy.copy(self)
-        other.app = app or self.app
+        other.app, other.other_cookies = app or self.app, dict(self.other_cookies)
         return other
 
     def send(self, path: str, **query: object) -> http.client.HTTPConnection:
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout=PATIENCE)
         headers = {"User-Agent": self.agent, "Connection": "close"}
+        cookies = "; ".join(filter(None, (self.cookie, *self.other_cookies.values())))
         connection.request("GET", f"{path}?{urllib.parse.urlencode(query)}",
-                           headers=headers | ({"Cookie": self.cookie} if self.cookie else {}))
+                           headers=headers | ({"Cookie": cookies} if cookies else {}))
         return connection
 
     def receive(self, connection: http.client.HTTPConnection) -> tuple[int, bytes]:
@@ -172,13 +131,17 @@ class Browser:
     def _keep(self, line: str) -> None:
         cookie, *rest = (part.strip() for part in line.split(";"))
         attributes = {name.lower(): value for name, _, value in (a.partition("=") for a in rest)}
+        end = float("inf")
         if "max-age" in attributes:
-            self.cookie_end = time.time() + int(attributes["max-age"])
+            end = time.time() + int(attributes["max-age"])
         elif "expires" in attributes:
-            self.cookie_end = email.utils.parsedate_to_datetime(attributes["expires"]).timestamp()
+            end = email.utils.parsedate_to_datetime(attributes["expires"]).timestamp()
+        name, _, value = cookie.partition("=")
+        kept = cookie if value and end > time.time() else ""
+        if name == self.app.about.get("cookie", name):
+            self.cookie, self.cookie_end = kept, end
         else:
-            self.cookie_end = float("inf")
-        self.cookie = cookie if self.cookie_end > time.time() and not cookie.endswith("=") else ""
+            self.other_cookies[name] = kept
 
     def answer(self, connection: http.client.HTTPConnection) -> typing.Any:
         status, body = self.receive(connection)

@@ -1,4 +1,4 @@
-"""usage: run.py APPLICATION [OPTION ...]: runs the cases against the application of that folder.
+"""usage: run.py APPLICATION [OPTION ...]: runs the tests of the application of that folder.
 The options are those of unittest."""
 
 import pathlib
@@ -10,7 +10,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import apps  # noqa: E402
 import cases  # noqa: E402
+import differential  # noqa: E402
+import faults  # noqa: E402
 import places  # noqa: E402
+import released  # noqa: E402
 import servers  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -50,7 +53,13 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "plain" in about:
         kinds["Plain"] = ours | {"mode": "plain"} | {
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
-    return {name: type(name, (cases.Cases,), members) for name, members in kinds.items()}
+    found = {name: (cases.Cases, members) for name, members in kinds.items()}
+    if "package" in about:
+        found["Differential"] = differential.Differential, ours
+        found["Released"] = released.Released, ours
+        for client in about.get("worker", {}).get("clients", about["clients"]):
+            found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
+    return {name: type(name, (base,), members) for name, (base, members) in found.items()}
 
 
 if __name__ == "__main__":

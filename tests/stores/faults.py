@@ -1,0 +1,141 @@
+"""Spoils each reply of each kind of request in turn, on one long-lived worker. No request may see
+another session, and no failure may look like a success or like a logout."""
+
+import contextlib
+import itertools
+import json
+import pathlib
+import typing
+import unittest
+
+from apps import NAMESPACE, App, Browser
+from on_disk import wait_for
+from places import Place
+from tap import Fault
+
+TIMEOUT_MS = 150
+
+
+class State(typing.NamedTuple):
+    user: str | None
+    cart: str | None
+    count: int
+    devices: int  # of the user, according to the server
+
+
+def patiently(browser: Browser, path: str) -> typing.Any:
+    """Repeats a read while the client reconnects, or times out on a busy machine."""
+    bodies = []
+
+    def served() -> bool:
+        status, body = browser.receive(browser.send(path))
+        bodies.append(body)
+        return status < 500
+
+    wait_for(served)
+    return json.loads(bodies[-1])
+
+
+class Faults(unittest.TestCase):
+    folder: pathlib.Path
+    client: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        """The sessions are prepared at a second worker, which has no short timeout."""
+        cls.place = cls.enterClassContext(Place())
+        starting = [cls.enterClassContext(contextlib.closing(
+            App(cls.folder, cls.place.port, "cloakroom", cls.client, worker=True, timeout_ms=ms)))
+            for ms in (TIMEOUT_MS, 30000)]
+        cls.app, cls.steady = map(cls.enterClassContext, starting)
+        cls.bystanders = {name: cls.prepared(name, "user") for name in ("ann", "bob")}
+
+    @classmethod
+    def prepared(cls, name: str, start: str) -> Browser:
+        """A visitor or user has the name in the cart. A user has a second device."""
+        browser = Browser(cls.steady)
+        if start != "stranger":
+            browser.get("/set", key="cart", value=name)
+        if start == "user":
+            browser.get("/login", user=name)
+            cls.place.call("SESSION.CREATE", NAMESPACE, name)
+        return browser.copy(cls.app)
+
+    def state(self, me: dict[str, typing.Any], name: str) -> State:
+        return State(me["user"], me["cart"], int(me["count"] or 0),
+                     len(self.place.call("SESSION.LIST", NAMESPACE, name)[1]))
+
+    def check(self, start: str, path: str, effect: dict[str, typing.Any], **query: str) -> None:
+        """`effect` is how the request changes the state. In it, `...` is the user's name."""
+        for fault in Fault:
+            for spared in itertools.count():
+                name = self.place.new_user()
+                browser = self.prepared(name, start)
+                before = self.state(patiently(browser, "/me"), name)
+                after = before._replace(**{k: name if v is ... else v for k, v in effect.items()})
+                with self.app.tap.spoiling(fault, spared, 3 * TIMEOUT_MS / 1000) as plan:
+                    status, body = browser.receive(browser.send(path, user=name, **query))
+                if not plan.command:
+                    self.assertTrue(spared or status >= 500, "the request has sent no command")
+                    break
+                with self.subTest(fault=fault.name, reply=spared, of=plan.command, status=status):
+                    for other, bystander in self.bystanders.items():
+                        me = patiently(bystander, "/me")
+                        self.assertEqual((me["user"], me["cart"]), (other, other))
+                    found = self.state(patiently(browser, "/me"), name)
+                    self.assertIn(found, [before, after] if status >= 500 else [after])
+                    if status < 500 and path == "/me":
+                        self.assertEqual(self.state(json.loads(body), name), before)
+                    if status < 500 and path == "/devices":
+                        self.assertEqual(len(json.loads(body)), before.devices)
+                    if path == "/renew":
+                        self.check_cookie_outlives_grace(browser.copy(self.steady), before)
+
+    def check_cookie_outlives_grace(self, browser: Browser, state: State) -> None:
+        """The server refuses to renew an id that only works through its grace."""
+        cookie = browser.cookie
+        browser.get("/renew")
+        self.assertNotEqual(browser.cookie, cookie, "the browser has not got the newest id")
+        self.assertEqual(browser.sees("cart"), (state.user, state.cart))
+
+    def test_a_read(self) -> None:
+        self.check("user", "/me", {})
+
+    def test_the_first_write(self) -> None:
+        self.check("stranger", "/set", {"cart": "full"}, key="cart", value="full")
+
+    def test_a_write(self) -> None:
+        self.check("user", "/set", {"cart": "full"}, key="cart", value="full")
+
+    def test_a_counter(self) -> None:
+        self.check("user", "/incr", {"count": 1})
+
+    def test_a_login_without_a_session(self) -> None:
+        self.check("stranger", "/login", {"user": ..., "devices": 1})
+
+    def test_a_visitor_s_login(self) -> None:
+        self.check("visitor", "/login", {"user": ..., "devices": 1})
+
+    def test_a_second_login_that_is_remembered(self) -> None:
+        self.check("user", "/login", {}, remember=str(60 * 86400))
+
+    def test_a_renewal(self) -> None:
+        self.check("user", "/renew", {})
+
+    def test_a_logout(self) -> None:
+        self.check("user", "/logout", {"user": None, "cart": None, "devices": 1})
+
+    def test_a_logout_that_only_removes_the_user(self) -> None:
+        model = self.prepared(self.place.new_user(), "user").copy(self.steady)
+        model.get("/leave")
+        cart = ... if model.get("/me")["cart"] else None  # some login libraries clear the data
+        self.check("user", "/leave", {"user": None, "cart": cart, "devices": 1})
+
+    def test_the_list_of_devices(self) -> None:
+        self.check("user", "/devices", {})
+
+    def test_a_logout_of_the_other_devices(self) -> None:
+        self.check("user", "/end-others", {"devices": 1})
+
+    def test_a_logout_everywhere(self) -> None:
+        self.check("user", "/end-all", {"user": None, "cart": None, "devices": 0})

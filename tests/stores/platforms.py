@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""usage: platforms.py PLATFORM COMMAND...: runs the command with other versions of the frameworks
+than this machine has. The platform is installed in build/platforms at its first use.
+
+trixie, sid       `php` and `ruby` are those of that Debian, whose files are in $CLOAKROOM_SYSTEM
+django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py"""
+
+import fcntl
+import hashlib
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release"))
+SKIPPED = 77
+
+PHP = ["php-cli", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary", "php-msgpack",
+       "php-sqlite3", "dokuwiki"]
+RUBY = ["ruby", "ruby-redis", "ruby-redis-store", "ruby-connection-pool", "ruby-rack",
+        "ruby-rackup", "ruby-rack-session", "ruby-rack-test", "ruby-webrick", "ruby-railties",
+        "ruby-actionpack", "ruby-actioncable", "ruby-activerecord", "ruby-sqlite3", "ruby-bcrypt",
+        "ruby-orm-adapter"]
+# Debian 12 is the last release with these gems. They are pure Ruby, and go on the load path.
+BOOKWORM_GEMS = ["ruby-warden", "ruby-devise", "ruby-responders", "ruby-redis-rack",
+                 "ruby-redis-actionpack"]
+PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestframework",
+          "channels", "flask=3", "flask-login", "flask-session", "flask-socketio", "pip",
+          "setuptools"]
+DEBIAN = {"trixie": PHP + RUBY, "sid": [*PHP, *RUBY, "simplesamlphp"]}
+CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON]}
+
+
+def install_debian(suite: str, home: pathlib.Path) -> None:
+    gems = (f"sed -i '2,$d; s/ {suite} / bookworm /' /etc/apt/sources.list && apt-get -qq update &&"
+            f" cd /tmp && apt-get -qq download {' '.join(BOOKWORM_GEMS)} &&"
+            " for each in *.deb; do dpkg-deb -x $each /usr/local/bookworm; done")
+    archive = home.with_suffix(".tar")
+    # Sid's index expires after a week, and a mirror may be older. Signatures are still checked.
+    dated = ['--aptopt=Acquire::Check-Valid-Until "false"'] if suite == "sid" else []
+    subprocess.run(["mmdebstrap", "--variant=apt", f"--include={','.join(DEBIAN[suite])}", *dated,
+                    f'--customize-hook=chroot "$1" sh -ec {shlex.quote(gems)}', suite, archive],
+                   check=True, stdin=subprocess.DEVNULL)
+    (home / "bin").mkdir(parents=True)
+    subprocess.run(["tar", "-xf", archive, "-C", home, "./usr", "./etc", "./var"], check=True)
+    archive.unlink()
+    old = home / "usr/local/bookworm"
+    load_path = ":".join(map(str, [*old.glob("**/gems/*/lib"), *old.glob("**/vendor_ruby")]))
+    mounts = [word for top in ("usr", "etc", "var/lib")
+              for word in ("--ro-bind", str(home / top), f"/{top}")]
+    for program in ("php", "ruby"):
+        wrapper = home / "bin" / program
+        wrapper.write_text(
+            f'#!/bin/sh\nexport PATH=/usr/bin RUBYLIB="${{RUBYLIB:+$RUBYLIB:}}{load_path}"\n'
+            f'exec bwrap --die-with-parent --dev-bind / / {shlex.join(mounts)} {program} "$@"\n')
+        wrapper.chmod(0o755)
+
+
+def lend_libraries(home: pathlib.Path) -> None:
+    """Copies the shared libraries that the platform lacks, so its tests can start our server."""
+    linked = subprocess.check_output(["ldd", BUILD / "cloakroom-server"], text=True)
+    for path in re.findall(r"=> (?:/usr)?/(lib/\S+)", linked):
+        if not (home / "usr" / path).exists():
+            shutil.copy(f"/usr/{path}", home / "usr" / path)
+
+
+def install_conda(name: str, home: pathlib.Path) -> None:
+    if not shutil.which("micromamba"):
+        print(f"{name} needs micromamba", file=sys.stderr)
+        sys.exit(SKIPPED)
+    subprocess.run(["micromamba", "create", "-qy", "-p", home, "--override-channels",
+                    "-c", "conda-forge", *CONDA[name]], check=True, stdout=sys.stderr)
+
+
+def variables(name: str) -> dict[str, str]:
+    """Installs the platform if needed. Each list of packages has a folder of its own."""
+    packages = CONDA.get(name) or DEBIAN[name] + BOOKWORM_GEMS
+    digest = hashlib.sha256(" ".join(packages).encode()).hexdigest()[:8]
+    home = ROOT / "build" / "platforms" / f"{name}-{digest}"
+    home.parent.mkdir(parents=True, exist_ok=True)
+    with home.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (home / "installed").exists():
+            print(f"installing {name} in {home}", file=sys.stderr)
+            shutil.rmtree(home, ignore_errors=True)
+            (install_conda if name in CONDA else install_debian)(name, home)
+            (home / "installed").touch()
+        if name in CONDA:
+            return {"CLOAKROOM_PYTHON": str(home / "bin" / "python")}
+        lend_libraries(home)
+        return {"CLOAKROOM_SYSTEM": str(home), "PATH": f"{home}/bin:{os.environ['PATH']}"}
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3 or sys.argv[1] not in DEBIAN | CONDA:
+        sys.exit(__doc__)
+    os.execvpe(sys.argv[2], sys.argv[2:], os.environ | variables(sys.argv[1]))

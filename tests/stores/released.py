@@ -1,0 +1,91 @@
+"""Workers with the package of a release serve the same browsers as workers with this checkout's."""
+
+import contextlib
+import itertools
+import pathlib
+import subprocess
+import tempfile
+import time
+import unittest
+
+import servers
+from apps import NAMESPACE, PYTHON, App, Browser, description
+from cases import CART, DAY, SLACK, named
+from places import Place
+
+RELEASE = "c870e252"  # 0.2.0
+
+
+class Released(unittest.TestCase):
+    folder: pathlib.Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        path = cls.folder.relative_to(servers.ROOT)
+        archive = subprocess.run(
+            ["git", "archive", RELEASE, "tests/stores", description(cls.folder)["package"]],
+            cwd=servers.ROOT, capture_output=True)
+        if archive.returncode:
+            raise unittest.SkipTest(f"git does not have {RELEASE}; try git fetch --unshallow")
+        root = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        subprocess.run(["tar", "-x", "-C", root], input=archive.stdout, check=True)
+        (root / path / "node_modules").symlink_to(cls.folder / "node_modules")
+        about = root / path / "app.json"
+        about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))
+        cls.place = cls.enterClassContext(Place())
+        starting = [cls.enterClassContext(contextlib.closing(
+            App(each / path, cls.place.port, "cloakroom", root=each)))
+            for each in (root, servers.ROOT)]
+        cls.workers = dict(zip(("old", "new"), map(cls.enterClassContext, starting)))
+
+    def assert_both_see(self, browser: Browser, **wanted: object) -> None:
+        for age, worker in self.workers.items():
+            me = browser.copy(worker).get("/me")
+            self.assertEqual({key: me[key] for key in wanted}, wanted, f"at the {age} worker")
+
+    def live_through(self, ages: tuple[str, ...], way_out: str) -> None:
+        name, browser = self.place.new_user(), Browser(self.workers["old"])
+        turns = itertools.cycle(ages)
+
+        def visit(path: str, **query: object) -> None:
+            browser.app = self.workers[next(turns)]
+            browser.get(path, **query)
+
+        visit("/set", key="cart", value=CART)
+        self.assert_both_see(browser, user=None, cart=CART)
+        visitor = browser.copy()
+        visit("/login", user=name, remember=60 * DAY)
+        self.assert_both_see(browser, user=name, cart=CART)
+        self.assert_both_see(visitor, user=None, cart=None)
+        visit("/incr")
+        visit("/renew")
+        visit("/incr")
+        visit("/set", key="lang", value="pt")
+        visit("/unset", key="cart")
+        self.assert_both_see(browser, user=name, cart=None, lang="pt", count=2)
+        device, = map(named, self.place.call("SESSION.LIST", NAMESPACE, name)[1])
+        self.assertGreater(device["deadline"] / 1000, time.time() + 60 * DAY - SLACK)
+        stolen = browser.copy()
+        visit(way_out)
+        self.assert_both_see(browser, user=None)
+        visit("/set", key="cart", value="4")
+        visit("/login", user=name)
+        self.assert_both_see(browser, user=name, cart="4")
+        self.assert_both_see(stolen, user=None)
+
+    def test_the_workers_take_turns(self) -> None:
+        for ages in itertools.product(self.workers, repeat=3):
+            for way_out in ("/logout", "/leave", "/end-all") if len(set(ages)) > 1 else ():
+                with self.subTest(ages=ages, way_out=way_out):
+                    self.live_through(ages, way_out)
+
+    def test_their_requests_overlap(self) -> None:
+        for slow, fast in itertools.permutations(self.workers.values()):
+            name, browser = self.place.new_user(), Browser(slow)
+            browser.get("/login", user=name)
+            with browser.slow("/set", key="cart", value="4"):
+                browser.copy(fast).get("/set", key="lang", value="pt")
+            self.assert_both_see(browser, user=name, cart="4", lang="pt")
+            with browser.slow("/set", key="cart", value="5"):
+                browser.copy(fast).get("/leave")
+            self.assert_both_see(browser, user=None)

@@ -1,0 +1,110 @@
+"""A proxy between an application and the store. It counts, holds and refuses commands, and spoils
+replies."""
+
+import contextlib
+import dataclasses
+import enum
+import socket
+import socketserver
+import threading
+import typing
+from collections.abc import Callable, Iterator
+
+from resp import Connection, encode
+
+# What clients send by themselves when they connect.
+GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
+
+
+class Fault(enum.Enum):
+    """What happens to the reply to a command that the store has executed."""
+    LATE = "it arrives after the client's timeout"
+    STALLED = "its second half arrives after the client's timeout"
+    DROPPED = "the connection closes without it"
+    CUT = "the connection closes in the middle of it"
+    CLIPPED = "the connection closes three bytes before its end"
+
+
+@dataclasses.dataclass
+class Plan:
+    fault: Fault
+    spared: int  # how many replies still pass before the fault
+    delay: float  # the seconds after which a late reply arrives, unless the client sends more
+    command: bytes = b""  # the name of the command whose reply was spoiled
+    struck: threading.Event = dataclasses.field(default_factory=threading.Event)
+
+
+class Accepted(Connection):
+    def __init__(self, accepted: socket.socket) -> None:
+        accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket, self.buffer, self.at = accepted, b"", 0
+
+    def send_spoiled(self, reply: bytes, plan: Plan) -> None:
+        """A late reply arrives at the worst moment: when the client expects the next one."""
+        half = len(reply) // 2
+        early = {Fault.STALLED: half, Fault.CUT: half, Fault.CLIPPED: -3}.get(plan.fault, 0)
+        self.send_bytes(reply[:early])
+        plan.struck.set()
+        if plan.fault not in (Fault.LATE, Fault.STALLED):
+            raise EOFError
+        self.socket.settimeout(plan.delay)
+        with contextlib.suppress(TimeoutError):
+            self.socket.recv(1, socket.MSG_PEEK)
+        self.socket.settimeout(None)
+        self.send_bytes(reply[early:])
+
+
+class Tap(socketserver.ThreadingTCPServer):
+    """Passes commands on to the store. When that is away, it closes the client's connection."""
+    daemon_threads = True
+    request_queue_size = 64
+
+    def __init__(self, store_port: int) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.store_port = store_port
+        self.port = self.server_address[1]
+        self.hook: Callable[[bytes], bytes | None] | None = None
+        self.plan: Plan | None = None
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
+        client = Accepted(request)
+        with (contextlib.suppress(OSError, EOFError),
+              contextlib.closing(Connection(self.store_port)) as store):
+            while True:
+                words = client.read()
+                name = words[0].upper()
+                hook, plan = (None, None) if name in GREETINGS else (self.hook, self.plan)
+                reply = hook(name) if hook else None
+                if reply is None:
+                    store.send_bytes(encode(words))
+                    reply = store.read_raw()
+                if plan:
+                    plan.spared -= 1
+                if plan and plan.spared == -1:
+                    plan.command = name
+                    client.send_spoiled(reply, plan)
+                else:
+                    client.send_bytes(reply)
+
+    @contextlib.contextmanager
+    def calling(self, hook: Callable[[bytes], bytes | None]) -> Iterator[None]:
+        """Meanwhile `hook` gets the name of each command first, and may answer for the store."""
+        self.hook = hook
+        try:
+            yield
+        finally:
+            self.hook = None
+
+    @contextlib.contextmanager
+    def spoiling(self, fault: Fault, spared: int, delay: float) -> Iterator[Plan]:
+        """Meanwhile one reply has the fault, after `spared` good ones."""
+        self.plan = Plan(fault, spared, delay)
+        try:
+            yield self.plan
+        finally:
+            self.plan = None
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
