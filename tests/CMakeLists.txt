@@ -167,7 +167,8 @@ set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROP
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 
-# The session stores. Those with the label `frameworks` run only in `./dev test all`.
+# The session stores. Those with the label `frameworks` run in `./dev stores-test`, which picks the
+# tests for a platform by the label of their language.
 set(stores ${CMAKE_CURRENT_SOURCE_DIR}/stores)
 set(client ${PROJECT_SOURCE_DIR}/client)
 foreach(app express django)
@@ -177,6 +178,9 @@ foreach(app flask php laravel rack rails recipe)
   cloakroom_script(stores_${app} frameworks ${stores}/run.py ${app})
 endforeach()
 cloakroom_script(stores_install frameworks ${stores}/install_test.py)
+foreach(site Allauth Devise DokuWiki SimpleSAMLphp)
+  cloakroom_script(site_${site} frameworks ${stores}/sites_test.py ${site})
+endforeach()
 # cloakroom_package_test(FOLDER LABEL COMMAND...) runs the tests of a package in its folder.
 function(cloakroom_package_test folder label)
   add_test(NAME package_${folder} COMMAND ${ARGN} WORKING_DIRECTORY ${client}/${folder})
@@ -184,10 +188,15 @@ function(cloakroom_package_test folder label)
                        LABELS ${label} ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} TIMEOUT 900)
 endfunction()
 cloakroom_package_test(node stores npm test)
-cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e /usr/bin/python3 -B -m unittest
-                       discover -s tests -p *_test.py)
+cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e sh -c
+  [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B -m unittest discover -s tests -p '*_test.py']])
 cloakroom_package_test(php frameworks python3 -B tests/session_test.py)
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
+set_property(TEST package_python stores_django stores_flask stores_recipe site_Allauth
+             APPEND PROPERTY LABELS python)
+set_property(TEST package_php stores_php stores_laravel site_DokuWiki site_SimpleSAMLphp
+             APPEND PROPERTY LABELS php)
+set_property(TEST package_ruby stores_rack stores_rails site_Devise APPEND PROPERTY LABELS ruby)
 
 # The Helm chart, in `./dev test all`. Without helm and the programs of Kubernetes these are skipped.
 foreach(part render kubernetes)

@@ -30,15 +30,19 @@ class DevTest(unittest.TestCase):
             stubs["apt-get"] = ""
             stubs["node"] = ""
             stubs["npm"] = 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2'
-            stubs["apt-cache"] = "exit 100"
+            stubs["apt-cache"] = ""
+            stubs["ctest"] += '; cp told.log "$2/Testing/Temporary/LastTest.log"'
+            stubs["tests/stores/platforms.py"] = 'echo "ctest on $1"'
             for name, body in stubs.items():
                 path = pathlib.Path(folder, name)
+                path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(f"#!/bin/bash\n{body}\n")
                 path.chmod(0o755)
             shutil.copy(ROOT / "dev", folder)
+            os.symlink(ROOT / "tests/tidy", f"{folder}/tests/tidy")
             for preset in ("release", "planted", "fuzz"):
                 os.makedirs(f"{folder}/build/{preset}/Testing/Temporary")
-            pathlib.Path(folder, "build/release/Testing/Temporary/LastTest.log").write_text(
+            pathlib.Path(folder, "told.log").write_text(
                 "\n".join(["[ RUN      ] A.Test", *TOLD, "[       OK ] A.Test (3 ms)"]))
             users = pathlib.Path(folder, "tests/users")
             users.mkdir(parents=True)
@@ -70,7 +74,7 @@ class DevTest(unittest.TestCase):
     def test_all_runs_what_the_usual_tests_leave_out(self):
         runs = "\n".join(line for line in self.run_tests("all")[1] if line.startswith("ctest "))
         for expected in ("-L planted", "-L upgrade .*/released/[0-9a-f]{8}/build", "-L seeded",
-                         "-L frameworks", "-L fuzz 120"):
+                         "-L frameworks", "on trixie", "on django5", "on django6", "-L fuzz 120"):
             self.assertRegex(runs, expected)
 
     def test_programs_of_others_are_for_all_alone(self):
@@ -88,6 +92,36 @@ class DevTest(unittest.TestCase):
         self.assertIn("python3-django", packages)
         self.assertIn("npm ci --ignore-scripts in express", printed)
         self.assertNotIn("ruby-railties", packages)
+
+
+class CiTest(unittest.TestCase):
+    def summary(self, *scripts):
+        """The last line of .ci/run, if its five other steps pass and ctest runs these scripts."""
+        with tempfile.TemporaryDirectory() as name:
+            folder = pathlib.Path(name)
+            shutil.copytree(ROOT / ".ci", folder / ".ci")
+            (folder / "CTestTestfile.cmake").write_text("".join(
+                f"add_test(t{at} sh -c [=[{script}]=])\n"
+                f"set_tests_properties(t{at} PROPERTIES SKIP_RETURN_CODE 77 LABELS any)\n"
+                for at, script in enumerate(scripts)))
+            (folder / "dev").write_text(
+                '#!/bin/sh\n[ "$1" = test ] || exit 0\nctest && awk -f '
+                f"'{ROOT}/tests/tidy/skipped_cases.awk' Testing/Temporary/LastTest.log")
+            (folder / "dev").chmod(0o755)
+            done = subprocess.run([folder / ".ci/run"], capture_output=True, text=True, timeout=60)
+            return done.returncode, done.stdout.splitlines()[-1]
+
+    def test_each_outcome_has_its_count(self):
+        self.assertEqual(self.summary("true", "false", "exit 77"),
+                         (1, "6 passed, 1 failed, 1 skipped"))
+        self.assertEqual(self.summary(), (0, "6 passed, 0 failed, 0 skipped"))
+
+    def test_skipped_cases_count_in_the_words_of_each_runner(self):
+        for printed in ("Ran 3 tests in 1s\n\nOK (skipped={})", "# tests 3\n# skipped {}",
+                        "[==========] 3 tests from 1 suite ran.\n[  SKIPPED ] {} tests, listed",
+                        "3 runs, 9 assertions, 0 failures, 0 errors, {} skips"):
+            scripts = [f"echo {printed.format(count)!r}" for count in (2, 3)]
+            self.assertEqual(self.summary(*scripts, "true"), (0, "7 passed, 0 failed, 5 skipped"))
 
 
 if __name__ == "__main__":
