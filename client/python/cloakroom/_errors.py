@@ -1,4 +1,4 @@
-"""The errors that only Cloakroom sends. All others stay those of redis-py."""
+"""The errors of Cloakroom and its session stores. All others stay those of redis-py."""
 
 
 class Error(Exception):
@@ -66,6 +66,11 @@ class Quota(Error):
 
 class Partial(Error):
     """A shard has not answered, so the command may have had a part of its effect."""
+
+
+class CookieNotSendable(RuntimeError):
+    """A call needs a new cookie on a WebSocket, or after the response's headers. The stored session
+    is unchanged."""
 
 
 BY_CODE: dict[str, type[Error]] = {

@@ -8,15 +8,13 @@ from typing import Any
 
 import redis
 
-_LOST = redis.ConnectionError, redis.TimeoutError
-_READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
-          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"}
+from ._redis_py import LOST, READS
 
 
 class _Client(redis.Redis):  # type: ignore[misc]
     def execute_command(self, *command: Any, **options: Any) -> Any:
-        if command[0] in _READS:
-            with contextlib.suppress(*_LOST):
+        if command[0] in READS:
+            with contextlib.suppress(*LOST):
                 return super().execute_command(*command, **options)
         return super().execute_command(*command, **options)
 
@@ -48,7 +46,7 @@ def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,
                 try:
                     super().connect()
                     return
-                except _LOST as error:
+                except LOST as error:
                     failure = error
             raise failure
 

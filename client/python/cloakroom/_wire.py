@@ -1,21 +1,24 @@
 """Sends commands, blocking or with asyncio. A call is written once, as a plan: a generator that
-yields commands, is sent their replies, and returns the result."""
+yields commands, is sent their replies or thrown their errors, and returns the result."""
 
+import asyncio
 import contextlib
 import functools
+import time
 from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
-from types import SimpleNamespace
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 import redis
-from redis.exceptions import ResponseError
 
 from ._errors import BY_CODE
+from ._redis_py import Resent, fix_asyncio_hiredis, without_retries
 
 P = ParamSpec("P")
 T = TypeVar("T")
 Word = str | bytes | int
 Plan = Generator[Sequence[Word], Any, T]
+PAUSE = ()  # a plan yields this in place of a command to wait a moment
+_PAUSE_S = 0.02
 _FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON")  # a RedisCluster must be told where these go
 
 
@@ -44,34 +47,12 @@ def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
 def _typed_errors() -> Iterator[None]:
     try:
         yield
-    except ResponseError as error:
+    except Resent as error:
+        raise redis.ConnectionError(str(error)) from None
+    except redis.ResponseError as error:
         if kind := BY_CODE.get(str(error).partition(" ")[0]):
             raise kind(str(error)) from None
         raise
-
-
-@contextlib.contextmanager
-def _undecoded(parser: Any) -> Iterator[None]:
-    """Before redis-py 5.1, the asyncio parser for hiredis can ignore NEVER_DECODE. This gives it a
-    reader that does not decode, for one reply."""
-    reader = getattr(parser, "_reader", None)
-    if reader:
-        parser._reader = SimpleNamespace(feed=reader.feed, gets=lambda *_: reader.gets(False))
-    try:
-        yield
-    finally:
-        if reader and parser._reader:  # a disconnect removes it
-            parser._reader = reader
-
-
-async def _execute_undecoded(client: Any, *command: Word, **options: object) -> Any:
-    connection = await client.connection_pool.get_connection(command[0])
-    try:
-        await connection.send_command(*command)
-        with _undecoded(connection._parser):
-            return await client.parse_response(connection, command[0], **options)
-    finally:
-        await client.connection_pool.release(connection)
 
 
 class Sender:
@@ -88,10 +69,8 @@ class Sender:
             options["NEVER_DECODE"] = True
         if name in _FOR_ANY_NODE and hasattr(self.client, "get_random_node"):
             options["target_nodes"] = self.client.get_random_node()
-        pool = getattr(self.client, "connection_pool", None)
-        if (isinstance(self, Awaiting) and options and redis.VERSION < (5, 1)
-                and pool and pool.connection_kwargs.get("decode_responses")):
-            return _execute_undecoded(self.client, name, *encoded, **options)
+        if isinstance(name, str):
+            name = without_retries(name, self.client)
         return self.client.execute_command(name, *encoded, **options)
 
 
@@ -101,30 +80,45 @@ class Blocking(Sender):
         with _typed_errors():
             return self._execute(*command)
 
-    def _run(self, plan: Plan[Any]) -> Any:
-        reply = None
+    def _run(self, plan: Plan[T]) -> T:
         try:
+            step = next(plan)
             while True:
-                reply = self.send(*plan.send(reply))
+                if step is PAUSE:
+                    time.sleep(_PAUSE_S)
+                try:
+                    reply = step and self.send(*step)
+                except Exception as error:
+                    step = plan.throw(error)
+                else:
+                    step = plan.send(reply)
         except StopIteration as stop:
-            return stop.value
+            return cast(T, stop.value)
 
 
 class Awaiting(Sender):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        fix_asyncio_hiredis()
         if hasattr(self.client, "get_random_node") and hasattr(self.client, "initialize"):
             await self.client.initialize()  # a RedisCluster knows no nodes before
         with _typed_errors():
             return await self._execute(*command)
 
-    async def _run(self, plan: Plan[Any]) -> Any:
-        reply = None
+    async def _run(self, plan: Plan[T]) -> T:
         try:
+            step = next(plan)
             while True:
-                reply = await self.send(*plan.send(reply))
+                if step is PAUSE:
+                    await asyncio.sleep(_PAUSE_S)
+                try:
+                    reply = step and await self.send(*step)
+                except Exception as error:
+                    step = plan.throw(error)
+                else:
+                    step = plan.send(reply)
         except StopIteration as stop:
-            return stop.value
+            return cast(T, stop.value)
 
 
 class call(Generic[P, T]):

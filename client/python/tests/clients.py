@@ -1,11 +1,20 @@
-"""The kinds of clients that the installed redis-py has."""
+"""The kinds of clients that the installed redis-py has, and a server behind a proxy."""
 
+import contextlib
 import itertools
+import sys
+import time
 import typing
 import unittest
+from unittest import mock
 
 import redis
 import redis.asyncio
+import servers
+
+sys.path.append(str(servers.ROOT / "tests" / "stores"))
+
+from tap import Fault, Plan, Tap  # noqa: E402
 
 
 class Kind(typing.NamedTuple):
@@ -42,3 +51,38 @@ class Kind(typing.NamedTuple):
 
 KINDS = [Kind(*each) for each in itertools.product(
     (False, True), (False, True), (2, 3) if redis.VERSION >= (5,) else (2,), (False, True))]
+
+
+def later(seconds):
+    """Moves the clock of this process, though not the server's."""
+    return mock.patch("time.time", lambda now=time.time: now() + seconds)
+
+
+class StoreCase:
+    """`client` reaches the server through `tap`. Each test's name is its namespace."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
+        cls.tap = cls.enterClassContext(Tap(cls.port))
+
+    def setUp(self):
+        self.client = redis.from_url(f"redis://127.0.0.1:{self.tap.port}", decode_responses=True)
+        self.addCleanup(self.client.connection_pool.disconnect)
+
+    def policy(self, *words):
+        self.client.execute_command("SESSION.POLICY", self._testMethodName, "SET", *words)
+
+    @contextlib.contextmanager
+    def outage(self, spared, executed):
+        """After `spared` commands no reply arrives, whether or not the server gets the commands."""
+        count = itertools.count()
+
+        def hook(_):
+            if next(count) >= spared:
+                if not executed:
+                    raise EOFError
+                self.tap.plan = Plan(Fault.DROPPED, 0, 0)
+
+        with self.tap.spoiling(Fault.DROPPED, spared, 0), self.tap.calling(hook):
+            yield

@@ -6,9 +6,6 @@ import unittest
 from datetime import timedelta
 
 import django
-import redis
-import servers
-from django.conf import settings
 from django.contrib import auth
 from django.contrib.sessions.backends import cache
 from django.contrib.sessions.backends.base import CreateError, UpdateError
@@ -16,51 +13,17 @@ from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse
 from django.test import RequestFactory, override_settings
 from django.utils import timezone
+from django_site import DjangoCase, request_with, saved, stored
 
 from cloakroom import SessionLimit
-
-settings.configure(SECRET_KEY="of the tests", USE_TZ=True, SESSION_ENGINE="cloakroom.django",
-                   INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth"])
-django.setup()
-auth.user_logged_in.disconnect(dispatch_uid="update_last_login")  # there is no database
-
-from cloakroom.django import SessionMiddleware, SessionStore, cloakroom  # noqa: E402
+from cloakroom.django import SessionMiddleware, SessionStore, cloakroom
 
 
 class Pickles:
     dumps, loads = staticmethod(pickle.dumps), staticmethod(pickle.loads)
 
 
-def saved(**data):
-    session = SessionStore()
-    session.update(data)
-    session.save()
-    return session
-
-
-def stored(key):
-    return dict(SessionStore(key).items())
-
-
-def request_with(session):
-    request = RequestFactory(HTTP_USER_AGENT="Phone").get("/")
-    request.session = session
-    return request
-
-
-class DjangoTest(unittest.IsolatedAsyncioTestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
-
-    def setUp(self):
-        self.client = self.enterContext(redis.Redis("127.0.0.1", self.port, decode_responses=True))
-        self.configure()
-
-    def configure(self, **options):
-        self.enterContext(override_settings(
-            CLOAKROOM={"CLIENT": self.client, "NAMESPACE": self._testMethodName, **options}))
-
+class DjangoTest(DjangoCase):
     def test_keys_behave_as_in_other_engines(self):
         session = saved(cart=[1, "é"], none=None, flag=True, digits="7")
         old = session.session_key

@@ -2,68 +2,19 @@
 
 import pickle
 import time
-import unittest
 import uuid
 from datetime import datetime, timedelta, timezone
 
 import flask_login
 import flask_session
 import redis
-import servers
-from flask import Flask, session
-from werkzeug.http import parse_date
+from flask import session
+from flask_site import FlaskCase, User, who
 
 from cloakroom import Revoked
-from cloakroom.flask import CloakroomInterface
 
 
-class User(flask_login.UserMixin):
-    def __init__(self, name):
-        self.id = name
-
-
-def who():
-    return flask_login.current_user.get_id()
-
-
-class FlaskTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
-
-    def setUp(self):
-        self.client = self.enterContext(redis.Redis("127.0.0.1", self.port))
-        self.app = Flask(__name__)
-        self.app.config.update(SECRET_KEY="of the tests", TESTING=True)
-        flask_login.LoginManager(self.app).user_loader(User)
-        self.app.add_url_rule("/", "page", self.page)
-        self.configure()
-        self.cookies = {}
-
-    def configure(self, **options):
-        self.app.session_interface = CloakroomInterface(self.client, self._testMethodName,
-                                                        **options)
-        self.room = self.app.session_interface.cloakroom
-
-    def page(self):
-        self.found = self.action()
-        return ""
-
-    def visit(self, action):
-        """What `action` returns in a request. Then `sent` has the Set-Cookie lines of that."""
-        self.action = action
-        header = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
-        response = self.app.test_client(use_cookies=False).get("/", headers={"Cookie": header})
-        self.sent = response.headers.getlist("Set-Cookie")
-        self.cookies |= dict(line.split(";")[0].split("=", 1) for line in self.sent)
-        self.cookies = {name: value for name, value in self.cookies.items() if value}
-        return self.found
-
-    def assert_cookie_lasts(self, days):
-        line, = (each for each in self.sent if each.startswith("session="))
-        end = parse_date(line.split("Expires=")[1].split(";")[0])
-        self.assertAlmostEqual(end.timestamp(), time.time() + days * 86400, delta=10)
-
+class FlaskTest(FlaskCase):
     def test_values_keep_their_types(self):
         data = {"pair": (1, b"\xff"), "id": uuid.uuid4(), "flag": False, "count": -3}
         self.visit(lambda: session.update(data))
@@ -90,7 +41,7 @@ class FlaskTest(unittest.TestCase):
 
     def test_remember_me_is_a_long_session_that_can_be_ended(self):
         self.visit(lambda: flask_login.login_user(User("ana"), remember=True))
-        self.assertEqual(list(self.cookies), ["session"])
+        self.assertEqual(sorted(self.cookies), ["session", "session_fresh"])
         self.assert_cookie_lasts(365)
         self.assertGreater(self.room.devices("ana")[0].deadline.timestamp(),
                            time.time() + 364 * 86400)
@@ -142,7 +93,8 @@ class FlaskTest(unittest.TestCase):
             self.assertEqual(self.room.devices("ana"), [])
 
     def test_the_switch_follows_the_settings_of_flask_session(self):
-        self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=self.client,
+        plain = self.enterContext(redis.Redis("127.0.0.1", self.port))
+        self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=plain,
                                SESSION_KEY_PREFIX="old:", SESSION_USE_SIGNER=True)
         flask_session.Session(self.app)
         self.visit(lambda: flask_login.login_user(User("ana")))

@@ -1,19 +1,36 @@
 """The application of ../CONTRACT.md in Django, with django.contrib.auth."""
 
+import json
 import os
 import socket
 from datetime import datetime, timezone
 
+import calls
+import django
+import redis
 from django.conf import settings
 from django.contrib import auth
+from django.core.management import call_command
 from django.core.servers import basehttp
 from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse, JsonResponse
 from django.urls import path
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from cloakroom import SessionLimit
 
 MODE = os.environ["STORE_MODE"]
+CLIENT = {"socket_timeout": int(os.environ["STORE_TIMEOUT_MS"]) / 1000} | {
+    "redis-py": {},
+    # From version 6 on, redis.Redis() retries like this by default, but with pauses.
+    "redis-py-retrying": {"retry": Retry(NoBackoff(), 3),
+                          "retry_on_error": [redis.ConnectionError, redis.TimeoutError]},
+    "redis-py-without-hiredis": {"parser_class": getattr(
+        redis.connection, "PythonParser" if redis.VERSION < (5,) else "_RESP2Parser")},
+}[os.environ["STORE_CLIENT"]]
+ENGINES = {"plain": "django.contrib.sessions.backends.cache",
+           "usual": "django.contrib.sessions.backends.db"}
 OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"]}
 if MODE in ("keep", "move"):
     switched_at = datetime.fromtimestamp(int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
@@ -21,17 +38,21 @@ if MODE in ("keep", "move"):
 
 settings.configure(
     SECRET_KEY="of the tests", ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, USE_TZ=True,
-    INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "shop"],
+    INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth",
+                    "django.contrib.sessions", "shop"],
     AUTH_USER_MODEL="shop.User", AUTHENTICATION_BACKENDS=["shop.models.Backend"],
     MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware",
                 "django.contrib.auth.middleware.AuthenticationMiddleware"],
     CACHES={"default": {
-        "BACKEND": "django_redis.cache.RedisCache", "OPTIONS": {"SOCKET_TIMEOUT": 4},
+        "BACKEND": "django_redis.cache.RedisCache", "OPTIONS": {"CONNECTION_POOL_KWARGS": CLIENT},
         "LOCATION": f"redis://127.0.0.1:{os.environ['STORE_PORT']}"}},
     LOGGING={"version": 1, "handlers": {"all": {"class": "logging.StreamHandler"}},
              "root": {"handlers": ["all"]}, "loggers": {"django.server": {"level": "ERROR"}}},
-    SESSION_ENGINE="django.contrib.sessions.backends.cache" if MODE == "plain"
-    else "cloakroom.django",
+    # The JSON of older versions cannot hold the date of `set_expiry`.
+    SESSION_SERIALIZER="django.contrib.sessions.serializers." + (
+        "PickleSerializer" if MODE == "usual" and django.VERSION < (4, 1) else "JSONSerializer"),
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "site.db"}},
+    SESSION_ENGINE=ENGINES.get(MODE, "cloakroom.django"),
     CLOAKROOM=OPTIONS)
 
 urlpatterns = []
@@ -126,4 +147,9 @@ def why(request):
     return {"reason": ended and ended.reason}
 
 
-basehttp.run("127.0.0.1", int(os.environ["PORT"]), get_wsgi_application(), threading=True)
+urlpatterns.append(
+    path("calls", lambda request: calls.answer(request, json.loads(request.GET["calls"]))))
+application = get_wsgi_application()
+if MODE == "usual":
+    call_command("migrate", "sessions", verbosity=0)
+basehttp.run("127.0.0.1", int(os.environ["PORT"]), application, threading=True)

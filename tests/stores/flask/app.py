@@ -1,25 +1,36 @@
 """The application of ../CONTRACT.md in Flask, with Flask-Login."""
 
+import json
 import logging
 import os
-import secrets
 import socket
 from datetime import datetime, timedelta, timezone
 
+import calls
 import flask_login
 import redis
 from flask import Flask, jsonify, request, session
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from cloakroom import SessionLimit
 from cloakroom.flask import CloakroomInterface
 
 MODE = os.environ["STORE_MODE"]
-client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", socket_timeout=4)
+CLIENT = {"socket_timeout": int(os.environ["STORE_TIMEOUT_MS"]) / 1000} | {
+    "redis-py": {},
+    # From version 6 on, redis.Redis() retries like this by default, but with pauses.
+    "redis-py-retrying": {"retry": Retry(NoBackoff(), 3),
+                          "retry_on_error": [redis.ConnectionError, redis.TimeoutError]},
+    "redis-py-without-hiredis": {"parser_class": getattr(
+        redis.connection, "PythonParser" if redis.VERSION < (5,) else "_RESP2Parser")},
+}[os.environ["STORE_CLIENT"]]
+client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", **CLIENT)
 app = Flask(__name__)
 app.config.update(SECRET_KEY="of the tests", PERMANENT_SESSION_LIFETIME=timedelta(days=14))
-if MODE == "plain":
+if MODE in ("plain", "usual"):
     from flask_session import Session
-    app.config.update(SESSION_TYPE="redis", SESSION_REDIS=client)
+    app.config.update(SESSION_TYPE="redis", SESSION_REDIS=client, SESSION_PERMANENT=MODE == "plain")
     Session(app)
 else:
     switched_at = None if MODE == "cloakroom" else datetime.fromtimestamp(
@@ -28,12 +39,7 @@ else:
                                                switched_at=switched_at, keep_old=MODE == "keep")
 
 
-class User(flask_login.UserMixin):
-    def __init__(self, name):
-        self.id = name
-
-
-flask_login.LoginManager(app).user_loader(User)
+flask_login.LoginManager(app).user_loader(calls.User)
 
 
 def page(name, needs_cloakroom=False):
@@ -41,7 +47,8 @@ def page(name, needs_cloakroom=False):
         def view():
             if needs_cloakroom and MODE == "plain":
                 return {}, 501
-            session.permanent = True
+            if name != "me" or MODE == "plain":
+                session.permanent = True
             if "gate" in request.args:
                 flask_login.current_user.get_id()  # loads the user
                 with socket.create_connection(("127.0.0.1", request.args["gate"])) as gate:
@@ -74,7 +81,7 @@ def unset_key():
 
 @page("login")
 def login():
-    user = User(request.args["user"])
+    user = calls.User(request.args["user"])
     if MODE == "plain":  # "remember me" would be a second cookie
         renew()
         flask_login.login_user(user)
@@ -85,11 +92,7 @@ def login():
 
 @page("renew")
 def renew():
-    if MODE == "plain":  # Flask-Session has a call for this only from version 0.7 on
-        client.delete(f"session:{session.sid}")
-        session.sid = secrets.token_urlsafe(32)
-    else:
-        session.renew()
+    calls.regenerate()
 
 
 @page("logout")
@@ -135,5 +138,6 @@ def why():
     return {"reason": ended and ended.reason}
 
 
+app.add_url_rule("/calls", "calls", lambda: calls.answer(json.loads(request.args["calls"])))
 logging.getLogger("werkzeug").setLevel(logging.ERROR)
 app.run("127.0.0.1", int(os.environ["PORT"]))

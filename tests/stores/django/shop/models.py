@@ -13,3 +13,6 @@ class User(AbstractBaseUser):
 class Backend:
     def get_user(self, name):
         return User(name=name)
+
+    async def aget_user(self, name):
+        return self.get_user(name)

@@ -1,0 +1,347 @@
+"""The session of one request, without a framework and without I/O. Each operation is a plan, which
+a blocking or an asyncio client runs. When the plan has returned, the server has the change."""
+
+import contextlib
+import hashlib
+import math
+import secrets
+import time
+from collections.abc import Callable, Mapping
+from datetime import datetime
+from typing import Any
+
+from ._errors import CookieNotSendable, NoSession, Revoked, SessionLimit, VersionConflict
+from ._replies import named, text
+from ._store import Data, Fields, Store, Switch, log, may_have_run, new_token, send
+from ._wire import Plan, Word, option, paired
+
+Lifetime = int | datetime  # seconds, or a fixed end
+
+LONGEST_S = 315_360_000  # the server takes no longer lifetime
+SLACK_S = 120  # by which deadlines may differ because of clocks and the policy's quantum
+# A renewal of a user's token has a grace, in which requests that are under way can still save and
+# log out. It notes the old token in this field, and so no further request gets in with it.
+REPLACED = "_replaced_tokens"
+GRACE_MS = 60_000
+# Where reads do not prolong a session, this field has its end in unix seconds, and the version of
+# the write that set it. A write by somebody who does not know the field makes it void.
+VALID_UNTIL = "_valid_until"
+# If it is unknown whether a token was replaced, the cookie has the old and the new one.
+EITHER = "~"
+
+
+def _digest(token: str) -> bytes:
+    return hashlib.sha256(token.encode("utf-8", "surrogateescape")).hexdigest()[:12].encode()
+
+
+def _end(lifetime: Lifetime) -> float:
+    return lifetime.timestamp() if isinstance(lifetime, datetime) else time.time() + lifetime
+
+
+def _seconds(lifetime: Lifetime) -> int:
+    left = lifetime.timestamp() - time.time() if isinstance(lifetime, datetime) else lifetime
+    return min(max(math.ceil(left), 1), LONGEST_S)
+
+
+class RequestSession:
+    """What the server had of a session when this request last read or wrote it. The framework owns
+    the data, and passes them to each operation. At the end it sends `new_cookie`, if there is one,
+    with any status.
+
+    lifetime       gives the lifetime of a session with these data
+    reads_prolong  if False, the lifetime counts from the last write
+    """
+
+    def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime], *,
+                 reads_prolong: bool = True, switch: Switch | None = None) -> None:
+        self.store = store
+        self.meta: Mapping[str, str] = {}
+        self.auth_at: int | None = None  # when the password of the next login was read
+        self.can_send_cookie = True
+        self._lifetime_of, self._reads_prolong, self._switch = lifetime, reads_prolong, switch
+        self._cookie: str | None = None
+        self.detach()
+
+    def detach(self) -> None:
+        """Goes on without a session. The stored one stays as it is."""
+        self.token: str | None = None
+        self.user = ""
+        self.overtaken = False  # whether another request has renewed the token
+        self.unconfirmed: str | None = None  # a new token that the server may or may not have
+        self._stale: str | None = None  # the cookie's token, if it was replaced before `open`
+        self._reserved: dict[str, str] = {}  # the next token, by its user
+        self._version = 0
+        self._fields: Fields = {}
+        self._replaced: list[bytes] = []
+        self._named = ""  # the user that the stored data name
+        self._lifetime: Lifetime = 0
+
+    @property
+    def new_cookie(self) -> str | None:
+        value = EITHER.join(filter(None, (self.token, self.unconfirmed)))
+        return value if value not in ("", self._cookie) and not self.overtaken else None
+
+    def require_cookie(self) -> None:
+        if not self.can_send_cookie:
+            raise CookieNotSendable("A new session, a login or a renewal needs a new cookie, which "
+                                    "cannot be sent on a WebSocket or after the response's headers")
+
+    def stored(self) -> Data:
+        return self.store.data(self._fields, self.user)
+
+    def names_new_user(self, data: Data) -> bool:
+        return self.store.user_of(data) not in ("", self._named)
+
+    def next_token(self, user: str) -> str:
+        """The token that the next login, renewal or first commit for `user` will store."""
+        if user not in self._reserved:
+            self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
+        return self._reserved[user]
+
+    def open(self, cookie: str, *, touch: bool = True) -> Plan[Data]:
+        """Reads the cookie's session. If it has none, `token` is None."""
+        for token in cookie.split(EITHER, 1):
+            get = ("GET", token, "BRIEF") if touch else ("GET", token, "BRIEF", "NOTOUCH")
+            reply = yield from self.store.on(*get, resend=False)
+            if reply is None and self._switch:
+                reply = yield from self._take_over(token, self._switch)
+            if cookie != self.token:  # a reload must not hide that the browser lacks the token
+                self._cookie = cookie
+            self.detach()
+            if reply is not None and (data := (yield from self._accept(token, reply))) is not None:
+                return data
+        return {}
+
+    def commit(self, data: Data, *, force: bool = False) -> Plan[None]:
+        """Sends what has changed; with `force` it writes in any case. Data that name another user
+        or have lost theirs are a login or a logout. Raises NoSession if the session or its login
+        has ended meanwhile."""
+        user = self.store.user_of(data)
+        if user != self._named:
+            yield from self.login(user, data) if user else self.logout(data)
+        elif self.token is None:
+            yield from self._create("", data)
+        elif force or self.store.changes(self._fields, self.store.fields(data)):
+            yield from self._set(data)
+
+    def login(self, user: str, data: Data) -> Plan[None]:
+        """Replaces the token, without a grace. A refusal, such as SessionLimit, changes nothing."""
+        if self.token is not None and self.user in ("", user):
+            with contextlib.suppress(NoSession):  # the password was right all the same
+                yield from self._rotate(user, data, {}, "USER", user, *self._terms(user, data))
+                return (yield from self.fit())
+        yield from self._create(user, data)
+
+    def renew(self, data: Data) -> Plan[None]:
+        """Commits under a new token. Raises NoSession if the user's login has ended meanwhile."""
+        user, idle = self.store.user_of(data), _seconds(self._lifetime_of(data))
+        if self.names_new_user(data):
+            return (yield from self.login(user, data))
+        if self.token is None or user != self._named:
+            return (yield from self._create("", data))
+        replaced, lifetime = [*self._replaced[-7:], _digest(self.token)], self._lifetime
+        notes, grace = ({REPLACED: b" ".join(replaced)}, GRACE_MS) if self.user else ({}, 0)
+        try:
+            yield from self._rotate(self.user, data, notes, "GRACE", grace, "IDLE", idle)
+        except NoSession:
+            if self.user:  # this succeeds only if another request has renewed the token first
+                return (yield from self._set(data))
+            self.detach()
+            return (yield from self._create("", data))
+        self._replaced = replaced
+        if self._lifetime != lifetime:
+            yield from self.fit()
+
+    def logout(self, keep: Data | None = None) -> Plan[None]:
+        """Ends the session. With `keep`, it goes on as a visitor's with these data; NoSession then
+        tells that it has ended as a whole."""
+        if self._stale:  # such a token gets nobody in, but its logout must count
+            yield from self.destroy(self._stale)
+        if keep is None:
+            for token in filter(None, (self.token, self.unconfirmed)):
+                yield from self.destroy(token)
+            self.detach()
+        elif self.token and self.user:
+            self._forget_old(self.token)
+            words = option("IDLE", _seconds(self._lifetime_of(keep))) + self._changes(keep, {})
+            try:
+                version = yield from self._on("SET", "LOGOUT", "ABS", LONGEST_S, *words)
+            except VersionConflict as logged_out:  # by another request, or by a first attempt
+                version = yield from self._on("SET", "IFVER", logged_out.version, *words)
+            except NoSession:  # only DESTROY reaches a session from a token without a grace
+                yield from self.destroy(self.token)
+                raise
+            yield from self._wrote(self.token, "", keep, version)
+            if isinstance(self._lifetime, datetime):
+                yield from self.fit()
+
+    def destroy(self, cookie: str) -> Plan[None]:
+        """Ends the session of any cookie."""
+        for token in cookie.split(EITHER, 1):
+            self._forget_old(token)
+            yield from self.store.on("DESTROY", token)
+
+    def increment(self, key: str, by: int) -> Plan[int]:
+        """Needs a committed session."""
+        value: int = yield from self._on("INCR", key, by, resend=False)
+        self._fields[key] = self.store.encode(value)
+        self._version += 1
+        return value
+
+    def fit(self) -> Plan[None]:
+        """Moves the absolute end to that of a fixed lifetime, or far enough for the cookie."""
+        end = min(_end(self._lifetime), time.time() + LONGEST_S - SLACK_S)
+        if end <= time.time():
+            return
+        known = yield from self._read("NODATA")
+        if isinstance(self._lifetime, datetime) or known["abs"] / 1000 < end:
+            begin = max(known["created"], known["auth_at"]) / 1000
+            yield from self._write("SET", "ABS", _seconds(math.ceil(end - begin)))
+            known = yield from self._read("NODATA")
+        if known["deadline"] / 1000 < end - SLACK_S and not self.store.warned:
+            self.store.warned = True
+            log.warning("The preset of the namespace %r ends sessions before their cookie of %d s",
+                        self.store.namespace, _seconds(self._lifetime))
+
+    def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
+        """Takes the session from a brief GET, unless its notes say that the token is invalid."""
+        user, version, fields = text(reply[0]), reply[1], named(reply[2:])
+        replaced = fields.pop(REPLACED, b"").split()
+        if replaced and _digest(token) in replaced:
+            self._stale = token
+            return None
+        data = self.store.data(fields, user)
+        end, noted_at = data.pop(VALID_UNTIL, (0, None))
+        if noted_at == version and end <= time.time():
+            with contextlib.suppress(NoSession, VersionConflict):
+                yield from self.store.on("SET", token, "IFVER", version, "ABS", 1)
+            return None
+        fields.pop(VALID_UNTIL, None)
+        self.token, self.user, self._version = token, user, version
+        self._fields, self._replaced = fields, replaced
+        self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
+        return data
+
+    def _set(self, data: Data) -> Plan[None]:
+        assert self.token is not None
+        expected, lifetime = self._version + 1, self._lifetime
+        changes = self._changes(data, {})
+        version = yield from self._write("SET", "IDLE", _seconds(self._lifetime_of(data)), *changes)
+        yield from self._wrote(self.token, self.user, data, version)
+        if self.user and not self.unconfirmed and (version != expected or not changes):
+            fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
+            self.overtaken = _digest(self.token) in fields.get(REPLACED, b"").split()
+        if self._lifetime != lifetime:
+            yield from self.fit()
+
+    def _rotate(self, user: str, data: Data, notes: Fields, *words: Word) -> Plan[None]:
+        assert self.token is not None
+        old, token = self.token, self.next_token(user)
+        reply = yield from self._issue(token, self._write(
+            "ROTATE", "TO", token, *words, *self._changes(data, notes)))
+        yield from self._wrote(token, user, data, named(reply)["version"])
+        self._forget_old(old)
+
+    def _create(self, user: str, data: Data) -> Plan[None]:
+        """Makes a session in place of the present one, which stays if that is refused."""
+        old, namespace = self.token, self.store.namespace
+        words = self._terms(user, data) + paired(
+            "FIELDS", self.store.fields(data) | self._valid_until(data, 1))
+        if user or user in self._reserved:
+            token = self.next_token(user)
+            reply = yield from self._issue(
+                token, send("SESSION.PUT", namespace, token, user, "NX", *words))
+        else:  # ANON needs no other shard. If it runs twice, one unused visitor's session expires.
+            reply = yield from self._issue(None, send("SESSION.ANON", namespace, *words))
+            token = text(named(reply)["token"])
+        self.detach()
+        yield from self._wrote(token, user, data, 1)
+        if old:
+            yield from self.destroy(old)
+        if reply is None or named(reply)["deadline"] / 1000 < _end(self._lifetime) - 1:
+            yield from self.fit()
+
+    def _issue(self, token: str | None, command: Plan[Any]) -> Plan[Any]:
+        """Runs a command that stores a new token."""
+        self.require_cookie()
+        earlier, self.unconfirmed = self.unconfirmed, token  # it stays if the task is cancelled
+        try:
+            reply = yield from command
+        except Exception as error:
+            if not may_have_run(error):
+                self.unconfirmed = earlier
+            raise
+        self.unconfirmed, self.overtaken, self._reserved = None, False, {}
+        return reply
+
+    def _wrote(self, token: str, user: str, data: Data, version: int) -> Plan[None]:
+        """Takes note of a successful write, and corrects VALID_UNTIL if another came between."""
+        expected = self._version + 1
+        self.token, self.user, self._version = token, user, version
+        self._fields = self.store.fields(data)
+        self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
+        if version != expected and (note := self._valid_until(data, version + 1)):
+            yield from self._write("SET", *paired("FIELDS", note))
+            self._version += 1
+
+    def _valid_until(self, data: Data, version: int) -> Fields:
+        if self._reads_prolong:
+            return {}
+        return self.store.fields({VALID_UNTIL: [round(_end(self._lifetime_of(data)), 3), version]})
+
+    def _changes(self, data: Data, notes: Fields) -> list[Word]:
+        notes = notes | self._valid_until(data, self._version + 1)
+        return self.store.changes(self._fields, self.store.fields(data) | notes)
+
+    def _terms(self, user: str, data: Data, auth_at: int | None = None) -> list[Word]:
+        """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
+        idle = _seconds(lifetime := self._lifetime_of(data))
+        end = idle if isinstance(lifetime, datetime) else None if user else LONGEST_S
+        return ["IDLE", idle, *option("ABS", end), *paired("META", self.meta),
+                *option("AUTHAT", (auth_at or self.auth_at) if user else None)]
+
+    def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:
+        assert self.token is not None
+        return self.store.on(command, self.token, *words, resend=resend)
+
+    def _read(self, *words: Word) -> Plan[Data]:
+        if (reply := (yield from self._on("GET", *words))) is None:
+            raise NoSession("NOSESSION the session has ended meanwhile")
+        return named(reply)
+
+    def _write(self, command: str, *words: Word) -> Plan[Any]:
+        """After a LOGOUT, the server takes only writes that prove to have read it."""
+        with contextlib.suppress(VersionConflict):
+            return (yield from self._on(command, *words))
+        if not self.user:
+            with contextlib.suppress(VersionConflict):
+                return (yield from self._on(command, "IFVER", self._version, *words))
+        raise NoSession("NOSESSION the user has logged out meanwhile")
+
+    def _forget_old(self, token: str) -> None:
+        if self._switch:
+            self._switch.old.delete(token)
+
+    def _take_over(self, token: str, switch: Switch) -> Plan[Any]:
+        """Moves a session of the previous store here. Reads the session again in any case, since
+        another request may have moved it."""
+        store, old = self.store, switch.old
+        marked = old.is_marked(token)
+        data = None if marked else old.read(token)
+        if data is not None and _end(lifetime := self._lifetime_of(data)) > time.time():
+            user, fields = store.user_of(data), self._valid_until(data, 1) | store.portable(data)
+            with contextlib.suppress(NoSession, Revoked, SessionLimit):
+                yield from send("SESSION.PUT", store.namespace, token, user, "NX",
+                                *self._terms(user, data, round(switch.at.timestamp() * 1000)),
+                                *paired("FIELDS", fields))
+                if switch.keep:  # old workers can prolong their session, and the mark must last
+                    old.mark(token, 2 * _seconds(lifetime) + 86400)
+                else:
+                    old.delete(token)
+                moved = RequestSession(store, self._lifetime_of)
+                moved.token, moved.user, moved._lifetime = token, user, lifetime
+                yield from moved.fit()
+        reply = yield from store.on("GET", token, "BRIEF")
+        if reply is None and (marked or data is not None):
+            old.delete(token)
+        return reply

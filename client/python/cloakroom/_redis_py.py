@@ -1,0 +1,65 @@
+"""Two corrections to redis-py: writes are not resent, and NEVER_DECODE works with hiredis."""
+
+import functools
+from types import SimpleNamespace
+from typing import Any
+
+import redis
+import redis.asyncio
+
+LOST = redis.ConnectionError, redis.TimeoutError
+READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
+         "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"}
+
+
+class Resent(Exception):
+    """Ends the retry loop of redis-py, which catches only its own errors."""
+
+
+class _SentOnce(str):
+    """A command name that raises Resent when it is encoded a second time. redis-py cannot turn
+    retries off for one command, but each of its clients encodes the name for each attempt."""
+
+    cluster: object = None  # may send the command again after MOVED, which it counts
+    _redirects: int | None = None
+
+    def encode(self, encoding: str = "utf-8", errors: str = "strict") -> bytes:
+        redirects = getattr(self.cluster, "reinitialize_counter", 0)
+        if redirects == self._redirects:
+            raise Resent(f"The reply to {self} was lost. The command may have had its effect.")
+        self._redirects = redirects
+        return super().encode(encoding, errors)
+
+
+def without_retries(name: str, client: object) -> str:
+    """The name under which to send a command. A write to sessions or tables that ran twice would
+    count twice, or report that it had nothing to do."""
+    family = name.upper().partition(".")[0]
+    if family not in ("SESSION", "USER", "FRIEND") or name.upper() in READS:
+        return name
+    once = _SentOnce(name)
+    once.cluster = None if family == "SESSION" else client  # nodes forward SESSION.* themselves
+    return once
+
+
+@functools.cache
+def fix_asyncio_hiredis() -> None:
+    """Before redis-py 5.1, the asyncio parser for hiredis can ignore `disable_decoding`. Replies
+    that are read without this flag are not affected by the fix."""
+    if redis.VERSION >= (5, 1) or not redis.utils.HIREDIS_AVAILABLE:
+        return
+    parser_class = redis.asyncio.connection.DefaultParser
+    original = parser_class.read_response
+
+    async def read_response(parser: Any, disable_decoding: bool = False) -> Any:
+        reader = parser._reader
+        if not disable_decoding or not reader:
+            return await original(parser, disable_decoding)
+        parser._reader = raw = SimpleNamespace(feed=reader.feed, gets=lambda *_: reader.gets(False))
+        try:
+            return await original(parser, disable_decoding)
+        finally:
+            if parser._reader is raw:  # a disconnect removes it
+                parser._reader = reader
+
+    parser_class.read_response = read_response

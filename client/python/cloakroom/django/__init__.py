@@ -1,0 +1,7 @@
+"""Django's sessions in Cloakroom: `SESSION_ENGINE = "cloakroom.django"`."""
+
+from ._hooks import SessionMiddleware
+from ._session import SessionStore
+from ._settings import cloakroom
+
+__all__ = ["SessionMiddleware", "SessionStore", "cloakroom"]

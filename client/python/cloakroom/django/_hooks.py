@@ -1,0 +1,101 @@
+"""Tells the session what Django does not tell an engine: that a user logs in, and whether a cookie
+reaches the browser. Sessions of other engines pass through unchanged."""
+
+import contextlib
+from typing import Any
+
+from django.conf import settings
+from django.contrib import auth
+from django.contrib.sessions import middleware
+from django.contrib.sessions.exceptions import SessionInterrupted
+from django.core.handlers.exception import response_for_exception
+from django.http.response import HttpResponseBase
+from django.utils.cache import patch_vary_headers
+
+from .._devices import device_meta
+from ._session import SessionStore
+from ._settings import option
+
+
+def _describe(request: Any) -> None:
+    meta = option("META")
+    request.session._core.meta = meta(request) if meta else device_meta(request.META)
+
+
+class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
+    """In place of Django's, it gives meta also to sessions that do not come from `auth.login`."""
+
+    def process_request(self, request: Any) -> None:
+        super().process_request(request)
+        if isinstance(request.session, SessionStore):
+            _describe(request)
+
+
+def _store_login(request: Any = None, **_: Any) -> None:
+    """Runs within `auth.login`, where the view can still catch SessionLimit. Token logins send the
+    signal too, but leave the session unmodified."""
+    session = getattr(request, "session", None)
+    if not isinstance(session, SessionStore) or not session.modified:
+        return
+    _describe(request)
+    try:
+        session._login()
+    except Exception:
+        if hasattr(request, "user"):
+            request.user = auth.get_user(request)
+        if hasattr(request, "auser"):
+            request.auser = lambda: auth.aget_user(request)
+        raise
+
+
+def _send_new_cookie(session: SessionStore, response: Any) -> None:
+    name, value = settings.SESSION_COOKIE_NAME, session._core.new_cookie
+    if value is None or (name in response.cookies and response.cookies[name].value == value):
+        return
+    response.cookies.pop(name, None)
+    response.set_cookie(
+        name, value, None if session.get_expire_at_browser_close() else session.get_expiry_age(),
+        domain=settings.SESSION_COOKIE_DOMAIN, path=settings.SESSION_COOKIE_PATH,
+        secure=settings.SESSION_COOKIE_SECURE, httponly=settings.SESSION_COOKIE_HTTPONLY,
+        samesite=settings.SESSION_COOKIE_SAMESITE)
+    patch_vary_headers(response, ["Cookie"])
+
+
+def _process_response(self: Any, request: Any, response: Any) -> Any:
+    """Django sends no cookie with a server error, even if the browser's key has been replaced."""
+    session = getattr(request, "session", None)
+    if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
+        return _django_process_response(self, request, response)
+    try:
+        response = _django_process_response(self, request, response)
+        if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
+            session._undo_login()
+    except Exception as error:
+        if session._core.new_cookie:
+            response = response_for_exception(request, error)
+        elif not (isinstance(error, SessionInterrupted) and session._core.overtaken):
+            raise
+    _send_new_cookie(session, response)
+    session._core.can_send_cookie = not response.streaming
+    return response
+
+
+async def _resolve_session(self: Any) -> None:
+    await _channels_resolve_session(self)
+    session = self.scope["session"]
+    if self.scope["type"] == "websocket" and isinstance(session, SessionStore):
+        session._core.can_send_cookie = False
+
+
+# Other receivers must find the login stored, and must not hear of one that is refused.
+auth.user_logged_in.connect(_store_login)
+with auth.user_logged_in.lock:
+    auth.user_logged_in.receivers.insert(0, auth.user_logged_in.receivers.pop())
+
+_django_process_response = middleware.SessionMiddleware.process_response
+middleware.SessionMiddleware.process_response = _process_response
+
+with contextlib.suppress(ImportError):
+    from channels.sessions import InstanceSessionWrapper
+    _channels_resolve_session = InstanceSessionWrapper.resolve_session
+    InstanceSessionWrapper.resolve_session = _resolve_session

@@ -1,0 +1,83 @@
+"""Reads the sessions of Django's engines `cache`, `db` and `cached_db`, for the switch."""
+
+import functools
+from datetime import datetime
+from typing import Any
+
+from django.apps import apps
+from django.conf import settings
+from django.contrib.sessions.backends import cache, cached_db, db
+from django.core.cache import caches
+from django.db import connections, router
+from django.utils import timezone
+
+from .._calls import Cloakroom
+from .._core import VALID_UNTIL
+from .._store import Data
+
+EXPIRY = "_session_expiry"
+_MARK = "cloakroom.moved."
+
+
+def storable(data: Data) -> Data:
+    """Before 4.1, Django puts a datetime into the session, which its JSON cannot hold."""
+    expiry = data.get(EXPIRY)
+    return {**data, EXPIRY: expiry.isoformat()} if isinstance(expiry, datetime) else data
+
+
+class OldEngines:
+    """The mark of a database row is a key in Cloakroom, because the cache of such a site may be
+    local to each process. Cookies must be alphanumeric, or they could name other cache keys."""
+
+    def __init__(self, room: Cloakroom) -> None:
+        self._room = room
+
+    @property
+    def _cache(self) -> Any:
+        # The client inside of django-redis raises errors even under IGNORE_EXCEPTIONS.
+        backend = caches[settings.SESSION_CACHE_ALIAS]
+        return getattr(backend, "client", backend)
+
+    @functools.cached_property
+    def _table(self) -> Any:
+        """The sessions in the primary database, or None if the site has no such table."""
+        if not apps.is_installed("django.contrib.sessions"):
+            return None
+        model = db.SessionStore.get_model_class()
+        connection = connections[router.db_for_write(model)]
+        if (connection.settings_dict["ENGINE"] == "django.db.backends.dummy"
+                or model._meta.db_table not in connection.introspection.table_names()):
+            return None
+        return model.objects.db_manager(connection.alias)
+
+    def _row(self, cookie: str) -> Any:
+        return self._table and self._table.filter(pk=cookie, expire_date__gt=timezone.now()).first()
+
+    def read(self, cookie: str) -> Data | None:
+        if not cookie.isalnum():
+            return None
+        if row := self._row(cookie):
+            return storable(row.get_decoded()) | {VALID_UNTIL: [row.expire_date.timestamp(), 1]}
+        found = self._cache.get(cache.KEY_PREFIX + cookie)
+        return storable(found) if isinstance(found, dict) else None
+
+    def is_marked(self, cookie: str) -> bool:
+        if not cookie.isalnum():
+            return False
+        mark = _MARK + cookie
+        return bool(self._room.send("EXISTS", mark) if self._row(cookie) else self._cache.get(mark))
+
+    def mark(self, cookie: str, seconds: int) -> None:
+        if self._row(cookie):
+            self._room.send("SETEX", _MARK + cookie, seconds, 1)
+        else:
+            self._cache.set(_MARK + cookie, 1, seconds)
+
+    def delete(self, cookie: str) -> None:
+        if not cookie.isalnum():
+            return
+        if row := self._row(cookie):
+            if connections[self._table.db].in_atomic_block:  # a rollback would restore the row
+                self.mark(cookie, ((row.expire_date - timezone.now()).days + 2) * 86400)
+            row.delete()
+        self._cache.delete((cached_db if row else cache).KEY_PREFIX + cookie)

@@ -1,0 +1,206 @@
+"""The object behind `request.session`."""
+
+import contextlib
+import copy
+import functools
+from collections.abc import Callable, Coroutine
+from datetime import datetime
+from typing import Any, Concatenate
+
+import django
+from asgiref.sync import sync_to_async
+from django.conf import settings
+from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
+from django.contrib.sessions.exceptions import SessionInterrupted
+
+from .._core import Lifetime, RequestSession
+from .._devices import Devices
+from .._errors import CookieNotSendable, NoSession, SessionLimit
+from .._store import Data
+from .._wire import P, Plan, T
+from ._old import EXPIRY, storable
+from ._settings import configured
+
+_ENDED = "The session has ended during the request."
+
+
+def _native(data: Data) -> Data:
+    if django.VERSION < (4, 1) and isinstance(data.get(EXPIRY), str):
+        return data | {EXPIRY: datetime.fromisoformat(data[EXPIRY])}
+    return data
+
+
+def _twin(method: Callable[Concatenate[Any, P], T]
+          ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """A method as a coroutine. It runs in a thread, as the twins of Django's own caches do."""
+    async def twin(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        result: T = await sync_to_async(getattr(self, method.__name__))(*args, **kwargs)
+        return result
+    return twin
+
+
+class SessionStore(Devices, SessionBase):  # type: ignore[misc]
+    _session_key: str | None
+    _session_cache: Data
+
+    def __init__(self, session_key: str | None = None) -> None:
+        super().__init__(session_key)
+        self._cookie = self._session_key
+        self._room, self._core = configured()[0], self._new_core()
+        self._deleted: str | None = None  # this session's key, after `delete`
+        self._before_login: Data | None = None  # the visitor's data, if this request has a login
+
+    @property
+    def session_key(self) -> str | None:
+        """Once the data name a new user, this is the key that the login will have."""
+        core, data = self._core, getattr(self, "_session_cache", None)
+        if data and core.token and core.names_new_user(data):
+            return core.next_token(core.store.user_of(data))
+        return self._session_key
+
+    def load(self) -> Data:
+        if self._session_key is None:
+            return {}
+        user = self._core.user
+        data = _native(self._room._run(self._core.open(self._session_key)))
+        self._session_key = self._core.token
+        if user not in ("", self._core.user):  # saving the cached data would undo the logout
+            self._session_cache = data
+        return data
+
+    def exists(self, session_key: str | None) -> bool:
+        other = self._new_core()
+        if session_key:
+            self._room._run(other.open(session_key, touch=False))
+        return other.token is not None
+
+    def create(self) -> None:
+        self._core.require_cookie()
+        self._get_session(no_load=True)
+        self._session_key = None
+        self.save()
+
+    def save(self, must_create: bool = False) -> None:
+        self._get_session(no_load=must_create)
+        if must_create:
+            if self.exists(self._session_key):
+                raise CreateError
+            return self.create()
+        if self._deleted and self._deleted == self._session_key:
+            raise UpdateError
+        try:
+            self._write(functools.partial(self._core.commit, force=True))
+        except NoSession as error:
+            raise UpdateError from error
+        if self._core.overtaken:  # only this keeps a middleware from setting the old cookie again
+            raise UpdateError
+
+    def delete(self, session_key: str | None = None) -> None:
+        key, core = self._session_key if session_key is None else session_key, self._core
+        if key == core.token:
+            self._room._run(core.logout())
+            self._deleted = key
+        elif key:
+            self._room._run(core.destroy(key))
+
+    def flush(self) -> None:
+        self.delete()
+        self._drop()
+
+    def cycle_key(self) -> None:
+        try:
+            self._write(self._core.renew, revert=True)
+        except NoSession as error:
+            raise SessionInterrupted(_ENDED) from error
+        self.modified = True
+
+    def is_empty(self) -> bool:
+        # Django deletes the cookie of an empty session. That of an ended one stays: it tells why
+        # it has ended, and the browser may have got a newer one from another request.
+        saves = self.modified or settings.SESSION_SAVE_EVERY_REQUEST
+        return bool(super().is_empty() and (saves or not self._cookie))
+
+    @classmethod
+    def clear_expired(cls) -> None:
+        """The server does that by itself."""
+
+    def increment(self, key: str, by: int = 1) -> int:
+        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        try:
+            self._write(self._core.commit)
+            self[key] = value = self._room._run(self._core.increment(key, by))
+        except NoSession as error:
+            raise SessionInterrupted(_ENDED) from error
+        return value
+
+    # From Django 5.1 on, the base class has such twins of load, exists, create, save and delete.
+    aflush = _twin(flush)
+    acycle_key = _twin(cycle_key)
+    aincrement = _twin(increment)
+    adevices = _twin(Devices.devices)
+    aend_device = _twin(Devices.end_device)
+    aend_other_devices = _twin(Devices.end_other_devices)
+    aend_all_devices = _twin(Devices.end_all_devices)
+    aended_devices = _twin(Devices.ended_devices)
+    awhy_ended = _twin(Devices.why_ended)
+
+    def _new_core(self) -> RequestSession:
+        _, store, switch = configured()
+        return RequestSession(store, self._lifetime, reads_prolong=False, switch=switch)
+
+    def _lifetime(self, data: Data) -> Lifetime:
+        if isinstance(expiry := data.get(EXPIRY), str):
+            return datetime.fromisoformat(expiry)
+        probe = copy.copy(self)  # a subclass may read the session to choose its age
+        probe._session_cache = data
+        return int(probe.get_expiry_age())
+
+    def _login(self) -> None:
+        """Django keeps the key of a user who logs in again."""
+        def login(data: Data) -> Plan[None]:
+            if user == core.user:
+                with contextlib.suppress(NoSession):
+                    yield from core.commit(data, force=True)
+                    if not core.overtaken:
+                        return (yield from core.fit())
+            yield from core.login(user, data)
+
+        core = self._opened()
+        if user := core.store.user_of(self._session):
+            self._write(login, revert=True)
+
+    def _undo_login(self) -> None:
+        """In Django, a request that ends with a server error logs nobody in."""
+        if self._before_login is not None:
+            self._room._run(self._core.logout(self._before_login or None))
+            self._session_key, self._session_cache = self._core.token, _native(self._before_login)
+
+    def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
+        """With `revert`, any failure discards the unsaved changes: they were for the new key."""
+        core, data = self._opened(), storable(self._session)
+        token, user = core.token, core.user
+        visitor = core.stored() if not user and core.names_new_user(data) else {}
+        try:
+            self._room._run(operation(data))
+        except Exception as error:
+            if revert or isinstance(error, (SessionLimit, CookieNotSendable)):
+                self._session_cache = _native(core.stored())
+            raise
+        finally:
+            if core.token != token:
+                self._session_key, self.modified = core.token, True
+            if core.user not in ("", user):
+                self._before_login = visitor
+
+    def _opened(self) -> RequestSession:
+        self._get_session()
+        if self._session_key is None and self._core.token is not None:
+            self._core.detach()
+        elif self._session_key not in (self._core.token, self._deleted):
+            self.load()  # `clear` fills the cache without a load
+        return self._core
+
+    def _drop(self) -> None:
+        self.clear()
+        self._core.detach()
+        self._session_key = self._before_login = None

@@ -1,0 +1,64 @@
+"""The setting CLOAKROOM."""
+
+import functools
+from datetime import datetime
+from typing import Any
+
+import redis
+from django.conf import settings
+from django.contrib import auth
+from django.core.cache import caches
+from django.core.exceptions import ImproperlyConfigured
+from django.core.signals import setting_changed
+from django.utils.module_loading import import_string
+
+from .._calls import Cloakroom
+from .._store import Store, Switch
+from ._old import OldEngines
+
+_DEFAULTS: dict[str, Any] = {
+    "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
+    "SWITCHED_AT": None, "KEEP_OLD": False,
+}
+
+
+def option(name: str) -> Any:
+    return getattr(settings, "CLOAKROOM", {}).get(name, _DEFAULTS[name])
+
+
+def _client() -> Any:
+    client = option("CLIENT")
+    if client is None:
+        cache = caches[settings.SESSION_CACHE_ALIAS]
+        # django-redis and Django's own RedisCache have these attributes.
+        for inner in (getattr(cache, "client", None), getattr(cache, "_cache", None)):
+            if inner is not None and hasattr(inner, "get_client"):
+                return inner.get_client(write=True)
+        client = "redis://127.0.0.1:6379"
+    return redis.from_url(client, socket_timeout=10) if isinstance(client, str) else client
+
+
+@functools.cache
+def configured() -> tuple[Cloakroom, Store, Switch | None]:
+    if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
+        raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
+    at = option("SWITCHED_AT")
+    if not isinstance(at, datetime | None):
+        raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
+    serializer = import_string(settings.SESSION_SERIALIZER)()
+    room = Cloakroom(_client(), option("NAMESPACE"))
+    return (room, Store(room.namespace, option("USER"), serializer.dumps, serializer.loads),
+            Switch(OldEngines(room), at, option("KEEP_OLD")) if at else None)
+
+
+def cloakroom() -> Cloakroom:
+    """The typed calls, with the client and the namespace of the settings."""
+    return configured()[0]
+
+
+def _reconfigure(setting: str, **_: Any) -> None:
+    if setting in ("CLOAKROOM", "CACHES", "SESSION_CACHE_ALIAS", "SESSION_SERIALIZER"):
+        configured.cache_clear()
+
+
+setting_changed.connect(_reconfigure)

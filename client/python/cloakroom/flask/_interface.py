@@ -1,0 +1,104 @@
+"""Opens the session of a request, saves it, and sets its cookies."""
+
+import contextlib
+import functools
+from collections.abc import Callable, Mapping
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+from flask import Flask, Request, Response, after_this_request, has_request_context
+from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
+from itsdangerous import want_bytes
+
+from .._calls import Cloakroom
+from .._core import RequestSession
+from .._devices import device_meta
+from .._errors import NoSession
+from .._store import FindUser, Store, Switch
+from .._wire import Client
+from ._login import RememberMe
+from ._old import FlaskSessionKeys
+from ._session import REMEMBER, CloakroomSession, lifetime
+
+
+class CloakroomInterface(SessionInterface):
+    """Keeps the sessions of an application in `namespace`.
+
+    user             the key of the session that names the user, or a function of the session
+    meta             a function of the request that gives the meta of a device
+    serializer       has `dumps` and `loads` for each value
+    remember_cookie  lets Flask-Login's second cookie log users in, though no logout can end it
+    switched_at      when the application has left Flask-Session, whose sessions are taken over
+    keep_old         leaves their keys to workers that still run Flask-Session
+    """
+
+    def __init__(self, client: Client, namespace: str = "flask", *, user: FindUser = "_user_id",
+                 meta: Callable[[Request], Mapping[str, str]] | None = None,
+                 serializer: Any = session_json_serializer, remember_cookie: bool = False,
+                 switched_at: datetime | None = None, keep_old: bool = False) -> None:
+        self.cloakroom = Cloakroom(client, namespace)
+        self._meta = meta or (lambda request: device_meta(request.environ))
+        self._remember_cookie = remember_cookie
+        self._switched_at, self._keep_old = switched_at, keep_old
+        self._store = Store(namespace, user, lambda value: want_bytes(serializer.dumps(value)),
+                            serializer.loads)
+
+    def open_session(self, app: Flask, request: Request) -> CloakroomSession:
+        name, switch = self.get_cookie_name(app), None
+        if self._switched_at:
+            old = FlaskSessionKeys(self.cloakroom.client, app.config)
+            switch = Switch(old, self._switched_at, self._keep_old)
+        core = RequestSession(self._store, functools.partial(lifetime, app), switch=switch,
+                              reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
+        core.meta = self._meta(request)
+        session = CloakroomSession(app, request, self.cloakroom, core, request.cookies.get(name))
+        if hasattr(app, "login_manager") and has_request_context():
+            session._remember_me = RememberMe(session, f"{name}_fresh", self._remember_cookie,
+                                              self._switched_at)
+            after_this_request(session._remember_me.before_response)
+            session.modified = session.accessed = False
+        return session
+
+    def regenerate(self, session: CloakroomSession) -> None:
+        """Flask-Session's name for `session.renew()`."""
+        session.renew()
+
+    def get_expiration_time(self, app: Flask, session: SessionMixin) -> datetime | None:
+        if not session.permanent and REMEMBER not in session:
+            return None
+        return datetime.now(timezone.utc) + timedelta(seconds=lifetime(app, session))
+
+    def save_session(self, app: Flask, session: SessionMixin, response: Response) -> None:
+        if not isinstance(session, CloakroomSession):  # open_session has failed
+            return
+        if session.accessed or session.modified:
+            response.vary.add("Cookie")
+        core = session._core
+        try:
+            with contextlib.suppress(NoSession):  # a logout or a login has come first
+                if session._is_worth_storing() and not core.unconfirmed:
+                    session._commit(
+                        force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
+        finally:  # an error page needs the new id too
+            if not core.overtaken:
+                self._send_cookies(app, session, response)
+        core.can_send_cookie = False
+
+    def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
+        core, name = session._core, self.get_cookie_name(app)
+        flags: dict[str, Any] = {
+            "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
+            "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
+            "samesite": self.get_cookie_samesite(app)}
+        if app.config.get("SESSION_COOKIE_PARTITIONED"):
+            flags["partitioned"] = True
+        if session._remember_me and (proof := session._remember_me.new_proof()):
+            response.set_cookie(session._remember_me.proof_name, proof, **flags)
+        prolonged = core.token if session._expires != session._sent_expires else None
+        if value := core.new_cookie or prolonged:
+            response.set_cookie(name, value, expires=session._expires, **flags)
+        elif core.token is None and session._ended and session._cookie:
+            response.delete_cookie(name, **flags)
+        else:
+            return
+        response.vary.add("Cookie")

@@ -1,0 +1,149 @@
+"""Flask-Login: its signals, and "remember me" as a long session that can be ended like any other.
+Flask-Login's own cookie for that would log a device in again after any logout from elsewhere."""
+
+import contextlib
+import hmac
+from collections.abc import Callable, Mapping
+from datetime import datetime, timedelta
+from typing import Any
+
+import flask
+from itsdangerous import want_bytes
+
+from .._errors import Revoked, SessionLimit
+from .._store import Data
+from ._session import REMEMBER, CloakroomSession, seconds
+
+
+def _needs_proof(data: Mapping[str, Any]) -> bool:
+    """Whether only "remember me" lets the session outlive the browser."""
+    return REMEMBER in data and not data.get("_permanent")
+
+
+class RememberMe:
+    """Lives for one request. It steers Flask-Login by the key `_remember`: with "clear" that
+    ignores and deletes its cookie, and with None it leaves the cookie alone.
+
+    A remembered login is fresh only until the browser closes. The proof is the cookie `proof_name`,
+    which has no expiry."""
+
+    def __init__(self, session: CloakroomSession, proof_name: str, own_cookie: bool,
+                 switched_at: datetime | None) -> None:
+        self._session, self._config = session, session._app.config
+        self._own_cookie = own_cookie  # whether Flask-Login may use its cookie
+        cookies = session._request.cookies
+        self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
+        self._old_cookie = None if own_cookie else cookies.get(
+            self._config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+        self._reopened = bool(
+            _needs_proof(session) and session.get("_fresh")
+            and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
+        # Set while a cookie from before the switch can still become a session. A browser whose
+        # session has ended must stay logged out.
+        self._claim_at: datetime | None = None
+        if self._old_cookie and "_user_id" in session:
+            self._remember()
+        elif self._old_cookie and not (session._cookie and session.new):
+            self._claim_at = switched_at
+        self.restrict()
+
+    def restrict(self) -> None:
+        """Corrects data that come from the server."""
+        session = self._session
+        if "_user_id" in session and (self._reopened or "_fresh" not in session):
+            session["_fresh"] = False
+        if self._old_cookie:
+            session["_remember"] = "clear"
+        if session._ended:
+            self._claim_at, self._reopened = None, False
+
+    def storable(self, data: Data) -> Data:
+        """A missing proof is no change, so that a page that only reads writes nothing."""
+        return data | {"_fresh": True} if self._reopened and _needs_proof(data) else data
+
+    def new_proof(self) -> str | None:
+        if not _needs_proof(self._session) or not self._session.get("_fresh"):
+            return None
+        return None if self._proof() == self._shown_proof else self._proof()
+
+    def before_response(self, response: Any) -> Any:
+        """Runs before Flask-Login decides about its cookie."""
+        session = self._session
+        self._take_wish()
+        if REMEMBER in session and "_user_id" not in session:
+            del session[REMEMBER]
+        if not self._own_cookie and (self._old_cookie or self._refreshes()):
+            session["_remember"] = "clear" if self._old_cookie and not self._claim_at else None
+        return response
+
+    def logged_in(self) -> None:
+        session, reopened = self._session, self._reopened
+        if session._core.names_new_user(session) and session.get("_remember") != "set":
+            session.pop(REMEMBER, None)
+        self._take_wish()
+        self._reopened = False
+        try:
+            session._login()
+        except Exception:
+            self._reopened = reopened
+            self.restrict()
+            raise
+        self._claim_at = None
+
+    def logged_out(self) -> None:
+        self._claim_at, self._reopened = None, False
+        self._session.pop(REMEMBER, None)
+        self._session._logout()
+
+    def claim(self) -> None:
+        """Logs in the user of a cookie from before the switch, unless logged out everywhere."""
+        session = self._session
+        if not self._claim_at or "_user_id" in session or not session._opened().can_send_cookie:
+            return
+        if user := str(self._old_cookie).rpartition("|")[2].isascii() and (
+                flask_login.decode_cookie(self._old_cookie)):
+            identify = getattr(session._app, "login_manager")._session_identifier_generator
+            session.update(_user_id=user, _fresh=False, _id=identify())
+            self._remember()
+            auth_at, session.auth_at = session.auth_at, round(self._claim_at.timestamp() * 1000)
+            try:
+                with contextlib.suppress(Revoked, SessionLimit):
+                    session._login()
+            finally:
+                session.auth_at = auth_at
+        self._claim_at = None
+
+    def _refreshes(self) -> bool:
+        return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
+
+    def _take_wish(self) -> None:
+        """Remembers the login wherever Flask-Login would set its cookie."""
+        session = self._session
+        if not self._own_cookie and "_user_id" in session and (
+                session.get("_remember") == "set" or self._refreshes()):
+            self._remember()
+            session["_remember"] = "clear" if self._old_cookie else None
+
+    def _remember(self) -> None:
+        duration = self._config.get("REMEMBER_COOKIE_DURATION", timedelta(days=365))
+        self._session.setdefault(REMEMBER, seconds(duration))
+
+    def _proof(self) -> str:
+        return hmac.new(want_bytes(self._config["SECRET_KEY"] or ""),
+                        f"fresh login {self._session._core.token}".encode(), "sha256").hexdigest()
+
+
+def _connect(signal: Any, method: Callable[[RememberMe], None]) -> None:
+    def receiver(app: flask.Flask, **_: Any) -> None:
+        if isinstance(flask.session, CloakroomSession) and flask.session._remember_me:
+            method(flask.session._remember_me)
+    signal.connect(receiver, weak=False)
+
+
+# Flask-Login is optional, and before Flask 2.3 so are signals.
+with contextlib.suppress(ImportError, RuntimeError):
+    import flask_login
+    _connect(flask_login.user_logged_in, RememberMe.logged_in)
+    _connect(flask_login.user_login_confirmed, RememberMe.logged_in)
+    _connect(flask_login.user_logged_out, RememberMe.logged_out)
+    _connect(flask_login.user_accessed, RememberMe.claim)

@@ -1,0 +1,51 @@
+"""Reads the sessions of Flask-Session, for the switch."""
+
+import json
+import pickle
+from collections.abc import Mapping
+from typing import Any
+
+from itsdangerous import BadSignature, Signer
+
+from .._calls import Cloakroom
+from .._store import Data
+from .._wire import Client, Word
+
+
+class FlaskSessionKeys:
+    """Finds the keys by the settings of Flask-Session."""
+
+    def __init__(self, client: Client, config: Mapping[str, Any]) -> None:
+        self._client, self._config = client, config
+
+    def _send(self, command: str, cookie: str, *words: Word, mark: bool = False) -> Any:
+        config = self._config
+        if config.get("SESSION_USE_SIGNER"):
+            signer = Signer(config["SECRET_KEY"], salt="flask-session", key_derivation="hmac")
+            try:
+                cookie = signer.unsign(cookie).decode()
+            except BadSignature:
+                return None
+        prefix = "cloakroom.moved." if mark else config.get("SESSION_KEY_PREFIX", "session:")
+        server = Cloakroom(config.get("SESSION_REDIS") or self._client, "")
+        return server.send(command, prefix + cookie, *words)
+
+    def read(self, cookie: str) -> Data | None:
+        value = self._send("GET", cookie)
+        if value is None:
+            return None
+        if value.startswith(b"{"):
+            return dict(json.loads(value))
+        if value.startswith(b"\x80") and len(value) > 1:  # alone, it is msgpack's empty map
+            return dict(pickle.loads(value))
+        import msgspec.msgpack  # comes with the versions of Flask-Session that write it
+        return dict(msgspec.msgpack.decode(value))
+
+    def is_marked(self, cookie: str) -> bool:
+        return bool(self._send("EXISTS", cookie, mark=True))
+
+    def mark(self, cookie: str, seconds: int) -> None:
+        self._send("SETEX", cookie, seconds, 1, mark=True)
+
+    def delete(self, cookie: str) -> None:
+        self._send("DEL", cookie)

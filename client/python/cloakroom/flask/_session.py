@@ -1,0 +1,170 @@
+"""The object behind `flask.session`."""
+
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any
+
+from flask import Flask, Request, g, has_app_context
+from flask.sessions import SecureCookieSession
+
+from .._calls import Cloakroom
+from .._core import RequestSession
+from .._devices import Devices
+from .._errors import CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._store import Data
+from .._wire import Plan
+
+if TYPE_CHECKING:
+    from ._login import RememberMe
+
+EXPIRES = "_cookie_expires"  # in unix seconds, as last sent; the application does not see it
+REMEMBER = "_remember_seconds"  # a key of Flask-Login
+
+
+def seconds(duration: timedelta | float) -> int:
+    return round(duration.total_seconds() if isinstance(duration, timedelta) else duration)
+
+
+def lifetime(app: Flask, data: Mapping[str, Any]) -> int:
+    return seconds(data.get(REMEMBER) or app.permanent_session_lifetime)
+
+
+class CloakroomSession(Devices, SecureCookieSession):
+    """What `flask.session` is under CloakroomInterface."""
+
+    # The `at` of the User whose password this request has checked. Its login then raises Revoked
+    # if the user has been deleted or logged out everywhere since.
+    auth_at: int | None = None
+    _remember_me: "RememberMe | None" = None  # if the application has Flask-Login
+
+    def __init__(self, app: Flask, request: Request, room: Cloakroom, core: RequestSession,
+                 cookie: str | None) -> None:
+        self._app, self._request, self._room, self._core = app, request, room, core
+        self._cookie = cookie
+        data = room._run(core.open(cookie)) if cookie else {}
+        self._expires: int | None = data.pop(EXPIRES, None)
+        self._sent_expires = self._expires
+        self._ended = self._logging_in = False
+        super().__init__(data)
+        self.new = core.token is None
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        super().__setitem__(key, value)
+        # Flask-Login sets this key just before its signal, whose receivers run in any order.
+        self._logging_in |= key == "_id" and self._remember_me is not None
+
+    @property
+    def sid(self) -> str:
+        """The id in the response's cookie, unless a login, `renew` or `clear` follows."""
+        core = self._opened()
+        if core.token is None or self._logging_in or core.names_new_user(self):
+            return core.next_token(core.store.user_of(self))
+        return core.token
+
+    def renew(self) -> None:
+        """Saves the session under a new id. A login does that by itself."""
+        if self._core.token is None:
+            self._core.detach()
+        if self._is_worth_storing():
+            with self._reverting(Exception):
+                self._write(self._core.renew, new_cookie=True)
+
+    def clear(self) -> None:
+        """Ends the session. Where no cookie can be sent, its id goes on as an empty visitor's."""
+        core = self._opened()
+        if core.can_send_cookie or core.token is None:
+            self._room._run(core.logout())
+            self._drop()
+        else:
+            self._replace({})
+            self.save()
+
+    def save(self) -> None:
+        """Saves at once, so that the view can catch SessionLimit, Revoked or NoSession."""
+        if self._is_worth_storing():
+            self._commit(force=self.modified)
+
+    def increment(self, key: str, by: int = 1) -> int:
+        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        self._commit()
+        self[key] = value = self._room._run(self._core.increment(key, by))
+        return value
+
+    def _commit(self, force: bool = False) -> None:
+        with self._reverting(SessionLimit, Revoked, CookieNotSendable):
+            self._write(lambda data: self._core.commit(data, force=force),
+                        new_cookie=self._core.names_new_user(self))
+
+    def _login(self) -> None:
+        """If the option `user` finds nobody, the old cookie must not gain the login either."""
+        core, self._logging_in = self._core, False
+        if not (user := core.store.user_of(self)):
+            return self.renew()
+        with self._reverting(Exception):
+            self._write(lambda data: core.login(user, data), new_cookie=True)
+
+    def _logout(self) -> None:
+        try:
+            if not self._core.store.user_of(self):
+                self._write(self._core.logout)
+            if self._core.token:
+                self._commit()
+        except NoSession:
+            self._drop()
+
+    def _is_worth_storing(self) -> bool:
+        return self._core.token is not None or bool(self._data().keys() - {"_permanent"})
+
+    def _data(self) -> Data:
+        """The keys to store. Flask-Login sets `_fresh` and `_remember` while pages only read."""
+        data = {key: value for key, value in self.items()
+                if key != "_remember" and (key not in ("_fresh", "_permanent") or value)}
+        return self._remember_me.storable(data) if self._remember_me else data
+
+    def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False) -> None:
+        # A cookie is prolonged only after a write, which shows that its token is still the newest.
+        app, core, expires = self._app, self._opened(), self._expires
+        if core.can_send_cookie:
+            end = app.session_interface.get_expiration_time(app, self)
+            if end is None:
+                expires = None
+            elif new_cookie or not expires or (
+                    app.session_interface.should_set_cookie(app, self)
+                    and abs(end.timestamp() - expires) > 1 + lifetime(app, self) / 100):
+                expires = int(end.timestamp())
+        core.auth_at = self.auth_at
+        self._room._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
+        self._expires = expires
+
+    @contextlib.contextmanager
+    def _reverting(self, *errors: type[Exception]) -> Iterator[None]:
+        """Flask also saves after an error. The old id must not get what was meant for a new one."""
+        try:
+            yield
+        except errors:
+            data = self._core.stored()
+            self._expires = data.pop(EXPIRES, None)
+            self._replace(data)
+            if has_app_context():
+                g.pop("_login_user", None)
+            raise
+
+    def _replace(self, data: Data) -> None:
+        super().clear()
+        self.update(data)
+        if self._remember_me:
+            self._remember_me.restrict()
+
+    def _opened(self) -> RequestSession:
+        self.accessed = True
+        # Flask-SocketIO adds these attributes after the session is opened, with any transport.
+        if ({"sid", "namespace"} <= vars(self._request).keys()
+                or self._request.environ.get("HTTP_UPGRADE", "").lower() == "websocket"):
+            self._core.can_send_cookie = False
+        return self._core
+
+    def _drop(self) -> None:
+        self._core.detach()
+        self._expires, self._ended = None, True
+        self._replace({})

@@ -1,0 +1,201 @@
+"""Keys, cookies and lifetimes over whole requests, with Django's own middleware."""
+
+import importlib.util
+import itertools
+import unittest
+from datetime import timedelta
+
+from clients import later
+from django.contrib import auth
+from django.contrib.sessions.backends import cached_db, db
+from django.core.cache import cache
+from django.db import transaction
+from django.http import HttpResponse, StreamingHttpResponse
+from django.test import override_settings
+from django.utils import timezone
+from django_site import ANA, BOB, DjangoCase, saved, stored
+
+from cloakroom import CookieNotSendable
+from cloakroom.django import SessionStore, cloakroom
+
+
+class Logins(DjangoCase):
+    def test_receivers_see_the_key_of_the_cookie(self):
+        keys = []
+        for user in (ANA, ANA, BOB):
+            noted = self.visit(lambda request: auth.login(request, user) or request.noted)
+            self.assertEqual(noted, (self.key, True))
+            keys.append(self.key)
+        self.assertEqual([key == keys[0] for key in keys], [True, True, False])
+
+    def test_a_login_without_the_signal_knows_its_key(self):
+        self.fill_cart()
+        old = self.key
+        seen = self.visit(lambda request: request.session.update({auth.SESSION_KEY: "1"})
+                          or request.session.session_key)
+        self.assertEqual((seen, stored(old)), (self.key, {}))
+
+    def test_a_login_can_follow_any_logout_in_one_request(self):
+        for end in (auth.logout, lambda request: request.session.delete(),
+                    lambda request: cloakroom().end_all_devices(ANA.pk)):
+            self.log_in()
+            old = self.key
+            self.visit(lambda request: (request.user.pk, end(request), auth.login(request, ANA)))
+            self.assert_sees(ANA, None)
+            self.assertEqual((stored(old), len(cloakroom().devices(ANA.pk))), ({}, 1))
+
+    def test_a_token_login_makes_no_session(self):
+        self.visit(lambda request: auth.user_logged_in.send(None, request=request, user=ANA))
+        self.assertFalse(self.response.cookies)
+
+    def test_the_old_key_does_not_gain_a_second_factor(self):
+        self.log_in()
+        old = self.key
+        self.visit(lambda request: (request.session.cycle_key(), request.session.update({"2": 1})))
+        self.assertEqual((stored(old), stored(self.key)["2"]), ({}, 1))
+
+    def test_a_reload_does_not_undo_a_logout(self):
+        session = saved(**{auth.SESSION_KEY: "1"})
+        cloakroom().end_all_devices(1)
+        session.load()
+        session.save()
+        self.assertEqual(cloakroom().devices(1), [])
+
+
+class Failures(DjangoCase):
+    def test_a_server_error_undoes_the_login_and_keeps_the_cart(self):
+        self.fill_cart()
+        self.visit(lambda request: auth.login(request, ANA) or 1 / 0, 500)
+        self.assert_sees(None, 3)
+        self.assertEqual(cloakroom().devices(ANA.pk), [])
+        self.log_in()
+        self.visit(lambda request: request.session.cycle_key() or HttpResponse(status=500), 500)
+        self.assert_sees(ANA, 3)
+
+    def test_an_uncaught_refusal_keeps_the_cart(self):
+        self.policy("max", 1, "on-limit", "reject")
+        cloakroom().login(ANA.pk)
+        self.fill_cart()
+        self.log_in(500)
+        self.assert_sees(None, 3)
+
+    def test_an_outage_at_any_command_leaves_a_valid_cookie(self):
+        for spared, executed in itertools.product(range(6), (False, True)):
+            self.visit(auth.logout)
+            self.fill_cart()
+            with self.outage(spared, executed):
+                self.log_in(500)
+            self.log_in()
+            with self.outage(spared % 3, executed):
+                self.visit(lambda request: request.session.cycle_key(), 500)
+            self.assert_sees(ANA, 3)
+            self.assertEqual([each.current for each in cloakroom().devices(1, self.key)], [True])
+
+    def test_a_streamed_body_cannot_replace_the_key(self):
+        def body(request):
+            for call in (request.session.cycle_key, request.session.create,
+                         lambda: auth.login(request, ANA)):
+                self.assertRaises(CookieNotSendable, call)
+            request.session["cart"] += 1
+            yield request.session.save()
+
+        self.fill_cart()
+        list(self.visit(lambda request: StreamingHttpResponse(body(request))))
+        self.assert_sees(None, 4)
+
+    @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
+    async def test_a_websocket_cannot_replace_the_key(self):
+        from channels.auth import AuthMiddlewareStack, login, logout
+        key = saved(cart=3).session_key
+
+        async def consumer(scope, receive, send):
+            with self.assertRaises(CookieNotSendable):
+                await login(scope, ANA)
+            self.assertEqual(await scope["session"].aincrement("cart"), 4)
+            self.assertEqual(stored(key), {"cart": 4})
+            await logout(scope)
+
+        scope = {"type": "websocket", "headers": [(b"cookie", f"sessionid={key}".encode())]}
+        await AuthMiddlewareStack(consumer)(scope, None, None)
+        self.assertEqual(stored(key), {})
+
+
+class Lifetimes(DjangoCase):
+    @override_settings(SESSION_COOKIE_AGE=1000)
+    def test_changes_prolong_a_session_and_reads_do_not(self):
+        for expiry, age in ((None, 1000), (0, 1000), (5000, 5000)):
+            self.log_in()
+            self.visit(lambda request: request.session.set_expiry(expiry))
+            with later(0.8 * age):
+                self.fill_cart()
+            with later(1.6 * age):
+                self.assert_sees(ANA, 3)
+            with later(1.9 * age):
+                self.assert_sees(None, None)
+
+    def test_the_expiry_survives_concurrent_changes(self):
+        slow = saved(cart=3)
+        SessionStore(slow.session_key).increment("count")
+        slow.save()
+        with later(15 * 86400):
+            self.assertFalse(slow.exists(slow.session_key))
+
+    def test_a_change_by_another_client_prolongs_too(self):
+        key = saved(cart=3).session_key
+        cloakroom().set_session(key, {"cart": 4})
+        with later(15 * 86400):
+            self.assertEqual(stored(key), {"cart": 4})
+
+    def test_a_subclass_chooses_the_age(self):
+        class Chosen(SessionStore):
+            def get_session_cookie_age(self):
+                return self.get("days", 1) * 86400
+
+        key = saved(**{auth.SESSION_KEY: "1"}).session_key
+        for days in (2, 90):
+            session = Chosen(key)
+            session["days"] = days
+            session.save()
+            self.assertAlmostEqual(session.devices()[0].deadline, timezone.now() + timedelta(days),
+                                   delta=timedelta(minutes=2))
+
+
+class SwitchFromTheDatabase(DjangoCase):
+    def old_key(self, engine, keep=False):
+        self.policy("tombstone", 0)
+        self.configure(SWITCHED_AT=timezone.now(), KEEP_OLD=keep)
+        old = engine.SessionStore()
+        old.update({auth.SESSION_KEY: "1", "cart": 3})
+        old.save()
+        return old.session_key
+
+    def test_a_session_moves_once(self):
+        for engine, keep in itertools.product((db, cached_db), (False, True)):
+            key = self.old_key(engine, keep)
+            self.assertTrue(SessionStore().exists(key))
+            self.assertEqual(stored(key), {auth.SESSION_KEY: "1", "cart": 3})
+            self.assertEqual(bool(engine.SessionStore(key).load()), keep)
+            cloakroom().logout(key)
+            cache.clear()  # as in another process
+            self.assertEqual((stored(key), engine.SessionStore(key).load()), ({}, {}))
+
+    def test_a_rollback_does_not_let_it_move_again(self):
+        key = self.old_key(db)
+        with transaction.atomic():
+            self.assertTrue(stored(key))
+            transaction.set_rollback(True)
+        cloakroom().logout(key)
+        self.assertEqual(stored(key), {})
+
+    def test_it_keeps_its_expiry(self):
+        key = self.old_key(db)
+        db.SessionStore().model.objects.update(expire_date=timezone.now() + timedelta(1))
+        self.assertTrue(stored(key))
+        with later(2 * 86400):
+            self.assertFalse(stored(key))
+
+    def test_logouts_reach_sessions_that_have_not_moved(self):
+        for end in (SessionStore.delete, lambda _: cloakroom().end_all_devices(1)):
+            key = self.old_key(cached_db)
+            end(SessionStore(key))
+            self.assertEqual((stored(key), cached_db.SessionStore(key).load()), ({}, {}))

@@ -1,0 +1,186 @@
+"""Ids, cookies and remembered logins over whole requests."""
+
+import importlib.util
+import itertools
+import unittest
+from datetime import datetime, timezone
+
+import flask_login
+from clients import later
+from flask import Response, session, stream_with_context
+from flask_login import confirm_login, login_fresh, login_user, logout_user
+from flask_site import FlaskCase, User, who
+
+from cloakroom import CookieNotSendable, NoSession
+
+
+def log_in():
+    return login_user(User("ana"))
+
+
+def remember():
+    return login_user(User("ana"), remember=True)
+
+
+def sees():
+    return who(), session.get("cart")
+
+
+class Ids(FlaskCase):
+    def test_the_sid_is_the_cookie_and_the_old_one_is_dead(self):
+        for action in (lambda: session.update(cart=3), log_in, log_in, confirm_login,
+                       lambda: self.app.session_interface.regenerate(session),
+                       lambda: session.update(_user_id="bob"), lambda: (logout_user(), log_in()),
+                       lambda: (self.room.end_all_devices("ana"), log_in())):
+            old = dict(self.cookies)
+            self.assertEqual(self.visit(lambda: (action(), session.sid))[1],
+                             self.cookies["session"])
+            new, self.cookies = self.cookies, old
+            self.assertEqual(self.visit(sees), (None, None))
+            self.cookies = new
+            self.assertEqual(self.visit(sees)[1], 3)
+
+    def test_receivers_see_the_sid_in_any_order(self):
+        seen = set()
+        for _ in range(30):
+            self.enterContext(flask_login.user_logged_in.connected_to(
+                lambda app, user: seen.add(session.sid)))
+        for _ in range(2):
+            seen.clear()
+            self.visit(log_in)
+            self.assertEqual(seen, {self.cookies["session"]})
+
+    def test_a_login_beside_the_store_s_user_replaces_the_id(self):
+        self.configure(user="account")
+        for data in ({"cart": 3}, {"account": 7}):
+            old = self.visit(lambda: session.update(data) or session.sid)
+            self.visit(log_in)
+            self.assertIsNone(self.room.get_session(old))
+
+    def test_a_change_inside_a_value_is_saved(self):
+        self.visit(lambda: session.update(cart={"tea": [1]}))
+        self.visit(lambda: session["cart"]["tea"].append(2))
+        self.assertEqual(self.visit(sees), (None, {"tea": [1, 2]}))
+
+    def test_without_refreshing_reads_do_not_prolong(self):
+        self.app.config["SESSION_REFRESH_EACH_REQUEST"] = False
+        self.visit(log_in)
+        for days, user in ((30, "ana"), (32, None)):
+            with later(days * 86400):
+                self.assertEqual(self.visit(who), user)
+
+    def test_a_session_transaction(self):
+        browser = self.app.test_client()
+        for name in ("ana", "bob"):
+            with browser.session_transaction() as outside:
+                outside.clear()
+                outside["_user_id"] = name
+        self.assertEqual([len(self.room.devices(name)) for name in ("ana", "bob")], [0, 1])
+
+
+class Failures(FlaskCase):
+    def test_calls_on_an_ended_session_raise(self):
+        def view():
+            self.room.end_all_devices("ana")
+            session["_user_id"] = "ana"
+            for call in (session.save, session.renew, lambda: session.increment("count")):
+                self.assertRaises(NoSession, call)
+        self.visit(log_in)
+        self.visit(view)
+        self.assertEqual(self.room.devices("ana"), [])
+
+    def test_an_outage_at_any_command_leaves_a_valid_cookie(self):
+        self.app.testing, self.app.logger.disabled = False, True
+        for spared, executed in itertools.product(range(3), (False, True)):
+            self.visit(lambda: (session.clear(), session.update(cart=3)))
+            with self.outage(spared, executed):
+                self.visit(log_in)
+            self.assertEqual(self.status, 500)
+            self.visit(log_in)
+            with self.outage(spared, executed):
+                self.visit(lambda: session.renew())
+            self.assertEqual(self.visit(sees), ("ana", 3))
+            self.assertEqual(self.visit(lambda: (session.sid, len(session.devices()))),
+                             (self.cookies["session"], 1))
+
+    def without_a_response(self):
+        for call in (session.renew, log_in, confirm_login, lambda: login_user(User("bob"))):
+            session["second factor"] = True
+            self.assertRaises(CookieNotSendable, call)
+            self.assertEqual((*sees(), session.get("second factor")), ("ana", 3, None))
+        session.increment("cart")
+        logout_user()
+        return "done"
+
+    def test_a_streamed_body_cannot_replace_the_id(self):
+        self.visit(lambda: (session.update(cart=3), log_in()))
+        self.visit(lambda: Response(stream_with_context(self.without_a_response() for _ in "1")))
+        self.assertEqual((self.body, *self.visit(sees)), ("done", None, 4))
+
+    @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
+    def test_a_socket_cannot_replace_the_id(self):
+        from flask_socketio import SocketIO
+        sockets = SocketIO(self.app, manage_session=False)
+        sockets.on_event("try", self.without_a_response)
+        sockets.on_event("clear", lambda: (session.clear(), session.update(cart=0)))
+        sid = self.visit(lambda: (session.update(cart=3), log_in(), session.sid))[2]
+        socket = sockets.test_client(self.app, headers={"Cookie": f"session={sid}"})
+        for event, cart in (("try", 4), ("clear", 0)):
+            socket.emit(event)
+            self.assertEqual(self.visit(sees), (None, cart))
+
+
+class RememberMe(FlaskCase):
+    def test_the_login_is_fresh_until_the_browser_closes(self):
+        self.visit(remember)
+        for proof in ("", "1", "é"):
+            self.visit(lambda: session.renew())
+            self.assertTrue(self.visit(login_fresh))
+            self.cookies["session_fresh"], commands = proof, []
+            with self.tap.calling(commands.append):
+                self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
+            self.assertEqual((commands, self.sent), ([b"SESSION.GET"], []))
+            for action in (lambda: session.renew(), lambda: session.update(_permanent=True)):
+                self.visit(action)
+                self.assertFalse(self.visit(login_fresh))
+            self.visit(lambda: (session.update(_permanent=False), confirm_login()))
+
+    def test_the_next_user_is_not_remembered(self):
+        for between in (logout_user, who):
+            self.visit(lambda: (remember(), between(), login_user(User("bob"))))
+            self.assertNotIn("Expires", "".join(self.sent))
+
+    def test_refreshing_sets_no_second_cookie(self):
+        self.app.config["REMEMBER_COOKIE_REFRESH_EACH_REQUEST"] = True
+        for action in (remember, who):
+            self.visit(action)
+            self.assertNotIn("remember_token", self.cookies)
+
+    def switch(self):
+        self.configure(switched_at=datetime.now(timezone.utc))
+        self.cookies = {"remember_token": self.visit(lambda: flask_login.encode_cookie("ana"))}
+        return dict(self.cookies)
+
+    def test_the_switch_turns_the_second_cookie_into_a_session(self):
+        old = self.switch()
+        self.visit(lambda: None)
+        self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
+        self.assertEqual(list(self.cookies), ["session"])
+        self.assert_cookie_lasts(365)
+        self.room.end_device("ana", self.room.devices("ana")[0].handle)
+        self.cookies |= old
+        self.assertIsNone(self.visit(who))
+        self.room.end_all_devices("ana")
+        self.cookies = old
+        self.assertEqual((self.visit(who), self.cookies), (None, {}))
+
+    def test_the_second_cookie_does_not_outlast_a_logout(self):
+        for logout in (logout_user, lambda: session.clear()):
+            self.switch()
+            self.assertIsNone(self.visit(lambda: (logout(), who()))[1])
+            self.assertEqual((self.visit(who), self.room.devices("ana")), (None, []))
+
+    def test_a_forged_second_cookie_logs_nobody_in(self):
+        for forged in (self.switch()["remember_token"].replace("ana", "bob"), "ana", "ana|é"):
+            self.cookies = {"remember_token": forged}
+            self.assertIsNone(self.visit(who))
