@@ -13,16 +13,7 @@ trait Devices
     /** @return list<Device> the one that was used last comes first */
     public function devices(string|int|null $user = null): array
     {
-        $devices = [];
-        $cursor = '0';
-        do {
-            [$cursor, $page] = $this->callAbout($user, 'LIST', ['CURSOR', $cursor], 'CURRENT') ?? ['0', []];
-            foreach (array_map(Connection::map(...), $page) as $row) {
-                $times = [$row['created'], $row['seen'], $row['deadline'], Connection::map($row['meta'])];
-                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$times);
-            }
-        } while ($cursor !== '0');
-        return $devices;
+        return self::devicesOf($this->current(), $user);
     }
 
     /** Returns whether the user had a device with this handle. */
@@ -54,17 +45,36 @@ trait Devices
     /** @return list<Ended> the newest first */
     public function endedDevices(string|int|null $user = null): array
     {
-        return array_map(self::ended(...), $this->callAbout($user, 'ENDED') ?? []);
+        return array_map(self::ended(...), self::callAbout($this->current(), $user, 'ENDED') ?? []);
     }
 
     /** The session of the request, with a login that is under way saved. */
     abstract private function current(): Session;
 
-    /** Is called before sessions of this user are ended. */
-    abstract private function revoking(string $user): void;
+    /**
+     * Calls `$revoke`, which ends sessions of this user, and returns its result.
+     *
+     * @param \Closure(): int $revoke
+     */
+    abstract private function revoking(string $user, \Closure $revoke): int;
 
     /** Empties the data of the request. */
     abstract private function clear(): void;
+
+    /** @return list<Device> */
+    private static function devicesOf(Session $session, string|int|null $user): array
+    {
+        $devices = [];
+        $cursor = '0';
+        do {
+            [$cursor, $page] = self::callAbout($session, $user, 'LIST', ['CURSOR', $cursor], 'CURRENT') ?? ['0', []];
+            foreach (array_map(Connection::map(...), $page) as $row) {
+                $times = [$row['created'], $row['seen'], $row['deadline'], Connection::map($row['meta'])];
+                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$times);
+            }
+        } while ($cursor !== '0');
+        return $devices;
+    }
 
     /** @param list<string|int> $which */
     private function revoke(string|int|null $user, array $which, ?string $except = null): int
@@ -74,15 +84,13 @@ trait Devices
         if ($user === '') {
             return 0;
         }
-        $this->revoking($user);
-        $count = $this->callAbout($user, 'REVOKE', $which, $except);
-        // A reset of the password ends all sessions and then logs in.
-        $session->began = null;
-        if ($user === $session->user && !$session->site->call('GET', $session->id, 'NODATA')) {
-            $session->destroy();
-            $this->clear();
-        }
-        return $count;
+        return $this->revoking($user, function () use ($session, $user, $which, $except): int {
+            $count = self::callAbout($session, $user, 'REVOKE', $which, $except);
+            if (!$session->survivesRevocation($user)) {
+                $this->clear();
+            }
+            return $count;
+        });
     }
 
     /**
@@ -91,15 +99,19 @@ trait Devices
      * @param list<string|int> $words
      * @param string|null $own the option that takes the id of this session
      */
-    private function callAbout(string|int|null $user, string $command, array $words = [], ?string $own = null): mixed
-    {
-        $session = $this->current();
+    private static function callAbout(
+        Session $session,
+        string|int|null $user,
+        string $command,
+        array $words = [],
+        ?string $own = null,
+    ): mixed {
         $user = (string) ($user ?? $session->user);
         if ($own !== null && $user === $session->user) {
             array_push($words, $own, $session->id);
         }
         $site = $session->site;
-        return $user === '' ? null : $site->connection->call("SESSION.$command", $site->namespace, $user, ...$words);
+        return $user === '' ? null : $site->connection->call(["SESSION.$command", $site->namespace, $user, ...$words]);
     }
 
     /** @param list<mixed> $reply */

@@ -5,17 +5,19 @@ declare(strict_types=1);
 namespace Cloakroom;
 
 use Cloakroom\Internal\Connection;
-use Cloakroom\Internal\Cookie;
-use Cloakroom\Internal\NativeFormat;
+use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
+use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\Format;
+use Cloakroom\Native\Request;
+use Cloakroom\Native\Visit;
 
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
  *
- * PHP chooses an id before it knows the user, and cannot be told another. So the handler has the last word on the
- * cookie. It also works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it.
+ * The handler works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it.
  */
 final class SessionHandler implements
     \SessionHandlerInterface,
@@ -24,20 +26,12 @@ final class SessionHandler implements
 {
     use Devices;
 
+    /** Strict mode is on only because a handler has turned it on, so the application may choose ids. */
+    private static bool $forcedStrict = false;
+
     private readonly Site $site;
-    private Session $session;
-    /** What session_id() answers. */
-    private ?string $phpId = null;
-    /** The last result of create_sid(). */
-    private ?string $madeId = null;
-    /** The id for which validateId() has asked the server, so that read() need not. */
-    private ?string $askedId = null;
-    /** An error that could not be thrown where it happened. */
-    private ?\Throwable $failure = null;
-    private bool $open = false;
-    /** The application has chosen a lifetime in this request. */
-    private bool $retimed = false;
-    private mixed $request = null;
+    private readonly AfterDestructors $lastSave;
+    private Request $request;
 
     /**
      * @param string|\Closure(array<mixed>): mixed $user the key of the user in `$_SESSION`, or a function that finds it
@@ -45,6 +39,7 @@ final class SessionHandler implements
      * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
      * @param int $grace the seconds for which the old id of a user works after session_regenerate_id()
      * @param bool $chooseIds false where a framework sets the cookie from session_id()
+     * @param int $buffer how many bytes of output are held back while the session is open
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
@@ -54,6 +49,7 @@ final class SessionHandler implements
         ?\Closure $meta = null,
         int $grace = 30,
         private readonly bool $chooseIds = true,
+        private readonly int $buffer = 1 << 20,
     ) {
         $old = new Connection(static fn () => $takeover->redis ?? $redis);
         $this->site = new Site(
@@ -65,44 +61,44 @@ final class SessionHandler implements
                 + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''],
             error_log(...),
             $grace,
-            $takeover ? new OldKeys($takeover, $old, NativeFormat::decode(...)) : null,
+            $takeover ? new OldKeys($takeover, $old, Format::decode(...)) : null,
         );
-        $this->session = new Session($this->site);
+        // Only in strict mode does PHP let a handler replace an unknown id.
+        if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
+            self::$forcedStrict = ini_set('session.use_strict_mode', '1') !== false;
+        }
+        // Early, so that a header callback of the application replaces ours.
+        $this->request();
     }
 
     /** "Remember me": the session and its cookie last this long. */
     public function rememberFor(int $seconds): void
     {
-        $this->opened()->chooseLifetime($seconds);
-        $this->retimed = true;
+        $this->opened()->rememberFor($seconds);
     }
 
     /** After a password check of the user who is logged in: a new id, and a new absolute end. */
     public function reauth(): void
     {
-        $this->opened()->reauth = true;
-        session_regenerate_id();
+        $this->opened()->reauth();
     }
 
     /** Adds to the integer `$_SESSION[$key]` so that requests at the same time all count. Returns the sum. */
     public function increment(string $key, int $amount = 1): int
     {
-        $sum = $this->opened()->increment($_SESSION, $key, $amount);
+        $sum = $this->opened()->session->increment($key, $_SESSION[$key] ?? null, $amount);
         return $_SESSION[$key] = $sum ?? ($_SESSION[$key] ?? 0) + $amount;
     }
 
     public function open(string $path, string $name): bool
     {
-        // A worker that serves many requests may keep its handler.
-        if ($this->request !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null)) {
-            $this->request = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
-            $this->phpId = $this->madeId = $this->askedId = $this->failure = null;
-            [$this->session, $this->retimed] = [new Session($this->site), false];
-        }
-        if ($this->ownsCookie()) {
-            // Without any output, PHP calls back when it has no autoloaders any more.
-            class_exists(Cookie::class);
-            header_register_callback($this->beforeHeaders(...));
+        if (!self::calledBy('session_regenerate_id')) {
+            $request = $this->request();
+            // A command-line worker need not mark where a request begins, so each start may be another browser's.
+            if (PHP_SAPI === 'cli' && !self::calledBy('session_reset')) {
+                $request->visits = [];
+            }
+            [$request->givenId, $request->visit] = [session_id(), null];
         }
         return true;
     }
@@ -110,52 +106,57 @@ final class SessionHandler implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName
     public function create_sid(): string
     {
-        return $this->madeId = $this->session->makeId(self::renewing() ? $_SESSION : []);
+        $visit = $this->request->visit;
+        return match (true) {
+            self::calledBy('session_regenerate_id') => $visit->session->makeId($visit->user()),
+            $this->request->givenId !== null => $visit?->id() ?? Ids::make(),
+            default => $this->request->createdId = Ids::make(),
+        };
     }
 
     public function validateId(string $id): bool
     {
-        if ($id === $this->phpId) {
-            return $this->session->id === null ? $this->session->nextId !== null : $this->find($id);
+        // Except at the start, PHP asks whether a new id collides.
+        if ($id !== $this->request->givenId) {
+            return false;
         }
-        return $id !== $this->madeId && !self::renewing() && $this->find($id);
+        $visit = $this->request->visit = $this->find($id);
+        // PHP would answer an exception here with a new cookie, so read() throws it.
+        return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
     }
 
     public function read(string $id): string
     {
-        if (self::renewing()) {
-            // The id changes with the next save, when it is known whether this is a login.
-            $this->phpId = $this->session->nextId = $id;
+        $request = $this->request;
+        if (self::calledBy('session_regenerate_id')) {
+            ($request->visits[$id] = $request->visit)->takeId($id);
             return '';
         }
-        if ($id === $this->phpId && $this->ownsCookie()) {
-            // PHP sends the cookie again when a request opens its session again. By now it may be an old one.
-            Cookie::withdraw();
+        [$madeByPhp, $request->givenId] = [$id !== ($request->givenId ?? $id), null];
+        $visit = $request->visit ??= $madeByPhp ? $this->newVisit(null) : $this->find($id);
+        if ($madeByPhp && !$visit->session->stored) {
+            $visit->session->id = $id;
         }
-        try {
-            $this->load($id);
-            $_SESSION = $this->session->data();
-        } catch (\Throwable $e) {
-            if ($this->ownsCookie() && $this->session->id === null) {
-                Cookie::withdraw();
-            }
-            throw $e;
+        $visit->start($id);
+        $request->visits[$id] = $visit;
+        if ($this->chooseIds && $visit->cookie->canSend()) {
+            $request->holdOutput($this->buffer);
         }
-        $this->open = true;
+        // Pages change $_SESSION in destructors, which PHP runs after it has closed a handler like this one.
+        $this->lastSave ??= new AfterDestructors(fn () => $this->request->visit?->open && $this->save(true));
         // The other formats add what is returned to $_SESSION. This one replaces it.
         return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
     public function write(string $id, string $data): bool
     {
-        if (!self::renewing()) {
-            $this->open = false;
-            try {
-                $this->throwFailure();
-                $this->save();
-            } finally {
-                $this->settleCookie();
-            }
+        $visit = $this->request->visit;
+        if (self::calledBy('session_regenerate_id')) {
+            $visit->leaveId(delete: false);
+        } elseif ($visit?->open) {
+            $atShutdown = self::isShutdown();
+            $this->save($atShutdown);
+            $visit->open = $atShutdown;
         }
         return true;
     }
@@ -167,18 +168,22 @@ final class SessionHandler implements
 
     public function destroy(string $id): bool
     {
-        if (!self::renewing()) {
-            $this->open = false;
-            $this->session->destroy();
-        }
+        $visit = $this->request->visit;
+        match (true) {
+            self::calledBy('session_regenerate_id') => $visit->leaveId(delete: true),
+            $id === $visit?->phpId => $visit->destroy(),
+            default => $this->site->destroy($id),
+        };
         return true;
     }
 
     public function close(): bool
     {
-        if (!self::renewing()) {
-            $this->open = false;
-            $this->settleCookie();
+        if (!self::calledBy('session_regenerate_id', 'session_destroy') && !self::isShutdown()) {
+            if ($this->request->visit?->open) {
+                $this->request->visit->abort();
+            }
+            $this->request->releaseOutput();
         }
         return true;
     }
@@ -188,157 +193,112 @@ final class SessionHandler implements
         return 0;
     }
 
-    /** session_regenerate_id() makes the same calls as the end of one session and the start of another. */
-    private static function renewing(): bool
+    /** Reads the session of an id that came from the client or from the application. */
+    private function find(string $id): Visit
     {
-        $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8), 'function');
-        return in_array('session_regenerate_id', $callers, true);
-    }
-
-    /** PHP answers an exception in validateId() with a new cookie. So read() throws it. */
-    private function find(string $id): bool
-    {
-        $this->askedId = $id;
+        $valid = preg_match('/^[\w,-]{22,256}$/D', $id);
+        $known = $this->request->visits[$id] ?? null;
+        $visit = $known ?? $this->newVisit($valid ? $id : null);
+        [$session, $old] = [$visit->session, $this->site->oldKeys];
         try {
-            $stored = $this->begin($id);
-            [$session, $old] = [$this->session, $this->site->oldKeys];
-            return $stored !== null
-                && ($session->load($stored) || ($old && ($old->exists($stored) || $session->load($stored))));
+            if ($known || !$valid) {
+                $session->stored && $session->open($session->id);
+            } elseif (!$session->open($id)) {
+                $visit->hasOldKey = $old?->exists($id) ?? false;
+                // Another request may just have moved the old key.
+                if (!$visit->hasOldKey && !($old && $session->open($id)) && $this->isOwnId($id)) {
+                    $visit = $this->newVisit(null);
+                    $visit->session->id = $id;
+                }
+            }
+            $this->request->visits[$id] = $visit;
         } catch (StoreException $e) {
-            $this->failure = $e;
-            return true;
+            $visit->failure = $e;
+        }
+        return $visit;
+    }
+
+    /** Whether the application has made this id, as in `session_id(session_create_id())`. */
+    private function isOwnId(string $id): bool
+    {
+        return $id === $this->request->createdId
+            || ((self::$forcedStrict || !self::isStrict()) && !$this->request->mayContain($id));
+    }
+
+    private function newVisit(?string $origin): Visit
+    {
+        return new Visit(new Session($this->site, $origin), $this->chooseIds);
+    }
+
+    /** An error that the page cannot catch, or does not, gives the status 500. */
+    private function save(bool $atShutdown): void
+    {
+        $this->request->visit->open = false;
+        try {
+            $this->request->visit->save();
+        } catch (\Throwable $e) {
+            if ($atShutdown) {
+                Request::fail();
+            } elseif (PHP_SAPI !== 'cli') {
+                register_shutdown_function(Request::failAfterFatalError(...));
+            }
+            throw $e;
         }
     }
 
-    private function load(string $id): void
+    /** A worker that serves many requests may keep its handler. */
+    private function request(): Request
     {
-        [$asked, $this->askedId] = [$this->askedId === $id, null];
-        $this->throwFailure();
-        $stored = $this->begin($id, $asked);
-        if ($stored !== null && !($asked ? $this->session->id !== null : $this->session->load($stored))) {
-            $this->session->takeOver($stored);
-        }
-        [$again, $this->phpId] = [$id === $this->phpId, $id];
-        if ($this->session->id !== null) {
-            return;
-        }
-        if ($again && $stored !== null) {
-            $this->session->lost = !$this->ownsCookie();
-        } elseif ($id === $this->madeId || !$this->ownsCookie()) {
-            // Other ids are not used: a tombstone would refuse the data, and somebody may have planted them.
-            $this->session->nextId ??= $id;
-        }
-    }
-
-    /** Returns the id under which the server may have the session that PHP calls `$id`. */
-    private function begin(string $id, bool $begun = false): ?string
-    {
-        if ($id === $this->phpId) {
-            return $this->session->id;
-        }
-        if ($id === $this->madeId) {
-            $this->session->forget();
-            return null;
-        }
-        $valid = preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null;
-        if (!$begun) {
-            [$this->session, $this->phpId] = [new Session($this->site, $valid), null];
-        }
-        return $valid;
-    }
-
-    private function save(): void
-    {
-        // "Remember me" as it is usually written: the cookie gets a longer life than the session has.
-        [, $age] = Cookie::pending();
-        if (!$this->retimed && !$this->session->hasChosenLifetime() && $age > $this->session->lifetime() + 1) {
-            $this->session->chooseLifetime($age);
-        }
-        $this->session->save($_SESSION ?? [], $this->ownsCookie());
-    }
-
-    private function opened(): Session
-    {
-        return $this->open ? $this->session : throw new \LogicException('The session is not open');
-    }
-
-    private function ownsCookie(): bool
-    {
-        return $this->chooseIds && filter_var(ini_get('session.use_cookies'), FILTER_VALIDATE_BOOL) && !headers_sent();
-    }
-
-    /** Output begins. If the cookie depends on a save, that cannot wait until the session is closed. */
-    private function beforeHeaders(): void
-    {
-        $session = $this->session;
-        if ($this->open) {
-            try {
-                if ($session->id === null || $session->nextId !== null || $this->loggingIn()) {
-                    $this->save();
-                }
-                if ($session->id === null) {
-                    // The page may still store something.
-                    Cookie::send($session->nextId ??= $session->makeId([]), null);
-                    return;
-                }
-            } catch (\Throwable $e) {
-                $this->failure = $e;
-                http_response_code(500);
+        if (!isset($this->request) || $this->request->isOver()) {
+            $this->request = new Request();
+            if (PHP_SAPI !== 'cli' && !headers_sent()) {
+                header_register_callback($this->request->beforeHeaders(...));
             }
         }
-        $this->settleCookie();
+        return $this->request;
     }
 
-    /** Lets the response name the session that the server has, or none. */
-    private function settleCookie(): void
+    private function opened(): Visit
     {
-        $session = $this->session;
-        if (!$this->ownsCookie() || $this->phpId === null) {
-            return;
-        }
-        [$pending] = Cookie::pending();
-        if ($session->id === null || $session->lost) {
-            Cookie::withdraw();
-        } elseif ($this->retimed || ($pending ?? $session->origin) !== $session->id || $this->renewedRemembered()) {
-            Cookie::send($session->id, $session->hasChosenLifetime() ? $session->lifetime() : null);
-        }
-    }
-
-    /** PHP's own cookie for a new id knows nothing of rememberFor(). */
-    private function renewedRemembered(): bool
-    {
-        return $this->session->hasChosenLifetime() && Cookie::pending()[0] !== null;
-    }
-
-    private function loggingIn(): bool
-    {
-        return $this->open && !in_array($this->site->userOf($_SESSION ?? []), ['', $this->session->user], true);
-    }
-
-    private function throwFailure(): void
-    {
-        [$failure, $this->failure] = [$this->failure, null];
-        if ($failure !== null) {
-            throw $failure;
-        }
+        $visit = $this->request()->visit;
+        return $visit?->open ? $visit : throw new \LogicException('The session is not open');
     }
 
     private function current(): Session
     {
-        if ($this->loggingIn()) {
-            $this->save();
-        }
-        return $this->session;
+        $visit = $this->request()->visit;
+        $visit?->saveLogin();
+        return $visit->session ?? new Session($this->site);
     }
 
-    private function revoking(string $user): void
+    private function revoking(string $user, \Closure $revoke): int
     {
+        return $revoke();
     }
 
     private function clear(): void
     {
-        $_SESSION = [];
-        // Where the id cannot be changed, there is nothing left to write to.
-        $this->session->lost = !$this->ownsCookie();
+        $this->request->visit->clear();
+    }
+
+    private static function isStrict(): bool
+    {
+        return filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL);
+    }
+
+    /** Whether PHP closes the session because the script has ended. */
+    private static function isShutdown(): bool
+    {
+        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS);
+        $first = end($frames);
+        $isHandler = isset($first['class']) && is_a($first['class'], \SessionHandlerInterface::class, true);
+        return !isset($first['file']) && ($isHandler || $first['function'] === 'session_write_close');
+    }
+
+    /** Only the stack tells session_regenerate_id() from the end of one session and the start of another. */
+    private static function calledBy(string ...$functions): bool
+    {
+        $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8), 'function');
+        return (bool) array_intersect($functions, $callers);
     }
 }

@@ -7,13 +7,16 @@ namespace Cloakroom;
 /** The store has refused a command, or has not answered. */
 final class StoreException extends \RuntimeException
 {
-    /** The first word of the server's error, such as `SESSLIMIT`. Empty if the connection has failed. */
+    /**
+     * The first word of the server's error, such as `SESSLIMIT`. It is `NOCOOKIE` if a change needs a cookie that
+     * cannot be sent, and empty if the connection has failed.
+     */
     public readonly string $reason;
 
     public function __construct(string $message, ?\Throwable $previous = null)
     {
         parent::__construct($message, 0, $previous);
-        $this->reason = preg_match('/^[A-Z]+(?= |$)/', $message, $word) ? $word[0] : '';
+        $this->reason = preg_match('/^(?!SSL )[A-Z]{2,}(?= |$)/', $message, $word) ? $word[0] : '';
     }
 
     /** Whether the reason is one of these. */

@@ -7,6 +7,7 @@ use Illuminate\Support\Facades\Auth;
 use Illuminate\Support\Facades\Route;
 
 require __DIR__ . '/bootstrap.php';
+require __DIR__ . '/calls.php';
 
 Route::middleware('web')->get('/{path}', static function (Request $request, string $path) use ($mode): mixed {
     $session = $request->session();
@@ -18,6 +19,8 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
         return new Illuminate\Http\Response('', 501);
     }
     switch ($path) {
+        case 'calls':
+            return array_map(static fn (array $call) => call(...$call), json_decode($request->query('calls'), true));
         case 'me':
             $keys = ['cart', 'lang', 'flash', 'count'];
             return ['user' => $user] + $session->only($keys) + array_fill_keys($keys, null);
@@ -60,4 +63,4 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
     return new stdClass();
 });
 
-$kernel->terminate($request, $kernel->handle($request)->send());
+PHP_SAPI === 'cli' ? require __DIR__ . '/worker.php' : $kernel->terminate($request, $kernel->handle($request)->send());

@@ -16,6 +16,7 @@ require 'Predis/autoload.php';
 require getenv('AUTOLOAD');
 
 $mode = getenv('STORE_MODE');
+$timeout = (getenv('STORE_TIMEOUT_MS') ?: 4000) / 1000;
 $takeover = ['since' => getenv('SWITCHED_AT'), 'keep' => $mode === 'keep'];
 
 $app = new Illuminate\Foundation\Application(getcwd());
@@ -25,7 +26,7 @@ $app->instance('config', new Illuminate\Config\Repository([
     'app' => ['key' => str_repeat('k', 32), 'cipher' => 'AES-256-CBC'],
     'auth' => [
         'defaults' => ['guard' => 'web'],
-        'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
+        'guards' => array_fill_keys(['web', 'admin'], ['driver' => 'session', 'provider' => 'users']),
         'providers' => ['users' => ['driver' => 'anybody']],
     ],
     'cache' => ['default' => 'redis', 'prefix' => 'shop_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
@@ -33,11 +34,11 @@ $app->instance('config', new Illuminate\Config\Repository([
         'client' => getenv('STORE_CLIENT'),
         'options' => ['prefix' => 'shop_database_'],
         'default' => ['host' => '127.0.0.1', 'port' => (int) getenv('STORE_PORT'), 'timeout' => 4]
-            + ['read_timeout' => 4, 'read_write_timeout' => 4],
+            + ['read_timeout' => $timeout, 'read_write_timeout' => $timeout],
     ]],
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'session' => [
-        'driver' => $mode === 'plain' ? 'redis' : 'cloakroom',
+        'driver' => in_array($mode, ['plain', 'usual'], true) ? 'redis' : 'cloakroom',
         'cloakroom' => ['namespace' => getenv('STORE_NAMESPACE')]
             + (in_array($mode, ['keep', 'move'], true) ? ['takeover' => $takeover] : []),
         'lifetime' => 14 * 1440,

@@ -12,12 +12,15 @@ set_error_handler(static function (int $level, string $message, string $file, in
 
 function connect(string $client, int $port): Redis|Predis\Client
 {
+    [$timeout, $persistent] = [getenv('STORE_TIMEOUT_MS') / 1000, (bool) getenv('PERSISTENT')];
     if ($client === 'predis') {
         require_once 'Predis/autoload.php';
-        return new Predis\Client(['host' => '127.0.0.1', 'port' => $port, 'timeout' => 4, 'read_write_timeout' => 4]);
+        $options = ['timeout' => 4, 'read_write_timeout' => $timeout, 'persistent' => $persistent];
+        return new Predis\Client(['host' => '127.0.0.1', 'port' => $port] + $options);
     }
+    ini_set('redis.pconnect.echo_check_liveness', '0');
     $redis = new Redis();
-    $redis->connect('127.0.0.1', $port, 4, null, 0, 4);
+    $redis->{$persistent ? 'pconnect' : 'connect'}('127.0.0.1', $port, 4, null, 0, $timeout);
     return $redis;
 }
 
@@ -31,7 +34,7 @@ foreach ($variant as $word) {
 ini_set('session.cookie_lifetime', (string) (14 * 86400));
 
 $store = null;
-if ($mode === 'plain') {
+if ($mode === 'plain' || $mode === 'usual') {
     ini_set('session.save_handler', 'redis');
     ini_set('session.save_path', "tcp://127.0.0.1:$port?timeout=4&read_timeout=4");
     ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
@@ -49,6 +52,10 @@ if (isset($_GET['gate'])) {
 $path = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
 $answer = new stdClass();
 switch ($path) {
+    case '/calls':
+        require __DIR__ . '/calls.php';
+        $answer = array_map(static fn (array $call): mixed => call(...$call), json_decode($_GET['calls'], true));
+        exit(json_encode($answer, JSON_PRESERVE_ZERO_FRACTION));
     case '/me':
         foreach (['user', 'cart', 'lang', 'flash', 'count'] as $key) {
             $answer->$key = $_SESSION[$key] ?? null;
@@ -61,8 +68,8 @@ switch ($path) {
         unset($_SESSION[$_GET['key']]);
         break;
     case '/login':
-        session_regenerate_id(true);
         $_SESSION['user'] = $_GET['user'];
+        session_regenerate_id(true);
         if (isset($_GET['remember'])) {
             $seconds = (int) $_GET['remember'];
             $store ? $store->rememberFor($seconds) : setcookie(session_name(), session_id(), time() + $seconds, '/');

@@ -17,24 +17,44 @@ final class Connection
     {
     }
 
-    /** Returns null for nil, and throws for every error. */
-    public function call(string|int ...$words): mixed
+    /**
+     * Returns null for nil, and throws for every error.
+     *
+     * The application shares the connection, and may have left a reply unread. So unless `$expected` recognizes the
+     * reply, an ECHO checks that replies and commands are in step.
+     *
+     * @param list<string|int> $words
+     * @param (\Closure(mixed): bool)|null $expected
+     */
+    public function call(array $words, ?\Closure $expected = null): mixed
     {
-        $words = array_map(strval(...), $words);
         try {
             $redis = ($this->client)();
-            if ($redis instanceof \Redis) {
-                return PhpRedis::call($redis, $words);
+            $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
+            $reply = $client->send(array_map(strval(...), $words));
+            if (!$expected?->__invoke($reply) && !self::isInStep($client)) {
+                throw new StoreException('The connection had an unread reply');
             }
-            $reply = $redis->executeRaw($words, $failed);
-        } catch (\RedisException | \Predis\PredisException $e) {
-            $failure = new StoreException($e->getMessage(), $e);
-            if ($failure->is('')) {
-                $this->discard?->__invoke();
-            }
-            throw $failure;
+        } catch (\Throwable $e) {
+            ($client ?? null)?->reset();
+            $this->discard?->__invoke();
+            throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
-        return $failed ? throw new StoreException($reply) : $reply;
+        return $reply instanceof StoreException ? throw $reply : $reply;
+    }
+
+    /**
+     * Sends an idempotent command, and sends it again if its outcome is unknown.
+     *
+     * @param list<string|int> $words
+     */
+    public function callWithRetry(array $words): mixed
+    {
+        try {
+            return $this->call($words);
+        } catch (StoreException $e) {
+            return $e->is('', 'UNCERTAIN') ? $this->call($words) : throw $e;
+        }
     }
 
     /**
@@ -59,5 +79,12 @@ final class Connection
             array_push($words, $name, $value);
         }
         return $words;
+    }
+
+    /** An account that may not send ECHO gets an error that names the command. */
+    private static function isInStep(PhpRedis|Predis $client): bool
+    {
+        $reply = $client->send(['ECHO', $nonce = bin2hex(random_bytes(8))]);
+        return $reply instanceof StoreException ? stripos($reply->getMessage(), "'echo'") !== false : $reply === $nonce;
     }
 }

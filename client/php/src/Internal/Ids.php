@@ -28,7 +28,13 @@ final class Ids
         return $id;
     }
 
-    public static function slot(string $key): int
+    /** Tells ids apart without revealing them. */
+    public static function digest(string $id): string
+    {
+        return '#' . substr(base64_encode(hash('sha256', $id, true)), 0, 11);
+    }
+
+    private static function slot(string $key): int
     {
         return self::crc(preg_match('/^[^{]*\{([^}]+)\}/', $key, $tag) ? $tag[1] : $key) & 0x3fff;
     }

@@ -22,20 +22,20 @@ final class OldKeys
 
     public function exists(string $id): bool
     {
-        return $this->connection->call('EXISTS', $this->takeover->prefix . $id) === 1;
+        return $this->connection->call(['EXISTS', $this->takeover->prefix . $id]) === 1;
     }
 
     /** @return array<mixed> the data, if the session has not been moved yet */
     public function read(string $id): array
     {
-        $text = $this->connection->call('GET', $this->takeover->prefix . $id);
-        return !$text || $this->connection->call('EXISTS', $this->mark($id)) ? [] : ($this->decode)($text);
+        $text = $this->connection->call(['GET', $this->takeover->prefix . $id]);
+        return !$text || $this->connection->call(['EXISTS', $this->mark($id)]) ? [] : ($this->decode)($text);
     }
 
     public function moved(string $id, int $lifetime): void
     {
         if ($this->takeover->keep) {
-            $this->connection->call('SET', $this->mark($id), 1, 'EX', $lifetime + self::STAGE_SECONDS);
+            $this->connection->call(['SET', $this->mark($id), 1, 'EX', $lifetime + self::STAGE_SECONDS]);
         } else {
             $this->delete($id);
         }
@@ -43,7 +43,7 @@ final class OldKeys
 
     public function delete(string $id): void
     {
-        $this->connection->call('DEL', $this->takeover->prefix . $id);
+        $this->connection->call(['DEL', $this->takeover->prefix . $id]);
     }
 
     private function mark(string $id): string

@@ -6,41 +6,57 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal phpredis leaves the socket open when rawCommand() times out, so the next command gets the late reply. */
+/** @internal Sends commands with phpredis, which leaves the socket open when rawCommand() times out. */
 final class PhpRedis
 {
     /** @var \WeakMap<\Redis, int> closed connections whose database has yet to be selected again */
-    private static \WeakMap $databases;
+    private static \WeakMap $unselected;
+
+    private readonly int $database;
+
+    public function __construct(private readonly \Redis $redis)
+    {
+        self::$unselected ??= new \WeakMap();
+        $this->database = (int) $redis->getDbNum();
+    }
 
     /**
-     * Sends a command, and closes the connection unless the whole reply arrives.
+     * Returns an error reply as a StoreException, and throws if the connection fails.
      *
      * @param list<string> $words
      */
-    public static function call(\Redis $redis, array $words): mixed
+    public function send(array $words): mixed
     {
-        self::$databases ??= new \WeakMap();
-        $database = (int) $redis->getDbNum();
+        $this->reselect();
+        return $this->exchange($words);
+    }
+
+    /** Drops all unread replies. close() also takes a persistent connection out of the pool. */
+    public function reset(): void
+    {
+        if ($this->database !== 0) {
+            self::$unselected[$this->redis] = $this->database;
+        }
         try {
-            self::reselect($redis);
-            return self::send($redis, $words);
-        } catch (\RedisException $e) {
-            self::reset($redis, $database);
-            throw $e;
+            $this->redis->close();
+            $this->reselect();
+        } catch (\RedisException) {
+            // The next command tries again.
         }
     }
 
     /** @param list<string> $words */
-    private static function send(\Redis $redis, array $words): mixed
+    private function exchange(array $words): mixed
     {
+        $redis = $this->redis;
         $timeout = $redis->getReadTimeout() ?: (float) ini_get('default_socket_timeout');
         $redis->clearLastError();
         $start = hrtime(true);
         try {
             $reply = $redis->rawCommand(...$words);
         } catch (\RedisException $e) {
-            $isErrorReply = !(new StoreException($e->getMessage()))->is('');
-            $reply = $isErrorReply && $redis->getLastError() !== null ? false : throw $e;
+            $error = new StoreException($e->getMessage(), $e);
+            return $error->is('') ? throw $e : $error;
         }
         // A reply that breaks off within a line comes back as null, or as the part that has arrived.
         if ($reply === null || ($timeout > 0 && (hrtime(true) - $start) / 1e9 >= $timeout - 0.001)) {
@@ -49,36 +65,22 @@ final class PhpRedis
         if ($reply !== false) {
             return $reply;
         }
+        // phpredis throws for most errors, but returns false for ERR, as it does for nil.
         $error = $redis->getLastError();
-        return $error === null ? null : throw new StoreException(rtrim($error));
-    }
-
-    /** close() also takes a persistent connection out of the pool. */
-    private static function reset(\Redis $redis, int $database): void
-    {
-        if ($database !== 0) {
-            self::$databases[$redis] = $database;
-        }
-        try {
-            $redis->close();
-            self::reselect($redis);
-        } catch (\RedisException) {
-            // The next command tries again.
-        }
+        return $error === null ? null : new StoreException(rtrim($error));
     }
 
     /** After close(), phpredis 5 reconnects to database 0. */
-    private static function reselect(\Redis $redis): void
+    private function reselect(): void
     {
-        if (!isset(self::$databases[$redis])) {
-            return;
-        }
         try {
-            self::send($redis, ['SELECT', (string) self::$databases[$redis]]);
+            $database = self::$unselected[$this->redis] ?? null;
+            if ($database && !$this->exchange(['SELECT', "$database"]) instanceof StoreException) {
+                unset(self::$unselected[$this->redis]);
+            }
         } catch (\RedisException $e) {
-            $redis->close();
+            $this->redis->close();
             throw $e;
         }
-        unset(self::$databases[$redis]);
     }
 }

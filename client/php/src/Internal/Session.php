@@ -6,55 +6,62 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal The session of one request. It remembers what the server has, and sends the difference. */
+/**
+ * @internal The session of one request, without a framework.
+ *
+ * Each call has had its effect on the server when it returns. The caller owns the data, and passes them in; only the
+ * difference is sent. After an exception, `$id` and `$user` still describe the session.
+ */
 final class Session
 {
-    /** The field for a lifetime that was chosen for this session. The application does not see it. */
-    private const LIFETIME = '_cloakroom_lifetime';
-    private const MAX_SECONDS = 315360000;
-
-    /** The id under which the server has the session. */
-    public ?string $id = null;
-    /** The id that the next save is to give it. */
-    public ?string $nextId = null;
-    /** That renewal follows a password check. */
-    public bool $reauth = false;
+    /** The id under which the session is stored, or will be. */
+    public string $id;
+    public bool $stored = false;
     /** Who is logged in, according to the server. */
     public string $user = '';
-    /** The session ended while this request had it. Nothing of it may be saved any more. */
+    /** The session ended while this request had it, so writes are dropped. */
     public bool $lost = false;
+    /** Another request has renewed the id. */
+    public bool $superseded = false;
     /** Another request has written meanwhile, and may have renewed the id. */
     public bool $overtaken = false;
-    /** A login of this request is refused if the user was logged out everywhere after this time. */
-    public ?int $began;
 
+    private Record $record;
     private int $version = 0;
-    /** @var array<string> */
-    private array $fields = [];
-    private ?int $chosenLifetime = null;
+    /** A lifetime that the next write stores. */
+    private ?int $newLifetime = null;
+    /** Once this request has renewed the id: whether it asked to delete the old one. */
+    private ?bool $deletesOld = null;
+    /** A login is refused if the user was logged out everywhere after this time. */
+    private ?int $began;
 
     /** @param string|null $origin the id that came with the request */
-    public function __construct(public readonly Site $site, public ?string $origin = null)
+    public function __construct(public readonly Site $site, public readonly ?string $origin = null)
     {
         $this->began = (int) ceil(microtime(true) * 1000);
+        $this->reset();
     }
 
-    /** Reads the session from the server, and says whether there is one. */
-    public function load(string $id): bool
+    /** Reads the session, and returns whether it exists. An unknown id is never adopted. */
+    public function open(string $id): bool
     {
-        $reply = $this->site->call('GET', $id, 'BRIEF');
-        $this->forget();
-        if ($reply) {
-            [$this->id, $this->user, $this->version] = [$id, $reply[0], $reply[1]];
-            $fields = Connection::map(array_slice($reply, 2));
-            $decrypt = $this->site->decrypt;
-            $this->fields = $decrypt ? array_filter(array_map($decrypt, $fields), is_string(...)) : $fields;
-            $this->chosenLifetime = (int) ($this->fields[self::LIFETIME] ?? 0) ?: null;
+        $reply = $this->site->call('GET', $id, ['BRIEF'], function (mixed $reply) use ($id, &$record): bool {
+            return ($record = Record::parse($reply, $this->site->codec))?->belongsTo($id) ?? false;
+        });
+        if ($reply !== null && $record === null) {
+            throw new StoreException('The reply is incomplete');
         }
-        return $this->id !== null;
+        $fields = $record?->grace->view($id, $record->fields);
+        if ($fields === null) {
+            $this->reset();
+            return false;
+        }
+        $record->fields = $fields;
+        $this->adopt($id, $reply[0], $reply[1], $record);
+        return true;
     }
 
-    /** After load() has found nothing: moves the session from its plain key, if there is one. */
+    /** After open() has found nothing: moves the session from its plain key, if there is one. */
     public function takeOver(string $id): void
     {
         $old = $this->site->oldKeys;
@@ -63,16 +70,14 @@ final class Session
         }
         if ($data = $old->read($id)) {
             try {
-                $this->put($id, $this->site->userOf($data), $this->encode($data), 'NX', $old->takeover->since);
+                $this->put($id, $this->site->userOf($data), $data, 'NX', $old->takeover->since);
                 $old->moved($id, $this->lifetime());
             } catch (StoreException $e) {
-                if (!$e->is('NOSESSION', 'REVOKED', 'SESSLIMIT')) {
-                    throw $e;
-                }
+                $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT') || throw $e;
             }
         }
         // Also without an old key, which another request may just have moved.
-        if (!$this->load($id)) {
+        if (!$this->open($id)) {
             $old->delete($id);
         }
     }
@@ -80,33 +85,154 @@ final class Session
     /** @return array<mixed> */
     public function data(): array
     {
-        $data = [];
-        foreach (array_diff_key($this->fields, [self::LIFETIME => 0]) as $key => $text) {
-            $value = $text === (string) (int) $text ? (int) $text : @unserialize($text);
-            if ($value !== false || $text === 'b:0;') {
-                $data[$key] = $value;
-            } else {
-                unset($this->fields[$key]);
-            }
-        }
+        $data = $this->site->codec->decode($this->record->fields);
+        $this->record->fields = array_intersect_key($this->record->fields, $data);
         return $this->site->onlyOf($this->user, $data);
     }
 
-    /** @param array<mixed> $data */
-    public function differsFrom(array $data): bool
+    /** A new id in the slot of `$user`, or for a visitor in the slot that the session has. */
+    public function makeId(string $user): string
     {
-        $fields = $this->encode($data);
-        return array_diff_assoc($fields, $this->fields) || array_diff_key($this->fields, $fields);
+        return Ids::make($user !== '' || !$this->stored ? $user : $this->id);
     }
 
-    public function lifetime(): int
+    /**
+     * Stores the changes, or the new session of a visitor.
+     *
+     * @param array<mixed> $data
+     */
+    public function commit(array $data): void
     {
-        return max(1, min($this->chosenLifetime ?? ($this->site->lifetime)(), self::MAX_SECONDS));
+        if (!$this->stored) {
+            $this->create($this->id, '', $data);
+        } elseif (!$this->lost && ($record = $this->draft($this->id, $this->user, $data))->differsFrom($this->record)) {
+            $this->update($record, $this->user);
+        }
     }
 
-    public function hasChosenLifetime(): bool
+    /**
+     * Logs in under `$id`, and ends all earlier ids. Only a visitor's id that this request has made may be kept.
+     *
+     * @param array<mixed> $data
+     */
+    public function login(string $user, array $data, string $id): void
     {
-        return $this->chosenLifetime !== null;
+        $old = $this->stored ? $this->id : null;
+        if ($id === $old) {
+            $this->put($id, $user, $data, 'XX', $this->began) || throw self::ended();
+            return;
+        }
+        $record = $this->draft($id, $user, $data, Grace::decode());
+        $options = [...($this->user === '' ? ['USER', $user] : ['REAUTH']), ...self::authAt($this->began)];
+        $continues = $old !== null && in_array($this->user, ['', $user], true);
+        if ($continues && $this->rotate($id, $user, $record, $options)) {
+            return;
+        }
+        // The login is good even if the previous session has ended meanwhile.
+        try {
+            $this->create($id, $user, $data);
+        } finally {
+            if ($old !== null && $this->id === $id) {
+                $this->site->destroy($old);
+            }
+        }
+    }
+
+    /**
+     * A further login within the session, such as a second factor. It ends all earlier ids.
+     *
+     * @param array<mixed> $data
+     */
+    public function reauth(array $data, string $id): void
+    {
+        if (!$this->stored) {
+            $this->id = $id;
+            return;
+        }
+        $record = $this->draft($id, $this->user, $data, Grace::decode());
+        $this->rotate($id, $this->user, $record, $this->user === '' ? ['GRACE', 0] : ['REAUTH']) || throw self::ended();
+    }
+
+    /**
+     * Replaces the id, unless another request has just done so. A visitor's old id gets no grace: it may be planted.
+     *
+     * @param array<mixed> $data
+     * @param bool $deleteOld a change of data in this request ends the grace
+     */
+    public function renew(array $data, string $id, bool $deleteOld): void
+    {
+        if ($this->lost) {
+            return;
+        }
+        if ($this->user === '') {
+            $this->reauth($data, $id);
+            return;
+        }
+        $this->deletesOld = $this->deletesOld || $deleteOld;
+        // No browser has an id that this request has made.
+        $seconds = $this->id === $this->origin ? $this->site->grace : 0;
+        $grace = $seconds ? $this->record->grace->with($this->id, $seconds) : $this->record->grace;
+        $record = $this->draft($id, $this->user, $data, $grace);
+        $seconds = $record->grace->view($this->id, []) === null ? 0 : $seconds;
+        if (!$this->rotate($id, $this->user, $record, ['GRACE', $seconds * 1000])) {
+            $this->superseded = true;
+            $this->update($this->draft($this->id, $this->user, $data, $grace), $this->user) || throw self::ended();
+        }
+    }
+
+    /**
+     * Ends the login. The data stay, as those of a visitor.
+     *
+     * @param array<mixed> $data
+     */
+    public function logout(array $data): void
+    {
+        $this->site->oldKeys?->delete($this->id);
+        $this->newLifetime = null;
+        $this->update($this->draft($this->id, '', $data, Grace::decode()), '');
+        $this->user = '';
+    }
+
+    /** Ends the session. The request goes on as a new visitor. */
+    public function destroy(): void
+    {
+        if ($this->stored) {
+            $this->site->destroy($this->id);
+        }
+        $this->reset();
+    }
+
+    /** After this request has ended sessions of `$user`: returns whether its own is left. */
+    public function survivesRevocation(string $user): bool
+    {
+        // A password reset ends all sessions and then logs in.
+        $this->began = null;
+        if ($user !== $this->user || $this->site->call('GET', $this->id, ['NODATA'])) {
+            return true;
+        }
+        $this->destroy();
+        return false;
+    }
+
+    /** Adds to an integer on the server. Returns null if the server does not have `$value` under this key. */
+    public function increment(string $key, mixed $value, int $amount): ?int
+    {
+        $same = (is_int($value) ? "$value" : $value) === ($this->record->fields[$key] ?? null) && !is_string($value);
+        if (!$this->stored || $this->site->codec->encrypt || !$same || !is_int($expected = $value + $amount)) {
+            return null;
+        }
+        try {
+            $sum = $this->site->call('INCR', $this->id, [$key, $amount], static fn ($sum) => $sum === $expected);
+        } catch (StoreException $e) {
+            return $e->is('NOSESSION') ? null : throw $e;
+        }
+        // If the connection closes within a number, phpredis returns its first digits.
+        if (strlen("$sum") < strlen("$expected")) {
+            $sum = (int) ($this->site->call('GET', $this->id, ['FIELDS', 1, $key, 'BRIEF'])[3] ?? $sum);
+        }
+        $this->record->fields[$key] = "$sum";
+        $this->version++;
+        return $sum;
     }
 
     public function chooseLifetime(int $seconds): void
@@ -114,292 +240,173 @@ final class Session
         if ($seconds < 1) {
             throw new \InvalidArgumentException('A session lasts at least a second');
         }
-        $this->chosenLifetime = $seconds;
+        $this->newLifetime = $this->site->seconds($seconds);
+    }
+
+    public function chosenLifetime(): ?int
+    {
+        return $this->newLifetime ?? $this->record->lifetime;
+    }
+
+    public function lifetime(): int
+    {
+        return $this->site->seconds($this->chosenLifetime());
+    }
+
+    /** Whether `$id` is the one that the browser should have. */
+    public function isCurrent(): bool
+    {
+        return $this->stored && !$this->lost && !$this->superseded;
+    }
+
+    private function reset(): void
+    {
+        $this->adopt(Ids::make(), '', 0, new Record());
+        [$this->stored, $this->deletesOld] = [false, null];
+    }
+
+    private function adopt(string $id, string $user, int $version, Record $record): void
+    {
+        [$this->id, $this->user, $this->version, $this->record] = [$id, $user, $version, $record];
+        [$this->stored, $this->lost, $this->newLifetime] = [true, false, null];
+        $this->superseded = $record->grace->has($id);
     }
 
     /**
-     * An id for the session, in the slot of the user that `$data` names.
+     * The record that a write is to leave. A user's lifetime does not pass to the next user.
      *
      * @param array<mixed> $data
      */
-    public function makeId(array $data): string
+    private function draft(string $id, string $user, array $data, ?Grace $grace = null): Record
     {
-        $user = $this->site->userOf($data);
-        return Ids::make($user !== '' ? $user : $this->id ?? '');
-    }
-
-    /**
-     * @param array<mixed> $data
-     * @param bool $mayChooseId whether the browser can still be told another id than `$id` or `$nextId`
-     */
-    public function save(array $data, bool $mayChooseId): void
-    {
-        if ($this->lost || ($this->id === null && !$data)) {
-            return;
+        $fields = $this->site->codec->encode($data);
+        $grace ??= $this->record->grace;
+        if ($this->deletesOld !== null) {
+            $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
+            $grace = $grace->hiding($own($this->record->fields), $own($fields), $this->deletesOld);
         }
-        $user = $this->site->userOf($data);
-        $login = $user !== '' && $user !== $this->user;
-        $next = $this->nextId;
-        $unfit = $next === null ? $login || $this->id === null : $user !== '' && Ids::slot($next) !== Ids::slot($user);
-        if ($unfit && $mayChooseId) {
-            $next = $this->makeId($data);
-        }
-        if ($this->id === null) {
-            $this->create($next, $user, $this->encode($data));
-        } elseif ($login) {
-            $this->login($next, $user, $this->encode($data));
-        } else {
-            $this->update($next, $user, $data);
-        }
-    }
-
-    /**
-     * Adds to an integer on the server. Returns null where only this request can know the value.
-     *
-     * @param array<mixed> $data
-     */
-    public function increment(array $data, string $key, int $amount): ?int
-    {
-        $value = $data[$key] ?? null;
-        $stored = $value === null ? !isset($this->fields[$key])
-            : is_int($value) && "$value" === ($this->fields[$key] ?? null);
-        if ($this->id === null || $this->site->encrypt || !$stored) {
-            return null;
-        }
-        try {
-            $value = $this->site->call('INCR', $this->id, $key, $amount);
-        } catch (StoreException $e) {
-            return $e->is('NOSESSION') ? null : throw $e;
-        }
-        $this->fields[$key] = (string) $value;
-        $this->version++;
-        return $value;
-    }
-
-    public function destroy(): void
-    {
-        if ($this->id !== null) {
-            $this->end($this->id);
-        }
-        $this->forget();
-    }
-
-    /** Goes on as a visitor who has stored nothing. */
-    public function forget(): void
-    {
-        $this->id = $this->nextId = $this->chosenLifetime = null;
-        [$this->user, $this->fields, $this->lost, $this->reauth] = ['', [], false, false];
-    }
-
-    /** @param array<string> $fields */
-    private function create(string $id, string $user, array $fields): void
-    {
-        if (!$this->put($id, $user, $fields, 'NX', $this->began)) {
-            throw new StoreException('EXISTS another session has this id');
-        }
-    }
-
-    /** @param array<string> $fields */
-    private function login(?string $next, string $user, array $fields): void
-    {
-        $old = $this->id;
-        if ($next === null) {
-            $this->lost = !$this->put($old, $user, $fields, 'XX', $this->began);
-        } elseif ($this->user !== '') {
-            $this->create($next, $user, $fields);
-            $this->end($old);
-        } else {
-            try {
-                $login = ['USER', $user, 'IDLE', $this->lifetime(), ...($this->began ? ['AUTHAT', $this->began] : [])];
-                $this->prolong($this->rotate($next, $user, $fields, ...$login));
-            } catch (StoreException $e) {
-                // The login is good even if the visitor's session has ended meanwhile.
-                $e->is('NOSESSION') && $this->id === $old ? $this->create($next, $user, $fields) : throw $e;
-            }
-        }
+        $lifetime = in_array($this->user, ['', $user], true) ? $this->chosenLifetime() : $this->newLifetime;
+        return new Record($fields, $lifetime, $grace->has($id) ? $this->record->digest : Ids::digest($id), $grace);
     }
 
     /** @param array<mixed> $data */
-    private function update(?string $next, string $user, array $data): void
+    private function create(string $id, string $user, array $data): void
     {
-        $logout = $user !== $this->user;
-        if ($logout) {
-            $this->chosenLifetime = null;
-            $this->site->oldKeys?->delete($this->id);
+        if ($this->put($id, $user, $data, 'NX', $this->began)) {
+            return;
         }
-        $fields = $this->encode($data);
-        $retimed = $logout || ($fields[self::LIFETIME] ?? null) !== ($this->fields[self::LIFETIME] ?? null);
-        $idle = $retimed ? ['IDLE', $this->lifetime()] : [];
-        try {
-            if ($logout || $next === null) {
-                if ($words = [...($logout ? ['LOGOUT'] : []), ...$idle, ...$this->changes($fields)]) {
-                    $this->set(...$words);
-                }
-                [$this->user, $this->fields] = [$user, $fields];
-            }
-            if ($next !== null) {
-                $this->renew($next, $fields, $idle);
-            }
-            if ($retimed) {
-                $this->prolong();
-            }
-        } catch (StoreException $e) {
-            if (!$e->is('NOSESSION', 'VERCONFLICT')) {
-                throw $e;
-            }
-            if ($logout && $e->is('NOSESSION')) {
-                // Another request may have renewed the id. Only DESTROY reaches the session from the old one.
-                $this->end($this->id);
-            }
-            $this->lost = true;
+        // The command was sent twice, or two requests have chosen the same id.
+        $twin = new self($this->site);
+        if (!$twin->open($id) || $twin->user !== $user) {
+            throw new StoreException('EXISTS another session has this id');
         }
+        $this->adopt($id, $user, $twin->version, $twin->record);
+        $this->commit($data);
+        $this->prolong();
     }
 
     /**
-     * A visitor's id gets no grace: somebody may have planted it, and the renewal may be a login that we cannot see.
+     * Returns whether `$condition` held.
      *
-     * @param array<string> $fields
-     * @param list<string|int> $idle
+     * @param array<mixed> $data
      */
-    private function renew(string $next, array $fields, array $idle): void
+    private function put(string $id, string $user, array $data, string $condition, ?int $authAt): bool
     {
-        $grace = $this->user === '' ? 0 : $this->site->grace * 1000;
-        try {
-            if ($this->reauth && $this->user !== '') {
-                $this->prolong($this->rotate($next, $this->user, $fields, 'REAUTH', ...$idle));
-            } else {
-                $this->rotate($next, $this->user, $fields, 'GRACE', $grace, ...$idle);
-            }
-        } catch (StoreException $e) {
-            // If another renewal was first, the old id still takes the changes.
-            if ($grace && $e->is('NOSESSION') && ($changes = $this->changes($fields))) {
-                $this->set(...$changes);
-            }
-            throw $e;
-        }
-    }
-
-    private function set(string|int ...$words): void
-    {
-        $version = $this->write('SET', ...$words);
-        $this->overtaken = $this->overtaken || $version > $this->version + 1;
-        $this->version = $version;
-    }
-
-    /**
-     * Returns whether the server has stored the session.
-     *
-     * @param array<string> $fields
-     */
-    private function put(string $id, string $user, array $fields, string $condition, ?int $authAt): bool
-    {
-        $words = [$this->site->namespace, $id, $user, $condition, 'IDLE', $this->lifetime(), ...$this->site->meta()];
-        array_push($words, ...$this->site->fields($fields), ...($user !== '' && $authAt ? ['AUTHAT', $authAt] : []));
-        $reply = $this->site->connection->call('SESSION.PUT', ...$words);
+        $record = $this->draft($id, $user, $data, Grace::decode());
+        $reply = $this->site->connection->callWithRetry([
+            'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
+            ...self::authAt($user === '' ? null : $authAt), ...$this->site->meta(),
+            ...$record->changesFrom(new Record(), $this->site->codec),
+        ]);
         if ($reply) {
-            $this->prolong($this->stored($id, $user, $fields, $reply));
+            ['version' => $version, 'deadline' => $deadline] = Connection::map($reply);
+            $this->adopt($id, $user, $version, $record);
+            $this->prolong($deadline);
         }
         return (bool) $reply;
     }
 
     /**
-     * Returns the deadline.
+     * Returns false if the session has ended or has a newer id.
      *
-     * @param array<string> $fields
+     * @param list<string|int> $options
      */
-    private function rotate(string $next, string $user, array $fields, string|int ...$options): int
+    private function rotate(string $id, string $user, Record $record, array $options): bool
     {
-        $old = $this->id;
-        $words = ['TO', $next, ...$options, ...$this->site->meta(), ...$this->changes($fields)];
+        $retimed = $options[0] !== 'GRACE' || $record->lifetime !== $this->record->lifetime;
+        $lifetimes = $retimed ? $this->site->lifetimes($record, $user) : [];
+        array_push($options, 'TO', $id, ...$this->site->meta(), ...$lifetimes);
         try {
-            $reply = $this->write('ROTATE', ...$words);
+            $reply = Connection::map($this->write('ROTATE', $options, $record));
         } catch (StoreException $e) {
-            // If only the reply is lost, the browser's id is dead. Repeating the same pair finds out.
-            $reply = $e->is('', 'UNCERTAIN') ? $this->write('ROTATE', ...$words) : throw $e;
+            return $e->is('NOSESSION', 'VERCONFLICT') ? false : throw $e;
         }
-        $deadline = $this->stored($next, $user, $fields, $reply);
+        $old = $this->id;
+        $this->adopt($id, $user, $reply['version'], $record);
         $this->site->oldKeys?->delete($old);
-        return $deadline;
+        if ($retimed) {
+            $this->prolong($reply['deadline']);
+        }
+        return true;
+    }
+
+    /** Returns false if the session has ended. */
+    private function update(Record $record, string $user): bool
+    {
+        $logout = $user !== $this->user;
+        $retimed = !$logout && $record->lifetime !== $this->record->lifetime;
+        $lifetimes = $logout || $retimed || $this->superseded ? $this->site->lifetimes($record, $user) : [];
+        try {
+            $version = $this->write('SET', [...($logout ? ['LOGOUT'] : []), ...$lifetimes], $record);
+            $this->overtaken = $this->overtaken || $version > $this->version + 1;
+            $this->adopt($this->id, $user, max($version, $this->version), $record);
+            if ($retimed) {
+                $this->prolong();
+            }
+        } catch (StoreException $e) {
+            $this->lost = $e->is('NOSESSION', 'VERCONFLICT') || throw $e;
+            if ($logout && $e->is('NOSESSION')) {
+                // Another request may have renewed the id. Only DESTROY reaches the session from the old one.
+                $this->site->destroy($this->id);
+            }
+        }
+        return !$this->lost;
     }
 
     /**
-     * Notes what PUT or ROTATE have stored, and returns the deadline.
+     * After a logout the server takes writes only from requests that have seen it.
      *
-     * @param array<string> $fields
-     * @param list<mixed> $reply
+     * @param list<string|int> $options
      */
-    private function stored(string $id, string $user, array $fields, array $reply): int
+    private function write(string $command, array $options, ?Record $record = null): mixed
     {
-        ['version' => $this->version, 'deadline' => $deadline] = Connection::map($reply);
-        [$this->id, $this->nextId, $this->user, $this->fields] = [$id, null, $user, $fields];
-        $this->reauth = false;
-        return $deadline;
-    }
-
-    /** After a logout the server takes writes only from requests that have seen it. */
-    private function write(string $command, string|int ...$words): mixed
-    {
+        array_push($options, ...$record?->changesFrom($this->record, $this->site->codec) ?? []);
+        $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {
-            return $this->site->call($command, $this->id, ...$words);
+            return $this->site->call($command, $this->id, $options, $expected);
         } catch (StoreException $e) {
-            if (!$e->is('VERCONFLICT') || $this->user !== '') {
-                throw $e;
-            }
-            return $this->site->call($command, $this->id, 'IFVER', $this->version, ...$words);
+            ($e->is('VERCONFLICT') && $this->user === '') || throw $e;
+            return $this->site->call($command, $this->id, ['IFVER', $this->version, ...$options], $expected);
         }
     }
 
-    /** Moves the absolute end if it comes before that of the cookie. Our clock only decides whether to look. */
+    /** Lets the session last as long as its cookie. Our clock only decides whether to look. */
     private function prolong(int $deadline = 0): void
     {
-        $wanted = $this->lifetime();
-        if ($deadline >= (time() + $wanted - 1) * 1000) {
-            return;
-        }
-        [$age, $left] = $this->times();
-        if ($left < $wanted) {
-            $this->set('ABS', min($age + $wanted, self::MAX_SECONDS));
-            [, $left] = $this->times();
-        }
-        if ($left < $wanted - 1) {
-            $this->site->logCut($wanted, $left);
+        if ($deadline < (time() + $this->lifetime() - 1) * 1000) {
+            $setAbsolute = fn (int $seconds) => $this->write('SET', ['ABS', $this->site->seconds($seconds)]);
+            $this->site->prolong($this->id, $this->lifetime(), $setAbsolute);
         }
     }
 
-    /** @return array{int, int} the seconds from the login to the last use, and from there to the deadline */
-    private function times(): array
+    /** @return list<string|int> */
+    private static function authAt(?int $time): array
     {
-        $reply = $this->site->call('GET', $this->id, 'NODATA') ?: throw new StoreException('NOSESSION it has ended');
-        ['created' => $created, 'auth_at' => $login, 'seen' => $seen, 'deadline' => $end] = Connection::map($reply);
-        return [(int) ceil(($seen - max($login, $created)) / 1000), (int) ceil(($end - $seen) / 1000)];
+        return $time === null ? [] : ['AUTHAT', $time];
     }
 
-    private function end(string $id): void
+    private static function ended(): StoreException
     {
-        $this->site->oldKeys?->delete($id);
-        $this->site->call('DESTROY', $id);
-    }
-
-    /**
-     * @param array<string> $fields
-     * @return list<string|int>
-     */
-    private function changes(array $fields): array
-    {
-        $gone = array_keys(array_diff_key($this->fields, $fields));
-        $changed = $this->site->fields(array_diff_assoc($fields, $this->fields));
-        return $gone ? ['DEL', count($gone), ...$gone, ...$changed] : $changed;
-    }
-
-    /**
-     * Integers are stored as digits, so that SESSION.INCR can add to them.
-     *
-     * @param array<mixed> $data
-     * @return array<string>
-     */
-    private function encode(array $data): array
-    {
-        $own = $this->chosenLifetime === null ? [] : [self::LIFETIME => $this->chosenLifetime];
-        return array_map(static fn (mixed $v): string => is_int($v) ? (string) $v : serialize($v), $own + $data);
+        return new StoreException('NOSESSION the session has ended, or has a newer id');
     }
 }

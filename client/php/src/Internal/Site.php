@@ -9,26 +9,27 @@ use Cloakroom\StoreException;
 /** @internal What all sessions of one application have in common. */
 final class Site
 {
+    private const MAX_SECONDS = 315360000;
+
     /**
      * @param \Closure(array<mixed>): mixed $user finds the user in the data of a session
      * @param \Closure(): int $lifetime the seconds for which a cookie lasts
      * @param \Closure(): array<string, ?string> $meta describes the device of the request
      * @param \Closure(string): mixed $log
      * @param int $grace the seconds for which the old id of a user works after a renewal
-     * @param (\Closure(string): string)|null $encrypt
-     * @param (\Closure(string): ?string)|null $decrypt
+     * @param list<string> $housekeeping keys that the framework changes by itself, and that grant no rights
      */
     public function __construct(
         public readonly Connection $connection,
         public readonly string $namespace,
         private readonly \Closure $user,
-        public readonly \Closure $lifetime,
+        private readonly \Closure $lifetime,
         private readonly \Closure $meta,
         private readonly \Closure $log,
         public readonly int $grace,
         public readonly ?OldKeys $oldKeys = null,
-        public readonly ?\Closure $encrypt = null,
-        public readonly ?\Closure $decrypt = null,
+        public readonly Codec $codec = new Codec(),
+        public readonly array $housekeeping = [],
     ) {
         if ($namespace === '' || strlen($namespace) > 255) {
             throw new \InvalidArgumentException('A namespace has 1 to 255 bytes');
@@ -38,20 +39,34 @@ final class Site
         }
     }
 
-    /** Sends `SESSION.<command> id ... NS namespace`. */
-    public function call(string $command, string $id, string|int ...$words): mixed
+    /**
+     * Sends `SESSION.<command> id ... NS namespace`.
+     *
+     * @param list<string|int> $options
+     * @param (\Closure(mixed): bool)|null $expected see Connection::call()
+     */
+    public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
     {
-        return $this->connection->call("SESSION.$command", $id, ...[...$words, 'NS', $this->namespace]);
+        $words = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
+        return in_array($command, ['ROTATE', 'DESTROY'], true)
+            ? $this->connection->callWithRetry($words)
+            : $this->connection->call($words, $expected);
+    }
+
+    public function destroy(string $id): void
+    {
+        $this->oldKeys?->delete($id);
+        $this->call('DESTROY', $id);
     }
 
     /** @param array<mixed> $data */
     public function userOf(array $data): string
     {
-        $user = ($this->user)($data);
+        $user = $data ? ($this->user)($data) : null;
         $user = match (true) {
             !$user && $user !== 0 && $user !== '0' => '',
-            is_array($user) => $user['id'] ?? null,
-            is_object($user) => $user->id ?? $user,
+            is_array($user) => self::idIn($user),
+            is_object($user) => $user->id ?? ($user instanceof \Stringable ? $user : self::idIn((array) $user)),
             default => $user,
         };
         if (!is_string($user) && !is_int($user) && !$user instanceof \Stringable) {
@@ -84,20 +99,51 @@ final class Site
         return Connection::pairs('META', array_map($cut, ($this->meta)()));
     }
 
-    /**
-     * @param array<string> $fields
-     * @return list<string|int>
-     */
-    public function fields(array $fields): array
+    /** The chosen lifetime or the usual one, within the server's range. */
+    public function seconds(?int $chosen): int
     {
-        return Connection::pairs('FIELDS', $this->encrypt ? array_map($this->encrypt, $fields) : $fields);
+        return max(1, min($chosen ?? ($this->lifetime)(), self::MAX_SECONDS));
+    }
+
+    /** @return list<string|int> the options IDLE and ABS; an active visitor's session has no absolute end */
+    public function lifetimes(Record $record, string $user): array
+    {
+        return ['IDLE', $this->seconds($record->lifetime), ...($user === '' ? ['ABS', self::MAX_SECONDS] : [])];
+    }
+
+    /** Moves the session's absolute end if it is less than `$seconds` away. */
+    public function prolong(string $id, int $seconds, \Closure $setAbsolute): void
+    {
+        [$age, $left] = $this->times($id);
+        if ($left < $seconds) {
+            $setAbsolute($age + $seconds);
+            [, $left] = $this->times($id);
+        }
+        if ($left < $seconds - 1) {
+            $this->logCut($seconds, $left);
+        }
+    }
+
+    /** @return array{int, int} the seconds from the login to the last use, and from there to the deadline */
+    private function times(string $id): array
+    {
+        $reply = $this->call('GET', $id, ['NODATA']) ?: throw new StoreException('NOSESSION the session has ended');
+        ['created' => $created, 'auth_at' => $login, 'seen' => $seen, 'deadline' => $end] = Connection::map($reply);
+        return [(int) ceil(($seen - max($login, $created)) / 1000), (int) ceil(($end - $seen) / 1000)];
+    }
+
+    /** @param array<mixed> $row an array, or the properties of an object, where a NUL precedes private names */
+    private static function idIn(array $row): mixed
+    {
+        $keys = preg_grep('/(^|\0)(id|uid|user_?id)$/iD', array_keys($row));
+        return $row['id'] ?? ($keys ? $row[reset($keys)] : null);
     }
 
     /** PHP forgets everything after a request, so a key remembers for a day that this has been said. */
-    public function logCut(int $wanted, int $granted): void
+    private function logCut(int $wanted, int $granted): void
     {
         try {
-            $first = $this->connection->call('SET', "cloakroom:preset:$this->namespace", 1, 'NX', 'EX', 86400);
+            $first = $this->connection->call(['SET', "cloakroom:preset:$this->namespace", 1, 'NX', 'EX', 86400]);
         } catch (StoreException) {
             $first = true;
         }

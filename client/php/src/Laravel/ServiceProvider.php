@@ -4,7 +4,9 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Illuminate\Auth\Events\Login;
 use Illuminate\Contracts\Container\Container;
+use Illuminate\Routing\Events\RouteMatched;
 use Illuminate\Session\Middleware\StartSession as LaravelStartSession;
 
 /** Adds the session driver `cloakroom`. The other drivers work as before. */
@@ -19,6 +21,12 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         $this->app->extend(
             LaravelStartSession::class,
             static fn ($old, Container $app) => new StartSession($app['session'], static fn () => $app['cache']),
+        );
+        $store = static fn (): ?Store => app('session')->getDrivers()['cloakroom'] ?? null;
+        $this->app['events']->listen(RouteMatched::class, static fn () => $store()?->visit());
+        $this->app['events']->listen(
+            Login::class,
+            static fn (Login $event) => $event->guard === $guard ? $store()?->forgetEvicted($event->user) : null,
         );
     }
 }

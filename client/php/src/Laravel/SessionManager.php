@@ -4,13 +4,16 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Internal\Codec;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\Site;
 use Cloakroom\Takeover;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Encryption\DecryptException;
+use Illuminate\Support\MessageBag;
 use Illuminate\Support\Str;
+use Illuminate\Support\ViewErrorBag;
 
 /** @internal `extend()` of Laravel's manager takes only a handler, which can neither choose ids nor see a renewal. */
 final class SessionManager extends \Illuminate\Session\SessionManager
@@ -25,6 +28,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $config = $this->config['session'];
         $options = $config['cloakroom'] ?? [];
         $encrypted = $config['encrypt'] ?? false;
+        $json = $this->usesJson();
         $site = new Site(
             $this->connection($options['connection'] ?? $config['connection'] ?? null),
             $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel'),
@@ -34,18 +38,26 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             fn (string $line) => $this->container['log']->warning($line),
             (int) ($options['grace'] ?? 30),
             isset($options['takeover']) ? $this->oldKeys($options['takeover']) : null,
-            $encrypted ? $this->container['encrypter']->encryptString(...) : null,
-            $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
+            new Codec(
+                $encrypted ? $this->container['encrypter']->encryptString(...) : null,
+                $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
+                $json ? [ViewErrorBag::class, MessageBag::class] : null,
+            ),
+            Store::HOUSEKEEPING,
         );
-        return new Store($config['cookie'], $site, $this->forgetRemembered(...));
+        return new Store($config['cookie'], $site, new Handler($site, $json), new RememberMe($this->guard));
     }
 
-    /** A long-lived worker needs a new client after a failure, because phpredis gives up for good. */
+    /**
+     * Bypasses Laravel's wrapper, which may send a command twice. A long-lived worker needs a new client after a
+     * failure, because phpredis gives up for good.
+     */
     private function connection(?string $name): Connection
     {
-        $redis = $this->container['redis'];
-        $client = static fn () => $redis->connection($name)->client();
-        return new Connection($client, static fn () => $redis->purge($name));
+        return new Connection(
+            fn () => $this->container['redis']->connection($name)->client(),
+            fn () => $this->container['redis']->purge($name),
+        );
     }
 
     /** @param array<mixed> $data */
@@ -53,17 +65,6 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     {
         $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($data));
         return $keys ? $data[reset($keys)] : null;
-    }
-
-    /** The guard's cookie for "remember me" would log a device in again as soon as its session has ended. */
-    private function forgetRemembered(string $id): void
-    {
-        $users = $this->container['auth']->createUserProvider($this->config["auth.guards.$this->guard.provider"]);
-        $user = $users?->retrieveById($id);
-        if ($user?->getRememberToken()) {
-            $user->setRememberToken($token = Str::random(60));
-            $users->updateRememberToken($user, $token);
-        }
     }
 
     /** @param array{since: int|string, keep?: bool} $options */
@@ -76,17 +77,24 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
         $connection = $this->connection($this->config['session.connection']);
         return new OldKeys($takeover, $connection, function (string $value) use ($redis): array {
-            // The client, the cache and the session have each wrapped the data.
-            $text = @unserialize($redis instanceof \Redis ? $redis->_unpack($value) : $value);
+            // The client, the cache and the session each wrap the data. A newer cache does not if the client does.
+            $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
+            $text = is_string($text) && str_starts_with($text, 's:') ? @unserialize($text) : $text;
             $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
             if (!is_string($text)) {
                 return [];
             }
-            $json = $this->config['session.serialization'] === 'json';
+            $json = $this->usesJson();
             $data = $json ? json_decode($text, true) : @unserialize($text);
             // JSON does not bring back the object with the errors of a form.
             return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : [];
         });
+    }
+
+    /** Laravel 8 ignores the setting. */
+    private function usesJson(): bool
+    {
+        return $this->config['session.serialization'] === 'json' && property_exists(Store::class, 'serialization');
     }
 
     private function decrypt(string $text, bool $unserialize): mixed

@@ -4,14 +4,36 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Session\Session;
 use Illuminate\Http\Request;
 use Illuminate\Support\Facades\Date;
 use Symfony\Component\HttpFoundation\Response;
 
-/** @internal Laravel sets the cookie and then saves. Here the save decides whether there is a cookie, and its id. */
+/** @internal Laravel sets the cookie and then saves. Here the save decides whether there is a cookie. */
 final class StartSession extends \Illuminate\Session\Middleware\StartSession
 {
+    protected function handleStatefulRequest(Request $request, $session, \Closure $next): mixed
+    {
+        if (!$session instanceof Store) {
+            return parent::handleStatefulRequest($request, $session, $next);
+        }
+        return $session->serve(function () use ($request, $session, $next): mixed {
+            try {
+                $response = parent::handleStatefulRequest($request, $session, $next);
+            } catch (\Throwable $e) {
+                // If the id has changed, the error page must carry the cookie.
+                $errors = $session->needsCookie() ? app(ExceptionHandler::class) : throw $e;
+                $errors->report($e);
+                $response = $errors->render($request, $e);
+            }
+            if ($session->needsCookie()) {
+                parent::addCookieToResponse($response, $session);
+            }
+            return $response;
+        });
+    }
+
     protected function storeCurrentUrl(Request $request, $session): void
     {
         if (!$session instanceof Store || ($this->manager->getSessionConfig()['cloakroom']['previous_url'] ?? false)) {
@@ -23,27 +45,6 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
     {
         if (!$session instanceof Store) {
             parent::addCookieToResponse($response, $session);
-            return;
-        }
-        try {
-            $session->save();
-        } catch (\Throwable $e) {
-            // The page of the error is another response. It must bring a new id to the browser, too.
-            if ($session->needsCookie()) {
-                parent::addCookieToResponse($carrier = new Response(), $session);
-                cookie()->queue($carrier->headers->getCookies()[0]);
-            }
-            throw $e;
-        }
-        if ($session->needsCookie()) {
-            parent::addCookieToResponse($response, $session);
-        }
-    }
-
-    protected function saveSession($request): void
-    {
-        if (!$this->manager->driver() instanceof Store) {
-            parent::saveSession($request);
         }
     }
 

@@ -4,187 +4,326 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Device;
 use Cloakroom\Devices;
+use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
-use Illuminate\Session\NullSessionHandler;
+use Cloakroom\StoreException;
+use Illuminate\Contracts\Auth\Authenticatable;
 
-/** What `session()` and `$request->session()` are with the driver `cloakroom`. */
+/**
+ * What `session()` and `$request->session()` are with the driver `cloakroom`.
+ *
+ * A long-lived worker keeps this object. Until a request starts it, it only holds attributes in memory.
+ */
 final class Store extends \Illuminate\Session\Store
 {
     use Devices;
 
-    /** The key for the time at which the browser has last got its cookie. */
-    private const COOKIE_SENT = '_cloakroom_cookie';
+    /** @internal */
+    public const HOUSEKEEPING = ['_token', '_flash', '_previous', Visit::COOKIE_SENT];
 
-    private Session $session;
-    /** The last id that was made here. The server need not be asked for it. */
+    private ?Visit $visit = null;
+    /** Outside the middleware: the request to which the attributes belong. */
+    private ?\WeakReference $owner = null;
+    private bool $serving = false;
+    /** The last id that was made here and never used. The server need not be asked for it. */
     private ?string $madeId = null;
-    /** Nobody has asked for the CSRF token since it was made. */
-    private bool $tokenUnseen = false;
-    private bool $cookieDue = false;
 
-    /** @param \Closure(string): void $onRevoke */
-    public function __construct(string $name, private readonly Site $site, private readonly \Closure $onRevoke)
-    {
-        $this->session = new Session($site);
-        parent::__construct($name, new class ($site) extends NullSessionHandler {
-            public function __construct(private readonly Site $site)
-            {
-            }
-
-            public function destroy($sessionId): bool
-            {
-                $this->site->oldKeys?->delete($sessionId);
-                $this->site->call('DESTROY', $sessionId);
-                return true;
-            }
-        });
+    /** @internal */
+    public function __construct(
+        string $name,
+        private readonly Site $site,
+        Handler $handler,
+        private readonly RememberMe $rememberMe,
+    ) {
+        parent::__construct($name, $handler);
     }
 
-    /** "Remember me": the session and its cookie last this long after the last use. */
+    /** "Remember me": the session and its cookie last this long. */
     public function rememberFor(int $seconds): void
     {
-        $this->session->chooseLifetime($seconds);
-        unset($this->attributes[self::COOKIE_SENT]);
+        $this->unanswered()->rememberFor($seconds);
     }
 
     /** After a password check of the user who is logged in: a new id, and a new absolute end. */
     public function reauth(): void
     {
-        $this->session->reauth = true;
-        $this->migrate();
+        $this->changeId($this->unanswered(), reauth: true);
     }
 
     /** The seconds that rememberFor() has set. */
     public function rememberedFor(): ?int
     {
-        return $this->session->hasChosenLifetime() ? $this->session->lifetime() : null;
+        return $this->visit()?->session->chosenLifetime();
+    }
+
+    /** @internal Runs the middleware for a request, or for a sub-request within it. */
+    public function serve(\Closure $middleware): mixed
+    {
+        if ($this->serving) {
+            return $middleware();
+        }
+        $id = $this->id;
+        // Feature tests fill the session before their request exists.
+        if ($this->visit?->answered || ($this->isOfEarlierRequest() && !app()->runningUnitTests())) {
+            $this->detach();
+        }
+        [$this->id, $this->visit, $this->owner, $this->serving] = [$id, null, null, true];
+        try {
+            return $middleware();
+        } finally {
+            [$this->owner, $this->serving] = [\WeakReference::create(request()), false];
+            $this->visit ? $this->visit->answered = true : $this->detach();
+        }
+    }
+
+    /** @internal Drops all that an earlier request has left, and returns the visit of this one. */
+    public function visit(): ?Visit
+    {
+        // A session that the application has started itself, and not saved yet, lasts through sub-requests.
+        $inUse = $this->started && $this->attributes && !$this->visit?->answered;
+        if (!$inUse && $this->isOfEarlierRequest()) {
+            $this->detach();
+        }
+        return $this->visit;
     }
 
     /** @internal */
     public function needsCookie(): bool
     {
-        $session = $this->session;
-        return $session->id !== null && !$session->lost && ($this->cookieDue || $session->id !== $session->origin);
+        return $this->visit?->needsCookie() ?? false;
+    }
+
+    /** @internal After a login: a device that the cap has ended must not return by "remember me". */
+    public function forgetEvicted(Authenticatable $user): void
+    {
+        $before = $this->visit()?->otherDevices;
+        if ($before && array_diff($before, array_column($this->devices(), 'handle'))) {
+            $this->rememberMe->keepThisDevice($user, $this->rememberMe->replaceToken($user));
+        }
+    }
+
+    public function setId($id): void
+    {
+        $this->visit();
+        parent::setId($id);
+    }
+
+    public function start(): bool
+    {
+        $this->visit();
+        $stored = $this->readFromHandler();
+        $this->attributes = array_replace($this->attributes, $stored);
+        isset($this->attributes['_token']) || $this->regenerateToken();
+        $session = $this->visit->session;
+        if (!$session->stored && $this->serving && $this->rememberMe->names()) {
+            if (in_array($this->whyEnded()?->reason, ['revoked', 'cap'], true)) {
+                $this->rememberMe->forgetThisDevice();
+            }
+        }
+        return $this->started = true;
+    }
+
+    public function getId(): string
+    {
+        $this->expose();
+        return $this->id;
+    }
+
+    public function get($key, $default = null): mixed
+    {
+        $key === '_token' ? $this->expose() : $this->visit();
+        return parent::get($key, $default);
+    }
+
+    /** A guard logs in by setting its key and then calling migrate(). */
+    public function put($key, $value = null): void
+    {
+        $visit = $this->visit();
+        if ($visit === null && app()->bound('request')) {
+            $this->owner = \WeakReference::create(request());
+        }
+        foreach (is_string($key) ? [$key => $value] : (is_array($key) ? $key : []) as $name => $user) {
+            if ($visit && $user !== null && preg_match('/^login_.+_[0-9a-f]{40}$/D', "$name")) {
+                $this->saveLogout($visit);
+                $visit->logins += [$name => $this->attributes[$name] ?? null];
+            }
+        }
+        parent::put($key, $value);
     }
 
     /** With an integer at a top-level key, requests at the same time all count. */
     public function increment($key, $amount = 1): mixed
     {
-        $plain = is_string($key) && !str_contains($key, '.') && is_int($amount);
-        $sum = $plain ? $this->session->increment($this->attributes, $key, $amount) : null;
+        $plain = is_string($key) && !str_contains($key, '.') && is_int($amount)
+            && !request()->attributes->get('precognitive');
+        $sum = $plain ? $this->visit()?->session->increment($key, $this->get($key), $amount) : null;
         return $sum === null ? parent::increment($key, $amount) : $this->attributes[$key] = $sum;
-    }
-
-    public function token(): ?string
-    {
-        $this->tokenUnseen = false;
-        return parent::token();
-    }
-
-    public function regenerateToken(): void
-    {
-        parent::regenerateToken();
-        $this->tokenUnseen = true;
     }
 
     public function save(): void
     {
+        $this->visit() ?? $this->start();
+        $visit = $this->visit;
+        if ($this->id !== $visit->session->id) {
+            throw new \LogicException('Call start() after setId(), or migrate() for a new id');
+        }
         $this->ageFlashData();
-        $this->persist();
+        $this->saveLogout($visit);
+        if ($this->current()->stored) {
+            $visit->commit($this->attributes);
+        } elseif ($visit->isWorthStoring($this->attributes)) {
+            $this->unanswered()->commit($this->attributes);
+        }
         $this->started = false;
     }
 
-    public function invalidate(): bool
-    {
-        $this->session->destroy();
-        $this->clear();
-        return true;
-    }
-
-    /** The old id always ends. A login is saved at once, so that `Auth::login()` throws if it is refused. */
+    /** Returns false if the id stays, because another request has renewed or ended the session. */
     public function migrate($destroy = false): bool
     {
-        $this->id = $this->session->nextId = $this->generateSessionId();
-        $this->current();
+        $visit = $this->visit();
+        if ($visit === null) {
+            return parent::migrate($destroy && $this->id !== $this->madeId);
+        }
+        if ($destroy && !$this->attributes) {
+            $visit->session->destroy();
+            [$this->id, $visit->exposed, $visit->logins] = [$visit->session->id, false, []];
+        } elseif (!$this->attributes && ($visit->answered || !($this->serving || $this->started))) {
+            // Long-lived workers call flush() and regenerate() between requests.
+            $this->detach();
+        } else {
+            return $this->changeId($visit, deleteOld: (bool) $destroy);
+        }
         return true;
     }
 
     protected function generateSessionId(): string
     {
-        return $this->madeId = $this->session->makeId($this->attributes);
+        return $this->madeId = Ids::make();
     }
 
     /** @return array<mixed> */
     protected function readFromHandler(): array
     {
-        $known = $this->id !== $this->madeId;
-        $session = $this->session = new Session($this->site, $known ? $this->id : null);
-        $this->tokenUnseen = $this->cookieDue = false;
-        if ($known && !$session->load($this->id)) {
+        if ($this->id === $this->visit?->session->id) {
+            $session = $this->visit->session;
+            // The attributes of a session that has ended must not begin a new one.
+            if ($session->stored && !$session->open($this->id)) {
+                [$this->attributes, $this->id] = [[], $session->id];
+            }
+            return $this->visit->attributes();
+        }
+        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id);
+        if ($session->origin === null) {
+            $session->id = $this->id;
+        } elseif (!$session->open($this->id)) {
             $session->takeOver($this->id);
         }
-        if ($session->id === null) {
-            // An id from outside is not used again: its tombstone would refuse the data.
-            $this->id = $session->nextId = $known ? $this->generateSessionId() : $this->id;
-        }
-        return $session->data();
+        [$this->visit, $this->id, $this->madeId] = [new Visit($session), $session->id, null];
+        $this->owner = $this->serving ? null : \WeakReference::create(request());
+        return $this->visit->attributes();
     }
 
-    private function persist(): void
+    /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
+    private function changeId(Visit $visit, bool $reauth = false, bool $deleteOld = false): bool
     {
-        $session = $this->session;
-        $data = $this->attributes;
-        if (($data['_flash'] ?? null) == ['old' => [], 'new' => []]) {
-            unset($data['_flash']);
-        }
-        if ($this->tokenUnseen && !$session->differsFrom($rest = array_diff_key($data, ['_token' => 0]))) {
-            $data = $rest;
-        }
-        // The cookie is prolonged now and then, and with a write: that proves that its id is still the right one.
-        $pause = max($session->lifetime() / 20, $this->site->grace);
-        $due = ($data || $session->id !== null)
-            && ($session->nextId !== null || time() - ($data[self::COOKIE_SENT] ?? 0) > $pause);
-        if ($due) {
-            $data[self::COOKIE_SENT] = time();
-        }
+        [$session, $logins, $visit->logins] = [$visit->session, $visit->logins, []];
+        $user = $this->site->userOf($this->attributes);
+        $id = $session->makeId($user);
         try {
-            $session->save($data, true);
-        } finally {
-            if ($session->id !== null) {
-                [$this->id, $this->madeId] = [$session->id, null];
+            $this->saveLogout($this->unanswered());
+            $data = $visit->data($this->attributes, sendsCookie: true);
+            // The user logs in again if the key that names the user is among those that were set.
+            if ($user !== $session->user || $user !== $this->site->userOf(array_diff_key($data, $logins))) {
+                $visit->otherDevices = $logins && $this->rememberMe->find($user) ? $this->otherDevices($user) : [];
+                $session->login($user, $data, $id);
+            } else {
+                $logins || $reauth ? $session->reauth($data, $id) : $session->renew($data, $id, $deleteOld);
             }
+        } catch (\Throwable $e) {
+            if ($session->id !== $id) {
+                $previous = array_filter($logins, static fn (mixed $user): bool => $user !== null);
+                $previous += array_diff_key($this->attributes, $logins);
+                $this->attributes = $this->site->onlyOf($session->user, $previous);
+            }
+            throw $e;
+        } finally {
+            $this->id = $session->id;
         }
-        if ($due) {
-            $this->attributes[self::COOKIE_SENT] = $data[self::COOKIE_SENT];
-            $this->cookieDue = !$session->overtaken;
+        return $this->id === $id;
+    }
+
+    /** @return list<string> handles */
+    private function otherDevices(string $user): array
+    {
+        $devices = self::devicesOf($this->visit->session, $user);
+        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), 'handle');
+    }
+
+    private function saveLogout(Visit $visit): void
+    {
+        if ($visit->session->user !== '' && $this->site->userOf($this->attributes) === '') {
+            $visit->session->logout($visit->data($this->attributes));
         }
     }
 
+    private function isOfEarlierRequest(): bool
+    {
+        return $this->owner !== null && $this->owner->get() !== request();
+    }
+
+    private function detach(): void
+    {
+        [$this->visit, $this->owner, $this->attributes, $this->started] = [null, null, [], false];
+        $this->id = $this->generateSessionId();
+    }
+
+    private function unanswered(): Visit
+    {
+        return $this->visit()?->answered === false
+            ? $this->visit
+            : throw new StoreException('NOCOOKIE the session is not started, or its response is complete');
+    }
+
+    private function expose(): void
+    {
+        if ($this->visit()?->answered === false) {
+            $this->visit->exposed = true;
+        }
+    }
+
+    /** A user who was put into the attributes without migrate() also needs a new id. */
     private function current(): Session
     {
-        $session = $this->session;
-        if (!in_array($this->site->userOf($this->attributes), ['', $session->user], true)) {
-            try {
-                $this->persist();
-            } catch (\Throwable $e) {
-                $this->attributes = $this->site->onlyOf($session->user, $this->attributes);
-                $session->nextId = null;
-                throw $e;
-            }
+        $visit = $this->visit();
+        if ($visit === null) {
+            return new Session($this->site);
         }
-        return $session;
+        $changed = fn (mixed $old, string $key): bool => ($this->attributes[$key] ?? $old) != $old;
+        $visit->logins = array_filter($visit->logins, $changed, ARRAY_FILTER_USE_BOTH);
+        if ($visit->logins || !in_array($this->site->userOf($this->attributes), ['', $visit->session->user], true)) {
+            $this->changeId($visit);
+        }
+        return $visit->session;
     }
 
-    private function revoking(string $user): void
+    private function revoking(string $user, \Closure $revoke): int
     {
-        ($this->onRevoke)($user);
+        $remembered = $this->rememberMe->find($user);
+        $token = $remembered ? $this->rememberMe->replaceToken($remembered) : '';
+        $count = $revoke();
+        if ($remembered && $this->visit?->session->user === $user) {
+            $this->rememberMe->keepThisDevice($remembered, $token);
+        }
+        return $count;
     }
 
     private function clear(): void
     {
-        $this->flush();
-        $this->id = $this->session->nextId = $this->generateSessionId();
+        $this->invalidate();
+        $this->regenerateToken();
+        $this->rememberMe->forgetThisDevice();
     }
 }

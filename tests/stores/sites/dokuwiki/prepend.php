@@ -9,10 +9,15 @@ if (!file_exists(DOKU_CONF . 'local.php')) {
         mkdir(DOKU_CONF . $folder);
     }
     $settings = var_export(['savedir' => DOKU_CONF, 'useacl' => 1, 'updatecheck' => 0, 'dnslookups' => 0], true);
-    file_put_contents(DOKU_CONF . 'local.php', "<?php \$conf = $settings + \$conf;");
+    // An edit checks the login cookie again, as happens every 15 minutes. Its key is derived from session_id().
+    $recheck = 'if (isset($_POST["wikitext"])) $conf["auth_security_timeout"] = -1;';
+    file_put_contents(DOKU_CONF . 'local.php', "<?php \$conf = $settings + \$conf; $recheck");
     file_put_contents(DOKU_CONF . 'acl.auth.php', "* @ALL 1\n* @user 8\n");
     file_put_contents(DOKU_CONF . 'users.auth.php', 'ana:' . md5('only for tests') . ":Ana:ana@example.org:user\n");
 }
 
 require __DIR__ . '/../store.php';
+if (isset($_POST['u'], $_POST['p'])) {
+    unset($_COOKIE['DokuWiki']);
+}
 useStore(user: static fn (array $data) => $data[DOKU_COOKIE]['auth']['user'] ?? null);

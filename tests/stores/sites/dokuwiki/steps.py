@@ -1,7 +1,6 @@
 import itertools
 
 USER = "ana"
-HAS_LOGIN_COOKIE = True  # it has the encrypted password, and logs in whenever a session is missing
 edits = itertools.count()
 
 

@@ -1,133 +1,18 @@
-"""What the cases of tests/stores leave out. Each request runs a piece of PHP as its page."""
+"""PHP's handler: what the cases of tests/stores leave out."""
 
 import binascii
-import json
-import pathlib
-import sys
-import tempfile
 import time
-import typing
-import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path[:0] = [str(ROOT / "tests" / "stores"), str(ROOT / "tests" / "e2e")]
-
-from apps import NAMESPACE, App, Browser, description  # noqa: E402
-from cases import DAY, named  # noqa: E402
-from places import Place  # noqa: E402
+from pages import DAY, NAMESPACE, Browser, Pages, named
 
 FORMATS = ("php", "php_serialize", "php_binary", "igbinary", "msgpack")
-PHP = """
-require getenv('AUTOLOAD');
-set_error_handler(fn ($level, $text) => error_reporting() & $level
-    ? throw new ErrorException($text) : false, E_ALL & ~E_DEPRECATED);
-enum Size { case Big; }
-class Item { public function __construct(private string $name, public mixed $more = null) {} }
-class Legacy implements Serializable {
-    public $text = '}|"';
-    public function serialize() { return $this->text; }
-    public function unserialize($text) { $this->text = $text; }
-}
-function start(...$options) {
-    $redis = new Redis();
-    $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
-    $redis->setOption(Redis::OPT_PREFIX, 'ignored:');
-    $redis->setOption(Redis::OPT_SERIALIZER, Redis::SERIALIZER_PHP);
-    session_set_save_handler($store = new Cloakroom\\SessionHandler($redis, 'shop', ...$options));
-    session_start();
-    return $store;
-}
-ini_set('session.use_strict_mode', $_GET['strict']);
-$answer = require $_GET['page'];
-session_write_close();
-if (!headers_sent()) echo json_encode($answer);
-"""
-LARAVEL = f"""
-require '{ROOT}/tests/stores/laravel/bootstrap.php';
-class_alias(Illuminate\\Support\\Facades\\Auth::class, 'Auth');
-Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseUserProvider {{
-    public function __construct() {{}}
-    public function retrieveById($id) {{
-        $token = @file_get_contents("$id.token") ?: null;
-        return new Illuminate\\Auth\\GenericUser(
-            ['id' => $id, 'password' => 'x', 'remember_token' => $token]);
-    }}
-    public function retrieveByToken($id, $token) {{
-        $user = $this->retrieveById($id);
-        return $user->remember_token === $token ? $user : null;
-    }}
-    public function updateRememberToken($user, $token) {{
-        file_put_contents("$user->id.token", $token);
-    }}
-}});
-config(json_decode($_GET['config'], true));
-$app['router']->middleware('web')->get('/', fn () => json_encode(require $_GET['page']));
-$kernel->handle($request)->send();
-"""
-
-
-class Pages(unittest.TestCase):
-    frame: str
-    query: dict[str, str]
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.place = cls.enterClassContext(Place())
-        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        (cls.folder / "app.json").write_text(json.dumps(description(ROOT / "tests/stores/php")))
-        (cls.folder / "app.php").write_text(f"<?php {cls.frame}")
-        cls.app = cls.enterClassContext(App(cls.folder, cls.place.port, "cloakroom"))
-
-    def setUp(self) -> None:
-        self.place.call("FLUSHALL")
-        self.policy("max", 0, "on-limit", "evict", "history", 600, "preset", "none")
-        self.browser = Browser(self.app)
-
-    def policy(self, *words: object) -> None:
-        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)
-
-    def words(self, code: str, **query: str) -> dict[str, str]:
-        page = self.folder / f"page{time.time_ns()}.php"
-        page.write_text(f"<?php {code} return null;")
-        return self.query | query | {"page": str(page)}
-
-    def page(self, code: str, browser: Browser | None = None, **query: str) -> typing.Any:
-        return (browser or self.browser).get("/", **self.words(code, **query))
-
-    def stats(self) -> dict[str, int]:
-        return named(self.place.call("SESSION.STATS", NAMESPACE))
-
-    def id(self) -> str:
-        return self.browser.cookie.partition("=")[2]
-
-    def stored(self) -> dict[str, typing.Any]:
-        return named(self.place.call("SESSION.GET", self.id()))
-
-    def check_reauth(self, login: str, reauth: str, who: str) -> None:
-        self.page(login)
-        before, old = self.listed(), self.browser.copy()
-        self.page(login + reauth)
-        after = self.listed()
-        self.assertEqual(after["handle"], before["handle"])
-        for name in ("auth_at", "abs"):
-            self.assertGreater(after[name], before[name], name)
-        self.assertEqual([self.page(who, each) for each in (old, self.browser)], [None, "ana"])
-
-    def listed(self) -> dict[str, typing.Any]:
-        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
-        return named(device)
 
 
 class Php(Pages):
-    frame, query = PHP, {"strict": "0"}
-    LOGIN = "$store = start(); $_SESSION['user'] = 'ana';"
     DATA = """
         $item = new Item("a|b\\0\\";}", [Size::Big, 1.5, null]);
         $data = ['user' => 'ana', 'no' => false, 'nil' => null, 'text' => '7', 'n' => -7,
                  'items' => [$item, $item]];"""
-
-    def session(self, browser: Browser | None = None) -> typing.Any:
-        return self.page("start(); return $_SESSION;", browser)
 
     def test_each_format_keeps_values_and_takes_old_keys_over(self) -> None:
         for new, old in [(each, each) for each in FORMATS] + [(each, "php") for each in FORMATS]:
@@ -215,7 +100,7 @@ class Php(Pages):
             self.assertEqual(self.browser.status("/", **words), 500)
             self.assertEqual(self.session(), {"cart": 3})
 
-    def test_an_aborted_renewal_leaves_the_cookie(self) -> None:
+    def test_an_abort_drops_only_the_changes(self) -> None:
         self.page(self.LOGIN)
         self.page("start(); session_regenerate_id(true); $_SESSION['a'] = 1; session_abort();")
         self.page("start(); $_SESSION['a'] = 1; session_reset();")
@@ -310,18 +195,6 @@ class Php(Pages):
         self.assertEqual(self.page(f"""{self.LOGIN} session_write_close();
             $_SERVER['REQUEST_TIME_FLOAT']++; session_start(); return $_SESSION;"""), [])
 
-    def test_a_connection_with_an_unread_reply_is_closed(self) -> None:
-        for connect in ("connect", "pconnect"):
-            self.assertEqual(self.page(f"""ini_set('redis.pconnect.echo_check_liveness', '0');
-                $redis = new Redis(); $redis->{connect}('127.0.0.1', {self.place.port});
-                $redis->select(2); $redis->set('key', 'mine');
-                $connection = new Cloakroom\\Internal\\Connection(fn () => $redis);
-                $redis->setOption(Redis::OPT_READ_TIMEOUT, 0.1);
-                try {{ $connection->call('BLPOP', 'nothing', 2); }}
-                catch (Cloakroom\\StoreException) {{}}
-                $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
-                return [$connection->call('GET', 'key'), $redis->get('key')];"""), ["mine"] * 2)
-
     def test_symfony(self) -> None:
         begin = """require 'Symfony/Component/HttpFoundation/autoload.php';
             $redis = new Redis(); $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
@@ -340,72 +213,3 @@ class Php(Pages):
 
 class StrictPhp(Php):
     query = {"strict": "1"}
-
-
-class Laravel(Pages):
-    frame, query = LARAVEL, {"config": "{}"}
-
-    def test_the_csrf_token_is_stored_if_a_page_shows_it(self) -> None:
-        self.page("return null;")
-        self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
-        self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
-
-    def test_reauth_starts_the_login_anew(self) -> None:
-        self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
-                          "return Auth::id();")
-
-    def test_a_flash_lasts_for_one_request(self) -> None:
-        self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")
-        self.assertEqual([self.page("return session('note');") for _ in range(2)], ["hi", None])
-
-    def test_the_previous_url_is_an_option(self) -> None:
-        config = json.dumps({"session.cloakroom.previous_url": True})
-        self.page("return null;", config=config)
-        self.assertIn("page", self.page("return session()->previousUrl();", config=config))
-
-    def test_the_cookie_is_prolonged_now_and_then(self) -> None:
-        token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
-        self.browser.cookie_end = 0
-        self.page("session(['a' => 1]);")
-        self.assertEqual(self.browser.cookie_end, 0)
-        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -DAY)
-        self.page("return null;")
-        self.assertAlmostEqual(self.browser.cookie_end, time.time() + 14 * DAY, delta=60)
-
-    def test_an_error_after_the_login_does_not_cost_the_new_cookie(self) -> None:
-        words = self.words("Auth::loginUsingId('ana'); session(['a' => str_repeat('x', 2 << 20)]);")
-        self.assertEqual(self.browser.status("/", **words), 500)
-        self.assertEqual(self.page("return Auth::id();"), "ana")
-
-    def test_the_guard_s_cookie_does_not_undo_the_end_of_a_device(self) -> None:
-        self.page("Auth::loginUsingId('ana', true);")
-        self.assertTrue(self.browser.cookie.startswith("remember_web_"))
-        self.assertEqual(self.page("return Auth::id();", self.browser.copy()), "ana")
-        self.page("Auth::loginUsingId('ana'); session()->endOtherDevices();", Browser(self.app))
-        self.assertIsNone(self.page("return Auth::id();"))
-
-    def test_encryption_hides_values(self) -> None:
-        config = json.dumps({"session.encrypt": True})
-        token = self.page("session(['pin' => 123456]); return session()->getId();", config=config)
-        fields = named(self.place.call("SESSION.GET", token, "BRIEF")[2:])
-        self.assertNotIn(b"123456", fields["pin"])
-        self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
-
-    def test_encrypted_and_packed_old_keys_are_taken_over(self) -> None:
-        for packing in ({}, {"database.redis.options.serializer": 1}):
-            self.browser = Browser(self.app)
-            both = packing | {"session.encrypt": True}
-            self.page("Auth::loginUsingId('ana');",
-                      config=json.dumps(both | {"session.driver": "redis"}))
-            config = json.dumps(both | {"session.cloakroom.takeover.since": 10**12})
-            self.assertEqual(self.page("return Auth::id();", config=config), "ana")
-            self.assertEqual(self.place.call("KEYS", "*"), [])
-
-    def test_the_handler_destroys_by_id(self) -> None:
-        token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
-        self.page(f"session()->getHandler()->destroy('{token}');", Browser(self.app))
-        self.assertIsNone(self.page("return Auth::id();"))
-
-
-if __name__ == "__main__":
-    unittest.main()

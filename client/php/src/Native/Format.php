@@ -2,10 +2,10 @@
 
 declare(strict_types=1);
 
-namespace Cloakroom\Internal;
+namespace Cloakroom\Native;
 
 /** @internal Reads what PHP has given to another save handler. */
-final class NativeFormat
+final class Format
 {
     private const TOKEN = '/\G(?:([sEOC]):(\d+):"|a:\d+:\{|\}|N;|[bid]:[^;]+;|([rR]):(\d+);)/';
 

@@ -1,0 +1,76 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal Turns each top-level value of a session into a field, and back. */
+final class Codec
+{
+    /**
+     * @param (\Closure(string): string)|null $encrypt
+     * @param (\Closure(string): ?string)|null $decrypt
+     * @param list<class-string>|null $classes if given, other values are reduced to what JSON keeps of them
+     */
+    public function __construct(
+        public readonly ?\Closure $encrypt = null,
+        private readonly ?\Closure $decrypt = null,
+        private readonly ?array $classes = null,
+    ) {
+    }
+
+    /**
+     * Integers are stored as digits, so that SESSION.INCR can add to them.
+     *
+     * @param array<mixed> $data
+     * @return array<string>
+     */
+    public function encode(array $data): array
+    {
+        $data = array_map(fn (mixed $value): mixed => $this->reduce($value, JSON_THROW_ON_ERROR), $data);
+        return array_map(static fn (mixed $value): string => is_int($value) ? "$value" : serialize($value), $data);
+    }
+
+    /**
+     * Leaves out fields in other formats.
+     *
+     * @param array<string> $fields
+     * @return array<mixed>
+     */
+    public function decode(array $fields): array
+    {
+        $options = $this->classes === null ? [] : ['allowed_classes' => [\stdClass::class, ...$this->classes]];
+        $data = [];
+        foreach ($fields as $key => $text) {
+            $value = $text === (string) (int) $text ? (int) $text : @unserialize($text, $options);
+            if ($value !== false || $text === 'b:0;') {
+                $data[$key] = $this->reduce($value, JSON_PARTIAL_OUTPUT_ON_ERROR);
+            }
+        }
+        return $data;
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return array<string>
+     */
+    public function encrypted(array $fields): array
+    {
+        return $this->encrypt ? array_map($this->encrypt, $fields) : $fields;
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return array<string>
+     */
+    public function decrypted(array $fields): array
+    {
+        return $this->decrypt ? array_filter(array_map($this->decrypt, $fields), is_string(...)) : $fields;
+    }
+
+    private function reduce(mixed $value, int $flags): mixed
+    {
+        $keep = $this->classes === null || (is_object($value) && in_array($value::class, $this->classes, true));
+        return $keep ? $value : json_decode(json_encode($value, $flags), true);
+    }
+}

@@ -1,0 +1,41 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+use Cloakroom\StoreException;
+use Predis\Client;
+
+/** @internal Sends commands with Predis. */
+final class Predis
+{
+    private const NOT_IDEMPOTENT = ['SESSION.INCR', 'SESSION.REVOKE'];
+
+    public function __construct(private readonly Client $client)
+    {
+    }
+
+    /**
+     * Returns an error reply as a StoreException, and throws if the connection fails.
+     *
+     * @param list<string> $words
+     */
+    public function send(array $words): mixed
+    {
+        $client = $this->client;
+        // A connection for replication or Sentinel resends a command whose reply is lost.
+        if (in_array($words[0], self::NOT_IDEMPOTENT, true) && method_exists($client->getConnection(), 'getMaster')) {
+            $client->getConnection()->switchToMaster();
+            $client = new Client($client->getConnection()->getMaster());
+        }
+        $reply = $client->executeRaw($words, $failed);
+        return $failed ? new StoreException($reply) : $reply;
+    }
+
+    /** Drops all unread replies. */
+    public function reset(): void
+    {
+        $this->client->disconnect();
+    }
+}

@@ -1,0 +1,81 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal The contents of a session on the server: the application's fields, and the store's own. */
+final class Record
+{
+    private const LIFETIME = '_cloakroom_lifetime';
+    private const GRACE = '_cloakroom_grace';
+    /** The digest of the id, which ties a reply to its command. */
+    private const DIGEST = '_cloakroom_id';
+
+    public readonly Grace $grace;
+
+    /**
+     * @param array<string> $fields
+     * @param int|null $lifetime the seconds that were chosen for this session
+     * @param bool $hasGraceField also true if all ids in that field have expired
+     */
+    public function __construct(
+        public array $fields = [],
+        public readonly ?int $lifetime = null,
+        public readonly string $digest = '',
+        ?Grace $grace = null,
+        private readonly bool $hasGraceField = false,
+    ) {
+        $this->grace = $grace ?? Grace::decode();
+    }
+
+    /** Returns null unless the reply has the form of `SESSION.GET ... BRIEF`. */
+    public static function parse(mixed $reply, Codec $codec): ?self
+    {
+        if (!is_array($reply) || count($reply) % 2 || !is_int($reply[1] ?? null)) {
+            return null;
+        }
+        if (count(array_filter($reply, is_string(...))) !== count($reply) - 1) {
+            return null;
+        }
+        $all = $codec->decrypted(Connection::map(array_slice($reply, 2)));
+        return new self(
+            array_diff_key($all, array_flip([self::LIFETIME, self::GRACE, self::DIGEST])),
+            (int) ($all[self::LIFETIME] ?? 0) ?: null,
+            $all[self::DIGEST] ?? '',
+            Grace::decode($all[self::GRACE] ?? ''),
+            isset($all[self::GRACE]),
+        );
+    }
+
+    /** Sessions of version 0.2.0 have no digest, so the form of the reply must do. */
+    public function belongsTo(string $id): bool
+    {
+        return in_array($this->digest, ['', Ids::digest($id)], true) || $this->grace->has($id);
+    }
+
+    public function differsFrom(self $old): bool
+    {
+        return $this->lifetime !== $old->lifetime
+            || array_diff_assoc($this->fields, $old->fields) || array_diff_key($old->fields, $this->fields);
+    }
+
+    /** @return list<string|int> the options DEL and FIELDS that turn `$old` into this record */
+    public function changesFrom(self $old, Codec $codec): array
+    {
+        [$before, $after] = [$old->all() + ($old->hasGraceField ? [self::GRACE => ''] : []), $this->all()];
+        $gone = array_keys(array_diff_key($before, $after));
+        $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));
+        return $gone ? ['DEL', count($gone), ...$gone, ...$changed] : $changed;
+    }
+
+    /** @return array<string> */
+    private function all(): array
+    {
+        return array_filter([
+            self::DIGEST => $this->digest,
+            self::LIFETIME => (string) $this->lifetime,
+            self::GRACE => $this->grace->encode(),
+        ]) + $this->fields;
+    }
+}

@@ -1,0 +1,87 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Laravel;
+
+use Cloakroom\Internal\Session;
+
+/** @internal All that the store knows of one request, apart from the attributes. */
+final class Visit
+{
+    /** The field for the time at which the browser last got its cookie. */
+    public const COOKIE_SENT = '_cloakroom_cookie';
+
+    private const NO_FLASH = ['old' => [], 'new' => []];
+
+    /** The response is complete, so it cannot get another cookie. */
+    public bool $answered = false;
+    /** The application has seen the id or the CSRF token, and may expect them at the next request. */
+    public bool $exposed = false;
+    /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
+    public array $logins = [];
+    /** @var list<string> the handles of the user's other devices before the login */
+    public array $otherDevices = [];
+
+    private int $cookieSent = 0;
+    private bool $cookieDue = false;
+    private bool $retimed = false;
+
+    public function __construct(public readonly Session $session)
+    {
+    }
+
+    /** @return array<mixed> */
+    public function attributes(): array
+    {
+        $data = $this->session->data();
+        $this->cookieSent = (int) ($data[self::COOKIE_SENT] ?? 0);
+        unset($data[self::COOKIE_SENT]);
+        return $this->session->stored ? $data + ['_flash' => self::NO_FLASH] : [];
+    }
+
+    public function rememberFor(int $seconds): void
+    {
+        $this->session->chooseLifetime($seconds);
+        $this->retimed = true;
+    }
+
+    public function needsCookie(): bool
+    {
+        $session = $this->session;
+        return $session->isCurrent() && ($this->cookieDue || $session->id !== $session->origin);
+    }
+
+    /** @param array<mixed> $attributes */
+    public function isWorthStoring(array $attributes): bool
+    {
+        return $this->exposed || array_diff_key($this->data($attributes), ['_token' => 0, self::COOKIE_SENT => 0]);
+    }
+
+    /**
+     * The cookie is prolonged now and then, and with a write, which proves that its id is still the right one.
+     *
+     * @param array<mixed> $attributes
+     */
+    public function commit(array $attributes): void
+    {
+        $session = $this->session;
+        $old = time() - $this->cookieSent > max($session->lifetime() / 20, $session->site->grace);
+        $due = !$this->answered && !$session->superseded && ($old || !$session->stored);
+        $session->commit($this->data($attributes, $due));
+        $this->cookieDue = $this->cookieDue || $this->retimed || ($due && !$session->overtaken);
+    }
+
+    /**
+     * @param array<mixed> $attributes
+     * @return array<mixed> what the server is to have
+     */
+    public function data(array $attributes, bool $sendsCookie = false): array
+    {
+        if (($attributes['_flash'] ?? null) == self::NO_FLASH) {
+            unset($attributes['_flash']);
+        }
+        $this->cookieSent = $sendsCookie ? time() : $this->cookieSent;
+        return [self::COOKIE_SENT => $this->cookieSent] + $attributes;
+    }
+}

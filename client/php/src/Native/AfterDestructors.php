@@ -1,0 +1,21 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+/** @internal Runs a callback at the end of the script, after the destructors of all other objects. */
+final class AfterDestructors
+{
+    private self $successor;
+
+    public function __construct(private readonly \Closure $callback, private readonly bool $last = false)
+    {
+    }
+
+    /** An object that is created during the final destructors goes to the end of their queue. */
+    public function __destruct()
+    {
+        $this->last ? ($this->callback)() : $this->successor = new self($this->callback, true);
+    }
+}

@@ -1,0 +1,263 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+use Cloakroom\Internal\Session;
+use Cloakroom\StoreException;
+
+/**
+ * @internal Keeps `$_SESSION` and the cookie in line with one session, for one request.
+ *
+ * PHP has no call for a login, and pages set the user before or after session_regenerate_id(). So the new id is
+ * stored together with the data: when the session is closed, or before the headers leave.
+ */
+final class Visit
+{
+    public Cookie $cookie;
+    /** What session_id() returns. */
+    public string $phpId = '';
+    /** Changes of `$_SESSION` are still to be saved. */
+    public bool $open = false;
+    /** A plain key waits for start(), because PHP can decode it only then. */
+    public bool $hasOldKey = false;
+    /** An error that could not be thrown where it happened. */
+    public ?\Throwable $failure = null;
+
+    /** The id from session_regenerate_id(), until it is stored. */
+    private ?string $nextId = null;
+    private bool $deleteOld = false;
+    private bool $retimed = false;
+    private bool $saving = false;
+
+    public function __construct(public readonly Session $session, private readonly bool $chooseIds)
+    {
+        $this->cookie = new Cookie();
+    }
+
+    public function id(): string
+    {
+        return $this->nextId ?? $this->session->id;
+    }
+
+    public function start(string $phpId): void
+    {
+        [$previous, $this->cookie, $this->phpId, $this->open] = [$this->cookie, new Cookie(), $phpId, false];
+        // PHP repeats the cookie whenever the id was set before the start. That could overwrite a newer one.
+        if ($phpId === $this->cookie->received && $previous->settings === $this->cookie->settings) {
+            $this->cookie->withdraw();
+        }
+        $this->throwFailure();
+        if ($this->hasOldKey) {
+            $this->session->takeOver($phpId);
+            $this->hasOldKey = false;
+        }
+        $_SESSION = $this->session->data();
+        $this->open = true;
+    }
+
+    /** The first half of session_regenerate_id(). A logout is stored at once, because a login may follow. */
+    public function leaveId(bool $delete): void
+    {
+        $this->deleteOld = $this->deleteOld || $delete;
+        $this->open = false;
+        if ($this->user() === '' && $this->session->user !== '') {
+            $this->session->logout($_SESSION ?? []);
+        }
+    }
+
+    /** The second half of session_regenerate_id(). */
+    public function takeId(string $id): void
+    {
+        $this->phpId = $this->nextId = $id;
+        $this->open = true;
+    }
+
+    public function rememberFor(int $seconds): void
+    {
+        $this->cookie->isTooLate() && throw self::tooLate();
+        $this->session->chooseLifetime($seconds);
+        $this->retimed = true;
+    }
+
+    /** The user whom `$_SESSION` names. */
+    public function user(): string
+    {
+        return $this->session->site->userOf($_SESSION ?? []);
+    }
+
+    /** Stores a login that the page has made, and tells PHP the new id. */
+    public function saveLogin(): void
+    {
+        if ($this->open && !in_array($this->user(), ['', $this->session->user], true)) {
+            if ($this->session->stored && $this->nextId === null) {
+                self::regenerate();
+            }
+            $this->save();
+        }
+    }
+
+    public function reauth(): void
+    {
+        self::regenerate() || throw self::tooLate();
+        $this->save(reauth: true);
+    }
+
+    /** Continues as a new visitor after the session was revoked. */
+    public function clear(): void
+    {
+        [$_SESSION, $this->nextId] = [[], null];
+        self::regenerate();
+        $this->settleCookie();
+    }
+
+    public function destroy(): void
+    {
+        [$this->open, $this->nextId, $this->retimed] = [false, null, false];
+        $this->cookie->withdraw();
+        $this->session->destroy();
+    }
+
+    /** Drops the changes of the data. A new id still takes effect. */
+    public function abort(): void
+    {
+        $this->open = false;
+        $this->nextId === null ? $this->settleCookie() : $this->save($this->session->data());
+    }
+
+    /** @param array<mixed>|null $data in place of `$_SESSION` */
+    public function save(?array $data = null, bool $reauth = false): void
+    {
+        $this->saving = true;
+        try {
+            $this->throwFailure();
+            // "Remember me" as it is usually written: the cookie gets a longer life than the session has.
+            [, $age] = $this->cookie->inResponse();
+            if ($this->session->chosenLifetime() === null && $age > $this->session->lifetime() + 1) {
+                $this->session->chooseLifetime($age);
+            }
+            $this->store($data ?? $_SESSION ?? [], $reauth);
+        } finally {
+            [$this->saving, $this->nextId] = [false, null];
+            $this->settleCookie();
+        }
+    }
+
+    /** Stores all that the cookie depends on. */
+    public function beforeHeaders(): void
+    {
+        if ($this->saving || !$this->cookie->canSend()) {
+            return;
+        }
+        $session = $this->session;
+        try {
+            if ($this->open && (!$session->stored || $this->nextId !== null || $this->user() !== $session->user)) {
+                $this->save();
+            }
+            // The page may still store something, and there is no cookie that a new one could overwrite.
+            if ($this->open && !$session->stored && $this->cookie->received === null) {
+                $session->commit([]);
+                $this->cookie->send($session->id, $session->chosenLifetime());
+            }
+        } catch (\Throwable $e) {
+            $this->failure = $e;
+            Request::fail();
+        }
+        $this->settleCookie();
+    }
+
+    /** @param array<mixed> $data */
+    private function store(array $data, bool $reauth): void
+    {
+        $session = $this->session;
+        $user = $session->site->userOf($data);
+        if (!$session->stored && $data) {
+            $this->requireDelivery($this->id());
+        }
+        if ($user !== '' && $user !== $session->user) {
+            $this->login($user, $data);
+            return;
+        }
+        if ($user !== $session->user) {
+            $session->logout($data);
+        }
+        if ($this->nextId !== null) {
+            $reauth ? $session->reauth($data, $this->nextId) : $session->renew($data, $this->nextId, $this->deleteOld);
+        }
+        if ($data || $session->stored) {
+            $session->commit($data);
+        }
+    }
+
+    /**
+     * Keeps the id that the page has seen, if this request has made it.
+     *
+     * @param array<mixed> $data
+     */
+    private function login(string $user, array $data): void
+    {
+        $session = $this->session;
+        $session->lost && throw new StoreException('NOSESSION the session has ended');
+        if ($this->nextId !== null || !$session->stored) {
+            $session->login($user, $data, $this->id());
+            return;
+        }
+        if ($session->user === '' && $session->id !== $session->origin) {
+            try {
+                $session->login($user, $data, $session->id);
+                return;
+            } catch (StoreException $e) {
+                // The server wants a new id under the policy strict-login, and after a logout.
+                $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
+            }
+        }
+        $this->requireDelivery($id = $session->makeId($user));
+        $session->login($user, $data, $id);
+    }
+
+    /** Throws unless the browser will get this new id. */
+    private function requireDelivery(string $id): void
+    {
+        if ($this->cookie->isTooLate()) {
+            $this->cookie->inResponse()[0] === $id || throw self::tooLate();
+        } elseif ($id !== $this->phpId && !($this->chooseIds && $this->cookie->canSend())) {
+            throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
+        }
+    }
+
+    /** Lets the response name the session that the server has, or none. */
+    private function settleCookie(): void
+    {
+        [$session, $cookie] = [$this->session, $this->cookie];
+        if (!$session->isCurrent() || !$cookie->canSend()) {
+            $cookie->withdraw();
+            return;
+        }
+        [$sent] = $cookie->inResponse();
+        $isNew = $session->id !== $session->origin;
+        // PHP's own cookie knows nothing of a chosen lifetime.
+        if ($this->retimed || ($sent === $session->id && $session->chosenLifetime() !== null)) {
+            $cookie->send($session->id, $session->chosenLifetime());
+        } elseif ($sent !== $session->id) {
+            $isNew && $this->chooseIds ? $cookie->send($session->id, $session->chosenLifetime()) : $cookie->withdraw();
+        }
+    }
+
+    private function throwFailure(): void
+    {
+        [$failure, $this->failure] = [$this->failure, null];
+        $failure === null || throw $failure;
+    }
+
+    private static function regenerate(): bool
+    {
+        return session_status() === PHP_SESSION_ACTIVE && !headers_sent() && session_regenerate_id();
+    }
+
+    private static function tooLate(): StoreException
+    {
+        headers_sent($file, $line);
+        return new StoreException("NOCOOKIE the session needs a new cookie, but output has begun at $file:$line");
+    }
+}

@@ -1,0 +1,56 @@
+"""A reply never reaches another command than its own."""
+
+from pages import Browser, Pages
+
+
+class Connections(Pages):
+    def test_a_connection_with_an_unread_reply_is_closed(self) -> None:
+        for connect in ("connect", "pconnect"):
+            self.assertEqual(self.page(f"""ini_set('redis.pconnect.echo_check_liveness', '0');
+                $redis = new Redis(); $redis->{connect}('127.0.0.1', {self.place.port});
+                $redis->select(2); $redis->set('key', 'mine');
+                $connection = new Cloakroom\\Internal\\Connection(fn () => $redis);
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 0.1);
+                try {{ $connection->call(['BLPOP', 'nothing', 2]); }}
+                catch (Cloakroom\\StoreException) {{}}
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
+                return [$connection->call(['GET', 'key']), $redis->get('key')];"""), ["mine"] * 2)
+
+    def test_the_application_has_left_a_reply_unread(self) -> None:
+        """Predis can leave a reply unread without a timeout."""
+        self.page(self.LOGIN)
+        other, self.browser = self.id(), Browser(self.app)
+        self.page("start(); $_SESSION['user'] = 'bob';")
+        for words in (["GET", "nothing"], ["INCR", "n"], ["TIME"], ["KEYS", "x"], ["WRONG"],
+                      ["SESSION.GET", other, "BRIEF"]):
+            self.assertEqual(self.page(f"""require 'Predis/autoload.php';
+                $redis = @new Predis\\Client(['port' => {self.place.port}]);
+                session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
+                fwrite($redis->getConnection()->getResource(), "{' '.join(words)}\\r\\n");
+                try {{ return session_start(); }} catch (Cloakroom\\StoreException) {{}}
+                session_start(); return $_SESSION;"""), {"user": "bob"}, words)
+
+    def test_a_command_of_the_application_has_timed_out(self) -> None:
+        self.page(self.LOGIN)
+        for then in ("session_reset();", "$_SESSION['a'] = 1; session_write_close();"):
+            self.assertEqual(self.page(f"""start();
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 0.01);
+                try {{ $redis->rawCommand('BLPOP', 'queue', 0); }} catch (RedisException) {{}}
+                $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
+                $other = new Redis(); $other->connect('127.0.0.1', {self.place.port});
+                $other->rPush('queue', 'job');
+                try {{ {then} }} catch (Cloakroom\\StoreException) {{}}
+                return $redis->rawCommand('ECHO', 'in step');"""), "in step")
+            self.assertEqual(self.session()["user"], "ana")
+
+    def test_expected_replies_need_no_echo(self) -> None:
+        self.page(self.LOGIN)
+        self.place.call("CONFIG", "RESETSTAT")
+        self.page("start()->increment('n'); $_SESSION['a'] = 1;")
+        self.assertNotIn(b"echo", self.place.call("INFO", "commandstats"))
+
+    def test_an_account_without_echo(self) -> None:
+        self.place.call("ACL", "SETUSER", "default", "-echo")
+        self.addCleanup(self.place.call, "ACL", "SETUSER", "default", "+echo")
+        self.page(self.LOGIN)
+        self.assertEqual(self.session(), {"user": "ana"})

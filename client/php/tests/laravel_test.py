@@ -1,0 +1,194 @@
+"""Laravel's driver: what the cases of tests/stores leave out."""
+
+import json
+import time
+
+from pages import DAY, NAMESPACE, ROOT, Browser, Pages, named
+
+LARAVEL = f"""
+require '{ROOT}/tests/stores/laravel/bootstrap.php';
+class_alias(Illuminate\\Support\\Facades\\Auth::class, 'Auth');
+Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseUserProvider {{
+    public function __construct() {{}}
+    public function retrieveById($id) {{
+        $token = @file_get_contents("$id.token") ?: null;
+        return new Illuminate\\Auth\\GenericUser(
+            ['id' => $id, 'password' => 'x', 'remember_token' => $token]);
+    }}
+    public function retrieveByToken($id, $token) {{
+        $user = $this->retrieveById($id);
+        return $user->remember_token === $token ? $user : null;
+    }}
+    public function updateRememberToken($user, $token) {{
+        file_put_contents("$user->id.token", $token);
+    }}
+}});
+config(json_decode($_GET['config'], true));
+$app['router']->middleware('web')->get('/', fn () => json_encode(require $_GET['page']));
+$response = $kernel->handle($request);
+if (isset($then)) $response->setContent(json_encode($then($kernel)));
+$response->send();
+"""
+
+
+class Laravel(Pages):
+    frame, query, cookie = LARAVEL, {"config": "{}"}, {"cookie": "shop_session"}
+    LOGIN, REMEMBER = "Auth::loginUsingId('ana');", "Auth::loginUsingId('ana', true);"
+
+    def test_the_csrf_token_is_stored_if_a_page_shows_it(self) -> None:
+        self.page("return null;")
+        self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
+        self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
+
+    def test_reauth_starts_the_login_anew(self) -> None:
+        self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
+                          "return Auth::id();")
+
+    def test_a_flash_lasts_for_one_request(self) -> None:
+        self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")
+        self.assertEqual([self.page("return session('note');") for _ in range(2)], ["hi", None])
+
+    def test_the_previous_url_is_an_option(self) -> None:
+        config = json.dumps({"session.cloakroom.previous_url": True})
+        self.page("return null;", config=config)
+        self.assertIn("page", self.page("return session()->previousUrl();", config=config))
+
+    def test_the_cookie_is_prolonged_now_and_then(self) -> None:
+        token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
+        self.browser.cookie_end = 0
+        self.page("session(['a' => 1]);")
+        self.assertEqual(self.browser.cookie_end, 0)
+        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -DAY)
+        self.page("return null;")
+        self.assertAlmostEqual(self.browser.cookie_end, time.time() + 14 * DAY, delta=60)
+
+    def test_an_error_after_the_login_does_not_cost_the_new_cookie(self) -> None:
+        words = self.words("Auth::loginUsingId('ana'); session(['a' => str_repeat('x', 2 << 20)]);")
+        self.assertEqual(self.browser.status("/", **words), 500)
+        self.assertEqual(self.page("return Auth::id();"), "ana")
+
+    def remembered(self, browser: Browser) -> str | None:
+        """Who is logged in once the browser has lost its session cookie."""
+        browser = browser.copy()
+        browser.cookie = ""
+        return self.page("return Auth::id();", browser)
+
+    def test_the_guard_s_cookie_does_not_undo_the_end_of_a_device(self) -> None:
+        for cap, code in ((0, "session()->endOtherDevices();"), (1, ""),
+                          (0, "session()->endAllDevices(); Auth::login(Auth::user(), true);"),
+                          (0, "foreach (session()->devices() as $d) "
+                              "$d->current || session()->endDevice($d->handle);")):
+            self.setUp()
+            self.policy("max", cap, "history", 0)
+            self.page(self.REMEMBER)
+            self.page(self.REMEMBER + code, other := Browser(self.app))
+            self.assertIsNone(self.page("return Auth::id();"), code)
+            self.assertEqual(self.remembered(other), "ana", code)
+
+    def test_a_login_below_the_cap_leaves_other_devices_remembered(self) -> None:
+        self.policy("max", 2)
+        self.page(self.REMEMBER)
+        self.page(self.REMEMBER, Browser(self.app))
+        self.assertEqual(self.remembered(self.browser), "ana")
+
+    def test_the_history_stops_a_device_that_was_revoked_from_outside(self) -> None:
+        self.page(self.REMEMBER + "Auth::guard('admin')->loginUsingId('chief', true);")
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];"), [None, None])
+
+    def test_no_login_has_a_grace(self) -> None:
+        for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",
+                     "auth('admin')->loginUsingId('chief');",
+                     "session([auth('admin')->getName() => 'boss']);",
+                     "session()->regenerate(true); session(['mfa' => true]);"):
+            self.page(self.LOGIN)
+            oldest = self.browser.copy()
+            self.page("session()->regenerate(true);")
+            self.assertEqual(self.page("return Auth::id();", oldest), "ana")
+            old = self.browser.copy()
+            self.page(code)
+            users = [self.page("return Auth::id();", each) for each in (oldest, old, self.browser)]
+            self.assertEqual(users, [None, None, "ana"], code)
+            self.listed()
+
+    def test_a_second_guard_does_not_revive_an_ended_session(self) -> None:
+        self.page(self.LOGIN)
+        self.assertEqual(self.status("""session()->getHandler()->destroy(session()->getId());
+            auth('admin')->loginUsingId('chief');"""), 500)
+        self.assertEqual(self.stats()["live"], 0)
+
+    def test_an_id_that_was_seen_is_that_of_the_next_request(self) -> None:
+        show = "return session()->getId();"
+        self.assertEqual(self.page(show), self.page(show))
+        self.assertEqual(self.page(f"""app('events')->listen(Illuminate\\Auth\\Events\\Login::class,
+            function () use (&$id) {{ $id = session()->getId(); }}); {self.LOGIN} return $id;"""),
+                         self.page(show))
+
+    def test_the_next_request_of_a_worker_has_nothing_of_the_last(self) -> None:
+        self.page(self.LOGIN)
+        for reset in ("", "session()->flush(); session()->regenerate();"):
+            self.assertEqual(self.page(f"""$GLOBALS['then'] = function ($kernel) {{ {reset}
+                app('router')->get('api', fn () => [Auth::id(), Auth::loginUsingId('bob')->id]);
+                app('router')->middleware('web')->get('web', fn () => [Auth::id()]);
+                foreach (['api', 'web'] as $path) {{
+                    Auth::forgetGuards();
+                    $seen[] = $kernel->handle(Illuminate\\Http\\Request::create($path))->original;
+                }}
+                return $seen; }};"""), [[None, "bob"], [None]])
+            self.assertEqual((self.page("return Auth::id();"), self.stats()["live"]), ("ana", 1))
+
+    def test_a_worker_s_reset_spares_a_session_that_was_started_by_hand(self) -> None:
+        token = self.page(f"{self.LOGIN} return session()->getId();")
+        self.page(f"""$GLOBALS['then'] = function () {{
+            session()->setId('{token}'); session()->start();
+            app()->instance('request', Illuminate\\Http\\Request::create('next'));
+            session()->flush(); session()->regenerate(); }};""", Browser(self.app))
+        self.assertEqual(self.page("return Auth::id();"), "ana")
+
+    def test_a_streamed_response_can_save_but_not_change_the_id(self) -> None:
+        self.page(self.LOGIN)
+        for at, code in enumerate(("Auth::loginUsingId('bob');", "session()->regenerate();",
+                                   "session()->rememberFor(9);", "session()->reauth();")):
+            self.assertEqual(self.page(f"""$GLOBALS['then'] = function () {{
+                try {{ {code} }} catch (Cloakroom\\StoreException $e) {{}}
+                session(['a' => {at}]); session()->save(); return $e->reason; }};"""), "NOCOOKIE")
+            self.assertEqual(self.page("return [Auth::id(), session('a')];"), ["ana", at])
+
+    def test_json_and_precognition(self) -> None:
+        if self.page("return (int) app()->version();") < 9:
+            self.skipTest("they came with Laravel 9")
+        config = json.dumps({"session.serialization": "json"})
+        self.page("""session(['thing' => collect([1])]);
+            redirect('/')->withErrors(['name' => 'too long']);""", config=config)
+        self.page("request()->attributes->set('precognitive', true);", config=config)
+        self.assertEqual(self.page("return [gettype(session('thing')), session('errors')->all()];",
+                                   config=config), ["array", ["too long"]])
+
+    def test_encryption_hides_values(self) -> None:
+        config = json.dumps({"session.encrypt": True})
+        token = self.page("session(['pin' => 123456]); return session()->getId();", config=config)
+        fields = named(self.place.call("SESSION.GET", token, "BRIEF")[2:])
+        self.assertNotIn(b"123456", fields["pin"])
+        self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
+
+    def test_encrypted_and_packed_old_keys_are_taken_over(self) -> None:
+        for packing in ({}, {"database.redis.options.serializer": 1}):
+            self.browser = Browser(self.app)
+            both = packing | {"session.encrypt": True}
+            self.page("Auth::loginUsingId('ana');",
+                      config=json.dumps(both | {"session.driver": "redis"}))
+            config = json.dumps(both | {"session.cloakroom.takeover.since": 10**12})
+            self.assertEqual(self.page("return Auth::id();", config=config), "ana")
+            self.assertEqual(self.place.call("KEYS", "*"), [])
+
+    def test_the_handler_destroys_by_id(self) -> None:
+        token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
+        self.page(f"session()->getHandler()->destroy('{token}');", Browser(self.app))
+        self.assertIsNone(self.page("return Auth::id();"))
+
+    def test_the_handler_reads_and_writes_by_id(self) -> None:
+        token = self.page(f"{self.LOGIN} return session()->getId();")
+        self.page(f"""$handler = session()->getHandler();
+            $data = unserialize($handler->read('{token}'));
+            $handler->write('{token}', serialize($data + ['a' => 1]));""", Browser(self.app))
+        self.assertEqual(self.page("return [Auth::id(), session('a')];"), ["ana", 1])

@@ -1,0 +1,103 @@
+"""The base of the package's tests. Each request runs a piece of PHP as its page."""
+
+import json
+import pathlib
+import sys
+import tempfile
+import time
+import typing
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path[:0] = [str(ROOT / "tests" / "stores"), str(ROOT / "tests" / "e2e")]
+
+from apps import NAMESPACE, App, Browser, description  # noqa: E402
+from cases import named  # noqa: E402
+from places import Place  # noqa: E402
+
+DAY = 86400
+PHP = """
+require getenv('AUTOLOAD');
+set_error_handler(fn ($level, $text) => error_reporting() & $level
+    ? throw new ErrorException($text) : false, E_ALL & ~E_DEPRECATED);
+enum Size { case Big; }
+class Item { public function __construct(private string $name, public mixed $more = null) {} }
+class Legacy implements Serializable {
+    public $text = '}|"';
+    public function serialize() { return $this->text; }
+    public function unserialize($text) { $this->text = $text; }
+}
+function start(...$options) {
+    global $redis;
+    $redis = new Redis();
+    $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
+    $redis->setOption(Redis::OPT_PREFIX, 'ignored:');
+    $redis->setOption(Redis::OPT_SERIALIZER, Redis::SERIALIZER_PHP);
+    session_set_save_handler($store = new Cloakroom\\SessionHandler($redis, 'shop', ...$options));
+    session_start();
+    return $store;
+}
+ini_set('session.use_strict_mode', $_GET['strict']);
+$answer = require $_GET['page'];
+session_write_close();
+if (!headers_sent() && !ob_get_length()) echo json_encode($answer);
+"""
+
+
+class Pages(unittest.TestCase):
+    frame, query, cookie = PHP, {"strict": "0"}, {}
+    LOGIN = "$store = start(); $_SESSION['user'] = 'ana';"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.place = cls.enterClassContext(Place())
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        about = description(ROOT / "tests/stores/php") | cls.cookie
+        (cls.folder / "app.json").write_text(json.dumps(about))
+        (cls.folder / "app.php").write_text(f"<?php {cls.frame}")
+        cls.app = cls.enterClassContext(App(cls.folder, cls.place.port, "cloakroom"))
+
+    def setUp(self) -> None:
+        self.place.call("FLUSHALL")
+        self.policy("max", 0, "on-limit", "evict", "history", 600, "preset", "none")
+        self.browser = Browser(self.app)
+
+    def policy(self, *words: object) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)
+
+    def words(self, code: str, **query: str) -> dict[str, str]:
+        page = self.folder / f"page{time.time_ns()}.php"
+        page.write_text(f"<?php {code} return null;")
+        return self.query | query | {"page": str(page)}
+
+    def page(self, code: str, browser: Browser | None = None, **query: str) -> typing.Any:
+        return (browser or self.browser).get("/", **self.words(code, **query))
+
+    def session(self, browser: Browser | None = None) -> typing.Any:
+        return self.page("start(); return $_SESSION;", browser)
+
+    def status(self, code: str) -> int:
+        return self.browser.status("/", **self.words(code))
+
+    def stats(self) -> dict[str, int]:
+        return named(self.place.call("SESSION.STATS", NAMESPACE))
+
+    def id(self) -> str:
+        return self.browser.cookie.partition("=")[2]
+
+    def stored(self) -> dict[str, typing.Any]:
+        return named(self.place.call("SESSION.GET", self.id()))
+
+    def check_reauth(self, login: str, reauth: str, who: str) -> None:
+        self.page(login)
+        before, old = self.listed(), self.browser.copy()
+        self.page(login + reauth)
+        after = self.listed()
+        self.assertEqual(after["handle"], before["handle"])
+        for name in ("auth_at", "abs"):
+            self.assertGreater(after[name], before[name], name)
+        self.assertEqual([self.page(who, each) for each in (old, self.browser)], [None, "ana"])
+
+    def listed(self) -> dict[str, typing.Any]:
+        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
+        return named(device)

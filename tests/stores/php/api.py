@@ -1,0 +1,68 @@
+"""PHP's session functions, for the comparison with the handler of phpredis."""
+
+import random
+
+from differential import Calls, Difference, Step
+
+HEADING = "Differences from phpredis"
+VALUES = [0, -7, "7", "", "pão|\"", 1.0, None, False, [1, [2]], {"x": 1}]
+
+
+def draw(rng: random.Random, users: list[str]) -> Calls:
+    calls: Calls = []
+    for _ in range(rng.randint(1, 4)):
+        key, value = rng.choice("abc"), rng.choice(VALUES)
+        login, renew = ["set", "user", rng.choice(users)], ["regenerate_id", rng.random() < 0.5]
+        calls += rng.choice([
+            [login], [login, renew], [renew, login], [renew], [["unset", "user"]],
+            [["get", key]], [["unset", key]], [["push", value]],
+            *([[name, key, value]] for name in (
+                "set", "set", "mutate", "decode", "at_shutdown", "in_destructor")),
+            *([[name]] for name in (
+                "clear", "unset_all", "create_id", "own_id", "write_close", "abort", "destroy",
+                "read_and_close", "gc", "reset"))])
+    return [["all"], *calls, ["all"], *rng.choices([["encode"], ["id"], ["fail"]], [8, 8, 1])]
+
+
+def names(step: Step) -> list[str]:
+    return [call[0] for call in step.calls]
+
+
+def only_last_differs(step: Step, name: str) -> bool:
+    ours, usual = ((each.status, each.user, each.body[:-1]) for each in (step.ours, step.usual))
+    return names(step)[-1] == name and ours == usual
+
+
+def login_without_renewal(steps: list[Step]) -> bool:
+    """Looks at the calls since the session was last opened."""
+    step = steps[-1]
+    opened = max((at for at, name in enumerate(names(step))
+                  if name in ("write_close", "read_and_close", "abort")), default=0)
+    return (only_last_differs(step, "id") and "regenerate_id" not in names(step)[opened:]
+            and ["set", "user", step.ours.user] in step.calls[opened:])
+
+
+def empty_session(steps: list[Step]) -> bool:
+    return only_last_differs(steps[-1], "id") and steps[-1].ours.body[-2] == {}
+
+
+def reread_after_renewal(steps: list[Step]) -> bool:
+    """The effect may show only in the next request that does not fail."""
+    shown = max((at for at, step in enumerate(steps[:-1]) if step.ours.status == 200), default=0)
+    return any({"abort", "reset", "destroy"} & set(made[made.index("regenerate_id"):])
+               for made in map(names, steps[shown:]) if "regenerate_id" in made)
+
+
+DIFFERENCES = [
+    Difference("A login gets a new id", [[["set", "a", 1]], [["set", "user", "ana"], ["id"]]],
+               login_without_renewal),
+    Difference("An empty session has no cookie", [[["all"], ["id"]]], empty_session),
+    Difference("A renewal moves the session",
+               [[["set", "a", 1]], [["regenerate_id", True], ["abort"], ["all"]]],
+               reread_after_renewal),
+    Difference("Each key is stored separately",
+               [[["mutate", "a", 1], ["share"]], [["mutate", "a", 2], ["all"]]],
+               lambda steps: any("share" in names(step) for step in steps)),
+    Difference("Output is buffered", [[["output"]]],
+               lambda steps: only_last_differs(steps[-1], "output")),
+]
