@@ -13,7 +13,7 @@ Metrics/AbcSize:
   Max: 23
 
 Metrics/ClassLength:
-  Max: 120
+  Max: 200
 
 Metrics/CyclomaticComplexity:
   Max: 10
@@ -21,5 +21,8 @@ Metrics/CyclomaticComplexity:
 Metrics/PerceivedComplexity:
   Max: 10
 
-Metrics/ParameterLists:
-  MaxOptionalParameters: 4
+Metrics/MethodLength:
+  Max: 12
+
+Metrics/ModuleLength:
+  Max: 200

@@ -7,6 +7,7 @@ require "rack/session/cloakroom"
 require "socket"
 require "warden"
 require "webrick"
+require_relative "calls"
 
 # The paths of ../CONTRACT.md, with Rack and Warden.
 class Site
@@ -18,6 +19,8 @@ class Site
   end
 
   def respond
+    return json(Calls.new(@request).run) if @request.path == "/calls"
+
     user = @warden.user
     TCPSocket.open("127.0.0.1", params["gate"], &:read) if params["gate"]
     return json(me(user)) if @request.path == "/me"
@@ -86,17 +89,24 @@ end
 
 mode = ENV.fetch("STORE_MODE")
 url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
+link = { url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0 }
+link[:reconnect_attempts] = 0 if ENV["STORE_CLIENT"] == "no-retries"
 app = Rack::Builder.app do
   cookie = { key: "sid", expire_after: 14 * 86_400 }
-  if mode == "plain"
+  use Calls::ErrorPage
+  case mode
+  when "usual"
+    require "rack/session/pool"
+    use Rack::Session::Pool, **cookie
+  when "plain"
     require "rack/session/redis"
     use Rack::Session::Redis, redis_server: "#{url}/rack:session", **cookie
   else
-    redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { Redis.new(url: url) } : nil
+    redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { Redis.new(link) } : Redis.new(link)
     switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
-    use Rack::Session::Cloakroom, redis: redis, url: url, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
-                                  **cookie
+    use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie
   end
+  use Rack::Lint if mode == "cloakroom"
   use Warden::Manager
   run Site
 end

@@ -4,9 +4,23 @@ require "logger"
 require "rails"
 require "action_controller/railtie"
 require "cloakroom/session"
+require "rack/session/pool"
 require "socket"
 require "warden"
 require "webrick"
+require_relative "calls"
+
+# Rack's pool, with the session object and the cookie jar of Rails.
+class PoolStore < Rack::Session::Pool
+  include ActionDispatch::Session::StaleSessionCheck
+  include ActionDispatch::Session::SessionObject
+
+  private
+
+  def make_request(env) = ActionDispatch::Request.new(env)
+
+  def set_cookie(request, _response, cookie) = request.cookie_jar[key] = cookie
+end
 
 # The paths of ../CONTRACT.md, with Rails and Warden.
 class Shop < Rails::Application
@@ -18,18 +32,22 @@ class Shop < Rails::Application
   config.logger = Logger.new($stderr, level: :warn)
   config.log_level = :warn
   config.hosts.clear
+  config.middleware.insert_before ActionDispatch::Cookies, Calls::ErrorPage
   config.middleware.use Warden::Manager
 
   mode = ENV.fetch("STORE_MODE")
   url = "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}/0"
   cookie = { key: "sid", expire_after: 14 * 86_400 }
-  if mode == "plain"
+  case mode
+  when "usual" then config.session_store PoolStore, **cookie
+  when "plain"
     require "redis-actionpack"
     config.session_store :redis_store, servers: ["#{url}/session"], **cookie
   else
     since = Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond)
     switch = { prefix: "session", keep: mode == "keep", since: since } if mode != "cloakroom"
-    config.session_store :cloakroom_store, url: url, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
+    redis = Redis.new(url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0)
+    config.session_store :cloakroom_store, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
                                            **cookie
   end
 end
@@ -52,10 +70,8 @@ class ApplicationController < ActionController::Base
   def cloakroom = request.env["cloakroom"]
 end
 
-# What works with any store.
+# What works with any store. Rails answers a login that the cap refuses with 409.
 class SessionsController < ApplicationController
-  rescue_from(Cloakroom::Session::LimitReached) { render json: {}, status: :conflict }
-
   def me
     render json: { user: warden.user, flash: flash[:notice], **%i[cart lang count].index_with { |key| session[key] } }
     flash.keep
@@ -68,7 +84,6 @@ class SessionsController < ApplicationController
   def login
     warden.set_user(params[:user])
     request.session_options[:expire_after] = Integer(params[:remember]) if params[:remember]
-    cloakroom&.save
   end
 
   def renew = request.session_options[:renew] = true
@@ -98,7 +113,13 @@ class DevicesController < ApplicationController
   def why = render(json: { reason: cloakroom.why&.reason })
 end
 
+# Leaves it to the calls whether the session is loaded.
+class CallsController < ActionController::Base
+  def run = render(json: JSON.generate(Calls.new(request).run))
+end
+
 Shop.routes.draw do
+  get "calls", to: "calls#run"
   %w[me set unset login renew logout leave].each { |path| get path, to: "sessions##{path}" }
   %w[incr devices end end-others end-all why].each { |path| get path, to: "devices##{path.tr("-", "_")}" }
 end

@@ -10,12 +10,44 @@ module ActionDispatch
     class CloakroomStore < AbstractSecureStore
       include Cloakroom::Session::Middleware
 
+      # The object of request.session.
+      class SessionHash < Request::Session
+        include Cloakroom::Session::SessionHooks
+      end
+
+      # The object of request.session_options, where Rails also shows the id.
+      class Options < Request::Session::Options
+        include Cloakroom::Session::OptionHooks
+
+        def [](name) = name == :id ? id(nil) : super
+
+        def id(_request) = @exchange.id
+      end
+
       def initialize(app, options = {})
         statuses = ExceptionWrapper.rescue_responses
-        error = Cloakroom::Session::LimitReached.name
-        statuses[error] = :conflict unless statuses.key?(error)
+        [Cloakroom::Session::LimitReached, Cloakroom::Session::Gone].each do |error|
+          statuses[error.name] = :conflict unless statuses.key?(error.name)
+        end
+        @devise = defined?(::Devise)
+        require "cloakroom/session/adapter/remember_me" if @devise
         super
       end
+
+      private
+
+      def session_class = SessionHash
+
+      def new_options = Options.new(self, default_options)
+
+      def prepare_session(request)
+        super
+        return unless @devise
+
+        request.set_header(Cloakroom::Session::RememberMe::KEY, Cloakroom::Session::RememberMe.new(exchange(request)))
+      end
+
+      def write(request) = @devise ? request.get_header(Cloakroom::Session::RememberMe::KEY).commit { super } : super
     end
   end
 end

@@ -1,16 +1,10 @@
 # frozen_string_literal: true
 
-require "redis"
+require_relative "connection"
 
 module Cloakroom
   # The session store for Rack and Rails.
   module Session
-    # The user has as many sessions as the policy allows, and the policy rejects another login.
-    class LimitReached < Redis::CommandError; end
-
-    # The session has ended, or its user was logged out, since the request began.
-    class Gone < Redis::CommandError; end
-
     # A session in the list of a user.
     Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta)
 
@@ -19,59 +13,62 @@ module Cloakroom
 
     # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
     class Client
-      ERRORS = { "SESSLIMIT" => LimitReached, "NOSESSION" => Gone, "REVOKED" => Gone }.freeze
-      # Seconds between attempts while a login moves the session to another shard.
-      PAUSES = [0.01, 0.05, 0.25].freeze
+      # The entry of a session's meta that ties "remember me" cookies to it: a random mark, and their seconds.
+      REMEMBER = "cloakroom.remember"
       TIMES = %i[created seen deadline ended].freeze
-      private_constant :ERRORS, :PAUSES, :TIMES
+      private_constant :TIMES
 
-      attr_reader :namespace
+      attr_reader :namespace, :connection
+
+      # During the block, every client tells +request+ which sessions this fiber ends. A request needs to tell its own
+      # "log out everywhere" from somebody else's, because only the second refuses its login.
+      def self.reporting_to(request)
+        outer = Thread.current[:cloakroom_request]
+        Thread.current[:cloakroom_request] = request
+        yield
+      ensure
+        Thread.current[:cloakroom_request] = outer
+      end
 
       def initialize(redis, namespace)
-        @redis = redis
+        @connection = Connection.new(redis)
         @namespace = namespace
       end
 
       # The sessions of a user, the last used first. +current+ is the token of "this device".
       def devices(user, current: nil)
-        cursor = "0"
-        found = []
-        loop do
-          cursor, page = call("SESSION.LIST", namespace, user, "CURSOR", cursor, *(["CURRENT", current] if current))
-          found.concat(page.map { |reply| build(Device, reply) })
-          return found.sort_by(&:seen).reverse! if cursor.to_s == "0"
-        end
+        list(user, *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
+      end
+
+      # The handles of the user's sessions that have this mark in REMEMBER, the last used first.
+      def remembered(user, mark)
+        list(user).filter_map { |each| each["handle"] if Client.pairs(each["meta"])[REMEMBER]&.start_with?("#{mark} ") }
       end
 
       def end_device(user, handle)
-        call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
+        ended = call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
+        request&.device_ended(handle) if ended
+        ended
       end
 
       # Returns how many sessions have ended. +except+ is the token of one that stays.
       def end_all(user, except: nil)
-        call("SESSION.REVOKE", namespace, user, "ALL", *(["EXCEPT", except] if except))
+        call("SESSION.REVOKE", namespace, user, "ALL", *(["EXCEPT", stored(except)] if except)).tap do
+          request&.all_ended(user.to_s, except&.to_s)
+        end
       end
 
       def why(token)
-        reply = call("SESSION.WHY", token, "NS", namespace)
+        reply = connection.call("SESSION.WHY", token, "NS", namespace)
         build(Ending, reply) if reply
       end
 
       def ended(user)
-        call("SESSION.ENDED", namespace, user).map { |reply| build(Ending, reply) }
+        connection.call("SESSION.ENDED", namespace, user).map { |reply| build(Ending, reply) }
       end
 
-      # Sends any command. The words go as bytes, because redis-rb 4 cannot join text with binary strings.
-      def call(*words)
-        pauses = PAUSES.dup
-        begin
-          with { |redis| redis.call(*words.map { |word| word.to_s.b }) }
-        rescue Redis::CommandError => e
-          code = e.message[/\A\w+/]
-          retry if code == "TRYAGAIN" && pauses.any? && sleep(pauses.shift)
-          raise ERRORS.key?(code) ? ERRORS[code].new(e.message) : e
-        end
-      end
+      # Sends any command, at most once.
+      def call(*words) = connection.once(*words)
 
       # Named values are a flat array in RESP2, and a hash in RESP3.
       def self.pairs(reply)
@@ -84,8 +81,22 @@ module Cloakroom
 
       private
 
-      def with(&block)
-        @redis.respond_to?(:with) ? @redis.with(&block) : yield(@redis)
+      def request
+        current = Thread.current[:cloakroom_request]
+        current if current && current.client.namespace.to_s == namespace.to_s
+      end
+
+      # The server does not know the id that a request's response is going to set.
+      def stored(token) = request&.stored_token(token.to_s) || token
+
+      def list(user, *options)
+        cursor = "0"
+        found = []
+        loop do
+          cursor, page = connection.call("SESSION.LIST", namespace, user, "CURSOR", cursor, *options)
+          found.concat(page.map { |reply| Client.pairs(reply) })
+          return found.sort_by { |each| each.values_at("seen", "handle") }.reverse! if cursor.to_s == "0"
+        end
       end
 
       def build(type, reply)
@@ -97,7 +108,7 @@ module Cloakroom
         case name
         when *TIMES then Time.at(0, value, :millisecond)
         when :current then value == 1
-        when :meta then value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }.each_slice(2).to_h
+        when :meta then Client.pairs(value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }).except(REMEMBER)
         else Client.text(value)
         end
       end

@@ -2,49 +2,61 @@
 
 module Cloakroom
   module Session
-    # The options of a middleware that are not those of Rack.
+    # What all requests of one store share.
     class Config
-      OPTIONS = %i[redis url namespace user grace meta serializer take_over].freeze
-      META = lambda do |request|
-        { agent: request.user_agent, ip: request.respond_to?(:remote_ip) ? request.remote_ip : request.ip }
-      end
-      private_constant :META
+      OPTIONS = %i[redis url namespace user grace serializer take_over].freeze
 
-      attr_reader :client, :users, :codec, :takeover, :grace, :lifetime
+      attr_reader :client, :users, :codec, :grace, :lifetime
 
       def initialize(options)
-        @client = connect(options)
+        @client = Client.new(options[:redis] || Redis.new(options.slice(:url)), options.fetch(:namespace, "web"))
         @users = Users.new(options[:user])
         @codec = Codec.new(options.fetch(:serializer, Marshal))
-        @takeover = take_over(options[:take_over])
+        @takeover = takeover(options[:take_over])
         @grace = options.fetch(:grace, 30).to_f
-        @meta = options.fetch(:meta, META)
         @lifetime = Lifetime.of(options)
       end
 
-      # The arguments that describe the device of a request.
-      def meta(request)
-        Record.counted("META", @meta.call(request).compact.transform_values { |value| value.to_s.byteslice(0, 512) })
+      # The session of a cookie, or nil.
+      def find(cookie, browser)
+        Record.find(client, cookie) || take_over(cookie, browser) if Ids::FORMAT.match?(cookie.b)
       end
 
-      # Lets a session live as long as its cookie, or says once that it cannot.
-      def cover(record, seconds, request)
+      # Deletes the plain key from which a session was taken over.
+      def forget(token) = token && @takeover&.forget(token)
+
+      # Lets a session live for +seconds+, or logs once that it cannot. An error must not cost a new id its cookie.
+      def cover(record, seconds, browser)
         return if seconds.nil? || record.last_for(seconds) || @reported
 
         @reported = true
-        line = "cloakroom: the preset of namespace #{client.namespace} ends sessions before their cookie (#{seconds} s)"
-        logger = request.get_header("action_dispatch.logger") || request.get_header("rack.logger")
-        logger ? logger.warn(line) : request.get_header("rack.errors").puts(line)
+        browser.warn("the preset of namespace #{client.namespace} ends sessions before their cookie (#{seconds} s)")
+      rescue Redis::BaseError => e
+        browser.warn("a session may end before its cookie: #{e.message}")
       end
 
       private
 
-      def connect(options)
-        Client.new(options[:redis] || Redis.new(options.slice(:url)), options.fetch(:namespace, "web"))
+      def takeover(options)
+        Takeover.new(client, **(options == true ? {} : options)) if options
       end
 
-      def take_over(options)
-        Takeover.new(client, **(options == true ? {} : options)) if options
+      def take_over(token, browser)
+        seconds = nil
+        record = @takeover&.move(token) do |data, ttl|
+          seconds = [ttl, lifetime].max.clamp(0, Lifetime::LONGEST).nonzero?
+          [*import(data.transform_keys(&:to_s).compact, seconds), *Record.counted("META", browser.meta)]
+        end
+        cover(record, seconds, browser) if record
+        record
+      end
+
+      # A key that outlives the default cookie was remembered, and keeps its lifetime.
+      def import(data, seconds)
+        cookie = Lifetime.new(lifetime)
+        stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}
+        [users.names(data).first, *(["IDLE", seconds] if seconds),
+         *Record.counted("FIELDS", codec.dump(data).merge(stamp))]
       end
     end
   end

@@ -24,9 +24,8 @@ module Cloakroom
         (@chosen || @default).nonzero?
       end
 
-      # Takes the lifetime of a request's options, if the application has set one. Returns whether it is new.
-      def choose(options)
-        wanted = Lifetime.of(options)
+      # Takes a lifetime that differs from the default. Returns whether it is new.
+      def choose(wanted)
         return false if [@default, @chosen].include?(wanted)
 
         @chosen = wanted
@@ -43,10 +42,6 @@ module Cloakroom
 
         @due = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
         { FIELD => [*@due, *@chosen].join(" ") }
-      end
-
-      def arguments
-        seconds ? ["IDLE", seconds] : []
       end
     end
   end

@@ -1,79 +1,78 @@
 # frozen_string_literal: true
 
 require "rack/session/abstract/id"
-require_relative "client"
-require_relative "codec"
-require_relative "config"
-require_relative "lifetime"
-require_relative "record"
-require_relative "takeover"
-require_relative "tracker"
-require_relative "users"
-require_relative "visit"
+require_relative "core"
+require_relative "adapter/browser"
+require_relative "adapter/exchange"
+require_relative "adapter/hooks"
+require_relative "adapter/logins"
+require_relative "adapter/visit"
 
 module Cloakroom
   module Session
-    # The hooks of Rack's PersistedSecure, for the store of Rack and that of Rails.
+    # The hooks of Rack's PersistedSecure, for the store of Rack and that of Rails. Each defines +session_class+ and
+    # +new_options+.
     module Middleware
-      # Set while Rack commits, and afterwards. Only then delete_session can mean a renewal.
-      COMMITTED = "cloakroom.committed"
-      private_constant :COMMITTED
-
       def initialize(app, options = {})
-        super(app, options.except(*Config::OPTIONS))
+        super(app, options.except(:meta, *Config::OPTIONS))
         @config = Config.new(options)
+        @meta = options.fetch(:meta, Browser::META)
       end
 
       def context(env, app = @app)
         request = make_request(env)
-        visit = env[Visit::KEY] = Visit.new(@config, request, extract_session_id(request).to_s)
-        super
+        browser = Browser.new(request, extract_session_id(request).to_s, @meta) do |options|
+          security_matches?(request, options)
+        end
+        exchange = env[Exchange::KEY] = Exchange.new(@config, browser)
+        env[Visit::KEY] = Visit.new(exchange)
+        Client.reporting_to(exchange) { super }
       ensure
-        # A logout holds also if the application has raised, or Rack has not saved.
-        env[COMMITTED] = :closed
-        visit&.close
+        exchange&.close
       end
 
+      # By convention, the status -1 says that the application answers on the socket itself.
       def commit_session(request, response)
-        request.set_header(COMMITTED, :committing)
-        super
+        exchange(request).browser.hijacked! if response.status.to_i.negative?
+        exchange(request).commit { super }
       end
 
       private
 
-      def tracker(request) = request.get_header(Visit::KEY).tracker
+      def exchange(request) = request.get_header(Exchange::KEY)
 
-      # A session has no token before it is saved, but Rack needs an id.
-      def id_of(tracker)
-        token = tracker.record.token
-        token ? Rack::Session::SessionId.new(token) : generate_sid
+      def prepare_session(request)
+        outer = request.get_header(Rack::RACK_SESSION)&.to_hash
+        session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
+        options = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options)
+        session.exchange = options.exchange = exchange(request)
+        session.update(outer) if outer
       end
 
-      def find_session(request, _id)
-        tracker = tracker(request)
-        [id_of(tracker), tracker.data]
+      # A cookie that the server does not know counts as none.
+      def current_session_id(request) = exchange(request).stored_id
+
+      def force_options?(options) = super || options[:reauth]
+
+      def find_session(request, id) = [id, exchange(request).load]
+
+      def write_session(request, *)
+        write(request)
+        current_session_id(request) || generate_sid
       end
 
-      def write_session(request, _id, data, options)
-        tracker = tracker(request)
-        tracker.save(data, options)
-        id_of(tracker)
-      end
+      def write(request) = exchange(request).write
 
-      def delete_session(request, id, options)
-        stage = request.get_header(COMMITTED)
-        return id if stage == :committing && !options[:drop]
-
-        tracker(request).reset
-        tracker(request).close if stage
+      # Rack goes on with the commit if it gets any id.
+      def delete_session(request, _id, options)
+        exchange(request).delete
         generate_sid unless options[:drop]
       end
 
       def set_cookie(request, response, cookie)
-        tracker = tracker(request)
-        return unless tracker.cookie?
+        return unless exchange(request).cookie?
 
-        seconds = tracker.lifetime.seconds
+        seconds = exchange(request).core.lifetime.seconds
         expires = seconds && (Time.now + seconds)
         super(request, response, cookie.merge(expires: expires, max_age: cookie[:max_age] && seconds))
       end

@@ -2,61 +2,91 @@
 
 module Cloakroom
   module Session
-    # One session in the server, as far as this request knows it. +user+ is nil for a visitor.
-    # Writes take all fields as they shall be, and send the difference.
+    # One session in the server, as far as this request knows it. +token+ is nil until it is stored, and +user+ is nil
+    # for a visitor. Writes take all fields as they shall be, and send the difference. They raise Gone if the session
+    # has ended. Each is safe to resend, except for #increment, which is never resent.
     class Record
-      attr_reader :token, :user, :fields
+      attr_reader :token, :user, :handle, :remember
+      attr_accessor :fields
 
-      def self.find(client, token)
-        user, version, *fields = client.call("SESSION.GET", token, "BRIEF", "NS", client.namespace)
-        return unless version
-
-        fields = fields.each_slice(2).to_h { |name, value| [Client.text(name), value.b] }
-        new(client, token, (Client.text(user) unless user.empty?), version, fields)
-      end
+      def self.find(client, token) = new(client, token).reload
 
       # The arguments for META or FIELDS.
       def self.counted(keyword, hash)
         hash.empty? ? [] : [keyword, hash.size, *hash.flatten]
       end
 
-      def initialize(client, token = nil, user = nil, version = 0, fields = {})
+      def initialize(client, token = nil)
         @client = client
+        @connection = client.connection
         @token = token
-        @user = user
-        @version = version
-        @fields = fields
+        @fields = {}
       end
 
-      def create(user, fields, *options)
-        command = user ? ["SESSION.CREATE", @client.namespace, user] : ["SESSION.ANON", @client.namespace]
-        minted(@client.call(*command, *options, *difference(fields)), user, fields)
+      # Returns nil if the session has ended.
+      def reload
+        reply = get or return
+        @user = (Client.text(reply["user"]) unless reply["user"].empty?)
+        @handle, @version = reply.values_at("handle", "version")
+        @remember = Client.pairs(reply["meta"])[Client::REMEMBER]
+        @fields = Client.pairs(reply["fields"]).to_h { |name, value| [Client.text(name), value.b] }
+        self
+      end
+
+      # The id is random, so a reply of nil means that an earlier attempt has stored the session.
+      def create(id, user, fields, *options)
+        reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options, *difference(fields))
+        stored({ "token" => id, "version" => 1 }.merge(Client.pairs(reply || [])), user, fields)
+      rescue Redis::CommandError => e
+        Record.new(@client, id).destroy if e.message.start_with?("NOREPLICAS") # it is stored in spite of the error
+        raise
       end
 
       def rotate(user, fields, *options)
-        minted(write("SESSION.ROTATE", *options, *difference(fields)), user, fields)
+        reply = versioned(*options, *difference(fields)) do |words|
+          @connection.insist(*command("ROTATE", *words), despite: %w[UNCERTAIN NOREPLICAS])
+        end
+        stored(Client.pairs(reply), user, fields)
       end
 
       # Returns whether nobody else has changed the session since it was loaded.
       def update(fields, *options)
         known = @version
-        @version = write("SESSION.SET", *options, *difference(fields))
+        @version = versioned(*options, *difference(fields)) { |words| call("SET", *words) }
         @fields = fields
         @deadline = nil
-        @version == known + 1
+        @version <= known + 1
       end
 
       def log_out(fields, *options)
-        update(fields, "LOGOUT", *options)
-        @user = nil
+        begin
+          @version = call("SET", "LOGOUT", *options, *difference(fields))
+        rescue Redis::CommandError => e
+          # An earlier attempt or another request has logged out already.
+          @version = Integer(e.message[/\AVERCONFLICT (\d+)/, 1] || raise)
+        end
+        @fields = fields
+        @user = @handle = nil
       end
 
       def increment(name, step)
-        call("SESSION.INCR", name, step).tap { |value| @fields = fields.merge(name => value.to_s) }
+        @connection.once(*command("INCR", name, step)).tap { |value| @fields = fields.merge(name => value.to_s) }
       end
 
+      # Returns whether the session was live. The handle reaches it even if other requests have replaced the token.
       def destroy
-        call("SESSION.DESTROY")
+        return true if call("DESTROY").positive?
+        return false unless user && handle
+
+        @connection.call("SESSION.REVOKE", @client.namespace, user, "HANDLE", 1, handle).positive?
+      end
+
+      def live? = !get("NODATA").nil?
+
+      # Applies the difference between the loaded fields and +wanted+ to the fields that the server has by now.
+      def rebase(wanted)
+        current = Record.find(@client, token) or return wanted
+        current.fields.except(*deleted(wanted)).merge(changed(wanted))
       end
 
       # Moves the absolute end if it comes within +seconds+. Returns false if a preset does not let the session live so
@@ -65,9 +95,9 @@ module Cloakroom
         enough = (seconds - [seconds / 20.0, 60].min) * 1000
         return true if @deadline && @deadline >= (Time.now.to_f * 1000) + enough
 
-        times = Client.pairs(call("SESSION.GET", "NODATA") || [])
-        update(fields, "ABS", age(times) + seconds) if times.any? && times["deadline"] == times["abs"]
-        call("SESSION.TOUCH") >= enough
+        times = get("NODATA")
+        update(fields, "ABS", age(times) + seconds) if times && times["deadline"] == times["abs"]
+        call("TOUCH") >= enough
       end
 
       private
@@ -77,31 +107,37 @@ module Cloakroom
         ((times["seen"] - times.values_at("created", "auth_at").max) / 1000.0).ceil
       end
 
-      def minted(reply, user, fields)
-        @token, @version, @deadline = Client.pairs(reply).values_at("token", "version", "deadline")
+      def stored(reply, user, fields)
+        @token, @handle, @version, @deadline = reply.values_at("token", "handle", "version", "deadline")
         @user = user
         @fields = fields
+        self
       end
 
+      def deleted(wanted) = fields.keys - wanted.keys
+
+      def changed(wanted) = wanted.reject { |name, value| fields[name] == value }
+
       def difference(wanted)
-        deleted = fields.keys - wanted.keys
-        changed = wanted.reject { |name, value| fields[name] == value }
-        [*(["DEL", deleted.size, *deleted] if deleted.any?), *Record.counted("FIELDS", changed)]
+        names = deleted(wanted)
+        [*(["DEL", names.size, *names] if names.any?), *Record.counted("FIELDS", changed(wanted))]
       end
 
       # A session that has been logged out takes only the writes of requests that have loaded it afterwards.
-      def write(*words, prove: false)
-        call(*words, *(["IFVER", @version] if prove))
-      rescue Redis::CommandError => e
-        raise unless e.message.start_with?("VERCONFLICT")
-        raise Gone, e.message if prove
-
-        write(*words, prove: true)
+      def versioned(*words)
+        [words, [*words, "IFVER", @version]].each do |attempt|
+          return yield attempt
+        rescue Redis::CommandError => e
+          raise unless e.message.start_with?("VERCONFLICT")
+        end
+        raise Gone, "the session has been logged out"
       end
 
-      def call(command, *words)
-        @client.call(command, token, *words, "NS", @client.namespace)
-      end
+      def get(*options) = call("GET", *options)&.then { |reply| Client.pairs(reply) }
+
+      def call(*words) = @connection.call(*command(*words))
+
+      def command(name, *words) = ["SESSION.#{name}", token, *words, "NS", @client.namespace]
     end
   end
 end

@@ -12,6 +12,7 @@ module Cloakroom
 
       def initialize(client, prefix: "rack:session", keep: false, since: nil, serializer: Marshal)
         @client = client
+        @connection = client.connection
         @prefix = prefix
         @keep = keep
         # By default, a login counts as older than any "log out everywhere".
@@ -24,24 +25,25 @@ module Cloakroom
       def move(token, &block)
         return unless ID.match?(token)
 
-        key, value = keys(token).lazy.map { |name| [name, @client.call("GET", name)] }.find(&:last)
-        import(token, key, value, &block) if key && !@client.call("GET", mark(token))
+        key, value = keys(token).lazy.map { |name| [name, @connection.call("GET", name)] }.find(&:last)
+        import(token, key, value, &block) if key && !@connection.call("GET", mark(token))
         record = Record.find(@client, token)
         forget(token) if key && !(record && @keep)
         record
       end
 
       def forget(token)
-        keys(token).each { |key| @client.call("DEL", key) } if ID.match?(token)
+        keys(token).each { |key| @connection.call("DEL", key) } if ID.match?(token)
       end
 
       private
 
       def import(token, key, value)
-        ttl = @client.call("TTL", key)
+        ttl = @connection.call("TTL", key)
         user, *options = yield(@serializer.load(value.b), ttl)
-        @client.call("SESSION.PUT", @client.namespace, token, user, "NX", *(["AUTHAT", @auth_at] if user), *options)
-        @client.call("SET", mark(token), 1, *(["EX", ttl + MARGIN] unless ttl == -1)) if @keep
+        options.push("AUTHAT", @auth_at) if user
+        @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
+        @connection.call("SET", mark(token), 1, *(["EX", ttl + MARGIN] unless ttl == -1)) if @keep
       rescue Gone, LimitReached
         nil
       end

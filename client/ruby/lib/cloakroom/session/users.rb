@@ -6,11 +6,15 @@ module Cloakroom
     class Users
       WARDEN_KEY = /\Awarden\.user\.(.+)\.key\z/
       MAIN_SCOPES = %w[default user].freeze
-      private_constant :WARDEN_KEY, :MAIN_SCOPES
+      private_constant :MAIN_SCOPES
 
       def initialize(rule)
-        @rule = rule.nil? || rule.respond_to?(:call) ? rule : ->(data) { data[rule.to_s] }
+        @key = rule.to_s unless rule.nil? || rule.respond_to?(:call)
+        @rule = @key ? ->(data) { data[@key] } : rule
       end
+
+      # Whether logins write this key, and logouts delete it.
+      def key?(key) = key == @key || WARDEN_KEY.match?(key.scrub)
 
       # Warden can have one name for each scope.
       def names(data)

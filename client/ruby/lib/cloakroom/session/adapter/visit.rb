@@ -1,0 +1,81 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # What an application finds in <tt>env["cloakroom"]</tt>: the devices of the user, and more, for one request.
+    #
+    # It is a String because Rack allows nothing else under a key without a dot. A default of the hash would not do:
+    # Action Cable merges the environment into another hash.
+    class Visit < String
+      KEY = "cloakroom"
+
+      def initialize(exchange)
+        super(KEY)
+        @exchange = exchange
+      end
+
+      def client = @exchange.client
+
+      # Who is logged in according to the server, or nil.
+      def user = (core.user unless core.parked? && !@exchange.declare)
+
+      def devices = as_user([]) { client.devices(user, current: core.record.token) }
+
+      def end_device(handle) = as_user(false) { client.end_device(user, handle) }
+
+      def end_others
+        as_user(0) do
+          # With a token that has been replaced, this device would count as one of the others.
+          raise Gone, "the session has ended, or has another id" unless core.record.live?
+
+          client.end_all(user, except: core.record.token)
+        end
+      end
+
+      def end_all = as_user(0) { client.end_all(user) }
+
+      # Why the session of the request's cookie has ended, or nil.
+      def why
+        cookie = @exchange.browser.cookie
+        client.why(cookie) if Ids::FORMAT.match?(cookie.b)
+      end
+
+      # The user's sessions that have ended, the newest first.
+      def ended = as_user([]) { client.ended(user) }
+
+      # Adds to an integer in the server, so that requests at the same time all count.
+      def increment(key, step = 1)
+        @exchange.synchronize do
+          session = @exchange.session
+          session[key] = add_in_server(key.to_s, step) || (session[key].to_i + step)
+        end
+      end
+
+      # Saves now instead of after the response is made, so that the application can rescue a refused login.
+      def save = @exchange.save
+
+      private
+
+      def core = @exchange.core
+
+      # A login of this request counts, so it is stored first.
+      def as_user(otherwise, &block)
+        @exchange.synchronize do
+          @exchange.declare
+          save if core.new_user?
+          user ? Client.reporting_to(@exchange, &block) : otherwise
+        end
+      end
+
+      # Returns nil if the server does not have the value that the request sees.
+      def add_in_server(key, step)
+        @exchange.declare
+        return if core.record.token.nil? || core.parked? || core.new_user?
+
+        core.record.increment(key, step) if @exchange.session[key] == core.data[key]
+      rescue Gone
+        nil
+      end
+    end
+  end
+end

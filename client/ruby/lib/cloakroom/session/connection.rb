@@ -1,0 +1,89 @@
+# frozen_string_literal: true
+
+require "redis"
+
+module Cloakroom
+  module Session
+    # The user has as many sessions as the policy allows, and the policy rejects another login.
+    class LimitReached < Redis::CommandError; end
+
+    # The session has ended, or its user was logged out, since the request began.
+    class Gone < Redis::CommandError; end
+
+    # Sends commands through a Redis or a pool, and decides whether they are resent when a reply is lost.
+    class Connection
+      ERRORS = { "SESSLIMIT" => LimitReached, "NOSESSION" => Gone, "REVOKED" => Gone }.freeze
+      # Seconds between attempts while a login moves the session to another shard.
+      PAUSES = [0.01, 0.05, 0.25].freeze
+      # Seconds for which #insist goes on after the first lost reply.
+      PATIENCE = 3
+      private_constant :ERRORS, :PAUSES, :PATIENCE
+
+      def initialize(redis)
+        @redis = redis
+      end
+
+      # For an idempotent command, which the Redis client may resend.
+      def call(*words) = deliver(words) { |redis, bytes| redis.call(*bytes) }
+
+      # For a command that must not run twice. The PING replaces a connection that has died while it was idle.
+      def once(*words)
+        deliver(words) do |redis, bytes|
+          ping(redis)
+          redis.without_reconnect { redis.call(*bytes) }
+        end
+      end
+
+      # For an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
+      # after the errors in +despite+.
+      def insist(*words, despite: %w[UNCERTAIN])
+        call(*words)
+      rescue Redis::BaseConnectionError, Redis::CommandError => e
+        raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
+
+        now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+        raise if now > (deadline ||= now + PATIENCE)
+
+        sleep(0.05)
+        retry
+      end
+
+      private
+
+      # The words go as bytes, because redis-rb 4 cannot join text with binary strings.
+      def deliver(words)
+        pauses ||= PAUSES.dup
+        borrow { |redis| closing_on_failure(redis) { yield redis, words.map { |word| word.to_s.b } } }
+      rescue Redis::CommandError => e
+        code = e.message[/\A\w+/]
+        retry if code == "TRYAGAIN" && pauses.any? && sleep(pauses.shift)
+        raise ERRORS.key?(code) ? ERRORS[code].new(e.message) : e
+      end
+
+      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
+      def borrow
+        locked = lambda do |redis|
+          redis.is_a?(Redis) ? redis.send(:synchronize) { yield redis } : yield(redis)
+        end
+        @redis.respond_to?(:with) ? @redis.with(&locked) : locked.call(@redis)
+      end
+
+      # An unread reply would answer the next command. Timeout and Thread#kill skip +rescue+, so this uses +ensure+.
+      def closing_on_failure(redis)
+        answered = false
+        yield.tap { answered = true }
+      rescue Redis::CommandError
+        answered = true
+        raise
+      ensure
+        redis.close unless answered
+      end
+
+      def ping(redis)
+        redis.call("PING")
+      rescue Redis::CommandError
+        nil # A refusal also shows that the connection works.
+      end
+    end
+  end
+end

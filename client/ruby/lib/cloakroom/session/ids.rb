@@ -1,0 +1,32 @@
+# frozen_string_literal: true
+
+require "securerandom"
+
+module Cloakroom
+  module Session
+    # Makes session ids. In a cluster, a user's ids must hash to the slot of the user's name.
+    module Ids
+      FORMAT = /\A[\w-]{22,1024}\z/
+
+      # The CRC16 of a name or of its {hash tag}, cut to 14 bits.
+      def self.slot(name)
+        (name.b[/\A[^{]*\{([^}]+)\}/, 1] || name).each_byte.reduce(0) do |crc, byte|
+          8.times.reduce(crc ^ (byte << 8)) { |bits, _| (bits << 1) ^ (bits[15] * 0x11021) }
+        end & 0x3fff
+      end
+
+      # The CRC is linear, so each suffix flips the same bits of the slot in every id.
+      SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
+      private_constant :SUFFIXES
+
+      # An id with more than 192 random bits, in the slot of +home+ if that is given.
+      def self.generate(home = nil)
+        loop do
+          id = SecureRandom.urlsafe_base64(27)
+          suffix = home ? SUFFIXES[slot("#{id}\0\0") ^ slot(home)] : ""
+          return id + suffix if suffix
+        end
+      end
+    end
+  end
+end

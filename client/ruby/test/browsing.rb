@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+require "json"
+require "logger"
+require "minitest/autorun"
+require "minitest/mock"
+require "rack"
+require "rack/lint"
+require "rack/mock"
+require "tmpdir"
+require "timeout"
+require "warden"
+require "action_dispatch"
+require "cloakroom/session"
+
+# What tests/stores does not reach through HTTP, against a real server.
+module Server
+  FOLDER = Dir.mktmpdir
+  PATH = File.join(FOLDER, "socket")
+  BUILD = ENV.fetch("CLOAKROOM_BUILD", File.expand_path("../../../build/release", __dir__))
+  LOG = IO.popen(["#{BUILD}/cloakroom-server", "--port", "0", "--unixsocket", PATH, "--dir", FOLDER],
+                 err: %i[child out])
+  Minitest.after_run do
+    Process.kill(:KILL, LOG.pid)
+    LOG.close
+    FileUtils.remove_entry(FOLDER)
+  end
+  LOG.each_line.find { |line| line.match?(/ready/i) } or abort "the server has not started"
+end
+
+# One browser before a store. A block is the application.
+module Browsing
+  USER = "warden.user.user.key"
+
+  def setup
+    @redis = Redis.new(path: Server::PATH)
+    @client = Cloakroom::Session::Client.new(@redis, "#{self.class}.#{name}")
+    @options = { redis: @redis, namespace: @client.namespace, key: "sid", same_site: :lax }
+  end
+
+  def teardown = @redis.close
+
+  # Returns what the block returns. The browser takes a new cookie unless +cookie+ is another one's.
+  def visit(cookie = nil)
+    result = nil
+    app = lambda do |env|
+      result = yield(env["rack.session"], env["cloakroom"], env["warden"], env)
+      [200, {}, []]
+    end
+    @sent = cookies_from(app, cookie || @cookie)
+    @cookie = @sent[/sid=([^;]*)/, 1] if @sent && !cookie
+    result
+  end
+
+  def cookies_from(app, cookie)
+    env = { "HTTP_COOKIE" => "sid=#{cookie}", "rack.hijack?" => true, "rack.hijack" => -> {} }
+    sent = Rack::MockRequest.new(store(Warden::Manager.new(app))).get("/", env)["set-cookie"]
+    sent && Array(sent).join
+  end
+
+  # "Log out everywhere" by somebody else than the running request.
+  def revoke(user = 7) = @client.call("SESSION.REVOKE", @client.namespace, user, "ALL")
+
+  def fill_cart = visit { |session| session[:cart] = 1 } && @cookie
+
+  def data(cookie = nil) = visit(cookie) { |session, _| session.to_hash }
+
+  def log_in(more = {}) = visit { |session| session.update(more.merge(USER => [[7], "salt"])) }
+
+  def handles(user = 7) = @client.devices(user).map(&:handle)
+
+  def version = Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", @cookie))["version"]
+
+  def policy(*words) = @client.call("SESSION.POLICY", @client.namespace, "SET", *words)
+
+  def later(seconds, &block) = Time.stub(:now, Time.now + seconds, &block)
+
+  def renew_by_reset(session)
+    kept = session.to_hash.except("cart")
+    session.destroy
+    session.update(kept)
+  end
+end

@@ -1,0 +1,90 @@
+# frozen_string_literal: true
+
+# Data and cookies.
+module DataCases
+  include Browsing
+
+  def test_values_come_back_and_are_not_written_again
+    shared = "é"
+    values = { "ключ" => "\xFF".b, "n" => -(2**70), "text" => "12", "no" => false, "deep" => [shared, shared, 0.5] }
+    log_in(values)
+    assert_equal [values, 1], [data.except(USER), version]
+    visit { |session| session["deep"] << :more }
+    assert_equal :more, data["deep"].last
+  end
+
+  def test_another_serializer
+    @options[:serializer] = JSON
+    log_in("cart" => { "é" => 1 })
+    assert_includes @client.call("SESSION.GET", @cookie, "BRIEF"), '{"é":1}'
+    assert_equal({ "é" => 1 }, data["cart"])
+  end
+
+  def test_increment_begins_a_session
+    assert_equal([2, 5], [2, 3].map { |step| visit { |_, cloakroom| cloakroom.increment(:n, step) } })
+    assert_equal({ "n" => 5 }, data)
+  end
+
+  def test_odd_cookies_are_no_session
+    @options[:take_over] = true
+    private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
+    @redis.set("rack:session:#{private_id}", Marshal.dump("cart" => 1))
+    ["", "x", "%FF" * 30, "a" * 2000, private_id].each { |cookie| assert_empty data(cookie) }
+    assert_equal({ "cart" => 1 }, data(id))
+  end
+
+  def test_a_key_of_an_early_redis_rack_without_prefix_and_end
+    @options[:take_over] = { prefix: nil }
+    @redis.set(id = SecureRandom.hex(16), Marshal.dump(USER => 7))
+    assert_equal [{ USER => 7 }, 1, nil], [data(id), handles.size, @redis.get(id)]
+  end
+
+  def test_a_remembered_key_keeps_its_lifetime
+    @options.update(take_over: true, expire_after: 1000)
+    @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7), ex: 90_000)
+    data
+    later(5000) { data }
+    assert_in_delta Time.now + 90_000, @client.devices(7).first.deadline, 60
+  end
+
+  def test_an_active_visitor_outlives_the_absolute_end
+    @options[:expire_after] = 1000
+    assert_operator Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", fill_cart))["abs"], :>,
+                    (Time.now.to_i + (365 * 86_400)) * 1000
+  end
+
+  def test_the_cookie_is_prolonged_now_and_then_by_what_was_chosen
+    visit { |session| session[USER] = session.options[:expire_after] = 20_000 }
+    later(900) { assert_nil data && @sent }
+    later(1100) do
+      assert_in_delta Time.now + 20_000, Time.parse((data && @sent)[/expires=([^;]*)/, 1]), 2
+      assert_nil data && @sent
+    end
+  end
+
+  def test_a_slow_request_does_not_prolong_a_replaced_cookie
+    @options[:expire_after] = 20_000
+    log_in
+    later(1100) do
+      visit { |slow| visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER] }
+    end
+    assert_nil @sent
+  end
+
+  def test_a_lifetime_is_chosen_during_another_write
+    log_in
+    visit do |slow|
+      visit(@cookie) { |fast| fast[:cart] = 1 } if slow[USER]
+      slow.options[:expire_after] = 20_000
+    end
+    assert_match(/expires=/, @sent)
+    assert_equal 1, data["cart"]
+  end
+
+  def test_a_lifetime_is_chosen_after_the_login
+    log_in
+    visit { |session| session.options[:expire_after] = 90 * 86_400 }
+    assert_match(/expires=/, @sent)
+    assert_in_delta Time.now + (90 * 86_400), @client.devices(7).first.deadline, 60
+  end
+end

@@ -1,0 +1,62 @@
+# frozen_string_literal: true
+
+ENV.update("RAILS_ENV" => "production", "DATABASE_URL" => "sqlite3:#{Server::FOLDER}/site.db")
+require "rails"
+require "action_controller/railtie"
+require "active_record/railtie"
+require_relative "../../../tests/stores/sites/devise/deprecations"
+require "devise"
+require "devise/orm/active_record"
+
+# Rails with two scopes of Devise.
+class Site < Rails::Application
+  config.load_defaults Rails::VERSION::STRING.to_f
+  config.root = Server::FOLDER
+  config.eager_load = false
+  config.cache_classes = true
+  config.secret_key_base = Devise.secret_key = "only for tests"
+  config.logger = Logger.new(nil)
+  config.middleware.delete ActionDispatch::ShowExceptions
+  config.content_security_policy { |policy| policy.script_src :self }
+  config.content_security_policy_nonce_generator = ->(request) { request.session.id.to_s }
+  config.session_store :cloakroom_store, key: "sid", namespace: "site", url: "unix://#{Server::PATH}"
+
+  routes.prepend do
+    %i[User Admin].each do |name|
+      Object.const_set(name, Class.new(ActiveRecord::Base)).devise :database_authenticatable, :rememberable,
+                                                                   :timeoutable
+    end
+    devise_for :users, :admins
+    root "application#run"
+    get "live", to: "live#run"
+  end
+end
+Devise.stretches = 1
+Site.initialize!
+
+%i[users admins].each do |name|
+  ActiveRecord::Base.connection.create_table(name) do |table|
+    table.string :email, :encrypted_password
+    table.datetime :remember_created_at
+  end
+end
+
+# Runs a block of the test as its action.
+class ApplicationController < ActionController::Base
+  def run = render(plain: instance_exec(request.env["cloakroom"], &request.env["test.block"]).to_json)
+end
+
+# The same in a thread of its own, with a streamed response.
+class LiveController < ApplicationController
+  include ActionController::Live
+
+  def run
+    headers["Last-Modified"] = Time.now.httpdate # keeps Rack 2 from buffering the body for an ETag
+    instance_exec(&request.env["test.block"])
+  ensure
+    response.stream.close
+  end
+
+  # Rails's test helpers would run the action in the caller's thread.
+  def new_controller_thread(&block) = Thread.new(&block)
+end

@@ -1,0 +1,134 @@
+# frozen_string_literal: true
+
+require_relative "browsing"
+require_relative "devise_site"
+
+# A whole application of Rails, above all with Devise's "remember me".
+class DeviseTest < Minitest::Test
+  # A browser.
+  class Device < ActionDispatch::Integration::Session
+    def run(env = {}, &block)
+      get "/", env: env.merge("test.block" => block)
+      JSON.parse(response.body) if response.ok?
+    end
+
+    def in? = run { user_signed_in? }
+
+    def restart = tap { cookies.delete("sid") }
+
+    def log_in(record, remember: true) = tap { run { sign_in(record.tap { record.remember_me = remember }) } }
+  end
+
+  def setup
+    @user, @admin = [User, Admin].map { |model| model.create!(email: "#{name}@example.org", password: "for tests") }
+    @client = Cloakroom::Session::Client.new(Redis.new(path: Server::PATH), "site")
+    cap(0)
+    @laptop = device.log_in(@user)
+  end
+
+  def device = Device.new(Rails.application)
+
+  def handles = @client.devices(@user.id).map(&:handle)
+
+  def cap(max, action = "evict") = @client.call("SESSION.POLICY", "site", "SET", "max", max, "on-limit", action)
+
+  # A browser with the cookie that Devise sets under another store.
+  def remembered_elsewhere
+    cookie = [*User.serialize_into_cookie(@user).first(2), (Time.now.to_f - 10).to_s]
+    @user.update!(remember_created_at: Time.now - 20)
+    device.tap { |browser| browser.run { cookies.signed[:remember_user_token] = cookie } }
+  end
+
+  def test_a_remembered_browser_stays_one_device
+    cap(1, "reject")
+    2.times { assert_predicate @laptop.restart, :in? }
+    only, *others = @client.devices(@user.id)
+    assert_equal [[], ["ip"]], [others, only.meta.keys]
+    assert_in_delta User.remember_for.from_now, only.deadline, 60
+    assert_nil @laptop.in? && @laptop.response.headers["set-cookie"].presence
+  end
+
+  def test_only_the_ended_device_is_forgotten
+    handle, = handles
+    phone = device.log_in(@user)
+    @client.end_device(@user.id, handle)
+    assert_equal [false, true], [@laptop.restart.in?, phone.restart.in?]
+  end
+
+  def test_the_others_and_all
+    phone = device.log_in(@user)
+    assert_equal(1, phone.run { request.env["cloakroom"].end_others })
+    assert_equal [false, true], [@laptop.in?, phone.restart.in?]
+    refute(phone.run { |cloakroom| current_user && cloakroom.end_all && signed_in?(:user) })
+    refute_predicate phone, :in?
+  end
+
+  def test_the_cap_forgets_a_device
+    cap(1)
+    phone = device.log_in(@user)
+    assert_equal [false, true], [@laptop.in?, phone.in?]
+  end
+
+  def test_a_login_after_ending_all_does_not_revive_a_copy_of_the_cookie
+    (copy = device).cookies["remember_user_token"] = @laptop.cookies["remember_user_token"]
+    @laptop.run { |cloakroom| current_user.then { |user| cloakroom.client.end_all(user.id) && sign_in(user) } }
+    assert_equal [false, true], [copy.in?, @laptop.in?]
+  end
+
+  def test_a_cookie_from_another_store
+    used, unused = Array.new(2) { remembered_elsewhere }
+    before = handles
+    assert_predicate used, :in?
+    @client.end_device(@user.id, (handles - before).first)
+    refute_predicate used, :in?
+    @client.end_all(@user.id)
+    refute_predicate unused, :in?
+  end
+
+  def test_two_scopes
+    @laptop.log_in(@admin).restart
+    assert_equal [true, true], [@laptop.run { admin_signed_in? }, @laptop.in?]
+    @laptop.run { sign_out(:admin) }
+    assert_equal [true, false], [@laptop.restart.in?, @laptop.run { admin_signed_in? }]
+    @laptop.log_in(@admin)
+    @client.end_all(@user.id)
+    refute(@laptop.run { signed_in? })
+  end
+
+  def test_a_websocket_authenticates_without_a_session
+    before = handles
+    User.stub(:extend_remember_period, true) do
+      assert(@laptop.restart.run("HTTP_UPGRADE" => "websocket") { user_signed_in? })
+    end
+    assert_equal before, handles
+    @client.end_device(@user.id, before.first)
+    refute_predicate @laptop, :in?
+  end
+
+  def test_a_timeout_ends_a_device_that_is_not_remembered
+    phone = device.log_in(@user, remember: false)
+    User.stub(:timeout_in, -1.minute) { assert_equal [true, nil, 1], [@laptop.in?, phone.in?, handles.size] }
+  end
+
+  def test_an_inactive_user_evicts_nobody
+    cap(1)
+    @user.stub(:active_for_authentication?, false) { device.log_in(@user) }
+    assert_predicate @laptop, :in?
+  end
+
+  def test_the_nonce_stays_after_the_first_page
+    nonce = @laptop.response.headers["Content-Security-Policy"]
+    assert_includes nonce, "'nonce-#{@laptop.run { content_security_policy_nonce }}'"
+  end
+
+  def test_a_live_action_writes_before_and_after_the_headers
+    sent = Queue.new
+    action = proc { session[:late] = response.stream.write(session[:early] = "1").then { sent.pop } }
+    _, headers, body = Site.call(Rack::MockRequest.env_for("/live", "test.block" => action))
+    sent << "2"
+    body.each(&:itself)
+    body.close
+    (browser = device).cookies["sid"] = headers["Set-Cookie"].to_s[/sid=([^;]*)/, 1]
+    assert_equal({ "early" => "1", "late" => "2" }, browser.run { session.to_hash })
+  end
+end

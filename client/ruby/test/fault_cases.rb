@@ -1,0 +1,45 @@
+# frozen_string_literal: true
+
+# Faults beyond the single spoiled reply of tests/stores.
+module FaultCases
+  include Browsing
+
+  # The server executes the command, and the first +count+ replies are lost.
+  def losing(command, count, &block)
+    real = @redis.method(:call)
+    lossy = lambda do |*words|
+      real.call(*words).tap { raise Redis::TimeoutError if words.first == command && (count -= 1) >= 0 }
+    end
+    @redis.stub(:call, lossy, &block)
+  end
+
+  def test_a_login_outlasts_several_lost_replies
+    losing("SESSION.PUT", 2) { fill_cart }
+    losing("SESSION.ROTATE", 2) { log_in }
+    assert_equal [1, 1], [data["cart"], handles.size]
+  end
+
+  def test_the_cookie_of_a_login_is_sent_although_a_later_command_fails
+    fill_cart
+    @options[:expire_after] = 90 * 86_400
+    losing("SESSION.TOUCH", 1) { log_in }
+    assert_equal [1, 1], [data["cart"], handles.size]
+  end
+
+  def test_an_interrupt_leaves_no_unread_reply
+    log_in
+    assert_raises(Timeout::Error) { Timeout.timeout(0.05) { @client.call("BLPOP", "nothing", 0) } }
+    assert_equal [USER], data.keys
+  end
+
+  def test_a_command_that_is_never_resent_gets_a_live_connection
+    log_in
+    Redis.new(path: Server::PATH).tap { |other| other.call("CLIENT", "KILL", "ID", @redis.call("CLIENT", "ID")) }.close
+    assert_equal 1, @client.end_all(7)
+  end
+
+  def test_threads_share_a_client
+    counts = Array.new(4) { |at| Thread.new { Array.new(50) { @client.call("INCR", "#{@client.namespace}#{at}") } } }
+    assert_equal [[*1..50]] * 4, counts.map(&:value)
+  end
+end

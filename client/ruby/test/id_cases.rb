@@ -1,0 +1,84 @@
+# frozen_string_literal: true
+
+# The id that the application sees is the one in the cookie, and an old cookie gains nothing.
+module IdCases
+  include Browsing
+
+  def test_the_id_is_the_one_in_the_cookie
+    [proc { |session| session.clear }, proc { |session| session[:cart] = 1 }, proc { |session| session[USER] = 7 },
+     proc { |session| session.options[:renew] = true }, proc { |session| renew_by_reset(session) },
+     proc { |session| session[USER] = 8 }, proc { |session| session.destroy }].each do |step|
+      seen = visit { |session| step.call(session).then { session.id.to_s } }
+      assert_equal [seen, seen], [@cookie, visit { |session| session.id.to_s }]
+    end
+  end
+
+  def test_a_login_hook_sees_the_final_id
+    seen = nil
+    Warden::Manager.after_set_user { |_, warden| seen = warden.raw_session.id.to_s }
+    visit { |_, cloakroom, warden| warden.set_user(7) && cloakroom.save }
+    assert_equal @cookie, seen
+  ensure
+    Warden::Manager._after_set_user.pop
+  end
+
+  def test_an_id_has_the_slot_of_its_user
+    ids = Cloakroom::Session::Ids
+    assert_equal([0x31c3] * 2, ["123456789", "é{123456789}"].map { |name| ids.slot(ids.generate(name)) })
+  end
+
+  # The request may have left the browser just before a login.
+  def test_a_reading_page_does_not_replace_a_dead_cookie
+    assert_equal [nil, nil], [visit("a" * 32) { |session| session[:cart] || session.id }, @sent]
+  end
+
+  def test_the_same_user_logs_in_again_without_grace
+    visit { |_, _, warden| warden.set_user(7) }
+    cookies = [@cookie, visit { |session| session.options[:renew] = true } && @cookie]
+    before = handles
+    visit { |_, _, warden| warden.set_user(7, run_callbacks: false) }
+    assert_equal [[{}, {}], before], [cookies.map { |old| data(old) }, handles]
+  end
+
+  def test_a_key_of_one_s_own_logs_in_again_with_renew
+    @options[:user] = :account
+    old = visit { |session| session[:account] = 7 } && @cookie
+    assert_nil visit { |session| session[:account] = 7 } && @sent
+    visit { |session| session.options[:renew] = session[:account] = 7 }
+    assert_empty data(old)
+  end
+
+  def test_a_new_password_salt_is_not_for_the_old_cookie
+    old = log_in && @cookie
+    visit { |session| session[USER] = [[7], "pepper"] }
+    assert_equal [{}, 1], [data(old), handles.size]
+  end
+
+  def test_a_login_in_a_failed_request_leaves_the_cookie_valid
+    fill_cart
+    %i[save user].each do |call|
+      assert_raises(IOError) do
+        visit { |_, cloakroom, warden| warden.set_user(7) && cloakroom.send(call).then { raise IOError } }
+      end
+      assert_equal [{ "cart" => 1 }, []], [data, handles]
+    end
+  end
+
+  def test_api_logins_make_no_session
+    visit { |_, _, warden| warden.set_user(7, store: false) }
+    visit { |session, _, warden| session.options[:skip] = warden.set_user(7) }
+    @options[:secure] = true
+    assert_raises(Cloakroom::Session::NoCookie) do
+      visit do |_, cloakroom, warden|
+        warden.set_user(7) && cloakroom.save
+      end
+    end
+    assert_equal [nil, []], [@cookie, handles]
+  end
+
+  def test_defer_withholds_no_new_id
+    fill_cart
+    visit { |session| session.options[:defer] = session[USER] = 7 }
+    assert_equal({ "cart" => 1, USER => 7 }, data)
+  end
+end

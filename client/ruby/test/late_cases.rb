@@ -1,0 +1,74 @@
+# frozen_string_literal: true
+
+# The session in a streamed body or on a WebSocket, where no cookie can be set.
+module LateCases
+  include Browsing
+
+  def socket = visit { |*objects| objects }
+
+  def assert_no_cookie(&block) = assert_raises(Cloakroom::Session::NoCookie, &block)
+
+  def test_late_writes_are_stored
+    log_in("cart" => 1)
+    session, cloakroom = socket
+    session[:lang] = "pt"
+    session.delete(:cart)
+    session.update(list: [])
+    session[:list] << cloakroom.increment(:n)
+    cloakroom.save
+    session[:list] <<= 2
+    assert_equal({ "lang" => "pt", "list" => [1, 2], "n" => 1 }, data.except(USER))
+  end
+
+  def test_what_needs_a_cookie_raises_and_loses_nothing
+    before = log_in("cart" => 1)
+    session, _, warden = socket
+    assert_no_cookie { warden.set_user(1, scope: :staff) }
+    assert_no_cookie { session[USER] = 8 }
+    %i[renew reauth expire_after].each { |name| assert_no_cookie { session.options[name] = 1 } }
+    assert_equal [before, before, @cookie], [session.to_hash, data, session.id.to_s]
+  end
+
+  def test_a_late_write_cannot_begin_a_session
+    session, = socket
+    assert_no_cookie { session[:cart] = 1 }
+    session[:_csrf_token] = "of a streamed layout"
+    assert_equal ["_csrf_token"], session.keys
+  end
+
+  def test_a_late_write_after_the_end_raises
+    session = visit { |each| each.tap { each[USER] = 7 } }
+    revoke
+    assert_raises(Cloakroom::Session::Gone) { session[:cart] = 1 }
+  end
+
+  def test_late_logouts_hold_although_the_id_has_changed
+    policy("tombstone", 0)
+    [proc { |session| session.destroy }, proc { |session| session.clear }, proc { |_, cloakroom| cloakroom.end_all },
+     proc { |session| session.options[:drop] = true }, proc { |_, _, warden| warden.logout(:user) }].each do |out|
+      log_in
+      objects = socket.tap { |session, _| session[USER] }
+      visit { |session| session.options[:reauth] = true }
+      refute_nil @sent
+      out.call(*objects)
+      assert_empty handles
+    end
+  end
+
+  def test_a_hijack_takes_the_cookie_away
+    fill_cart
+    assert_no_cookie { visit { |_, _, warden, env| warden.set_user(7) && env["rack.hijack"].call } }
+    visit do |session, _, warden, env|
+      env["rack.hijack"].call
+      assert_no_cookie { warden.set_user(7) }
+      session[:cart] = 2
+    end
+    assert_equal [{ "cart" => 2 }, []], [data, handles]
+  end
+
+  def test_an_error_page_can_use_the_session
+    kept = nil
+    assert_raises(IOError) { visit { |session| (kept = session) && raise(IOError) } }
+    assert_equal 1, kept[:cart] = 1
+  end
+end

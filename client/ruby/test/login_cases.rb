@@ -1,0 +1,186 @@
+# frozen_string_literal: true
+
+# Logins, renewals and logouts.
+module LoginCases
+  include Browsing
+
+  def test_a_reset_with_the_same_user_is_a_renewal_without_grace
+    old = log_in("cart" => 1) && @cookie
+    before = handles
+    visit { |session| renew_by_reset(session) }
+    assert_equal [before, [USER], {}], [handles, data.keys, data(old)]
+  end
+
+  def test_a_reset_cannot_undo_a_logout
+    log_in
+    visit do |session, cloakroom|
+      revoke(cloakroom.user)
+      renew_by_reset(session)
+    end
+    assert_equal [nil, []], [@sent, handles]
+  end
+
+  def test_a_reset_holds_if_the_application_raises
+    log_in
+    assert_raises(IOError) { visit { |session| session.destroy.then { raise IOError } } }
+    assert_empty handles
+  end
+
+  def test_drop_ends_a_session_that_was_not_loaded
+    log_in
+    visit { |session| session.options[:drop] = true }
+    assert_empty handles
+  end
+
+  def test_a_login_form_is_sent_twice
+    fill_cart
+    visit do |session|
+      session[USER] = 7
+      visit(@cookie) { |first| first[USER] = 7 }
+    end
+    assert_equal({ "cart" => 1, USER => 7 }, data)
+  end
+
+  def test_two_renewals_at_once_keep_both_writes
+    old = log_in && @cookie
+    visit do |slow|
+      slow[:a] = slow.options[:renew] = true
+      visit(old) { |fast| fast[:b] = fast.options[:renew] = true }
+    end
+    refute_equal old, @cookie
+    assert_equal [%w[a b], 1], [data.except(USER).keys.sort, handles.size]
+  end
+
+  def test_a_logout_wins_against_a_renewal
+    [->(session) { session.destroy }, ->(session) { session[:flash] = session.delete(USER) && "bye" }].each do |out|
+      @cookie = nil
+      log_in
+      visit do |slow|
+        visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER]
+        out.call(slow)
+      end
+      assert_empty handles
+    end
+  end
+
+  def test_a_login_follows_log_out_everywhere_in_one_request
+    log_in("cart" => 1)
+    visit { |session, cloakroom| session[USER] = 7 if cloakroom.end_all == 1 }
+    assert_equal [{ USER => 7 }, 1], [data, handles.size]
+  end
+
+  def test_a_login_follows_ending_all_by_name
+    2.times do
+      visit { |_, _, warden| warden.user.then { @client.end_all(7) } && warden.set_user(7) }
+      assert_equal [7, 1], [visit { |_, _, warden| warden.user }, handles.size]
+    end
+  end
+
+  def test_a_login_that_somebody_else_has_revoked_raises
+    fill_cart
+    later(-10) { assert_raises(Cloakroom::Session::Gone) { visit { |_, _, warden| revoke && warden.set_user(7) } } }
+    assert_equal({ "cart" => 1 }, data)
+  end
+
+  def test_a_second_scope_does_not_revive_the_first
+    log_in
+    assert_raises(Cloakroom::Session::Gone) do
+      visit do |_, cloakroom, warden|
+        @client.call("SESSION.DESTROY", @cookie) if cloakroom.user
+        warden.set_user(1, scope: :staff)
+      end
+    end
+    assert_empty handles
+  end
+
+  def test_logouts_act_at_once
+    [->(session) { session.destroy }, ->(session) { session.delete(USER) }].each do |out|
+      log_in
+      visit { |session| out.call(session).then { assert_empty data(@cookie) } }
+    end
+  end
+
+  def test_a_logout_and_a_login_in_one_request_share_nothing
+    visit { |session| session[USER] = (session.options[:expire_after] = 9000) && 7 }
+    before = handles
+    visit { |session| session[USER] = session.delete(USER) }
+    assert_equal [1, []], [handles.size, handles & before]
+    refute_match(/expires/, @sent)
+  end
+
+  def test_the_calls_for_devices_see_a_login_of_the_same_request
+    @client.call("SESSION.CREATE", @client.namespace, 7)
+    assert_equal(1, visit { |_, cloakroom, warden| warden.set_user(7) && cloakroom.end_others })
+    visit { |session, _, warden| warden.set_user(7) && @client.end_all(7, except: session.id) }
+    assert_equal(["7", 1], visit { |_, cloakroom| [cloakroom.user, handles.size] })
+  end
+
+  def test_a_refused_change_of_user_keeps_the_first
+    policy("max", 1, "on-limit", "reject")
+    @client.call("SESSION.CREATE", @client.namespace, 8)
+    before = log_in("cart" => 1)
+    visit do |session, cloakroom|
+      (session[USER] = 8) && assert_raises(Cloakroom::Session::LimitReached) do
+        cloakroom.save
+      end
+    end
+    assert_equal [before, nil], [data, @sent]
+  end
+
+  def test_an_early_save_keeps_a_concurrent_change
+    fill_cart
+    visit do |session, cloakroom|
+      session[USER] = 7
+      visit(@cookie) { |other| other[:cart] = 2 }
+      cloakroom.save
+    end
+    assert_equal({ "cart" => 2, USER => 7 }, data)
+  end
+
+  def test_a_field_names_nobody_without_the_server
+    log_in("cart" => 1)
+    @client.call("SESSION.SET", @cookie, "LOGOUT")
+    assert_equal [{ "cart" => 1 }, []], [data, handles]
+  end
+
+  def test_a_second_scope_gets_a_new_id_without_grace
+    old = log_in && @cookie
+    visit { |session| session["warden.user.admin.key"] = [[7], "salt"] }
+    assert_equal [{}, 1], [data(old), handles.size]
+    visit { |session| session.delete(USER) }
+    assert_equal [0, 1], [handles.size, handles("admin:7").size]
+  end
+
+  def test_no_grace_where_rights_may_be_gained
+    old = fill_cart
+    visit { |session| session[:admin] = session.options[:renew] = true }
+    assert_empty data(old)
+    old = log_in && @cookie
+    visit { |session| session.options[:reauth] = session.key?(USER) }
+    assert_equal [{}, 1], [data(old), handles.size]
+  end
+
+  def test_the_option_user
+    [:account, ->(data) { data["account"] }].each_with_index do |rule, id|
+      @options[:user] = rule
+      visit { |session| session[:account] = "zoë#{id}" }
+      assert_equal("zoë#{id}", visit { |_, cloakroom| cloakroom.user })
+    end
+  end
+
+  def test_a_rejected_login_raises_without_an_early_save
+    policy("max", 1, "on-limit", "reject")
+    log_in
+    assert_raises(Cloakroom::Session::LimitReached) { visit("other") { |session| session[USER] = 7 } }
+  end
+
+  def test_the_history
+    policy("history", 60)
+    log_in
+    handle, = handles
+    assert @client.end_device(7, handle)
+    why = visit { |_, cloakroom| cloakroom.why }
+    assert_equal [["7", handle, "revoked"], [why]], [why.to_a.first(3), @client.ended(7)]
+    assert_in_delta Time.now, why.ended, 60
+  end
+end
