@@ -11,6 +11,7 @@ Style/StringLiteralsInInterpolation:
 
 Metrics/AbcSize:
   Max: 23
+  Exclude: [test/*]
 
 Metrics/ClassLength:
   Max: 200

@@ -24,6 +24,7 @@ module LateCases
     before = log_in("cart" => 1)
     session, _, warden = socket
     assert_no_cookie { warden.set_user(1, scope: :staff) }
+    assert_nil warden.user(:staff)
     assert_no_cookie { session[USER] = 8 }
     %i[renew reauth expire_after].each { |name| assert_no_cookie { session.options[name] = 1 } }
     assert_equal [before, before, @cookie], [session.to_hash, data, session.id.to_s]

@@ -13,7 +13,7 @@ module Cloakroom
 
     # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
     class Client
-      # The entry of a session's meta that ties "remember me" cookies to it: a random mark, and their seconds.
+      # The entry of a session's meta that ties "remember me" cookies to it: a unique mark, and their seconds.
       REMEMBER = "cloakroom.remember"
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES

@@ -72,9 +72,7 @@ module Cloakroom
       end
 
       # Withdraws a login or renewal that is not stored yet.
-      def cancel
-        @change = nil
-      end
+      def cancel = @change = nil
 
       def new_id? = new_user? || (!@change.nil? && (parked? || record.token == @delivered))
 
@@ -195,7 +193,7 @@ module Cloakroom
         wanted = chosen || lifetime.due?
         current = record.update(fields.merge(lifetime.stamp), *lifetimes(user), *meta({}))
         cover if chosen || @remember
-        rotate(fields, @config.grace) if chosen && !current && record.token == @delivered
+        rotate(fields, renew.grace) if chosen && !current && record.token == @delivered
         wanted && current
       end
 
@@ -212,7 +210,7 @@ module Cloakroom
       # Within a grace, the server derives the same token for every attempt and for concurrent renewals. It cannot if
       # the application has seen the next id. Then one renewal wins, and the others only write.
       def rotate(fields, grace)
-        to = grace.positive? ? @ids[user] : @ids[user] || Ids.generate(user || record.token)
+        to = grace.positive? ? @ids[user] : id
         @config.forget(record.token)
         record.rotate(user, fields.merge(lifetime.stamp(grace)), *(["TO", to] if to), "GRACE", (grace * 1000).ceil,
                       *description)
@@ -284,9 +282,7 @@ module Cloakroom
         start(nil)
       end
 
-      def end_replaced
-        @replaced.each { |each| finish(each) }.clear
-      end
+      def end_replaced = @replaced.each { |each| finish(each) }.clear
 
       def finish(target)
         @config.forget(target.token)

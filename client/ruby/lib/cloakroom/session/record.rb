@@ -75,10 +75,10 @@ module Cloakroom
 
       # Returns whether the session was live. The handle reaches it even if other requests have replaced the token.
       def destroy
-        return true if call("DESTROY").positive?
+        return true if @connection.insist(*command("DESTROY")).positive?
         return false unless user && handle
 
-        @connection.call("SESSION.REVOKE", @client.namespace, user, "HANDLE", 1, handle).positive?
+        @connection.insist("SESSION.REVOKE", @client.namespace, user, "HANDLE", 1, handle).positive?
       end
 
       def live? = !get("NODATA").nil?

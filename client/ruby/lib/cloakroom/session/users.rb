@@ -6,7 +6,7 @@ module Cloakroom
     class Users
       WARDEN_KEY = /\Awarden\.user\.(.+)\.key\z/
       MAIN_SCOPES = %w[default user].freeze
-      private_constant :MAIN_SCOPES
+      private_constant :WARDEN_KEY, :MAIN_SCOPES
 
       def initialize(rule)
         @key = rule.to_s unless rule.nil? || rule.respond_to?(:call)

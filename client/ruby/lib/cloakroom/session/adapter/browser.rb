@@ -40,12 +40,9 @@ module Cloakroom
         !hijacked? && !options[:skip] && !options[:drop] && @secure.call(options)
       end
 
-      # Empties Warden's cache for these keys of the session. Devise skips the login of a user who is in that cache.
-      def forget_users(keys)
-        keys.filter_map { |key| key.scrub[Users::WARDEN_KEY, 1] }.each do |scope|
-          request.get_header("warden")&.set_user(nil, scope: scope.to_sym, store: false, run_callbacks: false)
-        end
-      end
+      # Makes Warden read its users from the session again. It caches a user before the session accepts the login, and
+      # Devise skips the login of a cached user. Warden has no public call for this.
+      def forget_users = request.get_header("warden")&.instance_variable_get(:@users)&.clear
     end
   end
 end

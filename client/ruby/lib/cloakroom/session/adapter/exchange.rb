@@ -27,6 +27,7 @@ module Cloakroom
         @browser = browser
         @logins = Logins.new(config)
         @stage = :open
+        @shown = false
       end
 
       def inspect = "#<#{self.class} #{@stage}>"
@@ -62,7 +63,8 @@ module Cloakroom
           next stored_id unless cookie_possible? && (session.loaded? || core.record.token)
 
           declare
-          @shown = Rack::Session::SessionId.new(core.id)
+          @shown = true
+          Rack::Session::SessionId.new(core.id)
         end
       end
 
@@ -88,9 +90,10 @@ module Cloakroom
       # Runs before the application sets an option of the session.
       def option(name, value)
         return unless value && sent?
-        raise NoCookie if COOKIE_OPTIONS.include?(name)
 
         session.destroy if name == :drop
+        browser.forget_users if name == :renew
+        raise NoCookie if COOKIE_OPTIONS.include?(name)
       end
 
       # Rack asks for this at session.destroy, and during the commit for the options +drop+ and +renew+.
@@ -99,7 +102,7 @@ module Cloakroom
           next if @stage == :committing && !options[:drop]
 
           cookie_possible? ? core.reset : core.destroy
-          @shown = nil
+          @shown = false
         end
       end
 
@@ -133,10 +136,10 @@ module Cloakroom
       # Returns false if the session has ended meanwhile. Only a login makes that an error.
       def write
         prepare
-        options[:defer] = false if options[:defer] && core.new_id?
+        options[:defer] &&= !core.new_id?
         return write_without_cookie if options[:defer] || browser.hijacked?
 
-        @cookie = core.commit(data, seconds: Lifetime.of(options), keep_empty: !@shown.nil?)
+        @cookie = core.commit(data, seconds: Lifetime.of(options), keep_empty: @shown)
         true
       rescue Gone
         logins.made?(data, options) ? raise : false
@@ -179,10 +182,10 @@ module Cloakroom
       def log_out(key)
         return unless core.user && core.record.fields.key?(key)
 
-        partly = users.names(data).include?(core.user)
-        core.logout([key, key.sub(/\.key\z/, ".session")] - data.keys, partly: partly)
-        @logged_out = !partly
-        restore(users.strip(data)) if sent? && !partly # the other scopes would need a new id
+        rest = data
+        @logged_out = users.names(rest).none?(core.user)
+        core.logout([key, key.sub(/\.key\z/, ".session")] - rest.keys, partly: !@logged_out)
+        restore(users.strip(rest)) if sent? && @logged_out # the other scopes would need a new id
       end
 
       # Completes a logout that has not deleted the user's key, but cleared or overwritten it.
@@ -214,13 +217,13 @@ module Cloakroom
           restore({})
           logins.stored({})
           core.destroy
-          @shown = nil
+          @shown = false
         end
       end
 
       def restore(wanted)
         @restoring = true
-        browser.forget_users(data.reject { |key, value| wanted[key] == value }.keys)
+        browser.forget_users if users.names(data) != users.names(wanted)
         session.clear
         session.update(wanted)
       ensure

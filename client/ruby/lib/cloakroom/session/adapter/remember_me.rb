@@ -125,6 +125,8 @@ module Cloakroom
         return if handles.empty?
 
         @client.connection.call("SESSION.REVOKE", @client.namespace, old.first, "HANDLE", handles.size, *handles)
+      rescue Redis::BaseError => e
+        @exchange.browser.warn("a remembered device may be listed twice: #{e.message}") # the cookie must still be sent
       end
 
       # Whether the user was logged out everywhere after +time+. The server only tells by refusing a login.
