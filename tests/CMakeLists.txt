@@ -190,7 +190,7 @@ endfunction()
 cloakroom_package_test(node stores npm test)
 cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e sh -c
   [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B -m unittest discover -s tests -p '*_test.py']])
-cloakroom_package_test(php frameworks python3 -B tests/session_test.py)
+cloakroom_package_test(php frameworks python3 -B -m unittest discover -s tests -p *_test.py)
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
 set_property(TEST package_python stores_django stores_flask stores_recipe site_Allauth
              APPEND PROPERTY LABELS python)

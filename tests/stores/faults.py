@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import pathlib
+import subprocess
 import typing
 import unittest
 
@@ -21,6 +22,13 @@ class State(typing.NamedTuple):
     cart: str | None
     count: int
     devices: int  # of the user, according to the server
+
+
+def faults_for(client: str) -> list[Fault]:
+    """phpredis 5 loops forever in its C code after a timeout in the middle of a string."""
+    loops = client.startswith("phpredis") and subprocess.check_output(
+        ["php", "-r", "echo phpversion('redis');"]).startswith(b"5.")
+    return [fault for fault in Fault if not (loops and fault is Fault.STALLED)]
 
 
 def patiently(browser: Browser, path: str) -> typing.Any:
@@ -43,6 +51,7 @@ class Faults(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         """The sessions are prepared at a second worker, which has no short timeout."""
+        cls.faults = faults_for(cls.client)
         cls.place = cls.enterClassContext(Place())
         starting = [cls.enterClassContext(contextlib.closing(
             App(cls.folder, cls.place.port, "cloakroom", cls.client, worker=True, timeout_ms=ms)))
@@ -67,7 +76,7 @@ class Faults(unittest.TestCase):
 
     def check(self, start: str, path: str, effect: dict[str, typing.Any], **query: str) -> None:
         """`effect` is how the request changes the state. In it, `...` is the user's name."""
-        for fault in Fault:
+        for fault in self.faults:
             for spared in itertools.count():
                 name = self.place.new_user()
                 browser = self.prepared(name, start)

@@ -4,6 +4,7 @@ replies."""
 import contextlib
 import dataclasses
 import enum
+import re
 import socket
 import socketserver
 import threading
@@ -43,6 +44,8 @@ class Accepted(Connection):
         """A late reply arrives at the worst moment: when the client expects the next one."""
         half = len(reply) // 2
         early = {Fault.STALLED: half, Fault.CUT: half, Fault.CLIPPED: -3}.get(plan.fault, 0)
+        # phpredis 5 loops forever if the connection closes right after the length of a string.
+        early += bool(re.search(rb"\$\d+\r\n\Z", reply[:early]))
         self.send_bytes(reply[:early])
         plan.struck.set()
         if plan.fault not in (Fault.LATE, Fault.STALLED):
