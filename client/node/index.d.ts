@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import type { Request } from 'express';
 import { type SessionData, Store } from 'express-session';
 
 /** A client of node-redis (4 or later) or of ioredis. */
@@ -6,10 +7,10 @@ export interface Client {
   sendCommand(...args: never[]): unknown;
 }
 
-/** An error that the server has answered. Those of the connection come from the client as they are. */
+/** A refusal by the server or the store. Connection errors have other classes. */
 export class CloakroomError extends Error {
   constructor(message: string, options?: { cause?: unknown });
-  /** The first word: `SESSLIMIT`, `TAKEN`, `VERCONFLICT`, ... */
+  /** The first word: `SESSLIMIT`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
   code: string;
   /** With `VERCONFLICT`: the present version. */
   version?: number;
@@ -41,7 +42,7 @@ export interface StoreOptions {
   /** Who is logged in, if anybody. The default finds the user of Passport. */
   user?: (session: Partial<SessionData>) => Id | null | undefined;
   /** What the list of devices shows. The default has `agent` and `ip`. */
-  meta?(req: IncomingMessage): Record<string, string | undefined>;
+  meta?(req: Request): Record<string, string | undefined>;
   /** How long a user's old id works after `regenerate`, for requests under way. Default: 10000. */
   graceMs?: number;
   /** The default is `console.warn`. */
@@ -79,11 +80,13 @@ export type Who = IncomingMessage | Id;
 
 export class CloakroomStore extends Store {
   constructor(options: StoreOptions);
-  get(sid: string, callback: (error: unknown, session?: SessionData | null) => void): void;
-  set(sid: string, session: SessionData, callback?: (error?: unknown) => void): void;
-  destroy(sid: string, callback?: (error?: unknown) => void): void;
-  length(callback: (error: unknown, length?: number) => void): void;
-  clear(callback?: (error?: unknown) => void): void;
+  get(sid: string,
+    callback?: (error: unknown, session?: SessionData | null) => void): Promise<SessionData | null>;
+  set(sid: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void>;
+  touch(sid: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void>;
+  destroy(sid: string, callback?: (error?: unknown) => void): Promise<void>;
+  length(callback?: (error: unknown, length?: number) => void): Promise<number>;
+  clear(callback?: (error?: unknown) => void): Promise<void>;
 
   /** Adds to an integer of the session, and loses nothing of what other requests add. */
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;

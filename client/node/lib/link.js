@@ -1,8 +1,12 @@
 // Commands and replies, the same with each Redis client and with RESP2 and RESP3.
 'use strict';
+const { driverOf, isErrorReply } = require('./clients');
+const { Connection } = require('./connection');
 
+/** @import { Recognize } from './connection' */
 /** @typedef {string | number} Word */
-/** @typedef {(key: Word | undefined, words: Word[]) => Promise<any>} Send `key` tells the shard. */
+/** @typedef {(key: Word | undefined, words: Word[], recognize?: Recognize) => Promise<any>} Send
+ * `key` selects the shard. */
 
 class CloakroomError extends Error {
   /** @param {string} message @param {{cause?: unknown}} [options] */
@@ -22,29 +26,18 @@ function hasCode(error, ...codes) {
 
 /** @param {any} error @returns {never} */
 function rethrow(error) {
-  const isReply = /^(ReplyError|ErrorReply|SimpleError|BlobError)$/.test(error?.constructor?.name);
-  throw isReply ? new CloakroomError(error.message, { cause: error }) : error;
+  throw isErrorReply(error) ? new CloakroomError(error.message, { cause: error }) : error;
 }
 
-/** @param {any} client */
-const isIoredis = (client) => typeof client.call === 'function';
-
-/** The part of a client that returns promises. @param {any} client */
-const promising = (client) => (client.options?.legacyMode ? client.v4 : client);
+/** @type {WeakMap<object, Connection>} */
+const connections = new WeakMap();
 
 /** @param {any} client @returns {Send} */
 function sender(client) {
-  if (typeof client?.sendCommand !== 'function') {
-    throw new TypeError('client must be a client of node-redis or ioredis');
-  }
-  const plain = { typeMapping: {} }; // whatever types the application has chosen for its replies
-  const single = promising(client);
-  /** @type {(key: string | undefined, words: string[]) => Promise<any>} */
-  let send = (_, words) => single.sendCommand(words, plain);
-  if (isIoredis(client)) send = (_, words) => client.call(...words);
-  else if ('masters' in client) send = (key, words) => client.sendCommand(key, false, words, plain);
-  else if ('getMasterNode' in client) send = (_, words) => client.sendCommand(false, words, plain);
-  return (key, words) => send(key?.toString(), words.map(text)).catch(rethrow);
+  const connection = connections.get(client) ?? new Connection(driverOf(client));
+  connections.set(client, connection);
+  return (key, words, recognize) => connection.send(key?.toString(), words.map(text), recognize)
+    .catch(rethrow);
 }
 
 /** A missing id must not become the user "undefined". @param {unknown} word */
@@ -78,6 +71,4 @@ async function* pages(page) {
   } while (cursor !== '0');
 }
 
-module.exports = {
-  CloakroomError, counted, hasCode, isIoredis, option, pages, promising, record, sender, text,
-};
+module.exports = { CloakroomError, counted, hasCode, option, pages, record, sender, text };

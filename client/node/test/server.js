@@ -19,14 +19,18 @@ async function freePort() {
   return port;
 }
 
-const nodeRedis = (name, options) => async (port) => {
-  const client = require(name).createClient({ socket: { host, port }, ...options });
-  await client.connect();
+const nodeRedis = (name, options) => async (port, timeout) => {
+  const client = require(name).createClient({
+    socket: { host, port, reconnectStrategy: 5 }, ...options,
+    ...(timeout && { commandOptions: { timeout } }),
+  });
+  await client.on('error', () => {}).connect();
   return [client, () => (client.destroy ? client.destroy() : client.disconnect())];
 };
 
-const ioredis = (name, options) => async (port) => {
-  const client = new (require(name))({ host, port, ...options });
+const ioredis = (name, options) => async (port, timeout) => {
+  const client = new (require(name))({ host, port, commandTimeout: timeout, ...options });
+  await new Promise((resolve) => client.on('error', () => {}).once('ready', resolve));
   return [client, () => client.disconnect()];
 };
 
@@ -40,8 +44,8 @@ const CLIENTS = {
     && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
 };
 
-/** Returns a client of a new server. Both end with the test `t`. */
-async function connect(t, kind = 'node-redis 5') {
+/** Returns a client of a new server, through `proxy` if given. All end with the test `t`. */
+async function connect(t, kind = 'node-redis 5', { proxy, timeout } = {}) {
   const port = await freePort();
   const folder = mkdtempSync(path.join(tmpdir(), 'cloakroom-node-'));
   const server = spawn(path.resolve(BUILD, 'cloakroom-server'),
@@ -59,7 +63,7 @@ async function connect(t, kind = 'node-redis 5') {
     const probe = net.connect(port, host);
     isUp = await once(probe, 'connect').then(() => probe.destroy(), () => false);
   }
-  const [client, disconnect] = await CLIENTS[kind](port);
+  const [client, disconnect] = await CLIENTS[kind](await proxy?.listen(t, port) ?? port, timeout);
   close = disconnect;
   return client;
 }

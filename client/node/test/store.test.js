@@ -1,65 +1,12 @@
 // What the cases of tests/stores leave out: other clients, the old Passport, and the odd corners.
 'use strict';
 const assert = require('node:assert/strict');
-const { once } = require('node:events');
 const { test } = require('node:test');
-const { promisify } = require('node:util');
 const { CloakroomStore } = require('cloakroom-session');
-const express = require('express');
-const session = require('express-session');
 const { newId, slotOf } = require('../lib/ids');
-const { promising, record, sender } = require('../lib/link');
+const { record } = require('../lib/link');
 const { CLIENTS, connect } = require('./server');
-
-const call = (object, method, ...args) => promisify(object[method]).call(object, ...args);
-const user = (data) => data.userId;
-
-/** A site that runs whatever page a browser names. */
-async function site(t, { kind, passport = 'passport', middleware, ...options } = {}) {
-  const client = await connect(t, kind);
-  const store = new CloakroomStore({ client, namespace: 'shop', ...options });
-  const logins = new (require(passport).Passport)();
-  logins.serializeUser((who, done) => done(null, who));
-  logins.deserializeUser((who, done) => done(null, who));
-  const pages = [];
-  const server = express()
-    .use(session({
-      store, secret: 's', resave: false, saveUninitialized: false, cookie: { maxAge: 60000 },
-      ...middleware,
-    }), logins.initialize(), logins.session())
-    .get('/:page', async (req, res) => {
-      const result = await pages[req.params.page](req, res);
-      if (!res.headersSent) res.json(result ?? null);
-    })
-    // eslint-disable-next-line no-unused-vars -- Express counts the parameters
-    .use((error, req, res, next) => res.status(500).json(error.code ?? error.message))
-    .listen(0, '127.0.0.1');
-  t.after(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  await once(server, 'listening');
-  const browser = (cookie = '') => ({
-    cookie,
-    async run(page) {
-      const url = `http://127.0.0.1:${server.address().port}/${pages.push(page) - 1}`;
-      const response = await fetch(url, { headers: { cookie: this.cookie }, redirect: 'manual' });
-      this.status = response.status;
-      this.cookie = response.headers.get('set-cookie')?.split(';')[0] ?? this.cookie;
-      return response.json();
-    },
-  });
-  const send = sender(client);
-  return { store, client, browser, send: (...words) => send(undefined, words) };
-}
-
-const put = (data) => (req) => void Object.assign(req.session, data);
-const read = (req) => ({ ...req.session, cookie: undefined });
-const renew = async (req) => {
-  const before = req.session;
-  await call(before, 'regenerate');
-  Object.assign(req.session, before);
-};
+const { call, put, read, renew, site, user } = require('./site');
 
 for (const kind of Object.keys(CLIENTS)) {
   test(`the life of a login with ${kind}`, async (t) => {
@@ -85,18 +32,28 @@ for (const kind of Object.keys(CLIENTS)) {
 
   test(`a kept key with ${kind}`, async (t) => {
     const takeOver = { since: Date.now(), keep: true, prefix: 'old:' };
-    const { store, client, send } = await site(t, { kind, takeOver, user });
+    const { store, send } = await site(t, { kind, takeOver, user });
     const old = { cookie: { originalMaxAge: 5000 }, userId: 1 };
     await send('SET', 'old:short', JSON.stringify(old), 'EX', 100);
     assert.equal((await call(store, 'get', 'short')).userId, 1);
     assert.ok(await send('TTL', 'old:short') > 0);
     assert.equal(await store.endAll(1), 1);
     assert.equal(await call(store, 'get', 'short'), null);
-    assert.equal(await promising(client).get('old:short'), null);
+    assert.equal(await send('GET', 'old:short'), null);
     const [mark] = await send('KEYS', 'cloakroom:moved:*');
     assert.ok(await send('TTL', mark) > 86400);
   });
 }
+
+test("a takeover follows the client's keyPrefix", async (t) => {
+  for (const kind of ['ioredis 5', 'node-redis 6'].filter((each) => each in CLIENTS)) {
+    const client = (await connect(t, kind)).duplicate({ keyPrefix: 'app:', lazyConnect: true });
+    await client.connect();
+    const store = new CloakroomStore({ client, namespace: 'shop', takeOver: { since: 1 } });
+    await client.set('sess:id', '{"cart":1}');
+    assert.equal((await store.get('id').finally(() => client.disconnect()))?.cart, 1);
+  }
+});
 
 test('the old Passport neither renews nor saves', async (t) => {
   const { store, browser, send } = await site(t, { passport: 'passport-0.5' });
@@ -229,8 +186,8 @@ test('reauth starts the login anew on the same device, and undoes no logout', as
   assert.deepEqual([after.handle, after.auth_at > before.auth_at, after.abs > before.abs],
     [before.handle, true, true]);
   assert.deepEqual([await old.run(read), await ana.run(read)], [{}, { passport: { user: 'ana' } }]);
-  await ana.run((req) => store.endAll('ana').then(() => store.reauth(req)));
-  assert.deepEqual([ana.status, await store.devices('ana')], [200, []]);
+  const code = await ana.run((req) => store.endAll('ana').then(() => store.reauth(req)));
+  assert.deepEqual([code, await store.devices('ana')], ['NOSESSION', []]);
 });
 
 test('the options and methods of express-session', async (t) => {

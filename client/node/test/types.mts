@@ -1,4 +1,5 @@
 // Only tsc reads this: what an application writes must pass, and mistakes must not.
+import type { IncomingMessage } from 'node:http';
 import { CloakroomError, CloakroomStore, Friends, Users } from 'cloakroom-session';
 import express, { type Request } from 'express';
 import session from 'express-session';
@@ -23,6 +24,12 @@ const store = new CloakroomStore({
 express().use(session({ store, secret: 's' })).get('/', async (req, res) => {
   res.json((await store.devices(req)).map((device) => device.seen.getTime()));
 });
+new CloakroomStore({ client: new Redis(), namespace: 'shop', meta: (r) => ({ ip: r.ip }) });
+new CloakroomStore({
+  client: new Redis(), namespace: 'shop', meta: (r: IncomingMessage) => ({ url: r.url }),
+});
+const found = await store.get('id');
+if (found) await store.touch('id', { ...found, userId: await store.length() });
 await new Users(new Redis(), 'shop').set(1, { city: null })
   .catch((error) => error instanceof CloakroomError && error.holder);
 // @ts-expect-error: no such list

@@ -2,37 +2,46 @@
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');
-const { promisify } = require('node:util');
 const { CloakroomStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
 const express = require('express');
 const session = require('express-session');
 const passport = require('passport');
+const { call, makeCalls } = require('./calls');
 
 const { PORT, STORE_PORT, STORE_NAMESPACE, STORE_CLIENT, STORE_MODE, SWITCHED_AT } = process.env;
 
+const place = { host: '127.0.0.1', port: Number(STORE_PORT) };
+const timeout = Number(process.env.STORE_TIMEOUT_MS);
+const ioredis = (options) => new (require('ioredis'))({ ...place, lazyConnect: true, ...options });
+const nodeRedis = (options) => require('redis').createClient({ socket: place, ...options });
+
+const CLIENTS = {
+  'node-redis': () => nodeRedis({
+    socket: { ...place, reconnectStrategy: 20 }, disableOfflineQueue: true,
+    commandOptions: { timeout },
+  }),
+  'node-redis-defaults': nodeRedis,
+  ioredis: () => ioredis({
+    enableOfflineQueue: false, maxRetriesPerRequest: 0, retryStrategy: () => 20,
+    commandTimeout: timeout,
+  }),
+  'ioredis-defaults': ioredis,
+  'ioredis-resending-with-timeout': () => ioredis({ commandTimeout: timeout }),
+};
+
 async function connect() {
-  const place = { host: '127.0.0.1', port: Number(STORE_PORT) };
-  const client = STORE_CLIENT === 'ioredis'
-    ? new (require('ioredis'))({
-      ...place, lazyConnect: true, enableOfflineQueue: false, maxRetriesPerRequest: 0,
-      retryStrategy: () => 20,
-    })
-    : require('redis').createClient({
-      socket: { ...place, reconnectStrategy: 20 }, disableOfflineQueue: true,
-    });
+  const client = CLIENTS[STORE_CLIENT]();
   await client.on('error', () => {}).connect(); // each request reports its own error
   return client;
 }
 
 function storeOf(client) {
-  if (STORE_MODE === 'plain') return new RedisStore({ client });
+  if (['plain', 'usual'].includes(STORE_MODE)) return new RedisStore({ client });
   const takeOver = STORE_MODE === 'cloakroom' ? undefined
     : { since: Number(SWITCHED_AT), keep: STORE_MODE === 'keep' };
   return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver });
 }
-
-const call = (object, method, ...args) => promisify(object[method]).call(object, ...args);
 
 const PAGES = {
   me({ user = null, session: { cart = null, lang = null, flash = null, count = null } }) {
@@ -97,6 +106,7 @@ connect().then((client) => {
       else res.json(await page(req) ?? {});
     });
   }
+  app.get('/calls', makeCalls);
   app.use((error, req, res, next) => {
     if (res.headersSent) next(error);
     else res.status(error.code === 'SESSLIMIT' ? 409 : 503).json({ error: error.message });

@@ -1,10 +1,11 @@
 // The keys of connect-redis, during the switch.
 'use strict';
 const { createHash } = require('node:crypto');
-const { isOwnId } = require('./ids');
-const { isIoredis, promising } = require('./link');
+const { isIoredis } = require('../clients');
+const { isOwnId } = require('../ids');
+const { sender } = require('../link');
 
-/** @import * as api from '../index' */
+/** @import * as api from '../../index' */
 
 // Workers with connect-redis prolong a kept key, so its mark lives longer by this.
 const STAGE_SECONDS = 30 * 86400;
@@ -14,7 +15,8 @@ const STAGE_SECONDS = 30 * 86400;
 const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;
 
 class OldKeys {
-  #client;
+  /** @type {(name: string, key: string, ...words: (string | number)[]) => Promise<any>} */
+  #call;
   #prefix;
   #serializer;
   #keep;
@@ -23,7 +25,11 @@ class OldKeys {
   constructor(options, client) {
     this.since = Math.floor(Number(options.since));
     if (!(this.since > 0)) throw new TypeError('takeOver.since must be the time of the switch');
-    this.#client = promising(options.client ?? client);
+    const owner = /** @type {any} */ (options.client ?? client);
+    const send = sender(owner);
+    // Only ioredis applies its option `keyPrefix` to raw commands.
+    const outer = isIoredis(owner) ? '' : owner._keyPrefix ?? '';
+    this.#call = (name, key, ...words) => send(outer + key, [name, outer + key, ...words]);
     this.#prefix = options.prefix ?? 'sess:';
     this.#serializer = options.serializer ?? JSON;
     this.#keep = options.keep;
@@ -36,9 +42,9 @@ class OldKeys {
    */
   async move(id, put) {
     const key = this.#prefix + id;
-    const text = await this.#client.get(key);
+    const text = await this.#call('get', key);
     if (!text) return false;
-    if (!await this.#client.get(markOf(key))) {
+    if (!await this.#call('get', markOf(key))) {
       const data = await this.#serializer.parse(String(text));
       await put(data);
       if (this.#keep) await this.#mark(key, data.cookie?.originalMaxAge ?? 0);
@@ -49,15 +55,14 @@ class OldKeys {
 
   /** @param {string} key @param {number} maxAge of the cookie, in milliseconds */
   async #mark(key, maxAge) {
-    const left = Number(await this.#client.ttl(key));
+    const left = Number(await this.#call('ttl', key));
     const seconds = Math.ceil(Math.max(left, maxAge / 1000)) + STAGE_SECONDS;
-    const end = isIoredis(this.#client) ? ['EX', seconds] : [{ EX: seconds }];
-    await this.#client.set(markOf(key), '1', ...(left === -1 ? [] : end));
+    await this.#call('set', markOf(key), '1', ...(left === -1 ? [] : ['EX', seconds]));
   }
 
   /** @param {string} id */
   async delete(id) {
-    if (!isOwnId(id)) await this.#client.del(this.#prefix + id);
+    if (!isOwnId(id)) await this.#call('del', this.#prefix + id);
   }
 }
 

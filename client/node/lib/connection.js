@@ -1,0 +1,111 @@
+// All requests share one connection, and clients match replies to commands by position. If a reply
+// goes missing, for example in a proxy, each later one reaches the wrong caller. So a reply is
+// passed on only when it is known to be the right one:
+//   - the caller recognizes it, or
+//   - all commands have been answered, or
+//   - a later ECHO has come back in its place.
+'use strict';
+const { randomUUID } = require('node:crypto');
+const { isErrorReply } = require('./clients');
+
+/** @import { Driver } from './clients' */
+/** @typedef {(reply: any) => boolean | undefined} Recognize undefined if the reply does not tell */
+/**
+ * @typedef {object} Call
+ * @property {(error: unknown) => void} reject
+ * @property {() => void} [deliver] passes the reply on
+ * @property {boolean} [needsEcho] the reply looks like that of another command
+ */
+
+// How long a reply waits for those of later commands before an ECHO is sent.
+const ECHO_AFTER_MS = 5;
+
+class Connection {
+  #driver;
+  /** @type {Set<Call>} */
+  #unanswered = new Set();
+  /** @type {Set<Call>} */
+  #unconfirmed = new Set();
+  /** @type {NodeJS.Timeout | undefined} */
+  #echoTimer;
+
+  /** @param {Driver} driver */
+  constructor(driver) {
+    this.#driver = driver;
+  }
+
+  /** @param {string | undefined} key @param {string[]} words @param {Recognize} [recognize]
+   * @returns {Promise<any>} */
+  send(key, words, recognize) {
+    const { send, reconnect, timeoutMs } = this.#driver;
+    const sent = send(key, words);
+    if (!reconnect) return sent;
+    return new Promise((resolve, reject) => {
+      const call = { reject };
+      this.#unanswered.add(call);
+      const timeOut = () => this.#fail(call, new Error(`${words[0]} timed out`));
+      const timer = timeoutMs ? setTimeout(timeOut, timeoutMs) : undefined;
+      sent.then((reply) => {
+        clearTimeout(timer);
+        this.#receive(call, () => resolve(reply), recognize?.(reply));
+      }, (error) => {
+        clearTimeout(timer);
+        if (isErrorReply(error)) this.#receive(call, () => reject(error), recognize?.(error));
+        else this.#fail(call, error);
+      });
+    });
+  }
+
+  /** @param {Call} call @param {() => void} deliver @param {boolean} [isRecognized] */
+  #receive(call, deliver, isRecognized) {
+    if (!this.#unanswered.delete(call)) return;
+    const isLast = this.#unanswered.size === 0;
+    if (isRecognized || isLast) deliver();
+    else this.#unconfirmed.add(Object.assign(call, { deliver, needsEcho: isRecognized === false }));
+    if (!this.#unconfirmed.size) return;
+    // Replies to the application's own commands can make up for a missing one in this count.
+    if (isLast) this.#confirm([...this.#unconfirmed].filter((each) => !each.needsEcho));
+    if (!this.#echoTimer) this.#echoTimer = setTimeout(() => this.#echo(), ECHO_AFTER_MS);
+  }
+
+  /** @param {Call[]} calls */
+  #confirm(calls) {
+    for (const call of calls) if (this.#unconfirmed.delete(call)) call.deliver?.();
+  }
+
+  #echo() {
+    this.#echoTimer = undefined;
+    const calls = [...this.#unconfirmed];
+    if (!calls.length) return;
+    const nonce = randomUUID();
+    this.send(undefined, ['ECHO', nonce], (reply) => {
+      // An account that may not use ECHO gets an error that names the command.
+      if (reply === nonce || /'echo'/i.test(reply?.message)) this.#confirm(calls);
+      else this.#reset(new Error('a reply from the server is missing'));
+      return true;
+    }).catch(() => {}); // #fail has rejected the calls
+  }
+
+  /** @param {Call} call @param {any} error */
+  #fail(call, error) {
+    if (!this.#unanswered.delete(call)) return;
+    call.reject(error);
+    if (/timed out/i.test(error?.message)) this.#reset(error);
+    else rejectAll(this.#unconfirmed, error);
+  }
+
+  /** @param {Error} error */
+  #reset(error) {
+    rejectAll(this.#unconfirmed, error);
+    rejectAll(this.#unanswered, error);
+    this.#driver.reconnect?.();
+  }
+}
+
+/** @param {Set<Call>} calls @param {unknown} error */
+function rejectAll(calls, error) {
+  for (const call of calls) call.reject(error);
+  calls.clear();
+}
+
+module.exports = { Connection };

@@ -1,0 +1,304 @@
+// One request's session, without a framework. Each call has had its effect when it resolves, and
+// calls must not overlap. Afterwards, also after an error, `id` is what the cookie must hold.
+'use strict';
+const { isOwnId, newId, tokenOf } = require('../ids');
+const { CloakroomError, counted, hasCode, option, record } = require('../link');
+const {
+  BEFORE, NEWEST, changeOptions, changedNames, decode, encode, nextBefore, tagOf,
+} = require('./fields');
+
+/** @import { Word } from '../link' */
+/** @import { Data, Fields } from './fields' */
+/** @import { Sessions } from './sessions' */
+
+/**
+ * @typedef {object} Stored What this request knows of the session on the server.
+ * @property {string} id empty if there is none
+ * @property {string} user empty for a visitor
+ * @property {number} version
+ * @property {Fields} fields
+ * @property {string} [before] the field BEFORE
+ * @property {boolean} [isSuperseded] another request has renewed the id, which is in its grace
+ * @property {boolean} [hasEnded] the id or its login has ended since it was loaded
+ */
+
+const SECONDS_MAX = 315360000;
+const CLOCK_SKEW_MS = 60000; // between workers
+
+/** @returns {Stored} */
+const nothing = () => ({ id: '', user: '', version: 0, fields: new Map() });
+
+class Session {
+  #sessions;
+  #stored;
+  /** @type {() => Record<string, string | undefined>} what the list of devices shows */
+  meta = () => ({});
+  /** Whether the next commit must write the meta. */
+  lacksMeta = false;
+  /** Up to when an id that this request has renewed may be in its grace; else 0. */
+  graceUntil = 0;
+
+  /** @param {Sessions} sessions @param {Stored} [stored] */
+  constructor(sessions, stored = nothing()) {
+    this.#sessions = sessions;
+    this.#stored = stored;
+    /** What `commit`, `login`, `logout` and `renew` store. */
+    this.data = decode(stored.fields);
+  }
+
+  get id() {
+    return this.#stored.id;
+  }
+
+  get user() {
+    return this.#stored.user;
+  }
+
+  get hasEnded() {
+    return Boolean(this.#stored.hasEnded);
+  }
+
+  /** Whether the browser may have a newer cookie, which `id` must not replace. */
+  get isStale() {
+    return Boolean(this.#stored.isSuperseded) || this.hasEnded;
+  }
+
+  /** The keys in which `data` differs from what is stored. @param {Data} data */
+  changedKeys(data) {
+    return changedNames(this.#stored.fields, encode(data));
+  }
+
+  /** A copy of what is stored. */
+  storedData() {
+    return decode(this.#stored.fields);
+  }
+
+  /** Treats a key as if it were not stored. @param {string} key */
+  ignore(key) {
+    this.#stored.fields.delete(key);
+    delete this.data[key];
+  }
+
+  /** Stores the changes. Fails with NOSESSION if the session has ended.
+   * @param {string} [id] for a session that has none */
+  async commit(id) {
+    if (!this.id) return this.#create('', id ?? newId());
+    if (!this.lacksMeta && !this.changedKeys(this.data).length) return;
+    const { version } = this.#stored;
+    await this.#update(this.user, this.id, []);
+    if (this.#stored.version !== version + 1) await this.#checkNewest();
+  }
+
+  /** Logs in under a new id. Earlier ids stop working at once. @param {string} user */
+  async login(user, id = newId(user)) {
+    if (this.id && (!this.user || this.user === user)) {
+      if (await this.#ifLive(this.#update(user, id, ['USER', user]))) return;
+      // An id in its grace cannot log in, and its session must not stay as a second device.
+      if (this.user) await this.destroy();
+    }
+    // Another user's session ends last, so that a refused login leaves it alone.
+    const replaced = this.user && this.id;
+    try {
+      await this.#create(user, id);
+    } finally {
+      if (replaced && this.id === id) await this.#sessions.destroy(replaced);
+    }
+  }
+
+  /** As `login` for the present user, but fails with NOSESSION if the session has ended. */
+  reauth(id = newId(this.user)) {
+    return this.#update(this.user, id, ['USER', this.user]);
+  }
+
+  /** Ends the login. Id and data stay, unless the session has ended already. */
+  async logout() {
+    if (await this.#ifLive(this.#update('', this.id, ['LOGOUT']))) return;
+    const found = await this.#sessions.read(this.id);
+    if (found && !found.user) { // by another request, or by this command before it was repeated
+      this.#stored = { ...found, fields: this.#stored.fields };
+      return this.commit();
+    }
+    await this.#sessions.destroy(this.id); // also reaches a session that was renewed meanwhile
+    Object.assign(this.#stored, { user: '', fields: encode(this.data) });
+  }
+
+  /** Replaces the id, unless another request has just done so. A user's old id has a grace. */
+  async renew(id = newId(this.user || this.id)) {
+    if (!this.id) return this.commit(id);
+    const grace = this.user ? this.#sessions.graceMs : 0;
+    if (grace) this.graceUntil = Date.now() + grace + CLOCK_SKEW_MS;
+    try {
+      await this.#update(this.user, id, ['GRACE', grace]);
+    } catch (error) {
+      if (!hasCode(error, 'NOSESSION')) throw error;
+      const found = await this.#sessions.read(this.id);
+      if (found?.user !== this.user) throw error;
+      this.#stored = { ...found, fields: this.#stored.fields, isSuperseded: true };
+      await this.commit();
+    }
+  }
+
+  /** Ends the session. A later commit or login begins another one. */
+  async destroy() {
+    if (this.id) await this.#sessions.destroy(this.id);
+    this.#stored = nothing();
+    this.lacksMeta = false;
+  }
+
+  /** Restarts the idle time. @param {string} id */
+  async touch(id = this.id) {
+    await this.#sessions.onToken('TOUCH', id, ...option('IDLE', this.#seconds() || undefined));
+  }
+
+  /** @param {string} key @param {number} by */
+  async increment(key, by) {
+    const value = Number(await this.#sessions.onToken('INCR', this.id, key, by));
+    this.#stored.fields.set(key, String(value));
+    this.data[key] = value;
+    // The counter has counted, so a failure here only withholds a cookie that might be outdated.
+    await this.#checkNewest().catch(() => { this.#stored.isSuperseded = true; });
+    return value;
+  }
+
+  /** Stores a session of another library, unless that was done before or its login has ended.
+   * @param {string} user @param {string} id @param {number} authAt */
+  async takeOver(user, id, authAt) {
+    try {
+      await this.#put(user, id, ['AUTHAT', authAt]);
+      await this.#outlastCookie();
+    } catch (error) {
+      if (!hasCode(error, 'REVOKED', 'NOSESSION', 'SESSLIMIT', 'VERCONFLICT')) throw error;
+    }
+  }
+
+  /** Whether a write has found the session. @param {Promise<void>} write */
+  #ifLive(write) {
+    return write.then(() => true, (error) => (
+      hasCode(error, 'NOSESSION') ? false : Promise.reject(error)));
+  }
+
+  /** @param {string} user @param {string} id */
+  async #create(user, id) {
+    const leftMs = await this.#put(user, id, this.#metaOption());
+    await this.#outlastCookie(leftMs);
+    await this.commit(); // sends nothing, unless the id existed with other data
+  }
+
+  /** @param {string} user @param {string} id @param {Word[]} options
+   * @returns {Promise<number>} the milliseconds that the session has left, or 0 if unknown */
+  async #put(user, id, options) {
+    const fields = encode(this.data);
+    const tag = isOwnId(id) ? [[NEWEST, tagOf(id)]] : [];
+    const began = Date.now();
+    const reply = await this.#sessions.inNamespace('PUT', tokenOf(id), user, 'NX', ...options,
+      ...this.#lifetimeOptions(user, true), ...changeOptions([...fields, ...tag]))
+      .catch((error) => this.#recover(id, error));
+    const { version, deadline = began } = record(reply);
+    const stored = reply ? { id, user, version: Number(version), fields }
+      : await this.#sessions.read(id);
+    if (stored?.user !== user) throw new CloakroomError('NOSESSION the session has ended');
+    this.#stored = stored;
+    this.graceUntil = 0;
+    return deadline - began;
+  }
+
+  /** Stores the changes in one command, with which the session gets this user and id.
+   * @param {string} user @param {string} id @param {Word[]} options */
+  async #update(user, id, options) {
+    const old = this.#stored;
+    const isRotation = id !== old.id;
+    const isLoginOrLogout = options[0] === 'USER' || options[0] === 'LOGOUT';
+    const fields = encode(this.data);
+    const before = isLoginOrLogout ? undefined
+      : nextBefore(old.before, old.fields, fields, this.graceUntil);
+    const changes = changedNames(old.fields, fields).map((name) => [name, fields.get(name)]);
+    if (before !== old.before) changes.push([BEFORE, before]);
+    if (isRotation) changes.push([NEWEST, tagOf(id)]);
+    const gained = this.#seconds() - this.#seconds(this.storedData());
+    const words = [...options, ...changeOptions(changes),
+      ...this.#lifetimeOptions(user, isLoginOrLogout || gained !== 0),
+      ...(isRotation || this.lacksMeta ? this.#metaOption() : [])];
+    if (isRotation || isLoginOrLogout) await this.#sessions.retire?.(old.id);
+    const began = Date.now();
+    const { version, deadline = began } = isRotation
+      ? record(await this.#write('ROTATE', 'TO', id, ...words).catch((e) => this.#recover(id, e)))
+      : { version: await this.#write('SET', ...words) };
+    const isSuperseded = old.isSuperseded && !isRotation;
+    const hasEnded = isSuperseded && isLoginOrLogout; // a logout ends the grace
+    this.#stored = { id, user, version: Number(version), fields, before, isSuperseded, hasEnded };
+    this.lacksMeta = false;
+    if (isLoginOrLogout) this.graceUntil = 0;
+    if (user && (isLoginOrLogout || gained > 0)) await this.#outlastCookie(deadline - began);
+  }
+
+  /**
+   * A session that has had a logout demands a version, and refuses one from before the logout.
+   * Other sessions get no version, so that writes to different fields do not conflict.
+   * @param {'SET' | 'ROTATE'} name @param {...Word} words
+   */
+  async #write(name, ...words) {
+    try {
+      return await this.#sessions.onToken(name, this.id, ...words).catch((error) => {
+        if (!hasCode(error, 'VERCONFLICT')) throw error;
+        return this.#sessions.onToken(name, this.id, ...words, 'IFVER', this.#stored.version);
+      });
+    } catch (cause) {
+      if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT')) throw cause;
+      this.#stored.hasEnded = true;
+      throw new CloakroomError('NOSESSION the session has ended', { cause });
+    }
+  }
+
+  /** A command can fail although it has made its id, as with NOREPLICAS. The browser needs that id.
+   * @param {string} id @param {unknown} error @returns {Promise<never>} */
+  async #recover(id, error) {
+    if (!hasCode(error, 'NOSESSION', 'SESSLIMIT', 'REVOKED', 'QUOTA', 'TOOBIG', 'EXISTS')) {
+      this.#stored = await this.#sessions.read(id).catch(() => undefined) ?? this.#stored;
+    }
+    throw error;
+  }
+
+  /** Finds out whether another request has renewed the id. */
+  async #checkNewest() {
+    const reply = await this.#sessions.onToken('GET', this.id, 'FIELDS', 1, NEWEST);
+    const newest = reply && (record(record(reply).fields)[NEWEST] ?? tagOf(this.id));
+    this.#stored.isSuperseded = newest !== tagOf(this.id);
+  }
+
+  #metaOption() {
+    const meta = Object.entries(this.meta()).filter(([, value]) => value);
+    return counted('META', /** @type {string[][]} */ (meta));
+  }
+
+  /** The lifetime of the cookie, or 0 if it has none. */
+  #seconds(data = this.data) {
+    return Math.min(this.#sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
+  }
+
+  /** A page that only reads can prolong the cookie, but cannot move the absolute end. So a visitor
+   * gets the latest possible one. @param {string} user @param {boolean} withIdle */
+  #lifetimeOptions(user, withIdle) {
+    const seconds = this.#seconds();
+    if (!seconds) return [];
+    return [...(withIdle ? ['IDLE', seconds] : []), ...(user ? [] : ['ABS', SECONDS_MAX])];
+  }
+
+  /** Moves the absolute end of a login if it comes before that of the cookie.
+   * @param {number} leftMs by our clock, if known. In doubt the server's clock decides. */
+  async #outlastCookie(leftMs = 0) {
+    const seconds = this.#seconds();
+    if (!seconds || leftMs >= seconds * 1000) return;
+    const times = async () => record(await this.#sessions.onToken('GET', this.id, 'NODATA'));
+    const isCut = (/** @type {any} */ { deadline, seen }) => deadline - seen < seconds * 1000 - 999;
+    const found = await times();
+    if (!isCut(found)) return;
+    if (this.user) {
+      const age = Math.ceil((found.seen - Math.max(found.created, found.auth_at)) / 1000);
+      await this.#write('SET', 'ABS', Math.min(age + seconds, SECONDS_MAX));
+      if (!isCut(await times())) return;
+    }
+    this.#sessions.warnOfPreset(seconds);
+  }
+}
+
+module.exports = { Session };

@@ -1,0 +1,117 @@
+// What the application finds on a request: `req.session`, `req.sessionID` and Passport's login.
+// They pass their calls on to the request's Visit.
+'use strict';
+const { Session } = /** @type {any} */ (require('express-session'));
+
+/** @import * as core from '../core/session' */
+/** @import { Visit } from './visit' */
+/** @typedef {(error?: any, value?: any) => void} Callback */
+
+const VISIT = Symbol('visit');
+const CORE = Symbol('core session');
+const PASSPORT = Symbol("Passport's session manager");
+
+/** @param {any} req @returns {Visit} */
+const visitOf = (req) => req?.[VISIT];
+
+/** The core session from which these data were loaded. @param {any} data
+ * @returns {core.Session | undefined} */
+const coreOf = (data) => data[CORE];
+
+/** @param {any} data @param {core.Session | undefined} value */
+const setCore = (data, value) => Object.defineProperty(data, CORE, { value, configurable: true });
+
+/** Serves callers with a callback and callers that await.
+ * @param {Promise<any>} promise @param {Callback} [callback] */
+function answer(promise, callback) {
+  // On a tick of its own, so that what the callback throws does not reject a promise.
+  const called = promise.then((value) => {
+    if (callback) process.nextTick(callback, null, value);
+    return value;
+  }, (error) => callback && process.nextTick(callback, error));
+  return callback ? called : promise;
+}
+
+/** Unlike in its base class, a login can replace the id. */
+class RequestSession extends Session {
+  get id() {
+    return visitOf(this.req).id;
+  }
+
+  /** @param {Callback} [callback] */
+  save(callback) {
+    const visit = visitOf(this.req);
+    this.req.sessionStore.set(visit.idToSave(this), this, callback ?? visit.failResponse);
+    return this;
+  }
+
+  /** @param {Callback} callback */
+  reload(callback) {
+    const { req } = this;
+    visitOf(req).idToLoad(this).then((id) => super.reload.call({ req, id }, callback));
+    return this;
+  }
+
+  /** @param {Callback} [callback] */
+  destroy(callback) {
+    const visit = visitOf(this.req);
+    answer(visit.destroy(), callback ?? visit.failResponse);
+    return this;
+  }
+
+  touch() {
+    visitOf(this.req).touched();
+    return super.touch();
+  }
+}
+
+/** Sets `req.session`. @param {any} req @param {any} data @param {core.Session} from */
+function attachSession(req, data, from) {
+  // The constructor would fix the id.
+  const session = Object.create(RequestSession.prototype, { req: { value: req } });
+  for (const key of Object.keys(data)) if (!(key in session)) session[key] = data[key];
+  req.session = setCore(session, from);
+  return session;
+}
+
+/** @type {PropertyDescriptorMap & ThisType<any>} */
+const ACCESSORS = {
+  sessionID: {
+    configurable: true,
+    enumerable: true,
+    get() {
+      const visit = visitOf(this);
+      return visit.assigned ? visit.assigned.id : visit.id;
+    },
+    set(id) {
+      visitOf(this).assigned = { id };
+    },
+  },
+  // Passport has no event for a login, and the data do not show a second login of the same user.
+  // `req.login` calls this manager, unless it has the option `session: false`.
+  _sessionManager: {
+    configurable: true,
+    get() {
+      const manager = this[PASSPORT];
+      if (!manager || !this.session) return manager;
+      const logIn = (/** @type {any[]} */ ...args) => {
+        const callback = args.pop();
+        answer(visitOf(this).login((done) => manager.logIn(...args, done)), callback);
+      };
+      return Object.assign(Object.create(manager), { logIn });
+    },
+    set(manager) {
+      this[PASSPORT] = manager;
+    },
+  },
+};
+
+/** @param {any} req @param {Visit} visit */
+function attachVisit(req, visit) {
+  const manager = req[PASSPORT] ?? req._sessionManager;
+  Object.defineProperties(req, ACCESSORS);
+  req[PASSPORT] = manager;
+  req[VISIT] = visit;
+}
+
+module.exports = { answer, attachSession, attachVisit, coreOf, setCore, visitOf };

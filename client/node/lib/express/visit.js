@@ -1,0 +1,369 @@
+// The state of one request or WebSocket: its core session, and which id the browser gets.
+'use strict';
+const { promisify } = require('node:util');
+const { Cookie } = /** @type {any} */ (require('express-session'));
+const { newId } = require('../ids');
+const { hasCode } = require('../link');
+const { isEmpty, secondsOf, snapshot, storable, withExpiry } = require('./data');
+const { attachSession, attachVisit, coreOf, setCore } = require('./request');
+const { responseOf, saveBeforeSending } = require('./response');
+const { noCookie, write } = require('./write');
+
+/** @import { Data } from '../core/fields' */
+/** @import { Session } from '../core/session' */
+/** @import { Callback } from './request' */
+/** @import { Write } from './write' */
+
+/**
+ * @typedef {object} Site What the visits of a store share.
+ * @property {import('./data').UserOf} userOf
+ * @property {(req: any) => Record<string, string | undefined>} meta
+ * @property {(req: any) => void} generate express-session's way to begin a session
+ * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
+ *   express-session, to tell its calls of the store from the application's
+ */
+
+class Visit {
+  #req;
+  #res;
+  /** @type {Promise<unknown> | undefined} the last step, until it is done */
+  #pending;
+  /** @type {Set<Data>} the data of the writes that wait for their turn */
+  #queued = new Set();
+  /** @type {unknown} an error that no callback has received */
+  #unreported;
+  /** @type {string | undefined} an id that is not stored yet, but has been shown and so is final */
+  #nextId;
+  /** @type {string | undefined} the id of a new session, unless a login comes before it is shown */
+  #draftId;
+  /** express-session reads the id of a new session once, before the application runs. */
+  #isFirstRead = false;
+  /** @type {string | undefined} the new id that has left with the headers */
+  #sentId;
+  /** @type {Write['event']} */
+  #event;
+  #isRegenerated = false;
+  /** The last user that the session has had in this request. */
+  lastUser = '';
+  /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
+  assigned;
+
+  /** @param {Site} site @param {any} req @param {Session} core */
+  constructor(site, req, core) {
+    this.site = site;
+    this.core = core;
+    /** @type {string | undefined} */
+    this.cookieId = req.sessionID;
+    this.#req = req;
+    this.#res = responseOf(req);
+    attachVisit(req, this);
+    if (this.#res) saveBeforeSending(req, this.#res, this);
+  }
+
+  /** Goes on with a session that was loaded. @param {Session} core @param {Data} data */
+  load(core, data) {
+    core.graceUntil = this.core.graceUntil;
+    if (core.id !== this.core.id) this.#nextId = this.#draftId = undefined;
+    this.core = core;
+    this.lastUser = core.user || this.lastUser;
+    this.#isRegenerated = false;
+    this.assigned = undefined;
+    return attachSession(this.#req, data, core);
+  }
+
+  /** Begins the session of a request that has brought none. */
+  begin() {
+    this.clear();
+    this.#isRegenerated = false;
+    this.#draftId = newId();
+    this.#isFirstRead = true;
+  }
+
+  /** Gives the request an empty session object. The old one keeps its id, and cannot be saved. */
+  clear() {
+    const req = this.#req;
+    if (req.session && coreOf(req.session)) this.#detach();
+    this.site.generate(req);
+    attachSession(req, req.session, this.core);
+    this.#nextId = this.#draftId = this.assigned = undefined;
+    this.#isRegenerated = true;
+  }
+
+  #detach() {
+    const value = this.#nextId ?? (this.core.id || this.id);
+    Object.defineProperty(setCore(this.#req.session, undefined), 'id', { value });
+    return value;
+  }
+
+  /** The id that the cookie has or will have. A new one is chosen as late as possible, because it
+   * should be in the slot of the user. @returns {string} */
+  get id() {
+    if (this.#isFirstRead) {
+      this.#isFirstRead = false;
+      return String(this.#draftId);
+    }
+    if (this.core.id && !this.#req.session) return this.core.id;
+    return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
+  }
+
+  /** The new id, if the session needs one. @param {boolean} [isWanted] */
+  #chooseId(isWanted) {
+    const { core } = this;
+    if (this.#nextId || (core.id && !this.#canSetCookie())) return this.#nextId;
+    const user = this.#currentUser();
+    const beginsAnew = this.#isRegenerated && !user && core.isStale;
+    if (isWanted || !core.id || beginsAnew || this.#event || (user && user !== core.user)) {
+      this.#nextId = user ? newId(user) : this.#draftId ?? newId(core.user || core.id);
+    }
+    return this.#nextId;
+  }
+
+  #currentUser() {
+    const { session } = this.#req;
+    try {
+      if (this.site.userOf(session) === this.core.user) return this.core.user;
+    } catch { /* an id such as MongoDB's is a string only in the snapshot */ }
+    try {
+      return this.site.userOf(snapshot(session));
+    } catch {
+      return this.core.user; // the save reports the error
+    }
+  }
+
+  #canSetCookie() {
+    return Boolean(this.#req.headers) && !this.#req.upgrade && !this.#res?.headersSent;
+  }
+
+  /** @param {any} session @returns {string} */
+  idToSave(session) {
+    return session === this.#req.session ? this.#chooseId() ?? this.core.id : session.id;
+  }
+
+  /** @param {any} session @returns {Promise<string>} */
+  async idToLoad(session) {
+    await this.#pending;
+    return (!this.#isRegenerated && coreOf(session)?.id) || session.id;
+  }
+
+  /** Runs the steps of a request in order, also if it does not wait for each.
+   * @template T @param {() => Promise<T>} step */
+  #enqueue(step) {
+    if (this.#req.headers) this.core.meta = () => this.site.meta(this.#req);
+    const result = (this.#pending ? this.#pending.then(step) : step()).finally(() => {
+      if (this.#pending === pending) this.#pending = undefined;
+    });
+    /** @type {Promise<unknown>} */
+    const pending = result.catch(() => {});
+    this.#pending = pending;
+    return result;
+  }
+
+  /** The callback for calls that have none. @type {Callback} */
+  failResponse = (error) => {
+    if (!hasCode(error, 'NOSESSION')) this.#unreported ??= error;
+  };
+
+  /** Stores the session as it is at this moment. @param {boolean} [isImplicit] */
+  async save(isImplicit) {
+    const { session } = this.#req;
+    try {
+      const data = snapshot(session);
+      const isRegenerated = this.#isRegenerated;
+      const isDiscarded = isImplicit && isRegenerated && this.lastUser !== '' && !this.#nextId
+        && isEmpty(data);
+      const nextId = isDiscarded ? undefined : this.#chooseId();
+      const id = this.#canSetCookie() || nextId === this.#sentId ? nextId : undefined;
+      const user = this.site.userOf(data);
+      const wanted = { data, user, id, event: this.#event, isRegenerated, isImplicit, isDiscarded };
+      this.#event = undefined;
+      this.#queued.add(data);
+      await this.#enqueue(() => this.#write(wanted, session));
+    } catch (error) {
+      if (session === this.#req.session) this.#rollBack();
+      throw error;
+    }
+  }
+
+  /** @param {Write} wanted @param {any} session */
+  async #write(wanted, session) {
+    const { core } = this;
+    const { data, id, isImplicit } = wanted;
+    const isKeepAlive = !isImplicit && !this.#canSetCookie() && !core.changedKeys(data).length;
+    this.#queued.delete(data);
+    try {
+      await write(core, wanted);
+      if (isKeepAlive && core.id) await core.touch();
+    } catch (error) {
+      // The browser has the new id already, so the session moves there without the changes.
+      if (core.id && id && id === this.#sentId && id !== core.id) await this.#renewAsStored(id);
+      const isLateWrite = isImplicit && !id && !wanted.isRegenerated && hasCode(error, 'NOSESSION');
+      if (!isLateWrite) throw error;
+    }
+    this.lastUser = core.user || this.lastUser;
+    if (session !== this.#req.session) return;
+    if (core.id && this.#nextId === id) this.#nextId = undefined;
+    this.#draftId = undefined;
+    this.#isRegenerated = false;
+  }
+
+  /** @param {string} [id] */
+  async #renewAsStored(id) {
+    this.core.data = this.core.storedData();
+    await this.core.renew(id).catch((error) => {
+      if (!hasCode(error, 'NOSESSION')) throw error;
+    });
+  }
+
+  /** Takes back what is not stored, so that an error page can use the session. */
+  #rollBack() {
+    const { session } = this.#req;
+    const { cookie, ...data } = withExpiry(this.core.storedData());
+    this.#nextId = this.#draftId = this.#event = undefined;
+    this.#isRegenerated = false;
+    if (!session) return;
+    for (const key of Object.keys(session)) if (key !== 'cookie') delete session[key];
+    for (const key of Object.keys(data)) if (!(key in session)) session[key] = data[key];
+    const { originalMaxAge } = cookie;
+    if (this.core.id) session.cookie = Object.assign(new Cookie(cookie), { originalMaxAge });
+  }
+
+  /** Replaces the id at once. The stored data stay until the next save, which may keep the user. */
+  async regenerate() {
+    const canSetCookie = this.#canSetCookie();
+    // Without a new cookie it can only be a logout: on a socket, or the second half of Passport's.
+    const isStream = this.#res && !this.#res.writableEnded;
+    const mayLogOut = this.core.user ? !isStream : this.lastUser !== '';
+    if (!canSetCookie && this.core.id && !mayLogOut) throw noCookie('a new session');
+    this.clear();
+    if (this.#event) return; // within `req.login`, whose one command also replaces the id
+    await this.#enqueue(async () => {
+      try {
+        if (!canSetCookie) await this.core.destroy();
+        else if (this.core.id) await this.#renewAsStored();
+      } catch (error) {
+        this.#rollBack();
+        throw error;
+      }
+    });
+  }
+
+  /** @param {(done: Callback) => void} logIn Passport's part, which saves only from version 0.6 */
+  async login(logIn) {
+    if (!this.#canSetCookie()) throw noCookie('a login');
+    this.#event = 'login';
+    try {
+      await promisify(logIn)();
+    } catch (error) {
+      this.#rollBack();
+      throw error;
+    }
+    if (this.#event) await this.save();
+  }
+
+  async reauth() {
+    if (!this.#req.session || !this.#currentUser()) return;
+    this.#event = 'reauth';
+    await this.save();
+  }
+
+  destroy() {
+    if (this.#req.session) this.assigned = { id: this.#detach() };
+    delete this.#req.session;
+    return this.#enqueue(() => this.core.destroy());
+  }
+
+  /** @param {string} key @param {number} by */
+  async increment(key, by) {
+    const { session } = this.#req;
+    if (!this.core.id) session[key] ??= 0;
+    const saving = this.#isUnsaved() && this.save();
+    const counting = this.#enqueue(async () => {
+      await saving;
+      const value = await this.core.increment(key, by);
+      for (const data of [session, ...this.#queued]) data[key] = value;
+      return value;
+    });
+    return (await Promise.all([counting, saving]))[0];
+  }
+
+  /** Stores a login or logout that so far is only in the data. */
+  async saveUser() {
+    await this.#pending;
+    if (this.#req.session && this.#currentUser() !== this.core.user) await this.save(true);
+  }
+
+  #isUnsaved() {
+    const { core } = this;
+    const { session } = this.#req;
+    if (this.#isRegenerated || this.#event || core.lacksMeta) return true;
+    if (!core.id) return !isEmpty(session);
+    if (this.#nextId) return true;
+    try {
+      return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
+        || core.id !== this.cookieId || secondsOf(session) !== secondsOf(core.storedData()));
+    } catch {
+      return true; // the save reports the error
+    }
+  }
+
+  /** Saves at the end of the response. Returns nothing if there is nothing to wait for. */
+  finish() {
+    let last;
+    if (this.#req.session) last = this.#isUnsaved() && this.save(true);
+    // Without `req.session`, express-session does not send a new id.
+    else if (!['', this.cookieId, this.#sentId].includes(this.core.id)) last = this.destroy();
+    if (!last && !this.#pending && !this.#unreported) return undefined;
+    // The turn of the event loop lets the errors of earlier steps arrive.
+    return Promise.resolve(last || this.#pending?.then(() => promisify(setImmediate)()))
+      .finally(() => {
+        const error = this.#unreported;
+        this.#unreported = undefined;
+        if (error) throw error;
+      });
+  }
+
+  /** @param {() => unknown} end express-session's @param {boolean} hasSaved */
+  sendEnd(end, hasSaved) {
+    // All that can be left to save is the empty session of `saveUninitialized`.
+    this.site.ending = { req: this.#req, isSaved: hasSaved || !this.#draftId };
+    const { session } = this.#req;
+    // Changes after the application's `res.end` must not choose another id.
+    if (session && !this.#draftId) this.assigned ??= { id: this.core.id || this.id };
+    try {
+      return end();
+    } finally {
+      this.site.ending = undefined;
+    }
+  }
+
+  /** @param {() => unknown} writeHead express-session's, which sets the cookie */
+  sendHeaders(writeHead) {
+    const { core, assigned } = this;
+    const { session } = this.#req;
+    if (!session || this.#res.headersSent) return writeHead();
+    const isSaved = this.site.ending?.isSaved;
+    const id = isSaved ? core.id : this.id;
+    // A stream can last long, so a login, logout or new id does not wait for its end.
+    if (!isSaved && (this.#currentUser() !== core.user || (core.id && id !== core.id))) {
+      this.save(true).catch((error) => { this.#unreported = error; });
+    }
+    if (id === core.id && (!id || core.isStale)) this.assigned = { id: undefined }; // no cookie
+    try {
+      return writeHead();
+    } finally {
+      this.assigned = assigned;
+      if (isSaved && core.id) this.#nextId = undefined;
+      if (id && String(this.#res.getHeader('set-cookie')).includes(id)) this.#sentId = id;
+    }
+  }
+
+  /** express-session touches a session when it sets the cookie. That is the only sign of a cookie
+   * in the WebSocket handshake of Socket.IO. */
+  touched() {
+    if (this.#req.upgrade && this.#draftId && !this.#req.socket?.bytesWritten) {
+      this.#sentId = this.id;
+    }
+  }
+}
+
+module.exports = { Visit };

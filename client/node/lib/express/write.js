@@ -1,0 +1,47 @@
+// express-session has one call, `save`, for logins, logouts and other changes. This chooses the
+// core's call for it.
+'use strict';
+const { CloakroomError } = require('../link');
+const { isEmpty, isExpired } = require('./data');
+
+/** @import { Data } from '../core/fields' */
+/** @import { Session } from '../core/session' */
+
+/**
+ * @typedef {object} Write
+ * @property {Data} data
+ * @property {string} user whom the data name
+ * @property {string} [id] a new id that the browser gets. Without one, no session or login begins.
+ * @property {'login' | 'reauth'} [event] what Passport or the application has announced
+ * @property {boolean} [isRegenerated] it is the first write after `regenerate`
+ * @property {boolean} [isImplicit] the response ends, and the application has not called `save`
+ * @property {boolean} [isDiscarded] a logout has left nothing that needs a session
+ */
+
+/** @param {string} subject */
+const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a new cookie, so it `
+  + 'must be made in a request, before the headers are sent');
+
+/** @param {Session} session @param {Write} wanted */
+async function write(session, wanted) {
+  const { data, user, event, isRegenerated, isImplicit } = wanted;
+  const id = wanted.id === session.id ? undefined : wanted.id;
+  session.data = data;
+  if (isExpired(data) || wanted.isDiscarded) return session.destroy();
+  if (user && (event || user !== session.user)) {
+    if (!id) throw noCookie('a login');
+    const isReauth = event === 'reauth' && user === session.user;
+    return isReauth ? session.reauth(id) : session.login(user, id);
+  }
+  if (user !== session.user) await session.logout();
+  if (isRegenerated && session.hasEnded) {
+    // A renewal must not undo a logout, and cannot be told from an unannounced login.
+    if (user) throw new CloakroomError('NOSESSION the session has ended');
+    await session.destroy();
+  }
+  if (id) return session.renew(id);
+  if (session.id) return session.commit();
+  if (!isImplicit && !isEmpty(data)) throw noCookie('a new session');
+}
+
+module.exports = { noCookie, write };

@@ -1,0 +1,112 @@
+// Replies that are cut or never come, with each client and its default retries.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { Friends, Users } = require('cloakroom-session');
+const { FaultProxy, cut, refuse, swallow } = require('./proxy');
+const { CLIENTS } = require('./server');
+const { call, login, put, read, renew, site } = require('./site');
+
+const ANA = { cart: 1, passport: { user: 'ana' } };
+
+async function faultySite(t, { timeout, ...options } = {}) {
+  const proxy = new FaultProxy();
+  return { proxy, ...await site(t, { link: { proxy, timeout }, ...options }) };
+}
+
+for (const kind of Object.keys(CLIENTS)) {
+  test(`after a cut reply, each write has had its effect once with ${kind}`, async (t) => {
+    const { proxy, store, client, browser, after } = await faultySite(t, { kind });
+    const ana = browser();
+    const steps = [['PUT', put({ cart: 1 })], ['ROTATE', login('ana')], ['ROTATE', renew],
+      ['SET', (req) => call(req, 'logout', { keepSessionInfo: true })], ['ROTATE', login('ana')]];
+    for (const [name, page] of steps) {
+      await Promise.all([proxy.spoil(`SESSION.${name}`, cut), ana.run(page)]);
+      assert.equal(ana.status, 200, name);
+    }
+    proxy.spoil('SESSION.INCR', cut);
+    await ana.run((req) => store.increment(req, 'n'));
+    assert.equal(ana.status, 500);
+    assert.deepEqual([await ana.run(read), await store.length()], [{ ...ANA, n: 1 }, 1]);
+
+    await after(login('bob'));
+    const [{ handle }] = await store.devices('bob');
+    const [users, friends] = [new Users(client, 'shop'), new Friends(client, 'shop')];
+    for (const [name, write] of Object.entries({
+      'SESSION.REVOKE': () => store.endDevice('bob', handle),
+      'USER.CREATE': () => users.create(1, { a: 1 }),
+      'USER.SET': () => users.set(1, { a: 2 }, { ifVersion: 1 }),
+      'USER.DELETE': () => users.delete(1),
+      'FRIEND.ADD': () => friends.add(1, 2),
+      'FRIEND.REMOVE': () => friends.remove(1, 2),
+    })) {
+      proxy.spoil(name, cut);
+      await assert.rejects(write, /closed/);
+      await store.length();
+      assert.equal(proxy.commands.filter((each) => each === name).length, 1, name);
+    }
+  });
+
+  test(`no part of a cut reply reaches the next request with ${kind}`, async (t) => {
+    const { proxy, after } = await faultySite(t, { kind });
+    const [ana, bob] = [await after(put({ cart: 1 }), login('ana')), await after(login('bob'))];
+    for (const length of [-3, -12, 15]) {
+      proxy.spoil('SESSION.GET', (socket, reply) => socket.end(reply.subarray(0, length)));
+      await bob.run(read);
+      assert.deepEqual(await ana.run(read), ANA);
+    }
+  });
+
+  test(`a missing reply gives nobody the next one with ${kind}`, async (t) => {
+    const { proxy, after } = await faultySite(t, { kind });
+    const ana = await after(put({ cart: 1 }), login('ana'));
+    const gone = await after(login('cy'), (req) => call(req.session, 'destroy'));
+    for (const next of [await after(login('bob')), gone]) {
+      const swallowed = proxy.spoil('SESSION.GET', swallow);
+      await Promise.all([ana.run(read), swallowed.then(() => next.run(read))]);
+      assert.deepEqual([ana.status, next.status], [500, 500]);
+      assert.deepEqual(await ana.run(read), ANA);
+    }
+  });
+
+  test(`a timeout replaces the connection with ${kind}`, async (t) => {
+    const { proxy, store, send } = await faultySite(t, { kind, timeout: 300 });
+    const patiently = (step) => step().catch((error) => (
+      /timed out/.test(error.message) ? patiently(step) : Promise.reject(error)));
+    await store.set('id', ANA);
+    const before = await patiently(() => send('CLIENT', 'ID'));
+    proxy.spoil('SESSION.GET', (socket, reply) => socket.write(reply.subarray(0, 9)));
+    await assert.rejects(store.get('id'), /timed out/);
+    assert.equal((await patiently(() => store.get('id'))).cart, 1);
+    assert.notEqual(await patiently(() => send('CLIENT', 'ID')), before);
+  });
+}
+
+test('pages that read at the same time send one command each', async (t) => {
+  const { proxy, after } = await faultySite(t, { middleware: { resave: true, rolling: true } });
+  const all = await Promise.all([...'abcdefgh'].map((name) => after(login(name))));
+  await all[0].run(read);
+  proxy.commands = [];
+  await Promise.all(all.map((each) => each.run(read)));
+  assert.deepEqual(proxy.commands, all.map(() => 'SESSION.GET'));
+});
+
+test('a login that has happened despite its error sends its cookie', async (t) => {
+  const { proxy, after } = await faultySite(t);
+  const ana = await after(put({ cart: 1 }));
+  proxy.spoil('SESSION.ROTATE', refuse('NOREPLICAS too few'));
+  assert.equal(await ana.run(login('ana')), 'NOREPLICAS');
+  assert.deepEqual(await ana.run(read), ANA);
+});
+
+test('a failure that no callback receives fails the response', async (t) => {
+  const { proxy, after } = await faultySite(t, { middleware: { unset: 'destroy' } });
+  for (const [name, method] of [['DESTROY', 'destroy'], ['SET', 'save']]) {
+    const ana = await after(login('ana'));
+    proxy.spoil(`SESSION.${name}`, refuse('ERR broken'));
+    assert.equal(await ana.run((req) => void Object.assign(req.session, ANA)[method]()), 'ERR');
+  }
+  const ana = await after(login('ana'));
+  proxy.spoil('SESSION.DESTROY', refuse('ERR broken'));
+  await assert.rejects(ana.open((req) => { req.session = null; }));
+});

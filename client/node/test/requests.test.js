@@ -1,0 +1,175 @@
+// Logins, ids and responses, with both versions of Express.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { slotOf } = require('../lib/ids');
+const { record } = require('../lib/link');
+const { call, codeOf, login, put, read, renew, site } = require('./site');
+
+const ANA = { passport: { user: 'ana' } };
+const inTurn = (...pages) => async (req, res) => {
+  let result;
+  for (const page of pages) result = await page(req, res);
+  return result;
+};
+const flush = (req, res) => res.flushHeaders();
+
+function both(name, check, options) {
+  for (const express of ['express-4', 'express']) {
+    test(`${name} (${express})`, async (t) => check(await site(t, { express, ...options })));
+  }
+}
+
+both('a response and its session stay as they were at its end', async ({ browser, after }) => {
+  for (const each of [browser(), await after(put({ failures: 0 }))]) {
+    let late;
+    const body = await each.run((req, res) => {
+      req.session.failures = 1;
+      res.status(401).json('wrong');
+      Object.assign(req.session, ANA);
+      late = Promise.all([login('ana'), async () => res.status(200).set('X-Token', 't').json('in')]
+        .map((step) => codeOf(step(req))));
+    });
+    assert.deepEqual([each.status, body, each.headers.has('x-token')], [401, 'wrong', false]);
+    assert.deepEqual(await late, ['NOCOOKIE', 'ERR_HTTP_HEADERS_SENT']);
+    assert.deepEqual(await each.run(read), { failures: 1 });
+  }
+});
+
+for (const passport of ['passport', 'passport-0.5']) {
+  both(`a second login with ${passport} has no grace`, async ({ store, browser, after }) => {
+    const ana = await after(login('ana'));
+    const [{ handle }] = await store.devices('ana');
+    const old = [browser(ana.cookie)];
+    await ana.run(renew);
+    old.push(browser(ana.cookie));
+    await ana.run(login('ana'));
+    for (const each of old) assert.deepEqual(await each.run(read), {});
+    assert.deepEqual((await store.devices('ana')).map((each) => each.handle), [handle]);
+  }, { passport });
+}
+
+both('an id in its grace gains nothing from the renewal', async ({ browser, after }) => {
+  const before = { ...ANA, role: 'guest', needsCode: true };
+  const ana = await after(put(before));
+  const old = browser(ana.cookie);
+  await ana.run(inTurn(renew, put({ role: 'admin', needsCode: undefined, sudo: true })));
+  await ana.run(renew);
+  await old.run(put({ cart: 1 }));
+  assert.deepEqual(await old.run(read), { ...before, cart: 1 });
+  assert.deepEqual(await ana.run(read), { ...ANA, role: 'admin', sudo: true, cart: 1 });
+});
+
+both('a login follows any end of the session in the same request', async ({ store, after }) => {
+  const ana = await after(login('ana'));
+  for (const end of [() => store.endAll('ana'), () => store.clear(), (req) => store.endAll(req),
+    (req) => store.destroy(req.sessionID), (req) => call(req, 'logout')]) {
+    await ana.run(inTurn(end, login('ana')));
+    assert.deepEqual([await ana.run(read), await store.length()], [ANA, 1]);
+  }
+  assert.equal(await ana.run(inTurn(() => store.endAll('ana'), renew)), 'NOSESSION');
+});
+
+both('a destroyed session still names its user for endAll', async ({ store, after }) => {
+  const [ana] = [await after(login('ana')), await after(login('ana'))];
+  assert.equal(await ana.run((r) => call(r.session, 'destroy').then(() => store.endAll(r))), 1);
+});
+
+both('the id that a page sees is that of the cookie', async ({ after }) => {
+  for (const start of [read, put({ cart: 1 }), login('bob')]) {
+    for (const [first, last] of [[login('ana'), read], [put(ANA), read], [renew, put(ANA)],
+      [renew, put({ a: 1 })], [(req) => call(req.session, 'regenerate'), read]]) {
+      const each = await after(start);
+      let seen;
+      await each.run(inTurn(first, (req) => { seen = [req.sessionID, req.session.id]; }, last));
+      assert.deepEqual([...seen, await each.run((req) => req.sessionID)], Array(3).fill(each.id));
+    }
+    for (const page of [login('ana'), put(ANA), inTurn(renew, put(ANA))]) {
+      assert.equal(slotOf((await after(start, page)).id), slotOf('ana'));
+    }
+  }
+});
+
+both('regenerate has replaced the id when it calls back', async ({ store, after }) => {
+  for (const each of [await after(put({ cart: 1 })), await after(login('ana'))]) {
+    assert.equal(await each.run(inTurn(renew, () => store.get(each.id))), null);
+  }
+}, { graceMs: 0 });
+
+both('a login without a session stores nothing', async ({ store, after }) => {
+  const api = await after((req) => call(req, 'login', 'ana', { session: false }));
+  assert.deepEqual([api.cookie, await store.length()], ['', 0]);
+});
+
+both('a stream can write and log out, but gets no new id', async ({ after }) => {
+  const ana = await after(login('ana'));
+  for (const step of [login('bob'), renew]) {
+    assert.equal(await ana.run(inTurn(flush, (req) => codeOf(step(req)))), 'NOCOOKIE');
+  }
+  await ana.run(inTurn(renew, flush, put({ cart: 1 })));
+  assert.deepEqual(await ana.run(read), { ...ANA, cart: 1 });
+  await ana.run(inTurn(flush, (req) => call(req, 'logout')));
+  assert.deepEqual(await ana.run(read), {});
+});
+
+both('a refused login loses nothing', async ({ after, send }) => {
+  await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
+  await after(login('ana'));
+  for (const data of [{ cart: 1 }, { passport: { user: 'bob' } }]) {
+    const each = await after(put(data));
+    for (const page of [login('ana'), inTurn(renew, put(ANA))]) {
+      assert.deepEqual([await each.run(page), await each.run(read)], ['SESSLIMIT', data]);
+    }
+    await assert.rejects(each.run(inTurn(put(ANA), flush)));
+    assert.deepEqual(await each.run(read), data);
+  }
+});
+
+both('calls that overlap run in order', async ({ store, after }) => {
+  const ana = await after((req) => Promise.all([1, 2, 3].map((n) => store.increment(req, 'n', n))),
+    (req) => {
+      store.increment(req, 'n');
+      Object.assign(req.session, ANA).save();
+      req.session.cart = 1;
+    });
+  assert.deepEqual(await ana.run(read), { ...ANA, n: 7, cart: 1 });
+  await ana.run((req) => void req.session.regenerate());
+  assert.equal(await store.length(), 0);
+});
+
+both('only a login has an absolute end within reach', async ({ after, send }) => {
+  const each = await after(put({ cart: 1 }));
+  const days = async () => (record(await send('SESSION.GET', each.id)).abs - Date.now()) / 864e5;
+  assert.ok(await days() > 3000);
+  await each.run(login('ana'));
+  assert.equal(Math.round(await days()), 30);
+  await each.run(put({ passport: undefined }));
+  assert.ok(await days() > 3000);
+});
+
+both('the option user may throw for a visitor', async ({ store, after }) => {
+  const ana = await after(read, put({ cart: 1 }), flush, put({ me: { id: { toJSON: () => 7 } } }));
+  assert.deepEqual(await ana.run(read), { cart: 1, me: { id: 7 } });
+  assert.equal((await store.devices(7)).length, 1);
+}, { user: (data) => data.me.id });
+
+both('data that cannot be stored fail the request', async ({ after }) => {
+  const each = await after(put({ cart: 1 }));
+  assert.match(await each.run(put({ big: 1n })), /BigInt/);
+  assert.match(await each.run(put({ passport: { user: {} } })), /no id/);
+  await each.run(put({ '.newest': 'x', '.before': 'y' }));
+  assert.deepEqual(await each.run(read), { cart: 1 });
+});
+
+test('the methods of the store return promises', async (t) => {
+  const { store, send } = await site(t);
+  const id = 'an id of the application';
+  await store.set(id, { cookie: { expires: new Date(Date.now() + 60000) }, cart: 1 });
+  await store.touch(id, { cookie: { originalMaxAge: 864e5 } });
+  const { deadline, seen } = record(await send('SESSION.GET', id));
+  assert.deepEqual([deadline - seen, (await store.get(id)).cart], [864e5, 1]);
+  await store.destroy(id);
+  await store.touch(id, { cookie: {} });
+  assert.equal(await codeOf(store.set(id, { cookie: {} })), 'NOSESSION');
+  assert.equal(await store.get(id), null);
+});

@@ -1,0 +1,98 @@
+// The session of a WebSocket, which can set no cookie.
+'use strict';
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const { test } = require('node:test');
+const { promisify } = require('node:util');
+const { Server } = require('socket.io');
+const { io } = require('socket.io-client');
+const { WebSocket, WebSocketServer } = require('ws');
+const { call, codeOf, login, put, read, site } = require('./site');
+
+function ws(t, { server, stack, url }) {
+  const sockets = new WebSocketServer({ noServer: true });
+  return async ({ cookie }) => {
+    const client = new WebSocket(url, { headers: { cookie } });
+    t.after(() => client.on('error', () => {}).terminate());
+    const [req, socket, head] = await once(server, 'upgrade');
+    for (const middleware of stack) await promisify(middleware)(req, {});
+    sockets.handleUpgrade(req, socket, head, () => {});
+    await once(client, 'open');
+    return req;
+  };
+}
+
+const socketIo = (transport) => (t, { server, stack, url }) => {
+  const sockets = new Server(server);
+  for (const middleware of stack) sockets.engine.use(middleware);
+  t.after(() => sockets.close());
+  return async ({ cookie }) => {
+    const client = io(url, { transports: [transport], extraHeaders: { cookie }, forceNew: true });
+    t.after(() => client.close());
+    return (await once(sockets, 'connection'))[0].request;
+  };
+};
+
+// Each returns a function that connects a browser, and resolves to the request of its socket.
+const LIBRARIES = {
+  ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling'),
+};
+
+for (const [name, serve] of Object.entries(LIBRARIES)) {
+  const socketSite = async (t, options) => {
+    const made = await site(t, options);
+    return { ...made, connect: serve(t, made) };
+  };
+
+  test(`a socket reads and writes until its session ends, with ${name}`, async (t) => {
+    const { store, after, connect } = await socketSite(t);
+    const ana = await after(login('ana'));
+    const req = await connect(ana);
+    const first = req.session;
+    await ana.run(put({ cart: 1 }));
+    await call(req.session, 'reload');
+    req.session.cart++;
+    await call(req.session, 'save');
+    await call(Object.assign(first, { lang: 'pt' }), 'save');
+    await store.increment(req, 'n');
+    assert.deepEqual(await ana.run(read), { passport: { user: 'ana' }, cart: 2, lang: 'pt', n: 1 });
+    assert.equal(await codeOf(store.reauth(req)), 'NOCOOKIE');
+    await store.endAll('ana');
+    assert.equal(await codeOf(call(req.session, 'save')), 'NOSESSION');
+    assert.equal(await codeOf(store.increment(req, 'n')), 'NOSESSION');
+    await assert.rejects(call(req.session, 'reload'));
+  });
+
+  test(`what needs a cookie fails and loses nothing, with ${name}`, async (t) => {
+    const { store, browser, after, connect } = await socketSite(t);
+    const visitor = await after(put({ cart: 1 }));
+    const save = (data) => (req) => call(Object.assign(req.session, data), 'save');
+    for (const step of [login('ana'), save({ passport: { user: 'ana' } }),
+      (req) => call(req.session, 'regenerate')]) {
+      const req = await connect(visitor);
+      assert.deepEqual([await codeOf(step(req)), req.sessionID], ['NOCOOKIE', visitor.id]);
+      assert.deepEqual(await visitor.run(read), { cart: 1 });
+    }
+    assert.equal(await codeOf(save({ cart: 1 })(await connect(browser()))), 'NOCOOKIE');
+    assert.equal(await store.length(), 1);
+  });
+
+  test(`each kind of logout has happened when it returns, with ${name}`, async (t) => {
+    const { store, after, connect } = await socketSite(t);
+    for (const logout of [(req) => call(req.session, 'regenerate'), (req) => call(req, 'logout'),
+      (req) => call(req.session, 'destroy'), (req) => store.endAll(req)]) {
+      const ana = await after(login('ana'));
+      await logout(await connect(ana));
+      assert.deepEqual([await ana.run(read), await store.length()], [{}, 0]);
+    }
+  });
+
+  if (serve === ws) continue;
+  test(`a handshake that sets the cookie begins a session, with ${name}`, async (t) => {
+    const middleware = { saveUninitialized: true };
+    const { store, browser, connect } = await socketSite(t, { middleware });
+    const req = await connect(browser());
+    await call(Object.assign(req.session, { cart: 1 }), 'save');
+    assert.equal((await store.get(req.sessionID)).cart, 1);
+  });
+}
