@@ -101,6 +101,11 @@ both('a login without a session stores nothing', async ({ store, after }) => {
   assert.deepEqual([api.cookie, await store.length()], ['', 0]);
 });
 
+both('a request that removes its id does not save', async ({ store, after }) => {
+  await after(inTurn(put({ cart: 1 }), (req) => { req.sessionID = undefined; }));
+  assert.equal(await store.length(), 0);
+});
+
 both('a stream can write and log out, but gets no new id', async ({ after }) => {
   const ana = await after(login('ana'));
   for (const step of [login('bob'), renew]) {

@@ -295,6 +295,8 @@ class Visit {
   #isUnsaved() {
     const { core } = this;
     const { session } = this.#req;
+    // As in express-session, a request without an id does not save.
+    if (this.assigned && typeof this.assigned.id !== 'string') return false;
     if (this.#isRegenerated || this.#event || core.lacksMeta) return true;
     if (!core.id) return !isEmpty(session);
     if (this.#nextId) return true;
