@@ -54,3 +54,15 @@ class Connections(Pages):
         self.addCleanup(self.place.call, "ACL", "SETUSER", "default", "+echo")
         self.page(self.LOGIN)
         self.assertEqual(self.session(), {"user": "ana"})
+
+    def test_a_lost_connection_is_restored_with_its_settings(self) -> None:
+        self.place.call("ACL", "SETUSER", "web", "on", ">only-for-tests", "~*", "+@all")
+        self.assertEqual(self.page(f"""$redis = new Redis(); $other = new Redis();
+            foreach ([$redis, $other] as $each) $each->connect('127.0.0.1', {self.place.port});
+            $redis->auth(['web', 'only-for-tests']); $redis->select(2);
+            $redis->setOption(Redis::OPT_PREFIX, 'shop:'); $redis->set('key', 'mine');
+            $redis->setOption(Redis::OPT_MAX_RETRIES, 0);
+            $connection = new Cloakroom\\Internal\\Connection(fn () => $redis);
+            $other->rawCommand('CLIENT', 'KILL', 'ID', $connection->call(['CLIENT', 'ID']));
+            return [$connection->callWithRetry(['ACL', 'WHOAMI']), $redis->get('key')];"""),
+                         ["web", "mine"])

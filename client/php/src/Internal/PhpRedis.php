@@ -9,15 +9,18 @@ use Cloakroom\StoreException;
 /** @internal Sends commands with phpredis, which leaves the socket open when rawCommand() times out. */
 final class PhpRedis
 {
-    /** @var \WeakMap<\Redis, int> closed connections whose database has yet to be selected again */
-    private static \WeakMap $unselected;
+    /** The commands whose replies contain strings. All of them are idempotent. */
+    private const WITH_STRINGS = '/^(SESSION\.)?(GET|PUT|ROTATE|LIST|WHY|ENDED|ECHO)$/';
 
-    private readonly int $database;
+    /** @var \WeakMap<\Redis, PhpRedisSettings> */
+    private static \WeakMap $known;
+
+    private ?PhpRedisSettings $settings;
 
     public function __construct(private readonly \Redis $redis)
     {
-        self::$unselected ??= new \WeakMap();
-        $this->database = (int) $redis->getDbNum();
+        self::$known ??= new \WeakMap();
+        $this->settings = self::$known[$redis] ?? null;
     }
 
     /**
@@ -27,21 +30,45 @@ final class PhpRedis
      */
     public function send(array $words): mixed
     {
-        $this->reselect();
-        return $this->exchange($words);
+        if ($this->settings?->pending || !$this->isConnected()) {
+            $this->restore();
+        } else {
+            $this->settings = self::$known[$this->redis] = new PhpRedisSettings($this->redis);
+        }
+        // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
+        $mayHang = (int) phpversion('redis') < 6 && preg_match(self::WITH_STRINGS, $words[0]);
+        if (!$mayHang || !$this->settings?->complete || !defined('Redis::OPT_MAX_RETRIES')) {
+            return $this->exchange($words);
+        }
+        try {
+            return $this->exchangeWithoutReconnect($words);
+        } catch (\RedisException $e) {
+            // The server may have closed an idle connection. An ECHO on a new one would prove nothing.
+            $this->isConnected() || $words[0] === 'ECHO' ? throw $e : $this->restore();
+            return $this->exchangeWithoutReconnect($words);
+        }
     }
 
     /** Drops all unread replies. close() also takes a persistent connection out of the pool. */
     public function reset(): void
     {
-        if ($this->database !== 0) {
-            self::$unselected[$this->redis] = $this->database;
-        }
         try {
             $this->redis->close();
-            $this->reselect();
+            $this->restore();
         } catch (\RedisException) {
             // The next command tries again.
+        }
+    }
+
+    /** @param list<string> $words */
+    private function exchangeWithoutReconnect(array $words): mixed
+    {
+        $retries = $this->redis->getOption(\Redis::OPT_MAX_RETRIES);
+        $this->redis->setOption(\Redis::OPT_MAX_RETRIES, 0);
+        try {
+            return $this->exchange($words);
+        } finally {
+            $this->redis->setOption(\Redis::OPT_MAX_RETRIES, $retries);
         }
     }
 
@@ -70,17 +97,30 @@ final class PhpRedis
         return $error === null ? null : new StoreException(rtrim($error));
     }
 
-    /** After close(), phpredis 5 reconnects to database 0. */
-    private function reselect(): void
+    /** phpredis gives up for good on a lost connection. After close(), version 5 reconnects to database 0. */
+    private function restore(): void
     {
+        if (($settings = $this->settings) === null) {
+            return;
+        }
+        $settings->pending = true;
         try {
-            $database = self::$unselected[$this->redis] ?? null;
-            if ($database && !$this->exchange(['SELECT', "$database"]) instanceof StoreException) {
-                unset(self::$unselected[$this->redis]);
+            if (!$this->isConnected() && $settings->complete) {
+                $settings->connect($this->redis);
+            }
+            if ($settings->database !== 0 && $this->redis->select($settings->database) !== true) {
+                throw new \RedisException('The database cannot be selected');
             }
         } catch (\RedisException $e) {
             $this->redis->close();
             throw $e;
         }
+        $settings->pending = false;
+    }
+
+    /** Reopens a closed connection, but not a lost one. */
+    private function isConnected(): bool
+    {
+        return $this->redis->getHost() !== false;
     }
 }

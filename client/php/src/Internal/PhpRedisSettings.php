@@ -1,0 +1,52 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal What it takes to connect a phpredis object again. It tells none of this once it has lost its server. */
+final class PhpRedisSettings
+{
+    /** The connection was closed, and has yet to be restored. */
+    public bool $pending = false;
+    public readonly int $database;
+    /** phpredis never tells its TLS options, and without them connect() could fall back to plain text. */
+    public readonly bool $complete;
+
+    /** @var list<mixed> */
+    private readonly array $address;
+    private readonly mixed $auth;
+    /** @var array<int, mixed> */
+    private array $options;
+
+    public function __construct(\Redis $redis)
+    {
+        $this->database = $redis->getDbNum();
+        $timeouts = [$redis->getTimeout(), null, 0, max(0, $redis->getReadTimeout())];
+        $this->address = [$redis->getHost(), $redis->getPort(), ...$timeouts];
+        $this->auth = $redis->getAuth();
+        $streams = [...get_resources('stream'), ...get_resources('persistent stream')];
+        $this->complete = !array_column(@array_map(stream_get_meta_data(...), $streams), 'crypto');
+    }
+
+    /** The new connection is not persistent, and has database 0. */
+    public function connect(\Redis $redis): void
+    {
+        $this->options ??= self::optionsOf($redis);
+        $redis->connect(...$this->address, ...($this->auth ? [['auth' => $this->auth]] : []));
+        foreach ($this->options as $option => $value) {
+            // The value of OPT_SCAN is a set of flags, which are set one by one.
+            foreach ($option === \Redis::OPT_SCAN ? array_filter([$value & 1, $value & 2]) : [$value] as $each) {
+                $redis->getOption($option) === $value || $redis->setOption($option, $each);
+            }
+        }
+    }
+
+    /** @return array<int, mixed> */
+    private static function optionsOf(\Redis $redis): array
+    {
+        $constants = (new \ReflectionClass(\Redis::class))->getConstants();
+        $options = array_filter($constants, static fn ($name) => str_starts_with($name, 'OPT_'), ARRAY_FILTER_USE_KEY);
+        return array_combine($options, array_map($redis->getOption(...), $options));
+    }
+}
