@@ -23,12 +23,14 @@ class _SentOnce(str):
     cluster: object = None  # may send the command again after MOVED, which it counts
     _redirects: int | None = None
 
-    def encode(self, encoding: str = "utf-8", errors: str = "strict") -> bytes:
+    def encode(self, *args: str, **kwargs: str) -> bytes:
+        if args or kwargs:  # as an argument of COMMAND GETKEYS, which a RedisCluster sends first
+            return super().encode(*args, **kwargs)
         redirects = getattr(self.cluster, "reinitialize_counter", 0)
         if redirects == self._redirects:
             raise Resent(f"The reply to {self} was lost. The command may have had its effect.")
         self._redirects = redirects
-        return super().encode(encoding, errors)
+        return super().encode()
 
 
 def without_retries(name: str, client: object) -> str:

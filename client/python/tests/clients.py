@@ -1,6 +1,7 @@
 """The kinds of clients that the installed redis-py has, and a server behind a proxy."""
 
 import contextlib
+import inspect
 import itertools
 import sys
 import time
@@ -14,6 +15,7 @@ import servers
 
 sys.path.append(str(servers.ROOT / "tests" / "stores"))
 
+from places import Shards  # noqa: E402, F401
 from tap import Fault, Plan, Tap  # noqa: E402
 
 
@@ -51,6 +53,10 @@ class Kind(typing.NamedTuple):
 
 KINDS = [Kind(*each) for each in itertools.product(
     (False, True), (False, True), (2, 3) if redis.VERSION >= (5,) else (2,), (False, True))]
+
+
+async def result(returned):
+    return await returned if inspect.isawaitable(returned) else returned
 
 
 def later(seconds):

@@ -65,12 +65,14 @@ class Logins(DjangoCase):
 class Failures(DjangoCase):
     def test_a_server_error_undoes_the_login_and_keeps_the_cart(self):
         self.fill_cart()
-        self.visit(lambda request: auth.login(request, ANA) or 1 / 0, 500)
-        self.assert_sees(None, 3)
+        for fail in (lambda _: 1 / 0, lambda session: session.update({"no JSON": {1}})):
+            self.visit(lambda request: auth.login(request, ANA) or fail(request.session), 500)
+            self.assert_sees(None, 3)
         self.assertEqual(cloakroom().devices(ANA.pk), [])
         self.log_in()
-        self.visit(lambda request: request.session.cycle_key() or HttpResponse(status=500), 500)
-        self.assert_sees(ANA, 3)
+        for call in (SessionStore.cycle_key, SessionStore.create):
+            self.visit(lambda request: call(request.session) or HttpResponse(status=500), 500)
+            self.assert_sees(ANA, 3)
 
     def test_an_uncaught_refusal_keeps_the_cart(self):
         self.policy("max", 1, "on-limit", "reject")

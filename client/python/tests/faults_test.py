@@ -3,7 +3,6 @@ turn, or the task that waits for it is cancelled. The clients are set to retry."
 
 import asyncio
 import contextlib
-import inspect
 import itertools
 import pickle
 import unittest
@@ -12,7 +11,7 @@ import clients
 import django
 import redis
 import redis.asyncio.retry
-from clients import Fault, StoreCase
+from clients import Fault, StoreCase, result
 from django.contrib import auth
 from django_site import DjangoCase, saved, stored
 from redis.backoff import NoBackoff
@@ -26,10 +25,6 @@ LOST = redis.ConnectionError, redis.TimeoutError
 TIMEOUT_S = 0.03
 FAILED = object()
 names = map(str, itertools.count())
-
-
-async def result(returned):
-    return await returned if inspect.isawaitable(returned) else returned
 
 
 async def patiently(call):

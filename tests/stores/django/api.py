@@ -37,7 +37,9 @@ def made(step: Step, *names: str) -> bool:
 
 def failed_with_new_key(steps: list[Step]) -> bool:
     """Data that only our store has kept can show at any later request."""
-    last = steps[-1]
+    last, was = steps[-1], steps[-2].ours.user if len(steps) > 1 else None
+    if last.ours.user not in (last.usual.user, was):
+        return False
     suspects = steps if last.ours.user == last.usual.user else [last]
     return any(step.ours.status == 500 and step.calls[-1] == ["status", 500]
                and made(step, "cycle_key", "login", "create", "save", "token_login")

@@ -11,8 +11,10 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.core.handlers.exception import response_for_exception
 from django.http.response import HttpResponseBase
 from django.utils.cache import patch_vary_headers
+from redis import RedisError
 
 from .._devices import device_meta
+from .._errors import Error
 from ._session import SessionStore
 from ._settings import option
 
@@ -68,13 +70,14 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         return _django_process_response(self, request, response)
     try:
         response = _django_process_response(self, request, response)
-        if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
-            session._undo_login()
     except Exception as error:
         if session._core.new_cookie:
             response = response_for_exception(request, error)
         elif not (isinstance(error, SessionInterrupted) and session._core.overtaken):
             raise
+    if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
+        with contextlib.suppress(Error, RedisError):  # the response reports a failure already
+            session._undo_login()
     _send_new_cookie(session, response)
     session._core.can_send_cookie = not response.streaming
     return response

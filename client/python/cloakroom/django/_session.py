@@ -48,7 +48,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._cookie = self._session_key
         self._room, self._core = configured()[0], self._new_core()
         self._deleted: str | None = None  # this session's key, after `delete`
-        self._before_login: Data | None = None  # the visitor's data, if this request has a login
+        # After a login or `create`: the data that a server error leaves to this session.
+        self._fallback: Data | None = None
 
     @property
     def session_key(self) -> str | None:
@@ -77,6 +78,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def create(self) -> None:
         self._core.require_cookie()
         self._get_session(no_load=True)
+        if self._session_key and self._session_key == self._cookie:  # that session lives on
+            self._fallback = {}
         self._session_key = None
         self.save()
 
@@ -171,9 +174,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in."""
-        if self._before_login is not None:
-            self._room._run(self._core.logout(self._before_login or None))
-            self._session_key, self._session_cache = self._core.token, _native(self._before_login)
+        if self._fallback is not None:
+            self._room._run(self._core.logout(self._fallback or None))
+            self._session_key, self._session_cache = self._core.token, _native(self._fallback)
 
     def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
         """With `revert`, any failure discards the unsaved changes: they were for the new key."""
@@ -189,8 +192,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         finally:
             if core.token != token:
                 self._session_key, self.modified = core.token, True
-            if core.user not in ("", user):
-                self._before_login = visitor
+            if core.user not in ("", user) and self._fallback is None:
+                self._fallback = visitor
 
     def _opened(self) -> RequestSession:
         self._get_session()
@@ -203,4 +206,4 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _drop(self) -> None:
         self.clear()
         self._core.detach()
-        self._session_key = self._before_login = None
+        self._session_key = self._fallback = None
