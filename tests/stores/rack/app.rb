@@ -99,6 +99,7 @@ app = Rack::Builder.app do
     require "rack/session/pool"
     use Rack::Session::Pool, **cookie
   when "plain"
+    Rack::Request::Helpers.define_method(:multithread?) { true } if Rack.release >= "3" # redis-rack 2 calls it
     require "rack/session/redis"
     use Rack::Session::Redis, redis_server: "#{url}/rack:session", **cookie
   else

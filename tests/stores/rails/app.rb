@@ -41,6 +41,7 @@ class Shop < Rails::Application
   case mode
   when "usual" then config.session_store PoolStore, **cookie
   when "plain"
+    Rack::Request::Helpers.define_method(:multithread?) { true } if Rack.release >= "3" # redis-rack 2 calls it
     require "redis-actionpack"
     config.session_store :redis_store, servers: ["#{url}/session"], **cookie
   else

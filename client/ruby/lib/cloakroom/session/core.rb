@@ -86,11 +86,7 @@ module Cloakroom
 
         end_replaced
         @config.forget(record.token)
-        return record.update(record.fields.except(*keys)) if partly
-
-        @lifetime = Lifetime.new(@config.lifetime)
-        @remember = nil
-        record.log_out(own_fields.except(*keys).merge(lifetime.stamp), *lifetimes(nil))
+        partly ? record.update(record.fields.except(*keys)) : demote(keys)
       rescue Gone
         destroy
       end
@@ -243,6 +239,12 @@ module Cloakroom
 
       def drop_lifetime_of_other_user
         @lifetime = Lifetime.new(@config.lifetime) if user && new_user?
+      end
+
+      def demote(keys)
+        @lifetime = Lifetime.new(@config.lifetime)
+        @ids[nil] = @ids.delete(user) # a renewal keeps the id that the application has seen
+        record.log_out(own_fields.except(*keys).merge(lifetime.stamp), *lifetimes(nil))
       end
 
       def promote(target, fields)
