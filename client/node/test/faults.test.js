@@ -19,6 +19,7 @@ for (const kind of Object.keys(CLIENTS)) {
     const { proxy, store, client, browser, after } = await faultySite(t, { kind });
     const ana = browser();
     const steps = [['PUT', put({ cart: 1 })], ['ROTATE', login('ana')], ['ROTATE', renew],
+      ['SET', put({ passport: undefined })], ['ROTATE', login('ana')],
       ['SET', (req) => call(req, 'logout', { keepSessionInfo: true })], ['ROTATE', login('ana')]];
     for (const [name, page] of steps) {
       await Promise.all([proxy.spoil(`SESSION.${name}`, cut), ana.run(page)]);
