@@ -23,7 +23,7 @@ for (const kind of Object.keys(CLIENTS)) {
       ['SET', (req) => call(req, 'logout', { keepSessionInfo: true })], ['ROTATE', login('ana')]];
     for (const [name, page] of steps) {
       await Promise.all([proxy.spoil(`SESSION.${name}`, cut), ana.run(page)]);
-      assert.equal(ana.status, 200, name);
+      assert.deepEqual([ana.status, (await ana.run(read)).cart], [200, 1], name);
     }
     proxy.spoil('SESSION.INCR', cut);
     await ana.run((req) => store.increment(req, 'n'));
