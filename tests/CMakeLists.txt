@@ -188,8 +188,12 @@ function(cloakroom_package_test folder label)
                        LABELS ${label} ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} TIMEOUT 900)
 endfunction()
 cloakroom_package_test(node stores npm test)
-cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e sh -c
-  [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B -m unittest discover -s tests -p '*_test.py']])
+set(python sh -c [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B "$@"]] sh)  # the platform's
+cloakroom_package_test(python stores env PYTHONPATH=.:../../tests/e2e ${python} -m unittest
+                       discover -s tests -p *_test.py)
+add_test(NAME upstream_django COMMAND ${python} ${stores}/django/upstream_test.py)
+set_tests_properties(upstream_django PROPERTIES LABELS "frameworks;python" TIMEOUT 900
+                     ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR})
 cloakroom_package_test(php frameworks python3 -B -m unittest discover -s tests -p *_test.py)
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
 set_property(TEST package_python stores_django stores_flask stores_recipe site_Allauth

@@ -1,6 +1,7 @@
 """usage: run.py APPLICATION [OPTION ...]: runs the tests of the application of that folder.
 The options are those of unittest."""
 
+import os
 import pathlib
 import sys
 import unittest
@@ -50,7 +51,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
     kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
     kinds["Shards"] = ours | {"place_type": places.Shards}
-    if "plain" in about:
+    # The page compares the versions that Debian has, and another platform's may behave otherwise.
+    if "plain" in about and not os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"}:
         kinds["Plain"] = ours | {"mode": "plain"} | {
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
     found = {name: (cases.Cases, members) for name, members in kinds.items()}
