@@ -67,9 +67,7 @@ module Cloakroom
       end
 
       # Replaces the id. The old one works for +grace+ more seconds.
-      def renew(grace = @config.grace)
-        @change = Renewal.new(grace)
-      end
+      def renew(grace = @config.grace) = @change = Renewal.new(grace)
 
       # Withdraws a login or renewal that is not stored yet.
       def cancel = @change = nil
