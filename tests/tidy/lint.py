@@ -27,7 +27,7 @@ PACKAGES = {
     "client/php": [["phpcs", "-q"]],
     "client/ruby": [
         ["rubocop", "--cache", "false", "-c", ".rubocop.yml", ".", "../../tests/stores/rack",
-         "../../tests/stores/rails"],
+         "../../tests/stores/rails", "../../tests/stores/sites/devise"],
         ["ruby", "-e", 'load Gem.bin_path("rbs", "rbs")', "--", "-I", "sig", "validate"]],
 }
 
