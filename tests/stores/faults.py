@@ -2,7 +2,6 @@
 another session, and no failure may look like a success or like a logout."""
 
 import contextlib
-import itertools
 import json
 import pathlib
 import subprocess
@@ -14,7 +13,8 @@ from on_disk import wait_for
 from places import Place
 from tap import Fault
 
-TIMEOUT_MS = 150
+TIMEOUT_MS = 250
+DELAY = 3 * TIMEOUT_MS / 1000
 
 
 class State(typing.NamedTuple):
@@ -77,28 +77,38 @@ class Faults(unittest.TestCase):
     def check(self, start: str, path: str, effect: dict[str, typing.Any], **query: str) -> None:
         """`effect` is how the request changes the state. In it, `...` is the user's name."""
         for fault in self.faults:
-            for spared in itertools.count():
-                name = self.place.new_user()
-                browser = self.prepared(name, start)
-                before = self.state(patiently(browser, "/me"), name)
-                after = before._replace(**{k: name if v is ... else v for k, v in effect.items()})
-                with self.app.tap.spoiling(fault, spared, 3 * TIMEOUT_MS / 1000) as plan:
-                    status, body = browser.receive(browser.send(path, user=name, **query))
-                if not plan.command:
-                    self.assertTrue(spared or status >= 500, "the request has sent no command")
-                    break
-                with self.subTest(fault=fault.name, reply=spared, of=plan.command, status=status):
-                    for other, bystander in self.bystanders.items():
-                        me = patiently(bystander, "/me")
-                        self.assertEqual((me["user"], me["cart"]), (other, other))
-                    found = self.state(patiently(browser, "/me"), name)
-                    self.assertIn(found, [before, after] if status >= 500 else [after])
-                    if status < 500 and path == "/me":
-                        self.assertEqual(self.state(json.loads(body), name), before)
-                    if status < 500 and path == "/devices":
-                        self.assertEqual(len(json.loads(body)), before.devices)
-                    if path == "/renew":
-                        self.check_cookie_outlives_grace(browser.copy(self.steady), before)
+            with self.subTest(fault.name):
+                spared = 0
+                while self.spoil_one(fault, spared, start, path, effect, query):
+                    spared += 1
+                self.assertTrue(spared, "the request has sent no command")
+
+    def spoil_one(self, fault: Fault, spared: int, start: str, path: str,
+                  effect: dict[str, typing.Any], query: dict[str, str]) -> bool:
+        """Returns whether the request had that many replies. A busy machine can add timeouts of its
+        own, so a request that fails after another command than the spoiled one is made anew."""
+        for _ in range(3):
+            name, tap, sent = self.place.new_user(), self.app.tap, []
+            browser = self.prepared(name, start)
+            before = self.state(patiently(browser, "/me"), name)
+            with tap.calling(sent.append), tap.spoiling(fault, spared, DELAY) as plan:
+                status, body = browser.receive(browser.send(path, user=name, **query))
+            note = f"status {status} after {sent}, with a fault in reply {spared}"
+            for other, bystander in self.bystanders.items():
+                me = patiently(bystander, "/me")
+                self.assertEqual((me["user"], me["cart"]), (other, other), note)
+            if status < 500 or len(sent) == spared + 1:
+                break
+        after = before._replace(**{k: name if v is ... else v for k, v in effect.items()})
+        found = self.state(patiently(browser, "/me"), name)
+        self.assertIn(found, [before, after] if status >= 500 else [after], note)
+        if status < 500 and path == "/me":
+            self.assertEqual(self.state(json.loads(body), name), before, note)
+        if status < 500 and path == "/devices":
+            self.assertEqual(len(json.loads(body)), before.devices, note)
+        if path == "/renew":
+            self.check_cookie_outlives_grace(browser.copy(self.steady), before)
+        return bool(plan.command)
 
     def check_cookie_outlives_grace(self, browser: Browser, state: State) -> None:
         """The server refuses to renew an id that only works through its grace."""

@@ -72,6 +72,9 @@ class Install(unittest.TestCase):
         self.with_pip(self.archive("cloakroom-*.whl"))
 
     def test_pip_with_a_git_url(self) -> None:
+        shallow = self.execute("git", "-C", servers.ROOT, "rev-parse", "--is-shallow-repository")
+        if shallow == "true":
+            self.skipTest("pip's partial clone of a shallow one makes git 2.39 fork without end")
         self.with_pip(f"git+{GIT_URL}#subdirectory=client/python")
 
     def test_the_composer_archive(self) -> None:
