@@ -1,6 +1,7 @@
 """PHP's session functions, for the comparison with the handler of phpredis."""
 
 import random
+import re
 
 from differential import Calls, Difference, Step
 
@@ -21,7 +22,10 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
             *([[name]] for name in (
                 "clear", "unset_all", "create_id", "own_id", "write_close", "abort", "destroy",
                 "read_and_close", "gc", "reset"))])
-    return [["all"], *calls, ["all"], *rng.choices([["encode"], ["id"], ["fail"]], [8, 8, 1])]
+        # With phpredis, the next start would use the request's id while the cookie has the new one.
+        if calls[-1] == ["destroy"] and {"own_id", "regenerate_id"} & {each[0] for each in calls}:
+            calls[-1] = ["own_id"]
+    return [["all"], *calls, ["all"], *rng.choices([["encode"], ["id"], ["fail"]], [12, 4, 1])]
 
 
 def names(step: Step) -> list[str]:
@@ -49,8 +53,10 @@ def empty_session(steps: list[Step]) -> bool:
 def reread_after_renewal(steps: list[Step]) -> bool:
     """The effect may show only in the next request that does not fail."""
     shown = max((at for at, step in enumerate(steps[:-1]) if step.ours.status == 200), default=0)
-    return any({"abort", "reset", "destroy"} & set(made[made.index("regenerate_id"):])
-               for made in map(names, steps[shown:]) if "regenerate_id" in made)
+    between = "(?:(?!write_close|read_and_close).)*"
+    return steps[-1].ours.status == steps[-1].usual.status and any(
+        re.search(f"regenerate_id{between}(abort|reset)", str(names(step)))
+        for step in steps[shown:])
 
 
 DIFFERENCES = [
