@@ -51,12 +51,8 @@ trait Devices
     /** The session of the request, with a login that is under way saved. */
     abstract private function current(): Session;
 
-    /**
-     * Calls `$revoke`, which ends sessions of this user, and returns its result.
-     *
-     * @param \Closure(): int $revoke
-     */
-    abstract private function revoking(string $user, \Closure $revoke): int;
+    /** Ends other ways in which the user's devices could log in again. */
+    abstract private function beforeRevoking(string $user): void;
 
     /** Empties the data of the request. */
     abstract private function clear(): void;
@@ -84,13 +80,12 @@ trait Devices
         if ($user === '') {
             return 0;
         }
-        return $this->revoking($user, function () use ($session, $user, $which, $except): int {
-            $count = self::callAbout($session, $user, 'REVOKE', $which, $except);
-            if (!$session->survivesRevocation($user)) {
-                $this->clear();
-            }
-            return $count;
-        });
+        $this->beforeRevoking($user);
+        $count = self::callAbout($session, $user, 'REVOKE', $which, $except);
+        if (!$session->survivesRevocation($user)) {
+            $this->clear();
+        }
+        return $count;
     }
 
     /**

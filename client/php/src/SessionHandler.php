@@ -221,7 +221,8 @@ final class SessionHandler implements
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
     private function isOwnId(string $id): bool
     {
-        return $id === $this->request->createdId
+        // PHP adds the prefix of session_create_id() after it has asked the handler.
+        return ($this->request->createdId !== null && str_ends_with($id, $this->request->createdId))
             || ((self::$forcedStrict || !self::isStrict()) && !$this->request->mayContain($id));
     }
 
@@ -271,9 +272,8 @@ final class SessionHandler implements
         return $visit->session ?? new Session($this->site);
     }
 
-    private function revoking(string $user, \Closure $revoke): int
+    private function beforeRevoking(string $user): void
     {
-        return $revoke();
     }
 
     private function clear(): void

@@ -1,6 +1,7 @@
 """A reply never reaches another command than its own."""
 
 from pages import Browser, Pages
+from tap import Fault
 
 
 class Connections(Pages):
@@ -21,7 +22,7 @@ class Connections(Pages):
         self.page(self.LOGIN)
         other, self.browser = self.id(), Browser(self.app)
         self.page("start(); $_SESSION['user'] = 'bob';")
-        for words in (["GET", "nothing"], ["INCR", "n"], ["TIME"], ["KEYS", "x"], ["WRONG"],
+        for words in (["INCR", "n"], ["TIME"], ["KEYS", "x"], ["WRONG"],
                       ["SESSION.GET", other, "BRIEF"]):
             self.assertEqual(self.page(f"""require 'Predis/autoload.php';
                 $redis = @new Predis\\Client(['port' => {self.place.port}]);
@@ -43,10 +44,37 @@ class Connections(Pages):
                 return $redis->rawCommand('ECHO', 'in step');"""), "in step")
             self.assertEqual(self.session()["user"], "ana")
 
+    def test_a_late_nil_of_the_application_is_no_logout(self) -> None:
+        self.page(self.LOGIN)
+        late = "try { $redis->rawCommand('GET', 'nothing'); } catch (RedisException) {}"
+        where = f"('127.0.0.1', {self.app.tap.port}, 30, null, 0, 0.1);"
+        pooled = f"$redis = new Redis(); $redis->pconnect{where}"
+        for code in (f"$redis = new Redis(); $redis->connect{where} {late}",
+                     f"ini_set('redis.pconnect.echo_check_liveness', 0); {pooled} {late} {pooled}"):
+            with self.app.tap.spoiling(Fault.LATE, 0, 30):
+                self.assertEqual(self.page(f"""{code}
+                    session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
+                    try {{ session_start(); }}
+                    catch (Cloakroom\\StoreException) {{ return 'failed'; }}"""), "failed")
+
+    def test_an_unread_nil_does_not_hand_on_a_session_without_a_digest(self) -> None:
+        self.place.call("SESSION.PUT", "shop", "a" * 26, "ana", "FIELDS", 1, "pin", 7)
+        self.assertEqual(self.page(f"""require 'Predis/autoload.php';
+            $redis = @new Predis\\Client(['port' => {self.place.port}]);
+            session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));
+            fwrite($redis->getConnection()->getResource(), "GET nothing\\r\\n");
+            session_id('{"a" * 26}'); session_start(); session_abort(); session_id('{"b" * 26}');
+            try {{ session_start(); }} catch (Cloakroom\\StoreException) {{}}
+            return $_SESSION;"""), [])
+
     def test_expected_replies_need_no_echo(self) -> None:
         self.page(self.LOGIN)
         self.place.call("CONFIG", "RESETSTAT")
         self.page("start()->increment('n'); $_SESSION['a'] = 1;")
+        self.place.call("SESSION.SET", self.id(), "DEL", 1, "_cloakroom_id")  # as in 0.2.0
+        self.assertEqual(self.session()["user"], "ana")
+        self.place.call("SESSION.DESTROY", self.id())
+        self.assertEqual(self.session(), [])
         self.assertNotIn(b"echo", self.place.call("INFO", "commandstats"))
 
     def test_an_account_without_echo(self) -> None:

@@ -1,5 +1,6 @@
 """PHP's handler: ids, cookies, and the moment at which the headers leave."""
 
+import base64
 import time
 
 from pages import DAY, Browser, Pages
@@ -7,6 +8,8 @@ from pages import DAY, Browser, Pages
 UNKNOWN = "a1" * 16
 FLUSH = "echo 'null'; ob_flush(); flush();"
 RENEW = "session_regenerate_id(true);"
+FACTOR = "$_SESSION['mfa'] = true;"
+WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gate']));"
 
 
 class Cookies(Pages):
@@ -26,6 +29,16 @@ class Cookies(Pages):
             self.page(f"{code} $_SESSION['user'] = 'ana';", id=UNKNOWN)
             self.assertIsNone(self.place.call("SESSION.GET", UNKNOWN))
             self.assertEqual(self.session(), {"user": "ana"})
+
+    def test_an_encoded_id_from_the_client_is_not_adopted(self) -> None:
+        self.page(f"session_id(base64_decode($_GET['id'])); {self.LOGIN}",
+                  id=base64.b64encode(UNKNOWN.encode()).decode())
+        self.assertIsNone(self.place.call("SESSION.GET", UNKNOWN))
+
+    def test_a_created_id_may_have_a_prefix_in_strict_mode(self) -> None:
+        self.assertEqual(self.page("""start(); $id = session_create_id('shop-'); session_commit();
+            session_id($id); session_start(); $_SESSION['a'] = 1; return $id;""", strict="1"),
+                         self.id())
 
     def test_a_reading_page_never_replaces_the_cookie(self) -> None:
         for code in ("", "echo 'null';", FLUSH, "session_commit(); session_start();"):
@@ -56,9 +69,10 @@ class Cookies(Pages):
                              "NOCOOKIE")
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_framework_s_login_without_a_new_id_raises(self) -> None:
+    def test_a_login_without_cookies_needs_a_renewal(self) -> None:
         self.page("start(); $_SESSION['cart'] = 3;")
-        self.assertEqual(self.status("start(chooseIds: false); $_SESSION['user'] = 'ana';"), 500)
+        self.assertEqual(self.status(
+            f"ini_set('session.use_cookies', '0'); session_id('{self.id()}'); {self.LOGIN}"), 500)
         self.assertEqual(self.session(), {"cart": 3})
 
     def test_a_user_is_recognized_or_the_request_fails(self) -> None:
@@ -80,20 +94,53 @@ class Cookies(Pages):
                          "12")
         self.assertEqual(self.page("start(); session_commit(); return ob_get_level();"), 0)
 
-    def test_an_old_cookie_does_not_gain_a_second_factor(self) -> None:
-        factor, kept = "$_SESSION['mfa'] = true;", {"user": "ana"}
-        for code, seen in ((RENEW + factor, []), (factor + RENEW, []), (RENEW + FLUSH + factor, []),
-                           ("session_regenerate_id();" + factor, kept), (RENEW, kept),
-                           (RENEW + "$_SESSION['renewed'] = time();", kept)):
+    def test_an_old_cookie_has_its_grace_but_no_second_factor(self) -> None:
+        for code in (RENEW + FACTOR, FACTOR + RENEW, RENEW + FLUSH + FACTOR,
+                     "session_regenerate_id();" + FACTOR):
             self.browser = Browser(self.app)
             self.page(self.LOGIN)
             oldest = self.browser.copy()
             self.page(f"start(); {RENEW}")
             old = self.browser.copy()
             self.page(f"start(); {code}")
-            self.assertEqual(self.session(old), seen, code)
-            self.assertIn(self.session(oldest), ([], seen), code)
-            self.assertEqual("mfa" in self.session(), factor in code)
+            self.page("start(); $_SESSION['role'] = 'chief';")
+            self.page("start(); $_SESSION['cart'] = 3;", old)
+            self.assertEqual(self.session(oldest), {"user": "ana"}, code)
+            self.assertEqual(self.session(old), {"user": "ana", "cart": 3}, code)
+            self.assertEqual(self.session().keys(), {"user", "mfa", "role", "cart"}, code)
+
+    def test_a_slow_renewal_does_not_uncover_a_second_factor(self) -> None:
+        self.page(self.LOGIN)
+        old = self.browser.copy()
+        with old.slow("/", **self.words(f"start(); {WAIT} {RENEW}")):
+            self.page(f"start(); session_regenerate_id(); {FACTOR}")
+        self.assertEqual(self.session(old), {"user": "ana"})
+
+    def test_frequent_renewals_do_not_grow_the_session(self) -> None:
+        browsers, sizes = [], []
+        for count in range(12):
+            self.page(f"{self.LOGIN} {RENEW} $_SESSION['n'] = {count};")
+            browsers.append(self.browser.copy())
+            sizes.append(len(self.stored()["fields"]))
+        self.assertEqual(sizes[-1], sizes[-3])
+        for count, browser in enumerate(browsers):
+            self.assertIn(self.session(browser), ([], {"user": "ana", "n": count}))
+
+    def test_only_an_unchanged_visitor_keeps_the_old_session(self) -> None:
+        renew = "session_regenerate_id();"
+        for code, left in ((renew, {"cart": 3}), (RENEW, []), (FACTOR + renew, []),
+                           (renew + "$_SESSION = [];", []), (renew + "session_destroy();", [])):
+            self.page("start(); $_SESSION = ['cart' => 3];")
+            old = self.browser.copy()
+            self.page(f"start(); {code}")
+            self.page(f"start(); {FACTOR}")
+            self.assertEqual(self.session(old), left, code)
+
+    def test_a_slow_renewal_does_not_copy_an_ended_session(self) -> None:
+        self.page(f"start(); {FACTOR}")
+        with self.browser.slow("/", **self.words(f"start(); {WAIT} session_regenerate_id();")):
+            self.page("start(); session_destroy();")
+        self.assertEqual(self.stats()["live"], 0)
 
     def test_a_lifetime_does_not_pass_to_the_next_login(self) -> None:
         for code in ("$_SESSION['user'] = 'bob';",

@@ -209,6 +209,10 @@ class Php(Pages):
         self.assertEqual((self.stored()["user"], self.stats()["live"]), (b"ana", 1))
         self.page(f"{begin} $s->start(); $s->invalidate(); $s->save();")
         self.assertEqual(self.stats()["live"], self.stats()["anonymous"])
+        old = self.browser.copy()
+        self.page(f"{begin} $s->set('user', 'bob'); $s->save();")  # a login without migrate()
+        self.assertEqual([self.page(f"{begin} return $s->get('user');", each)
+                          for each in (old, self.browser)], [None, "bob"])
 
 
 class StrictPhp(Php):

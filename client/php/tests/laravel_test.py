@@ -85,6 +85,25 @@ class Laravel(Pages):
             self.assertIsNone(self.page("return Auth::id();"), code)
             self.assertEqual(self.remembered(other), "ana", code)
 
+    def test_the_cookie_of_another_guard_does_not_undo_the_end_of_a_device(self) -> None:
+        for name in ("chief", "ana"):
+            both = f"auth('admin')->loginUsingId('{name}', true); {self.LOGIN}"
+            for cap, code, kept in ((0, "session()->endOtherDevices();", name), (1, "", name),
+                                    (0, "session()->endAllDevices();", None)):
+                self.setUp()
+                self.policy("max", cap, "history", 0)
+                self.page(both)
+                self.page(both + code, other := Browser(self.app))
+                other.cookie = ""
+                self.assertEqual([self.page("return auth('admin')->id();", each)
+                                  for each in (self.browser, other)], [None, kept], code)
+
+    def test_a_renewal_with_a_change_has_a_grace(self) -> None:
+        self.page(self.LOGIN)
+        old = self.browser.copy()
+        self.page("session()->regenerate(true); session(['mfa' => true]);")
+        self.assertEqual(self.page("return [Auth::id(), session('mfa')];", old), ["ana", None])
+
     def test_a_login_below_the_cap_leaves_other_devices_remembered(self) -> None:
         self.policy("max", 2)
         self.page(self.REMEMBER)
@@ -100,7 +119,7 @@ class Laravel(Pages):
         for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",
                      "auth('admin')->loginUsingId('chief');",
                      "session([auth('admin')->getName() => 'boss']);",
-                     "session()->regenerate(true); session(['mfa' => true]);"):
+                     "session()->reauth();"):
             self.page(self.LOGIN)
             oldest = self.browser.copy()
             self.page("session()->regenerate(true);")

@@ -9,12 +9,16 @@ use Cloakroom\StoreException;
 /** @internal One way to send commands with phpredis and Predis. Their prefixes and serializers do not apply. */
 final class Connection
 {
+    /** @var \WeakMap<object, bool> by client: whether its last reply was a nil that nothing has confirmed */
+    private static \WeakMap $afterNil;
+
     /**
      * @param \Closure(): (\Redis|\Predis\Client) $client
      * @param (\Closure(): mixed)|null $discard is called when the connection has failed
      */
     public function __construct(private readonly \Closure $client, private readonly ?\Closure $discard = null)
     {
+        self::$afterNil ??= new \WeakMap();
     }
 
     /**
@@ -24,7 +28,7 @@ final class Connection
      * reply, an ECHO checks that replies and commands are in step.
      *
      * @param list<string|int> $words
-     * @param (\Closure(mixed): bool)|null $expected
+     * @param (\Closure(mixed): ?bool)|null $expected null accepts the reply unless the connection is suspect
      */
     public function call(array $words, ?\Closure $expected = null): mixed
     {
@@ -32,7 +36,11 @@ final class Connection
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
             $reply = $client->send(array_map(strval(...), $words));
-            if (!$expected?->__invoke($reply) && !self::isInStep($client)) {
+            // If the previous nil was the application's, the next reply is the session of an earlier request.
+            $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
+            $accepted = $expected && ($expected($reply) ?? !$suspect);
+            self::$afterNil[$redis] = $accepted && $reply === null;
+            if (!$accepted && !self::isInStep($client)) {
                 throw new StoreException('The connection had an unread reply');
             }
         } catch (\Throwable $e) {

@@ -5,70 +5,99 @@ declare(strict_types=1);
 namespace Cloakroom\Internal;
 
 /**
- * @internal What the old ids of a session may see during their grace.
+ * @internal What the old ids of a session see during their grace.
  *
  * A request that renews the id and changes data may be passing a second factor, which no framework reports. The old
- * ids must not gain from that, so they see the previous values, or no session.
+ * ids must not gain from that, so they keep seeing the previous values.
+ *
+ * Each fact has its own field, so that concurrent requests cannot erase each other's. Version 0.2.0 skips values that
+ * start with `#`.
+ *
+ *     _cloakroom_old<digest of the id>          #<unix time after which the fields of this id can be deleted>
+ *     _cloakroom_old<digest of the id>:<key>    #<the previous value, if there was one>
  */
 final class Grace
 {
+    private const PREFIX = '_cloakroom_old';
     /** As many old ids as the server remembers. */
     private const MAX_IDS = 8;
     private const CLOCK_SKEW_SECONDS = 60;
 
-    /** @param array<string, array{until: int, sees: array<?string>|null}> $ids by digest */
-    private function __construct(private readonly array $ids)
-    {
-    }
+    /** @var array<string, string> */
+    public readonly array $fields;
 
-    public static function decode(string $field = ''): self
+    /** @param array<string> $fields may include other fields of the session */
+    public function __construct(array $fields = [])
     {
-        $ids = $field === '' ? [] : unserialize(substr($field, 1), ['allowed_classes' => false]);
-        return new self(array_filter($ids, static fn (array $old): bool => $old['until'] >= time()));
-    }
-
-    /** The `#` makes version 0.2.0 skip the field. */
-    public function encode(): string
-    {
-        return $this->ids ? '#' . serialize($this->ids) : '';
+        $this->fields = self::startingWith(self::PREFIX, $fields);
     }
 
     public function has(string $id): bool
     {
-        return isset($this->ids[Ids::digest($id)]);
+        return isset($this->fields[self::name($id)]);
     }
 
     public function with(string $id, int $seconds): self
     {
-        $old = ['until' => time() + $seconds + self::CLOCK_SKEW_SECONDS, 'sees' => []];
-        return new self(array_slice($this->ids + [Ids::digest($id) => $old], -self::MAX_IDS));
+        $until = sprintf('#%.3F', microtime(true) + $seconds + self::CLOCK_SKEW_SECONDS);
+        return new self($this->fields + [self::name($id) => $until]);
     }
 
     /**
-     * Hides a change from all old ids. With `$end` it locks them out, unless the change only records the time.
+     * Accounts for a write through `$id`, and drops expired ids. The write of a renewing request is hidden from all old
+     * ids. Later writes are hidden from the same ids, because they may build on it.
      *
      * @param array<string> $before
      * @param array<string> $after
      */
-    public function hiding(array $before, array $after, bool $end): self
+    public function afterWrite(string $id, array $before, array $after, bool $renews): self
     {
-        $ids = $this->ids;
-        foreach (array_keys(array_diff_assoc($before, $after) + array_diff_key($after, $before)) as $key) {
-            $locks = $end && abs((int) ($after[$key] ?? 0) - time()) > self::CLOCK_SKEW_SECONDS;
-            foreach ($ids as $digest => ['sees' => $sees]) {
-                $ids[$digest]['sees'] = $locks || $sees === null ? null : $sees + [$key => $before[$key] ?? null];
+        $changed = array_keys(array_diff_assoc($before, $after) + array_diff_key($after, $before));
+        $fields = [];
+        foreach ($this->liveNames() as $name) {
+            $hidden = self::startingWith("$name:", $this->fields);
+            foreach ($renews || $hidden ? $changed : [] as $key) {
+                $hidden["$name:$key"] = $name === self::name($id) && !$renews
+                    ? '#' . ($after[$key] ?? '')
+                    : $hidden["$name:$key"] ?? '#' . ($before[$key] ?? '');
             }
+            $fields += [$name => $this->fields[$name]] + $hidden;
         }
-        return new self($ids);
+        return new self($fields);
     }
 
     /**
      * @param array<string> $fields
-     * @return array<string>|null the fields as `$id` sees them, or null if it is locked out
+     * @return array<string> the fields as `$id` sees them
      */
-    public function view(string $id, array $fields): ?array
+    public function view(string $id, array $fields): array
     {
-        $sees = $this->has($id) ? $this->ids[Ids::digest($id)]['sees'] : [];
-        return $sees === null ? null : array_filter(array_replace($fields, $sees), is_string(...));
+        foreach (self::startingWith($prefix = self::name($id) . ':', $this->fields) as $name => $value) {
+            $fields[substr($name, strlen($prefix))] = substr($value, 1);
+        }
+        return array_diff($fields, ['']);
+    }
+
+    /** @return list<string> */
+    private function liveNames(): array
+    {
+        $isLive = static fn ($until, $name): bool => !str_contains($name, ':') && (int) substr($until, 1) >= time();
+        $live = array_filter($this->fields, $isLive, ARRAY_FILTER_USE_BOTH);
+        arsort($live);
+        return array_slice(array_keys($live), 0, self::MAX_IDS);
+    }
+
+    private static function name(string $id): string
+    {
+        return self::PREFIX . Ids::digest($id);
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return array<string, string>
+     */
+    private static function startingWith(string $prefix, array $fields): array
+    {
+        return array_filter($fields, static fn ($name) => str_starts_with("$name", $prefix), ARRAY_FILTER_USE_KEY);
     }
 }

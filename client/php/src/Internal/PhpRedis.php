@@ -49,6 +49,13 @@ final class PhpRedis
         }
     }
 
+    /** Whether a command of the application may have timed out before the last send(), or in an earlier request. */
+    public function isSuspect(): bool
+    {
+        $checksPool = ini_get('redis.pconnect.pooling_enabled') && ini_get('redis.pconnect.echo_check_liveness');
+        return $this->settings?->timedOut || !$checksPool;
+    }
+
     /** Drops all unread replies. close() also takes a persistent connection out of the pool. */
     public function reset(): void
     {

@@ -12,6 +12,8 @@ final class PhpRedisSettings
     public readonly int $database;
     /** phpredis never tells its TLS options, and without them connect() could fall back to plain text. */
     public readonly bool $complete;
+    /** The last read of some stream has timed out. phpredis does not tell which stream is its own. */
+    public readonly bool $timedOut;
 
     /** @var list<mixed> */
     private readonly array $address;
@@ -26,7 +28,9 @@ final class PhpRedisSettings
         $this->address = [$redis->getHost(), $redis->getPort(), ...$timeouts];
         $this->auth = $redis->getAuth();
         $streams = [...get_resources('stream'), ...get_resources('persistent stream')];
-        $this->complete = !array_column(@array_map(stream_get_meta_data(...), $streams), 'crypto');
+        $states = @array_map(stream_get_meta_data(...), $streams);
+        $this->complete = !array_column($states, 'crypto');
+        $this->timedOut = in_array(true, array_column($states, 'timed_out'), true);
     }
 
     /** The new connection is not persistent, and has database 0. */

@@ -33,6 +33,12 @@ final class Predis
         return $failed ? new StoreException($reply) : $reply;
     }
 
+    /** Predis closes its connection after every failure. */
+    public function isSuspect(): bool
+    {
+        return false;
+    }
+
     /** Drops all unread replies. */
     public function reset(): void
     {

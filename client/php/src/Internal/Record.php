@@ -8,25 +8,19 @@ namespace Cloakroom\Internal;
 final class Record
 {
     private const LIFETIME = '_cloakroom_lifetime';
-    private const GRACE = '_cloakroom_grace';
     /** The digest of the id, which ties a reply to its command. */
     private const DIGEST = '_cloakroom_id';
-
-    public readonly Grace $grace;
 
     /**
      * @param array<string> $fields
      * @param int|null $lifetime the seconds that were chosen for this session
-     * @param bool $hasGraceField also true if all ids in that field have expired
      */
     public function __construct(
         public array $fields = [],
         public readonly ?int $lifetime = null,
         public readonly string $digest = '',
-        ?Grace $grace = null,
-        private readonly bool $hasGraceField = false,
+        public readonly Grace $grace = new Grace(),
     ) {
-        $this->grace = $grace ?? Grace::decode();
     }
 
     /** Returns null unless the reply has the form of `SESSION.GET ... BRIEF`. */
@@ -39,19 +33,19 @@ final class Record
             return null;
         }
         $all = $codec->decrypted(Connection::map(array_slice($reply, 2)));
+        $grace = new Grace($all);
         return new self(
-            array_diff_key($all, array_flip([self::LIFETIME, self::GRACE, self::DIGEST])),
+            array_diff_key($all, array_flip([self::LIFETIME, self::DIGEST]), $grace->fields),
             (int) ($all[self::LIFETIME] ?? 0) ?: null,
             $all[self::DIGEST] ?? '',
-            Grace::decode($all[self::GRACE] ?? ''),
-            isset($all[self::GRACE]),
+            $grace,
         );
     }
 
-    /** Sessions of version 0.2.0 have no digest, so the form of the reply must do. */
-    public function belongsTo(string $id): bool
+    /** Null if the record does not tell, because version 0.2.0 has written it. */
+    public function belongsTo(string $id): ?bool
     {
-        return in_array($this->digest, ['', Ids::digest($id)], true) || $this->grace->has($id);
+        return $this->digest === '' ? null : $this->digest === Ids::digest($id) || $this->grace->has($id);
     }
 
     public function differsFrom(self $old): bool
@@ -63,7 +57,7 @@ final class Record
     /** @return list<string|int> the options DEL and FIELDS that turn `$old` into this record */
     public function changesFrom(self $old, Codec $codec): array
     {
-        [$before, $after] = [$old->all() + ($old->hasGraceField ? [self::GRACE => ''] : []), $this->all()];
+        [$before, $after] = [$old->all(), $this->all()];
         $gone = array_keys(array_diff_key($before, $after));
         $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));
         return $gone ? ['DEL', count($gone), ...$gone, ...$changed] : $changed;
@@ -72,10 +66,7 @@ final class Record
     /** @return array<string> */
     private function all(): array
     {
-        return array_filter([
-            self::DIGEST => $this->digest,
-            self::LIFETIME => (string) $this->lifetime,
-            self::GRACE => $this->grace->encode(),
-        ]) + $this->fields;
+        return array_filter([self::DIGEST => $this->digest, self::LIFETIME => (string) $this->lifetime])
+            + $this->grace->fields + $this->fields;
     }
 }

@@ -30,8 +30,8 @@ final class Session
     private int $version = 0;
     /** A lifetime that the next write stores. */
     private ?int $newLifetime = null;
-    /** Once this request has renewed the id: whether it asked to delete the old one. */
-    private ?bool $deletesOld = null;
+    /** This request has renewed the id. */
+    private bool $renewed = false;
     /** A login is refused if the user was logged out everywhere after this time. */
     private ?int $began;
 
@@ -45,18 +45,16 @@ final class Session
     /** Reads the session, and returns whether it exists. An unknown id is never adopted. */
     public function open(string $id): bool
     {
-        $reply = $this->site->call('GET', $id, ['BRIEF'], function (mixed $reply) use ($id, &$record): bool {
-            return ($record = Record::parse($reply, $this->site->codec))?->belongsTo($id) ?? false;
+        $reply = $this->site->call('GET', $id, ['BRIEF'], function (mixed $reply) use ($id, &$record): ?bool {
+            $record = Record::parse($reply, $this->site->codec);
+            return $record || $reply === null ? $record?->belongsTo($id) : false;
         });
-        if ($reply !== null && $record === null) {
-            throw new StoreException('The reply is incomplete');
-        }
-        $fields = $record?->grace->view($id, $record->fields);
-        if ($fields === null) {
+        if ($reply === null) {
             $this->reset();
             return false;
         }
-        $record->fields = $fields;
+        $record ?? throw new StoreException('The reply is incomplete');
+        $record->fields = $record->grace->view($id, $record->fields);
         $this->adopt($id, $reply[0], $reply[1], $record);
         return true;
     }
@@ -122,7 +120,7 @@ final class Session
             $this->put($id, $user, $data, 'XX', $this->began) || throw self::ended();
             return;
         }
-        $record = $this->draft($id, $user, $data, Grace::decode());
+        $record = $this->draft($id, $user, $data, new Grace());
         $options = [...($this->user === '' ? ['USER', $user] : ['REAUTH']), ...self::authAt($this->began)];
         $continues = $old !== null && in_array($this->user, ['', $user], true);
         if ($continues && $this->rotate($id, $user, $record, $options)) {
@@ -149,7 +147,7 @@ final class Session
             $this->id = $id;
             return;
         }
-        $record = $this->draft($id, $this->user, $data, Grace::decode());
+        $record = $this->draft($id, $this->user, $data, new Grace());
         $this->rotate($id, $this->user, $record, $this->user === '' ? ['GRACE', 0] : ['REAUTH']) || throw self::ended();
     }
 
@@ -157,9 +155,8 @@ final class Session
      * Replaces the id, unless another request has just done so. A visitor's old id gets no grace: it may be planted.
      *
      * @param array<mixed> $data
-     * @param bool $deleteOld a change of data in this request ends the grace
      */
-    public function renew(array $data, string $id, bool $deleteOld): void
+    public function renew(array $data, string $id): void
     {
         if ($this->lost) {
             return;
@@ -168,16 +165,32 @@ final class Session
             $this->reauth($data, $id);
             return;
         }
-        $this->deletesOld = $this->deletesOld || $deleteOld;
+        $this->renewed = true;
         // No browser has an id that this request has made.
         $seconds = $this->id === $this->origin ? $this->site->grace : 0;
         $grace = $seconds ? $this->record->grace->with($this->id, $seconds) : $this->record->grace;
         $record = $this->draft($id, $this->user, $data, $grace);
-        $seconds = $record->grace->view($this->id, []) === null ? 0 : $seconds;
         if (!$this->rotate($id, $this->user, $record, ['GRACE', $seconds * 1000])) {
             $this->superseded = true;
             $this->update($this->draft($this->id, $this->user, $data, $grace), $this->user) || throw self::ended();
         }
+    }
+
+    /**
+     * Continues with a copy of a visitor's session under `$id`. Returns false, and does nothing, if this request or
+     * another has changed the session: that may be a logout, which the other copy would miss.
+     *
+     * @param array<mixed> $data
+     */
+    public function fork(array $data, string $id): bool
+    {
+        $unchanged = $this->user === '' && $this->id === $this->origin
+            && !$this->draft($id, '', $data)->differsFrom($this->record)
+            && ($latest = new self($this->site))->open($this->id) && !$latest->record->differsFrom($this->record);
+        if ($unchanged) {
+            $this->create($id, '', $data);
+        }
+        return $unchanged;
     }
 
     /**
@@ -189,7 +202,7 @@ final class Session
     {
         $this->site->oldKeys?->delete($this->id);
         $this->newLifetime = null;
-        $this->update($this->draft($this->id, '', $data, Grace::decode()), '');
+        $this->update($this->draft($this->id, '', $data, new Grace()), '');
         $this->user = '';
     }
 
@@ -262,7 +275,7 @@ final class Session
     private function reset(): void
     {
         $this->adopt(Ids::make(), '', 0, new Record());
-        [$this->stored, $this->deletesOld] = [false, null];
+        [$this->stored, $this->renewed] = [false, false];
     }
 
     private function adopt(string $id, string $user, int $version, Record $record): void
@@ -280,11 +293,9 @@ final class Session
     private function draft(string $id, string $user, array $data, ?Grace $grace = null): Record
     {
         $fields = $this->site->codec->encode($data);
+        $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
         $grace ??= $this->record->grace;
-        if ($this->deletesOld !== null) {
-            $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
-            $grace = $grace->hiding($own($this->record->fields), $own($fields), $this->deletesOld);
-        }
+        $grace = $grace->afterWrite($id, $own($this->record->fields), $own($fields), $this->renewed);
         $lifetime = in_array($this->user, ['', $user], true) ? $this->chosenLifetime() : $this->newLifetime;
         return new Record($fields, $lifetime, $grace->has($id) ? $this->record->digest : Ids::digest($id), $grace);
     }
@@ -312,7 +323,7 @@ final class Session
      */
     private function put(string $id, string $user, array $data, string $condition, ?int $authAt): bool
     {
-        $record = $this->draft($id, $user, $data, Grace::decode());
+        $record = $this->draft($id, $user, $data, new Grace());
         $reply = $this->site->connection->callWithRetry([
             'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
             ...self::authAt($user === '' ? null : $authAt), ...$this->site->meta(),

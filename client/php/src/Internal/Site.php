@@ -43,7 +43,7 @@ final class Site
      * Sends `SESSION.<command> id ... NS namespace`.
      *
      * @param list<string|int> $options
-     * @param (\Closure(mixed): bool)|null $expected see Connection::call()
+     * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
      */
     public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
     {

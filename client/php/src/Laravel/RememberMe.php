@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Device;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Contracts\Auth\UserProvider;
 use Illuminate\Support\Str;
@@ -27,23 +28,59 @@ final class RememberMe
         return (string) $guard?->getUser()?->getAuthIdentifier() === $id ? $guard->getUser() : $user;
     }
 
-    /** Invalidates the cookies of all devices, which share one token. Returns the old token. */
-    public function replaceToken(Authenticatable $user): string
+    public function hasOtherGuards(): bool
     {
-        $old = (string) $user->getRememberToken();
-        $user->setRememberToken($token = Str::random(60));
-        $this->users()->updateRememberToken($user, $token);
-        return $old;
+        return count(array_keys(array_column(config('auth.guards', []), 'driver'), 'session')) > 1;
+    }
+
+    /**
+     * Names the users of the other guards in the meta, because a list of devices does not have their data.
+     *
+     * @param array<mixed> $attributes
+     * @return array<string, string>
+     */
+    public function meta(array $attributes): array
+    {
+        $users = [];
+        foreach ($attributes as $key => $id) {
+            if (preg_match('/^login_(.+)_[0-9a-f]{40}$/D', "$key", $guard) && $guard[1] !== $this->guard) {
+                $users[$guard[1]] = $id;
+            }
+        }
+        return $users ? ['guards' => (string) json_encode($users)] : [];
+    }
+
+    /**
+     * Invalidates the cookies of the user, and of those whom other guards have logged in on these devices.
+     *
+     * @param array<Device> $devices
+     */
+    public function forget(?Authenticatable $user, array $devices, bool $keepThisDevice): void
+    {
+        foreach (array_unique(array_column(array_column($devices, 'meta'), 'guards')) as $guards) {
+            foreach ((array) json_decode($guards, true) as $guard => $id) {
+                $other = new self("$guard");
+                // Guards with the same provider share the token of a user.
+                if ($other->provider() !== $this->provider() || "$id" !== "{$user?->getAuthIdentifier()}") {
+                    $other->forget($other->find("$id"), [], $keepThisDevice);
+                }
+            }
+        }
+        if ($old = $user?->getRememberToken()) {
+            $user->setRememberToken($token = Str::random(60));
+            $this->users()->updateRememberToken($user, $token);
+            $keepThisDevice && $this->keepThisDevice($user, $old);
+        }
     }
 
     /** Gives this device the new token, if it had the old one. */
-    public function keepThisDevice(Authenticatable $user, string $old): void
+    private function keepThisDevice(Authenticatable $user, string $old): void
     {
         foreach ($this->names() as $name) {
             $queued = cookie()->queued($name);
             $value = $queued ? $queued->getValue() : request()->cookies->all()[$name];
             $start = $user->getAuthIdentifier() . "|$old|";
-            if ($old !== '' && is_string($value) && str_starts_with($value, $start)) {
+            if (is_string($value) && str_starts_with($value, $start)) {
                 $value = $user->getAuthIdentifier() . "|{$user->getRememberToken()}|" . substr($value, strlen($start));
                 $minutes = config("auth.guards.$this->guard.remember");
                 cookie()->queue($queued?->withValue($value)
@@ -70,6 +107,11 @@ final class RememberMe
 
     private function users(): ?UserProvider
     {
-        return auth()->createUserProvider(config("auth.guards.$this->guard.provider"));
+        return auth()->createUserProvider($this->provider());
+    }
+
+    private function provider(): ?string
+    {
+        return config("auth.guards.$this->guard.provider");
     }
 }

@@ -29,12 +29,14 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $options = $config['cloakroom'] ?? [];
         $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
+        $rememberMe = new RememberMe($this->guard);
         $site = new Site(
             $this->connection($options['connection'] ?? $config['connection'] ?? null),
             $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel'),
             isset($options['user']) ? $options['user'](...) : $this->userOfGuard(...),
             fn (): int => (int) ($this->config['session.lifetime'] * 60),
-            fn (): array => ['agent' => request()->userAgent(), 'ip' => request()->ip()],
+            fn (): array => ['agent' => request()->userAgent(), 'ip' => request()->ip()]
+                + $rememberMe->meta($this->driver('cloakroom')->all()),
             fn (string $line) => $this->container['log']->warning($line),
             (int) ($options['grace'] ?? 30),
             isset($options['takeover']) ? $this->oldKeys($options['takeover']) : null,
@@ -45,7 +47,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             ),
             Store::HOUSEKEEPING,
         );
-        return new Store($config['cookie'], $site, new Handler($site, $json), new RememberMe($this->guard));
+        return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
     }
 
     /**

@@ -100,8 +100,8 @@ final class Store extends \Illuminate\Session\Store
     public function forgetEvicted(Authenticatable $user): void
     {
         $before = $this->visit()?->otherDevices;
-        if ($before && array_diff($before, array_column($this->devices(), 'handle'))) {
-            $this->rememberMe->keepThisDevice($user, $this->rememberMe->replaceToken($user));
+        if ($before && $evicted = array_diff_key($before, array_column($this->devices(), null, 'handle'))) {
+            $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
         }
     }
 
@@ -194,7 +194,7 @@ final class Store extends \Illuminate\Session\Store
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
         } else {
-            return $this->changeId($visit, deleteOld: (bool) $destroy);
+            return $this->changeId($visit);
         }
         return true;
     }
@@ -227,7 +227,7 @@ final class Store extends \Illuminate\Session\Store
     }
 
     /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
-    private function changeId(Visit $visit, bool $reauth = false, bool $deleteOld = false): bool
+    private function changeId(Visit $visit, bool $reauth = false): bool
     {
         [$session, $logins, $visit->logins] = [$visit->session, $visit->logins, []];
         $user = $this->site->userOf($this->attributes);
@@ -237,10 +237,11 @@ final class Store extends \Illuminate\Session\Store
             $data = $visit->data($this->attributes, sendsCookie: true);
             // The user logs in again if the key that names the user is among those that were set.
             if ($user !== $session->user || $user !== $this->site->userOf(array_diff_key($data, $logins))) {
-                $visit->otherDevices = $logins && $this->rememberMe->find($user) ? $this->otherDevices($user) : [];
+                $mayReturn = $logins && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
+                $visit->otherDevices = $mayReturn ? $this->otherDevices($user) : [];
                 $session->login($user, $data, $id);
             } else {
-                $logins || $reauth ? $session->reauth($data, $id) : $session->renew($data, $id, $deleteOld);
+                $logins || $reauth ? $session->reauth($data, $id) : $session->renew($data, $id);
             }
         } catch (\Throwable $e) {
             if ($session->id !== $id) {
@@ -255,11 +256,11 @@ final class Store extends \Illuminate\Session\Store
         return $this->id === $id;
     }
 
-    /** @return list<string> handles */
+    /** @return array<string, Device> by handle */
     private function otherDevices(string $user): array
     {
         $devices = self::devicesOf($this->visit->session, $user);
-        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), 'handle');
+        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), null, 'handle');
     }
 
     private function saveLogout(Visit $visit): void
@@ -309,15 +310,10 @@ final class Store extends \Illuminate\Session\Store
         return $visit->session;
     }
 
-    private function revoking(string $user, \Closure $revoke): int
+    private function beforeRevoking(string $user): void
     {
-        $remembered = $this->rememberMe->find($user);
-        $token = $remembered ? $this->rememberMe->replaceToken($remembered) : '';
-        $count = $revoke();
-        if ($remembered && $this->visit?->session->user === $user) {
-            $this->rememberMe->keepThisDevice($remembered, $token);
-        }
-        return $count;
+        $devices = $this->rememberMe->hasOtherGuards() ? $this->devices($user) : [];
+        $this->rememberMe->forget($this->rememberMe->find($user), $devices, $this->visit?->session->user === $user);
     }
 
     private function clear(): void

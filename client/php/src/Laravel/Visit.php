@@ -20,7 +20,7 @@ final class Visit
     public bool $exposed = false;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
-    /** @var list<string> the handles of the user's other devices before the login */
+    /** @var array<string, \Cloakroom\Device> the user's other devices before the login, by handle */
     public array $otherDevices = [];
 
     private int $cookieSent = 0;

@@ -38,10 +38,17 @@ final class Request
             return true;
         }
         $text = file_get_contents('php://input', length: self::SEARCHED_BODY_BYTES);
-        $input = [$_COOKIE, $_GET, $_POST, $_SERVER];
+        if (strlen($text) === self::SEARCHED_BODY_BYTES) {
+            return true;
+        }
+        $input = [$_COOKIE, $_GET, $_POST, $_SERVER, json_decode($text, true)];
         array_walk_recursive($input, static function (mixed $value) use (&$text): void {
             $text .= is_string($value) ? " $value" : '';
         });
+        preg_match_all('~[\w+/-]{22,}~', $text, $words);
+        foreach ($words[0] as $word) {
+            $text .= ' ' . base64_decode(strtr($word, '-_', '+/'));
+        }
         return stripos($text . urldecode($text), $id) !== false;
     }
 

@@ -27,7 +27,7 @@ final class Visit
 
     /** The id from session_regenerate_id(), until it is stored. */
     private ?string $nextId = null;
-    private bool $deleteOld = false;
+    private bool $endsOldId = false;
     private bool $retimed = false;
     private bool $saving = false;
 
@@ -60,7 +60,7 @@ final class Visit
     /** The first half of session_regenerate_id(). A logout is stored at once, because a login may follow. */
     public function leaveId(bool $delete): void
     {
-        $this->deleteOld = $this->deleteOld || $delete;
+        $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
         $this->open = false;
         if ($this->user() === '' && $this->session->user !== '') {
             $this->session->logout($_SESSION ?? []);
@@ -182,8 +182,10 @@ final class Visit
         if ($user !== $session->user) {
             $session->logout($data);
         }
-        if ($this->nextId !== null) {
-            $reauth ? $session->reauth($data, $this->nextId) : $session->renew($data, $this->nextId, $this->deleteOld);
+        // SimpleSAMLphp renews the id to turn a stranger away, and expects the owner to keep the old session.
+        $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
+        if ($this->nextId !== null && !($keepOld && $session->fork($data, $this->nextId))) {
+            $reauth ? $session->reauth($data, $this->nextId) : $session->renew($data, $this->nextId);
         }
         if ($data || $session->stored) {
             $session->commit($data);
@@ -221,9 +223,15 @@ final class Visit
     {
         if ($this->cookie->isTooLate()) {
             $this->cookie->inResponse()[0] === $id || throw self::tooLate();
-        } elseif ($id !== $this->phpId && !($this->chooseIds && $this->cookie->canSend())) {
+        } elseif ($id !== $this->phpId && !$this->maySendCookie()) {
             throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
         }
+    }
+
+    /** A framework that sets the cookie itself does so only when session_id() has changed. */
+    private function maySendCookie(): bool
+    {
+        return $this->cookie->canSend() && ($this->chooseIds || $this->phpId === $this->cookie->received);
     }
 
     /** Lets the response name the session that the server has, or none. */
@@ -235,12 +243,12 @@ final class Visit
             return;
         }
         [$sent] = $cookie->inResponse();
-        $isNew = $session->id !== $session->origin;
+        $isDue = $session->id !== $session->origin && $this->maySendCookie();
         // PHP's own cookie knows nothing of a chosen lifetime.
         if ($this->retimed || ($sent === $session->id && $session->chosenLifetime() !== null)) {
             $cookie->send($session->id, $session->chosenLifetime());
         } elseif ($sent !== $session->id) {
-            $isNew && $this->chooseIds ? $cookie->send($session->id, $session->chosenLifetime()) : $cookie->withdraw();
+            $isDue ? $cookie->send($session->id, $session->chosenLifetime()) : $cookie->withdraw();
         }
     }
 

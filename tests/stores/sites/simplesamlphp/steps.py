@@ -11,10 +11,6 @@ def is_logged_in(person):
 
 
 def work(person):
-    """If a copy of the cookie comes without the login's token, SimpleSAMLphp renews the id. That
-    ends the old id for its owner too."""
-    if not is_logged_in(person):
-        log_in(person)
     assert person.open("/?page=private") == "Hello ana"
 
 
