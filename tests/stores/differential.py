@@ -105,8 +105,7 @@ class Differential(unittest.TestCase):
         """After an intended difference the two browsers are out of step, so new ones go on."""
         made, excused = collections.Counter(), collections.Counter()
         only = os.environ.get("CLOAKROOM_SIM_SEED")
-        seeds = [int(only)] if only else range(SEEDS)
-        for seed in seeds:
+        for seed in [int(only)] if only else range(SEEDS):
             rng, users = random.Random(seed), [f"{name}{seed}" for name in ("ana", "bob", "cy")]
             people = [Twins(*self.apps) for _ in range(4)]
             for _ in range(REQUESTS):
@@ -119,7 +118,7 @@ class Differential(unittest.TestCase):
                     excused[names[0]] += 1
                     people[at] = Twins(*self.apps)
         print(f"calls: {dict(made)}\nintended differences: {dict(excused)}", flush=True)
-        self.assertLess(excused.total(), len(seeds) * REQUESTS / 6, "too little was compared")
+        self.assertLess(excused.total(), SEEDS * REQUESTS / 6, "too little was compared")
 
     def test_each_intended_difference_is_real(self) -> None:
         for each in self.api["DIFFERENCES"]:
