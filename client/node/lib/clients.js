@@ -1,15 +1,16 @@
 // What differs between node-redis and ioredis, and between their kinds of clients.
 'use strict';
+const { close, withSpare } = require('./spare');
 
 /**
  * @typedef {object} Driver
  * @property {(key: string | undefined, words: string[]) => Promise<any>} send sends a command that
  *   changes data at most once. `key` selects the shard.
- * @property {() => void} [reconnect] only for a client with a single connection
- * @property {number} [timeoutMs] a command timeout that the client does not apply to replies
+ * @property {() => void} [abandon] stops using the connection, if the client has a single one
+ * @property {number} [timeoutMs] the client's command timeout, which node-redis does not apply to
+ *   replies
  */
 
-const RECONNECT_PAUSE_MS = 100;
 const SAFE_TO_RESEND =
   /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
 
@@ -48,62 +49,31 @@ function sendAtMostOnce(client, command) {
   return reply.finally(() => { mayWrite = false; });
 }
 
-/** @param {any} client @returns {Driver} */
-function ioredisDriver(client) {
+/** @param {any} client @param {string[]} words */
+function ioredisSend(client, words) {
   const sendCommand = (/** @type {any} */ command) => (SAFE_TO_RESEND.test(command.name)
     ? client.sendCommand(command) : sendAtMostOnce(client, command));
-  // A view of the client whose `call` hands over the command object, which a pipeline would hide.
-  const view = Object.create(client, {
-    options: { value: { ...client.options, enableAutoPipelining: false } },
-    sendCommand: { value: sendCommand },
-  });
-  const reconnect = () => client.status === 'ready' && client.stream.destroy();
-  return {
-    send: (_, words) => view.call(...words),
-    reconnect: client.isCluster ? undefined : reconnect,
-  };
+  // On this stand-in, `call` hands over the command object, which a pipeline would hide.
+  const { keyPrefix, showFriendlyErrorStack } = client.options;
+  return client.call.apply({ options: { keyPrefix, showFriendlyErrorStack }, sendCommand }, words);
 }
 
-/**
- * When node-redis 4 reconnects, its parser keeps a partly read reply and completes it with the next
- * one, which gives one user another's session. So a duplicate of the client replaces each broken
- * connection.
- * @param {any} client @returns {Driver}
- */
-function nodeRedis4Driver(client) {
-  /** @type {Promise<any> | undefined} */
-  let current = Promise.resolve(client);
-  const original = current;
-  const abandon = (which = current) => {
-    if (which !== original) which?.then((copy) => copy.disconnect()).catch(() => {});
-    if (which === current) current = undefined;
-  };
-  const duplicate = () => {
-    let mayWait = !client.options?.disableOfflineQueue;
-    const reconnectStrategy = () => {
-      if (mayWait && client.isOpen) return RECONNECT_PAUSE_MS;
-      if (current === connecting) current = undefined;
-      return new Error('the connection has closed');
-    };
-    const copy = client.duplicate({ socket: { ...client.options?.socket, reconnectStrategy } });
-    copy.on('error', () => {}).on('ready', () => { mayWait = false; });
-    /** @type {Promise<any>} */
-    const connecting = copy.connect().then(() => copy);
-    return connecting;
-  };
-  let wasReady = client.isReady;
-  client.on('ready', () => { wasReady = true; });
-  client.on('reconnecting', () => wasReady && abandon(original)).on('end', () => abandon());
-  return {
-    async send(_, words) {
-      const used = client.isOpen ? current ??= duplicate() : original;
-      const reply = await promising(await used).sendCommand(words);
-      if (used !== current) throw new Error(`the connection closed during ${words[0]}`);
-      return reply;
+/** @param {any} client @returns {Driver} */
+function ioredisDriver(client) {
+  if (client.isCluster) return { send: (_, words) => ioredisSend(client, words) };
+  return withSpare(client, {
+    send: ioredisSend,
+    isOpen: (each) => each.status !== 'end',
+    duplicate() {
+      const copy = client.duplicate({
+        lazyConnect: true, retryStrategy: null, sentinelRetryStrategy: null,
+      });
+      return copy.on('connect', () => copy.stream.unref());
     },
-    reconnect: abandon,
-    timeoutMs: client.options?.commandOptions?.timeout,
-  };
+    reconnect: () => client.disconnect(true),
+    hasOfflineQueue: client.options.enableOfflineQueue,
+    timeoutMs: client.options.commandTimeout,
+  });
 }
 
 /** @param {any} client @returns {Driver} */
@@ -127,18 +97,36 @@ function nodeRedisDriver(client) {
       },
     };
   }
-  if (client.duplicate && !client.destroy) return nodeRedis4Driver(client);
-  const reconnect = async () => {
-    if (!client.isReady) return;
-    client.destroy();
-    await client.connect();
-  };
-  return {
-    send: (_, words) => client.sendCommand(words, plain),
-    // The client reports a failure to connect as an event.
-    reconnect: 'isReady' in client ? () => reconnect().catch(() => {}) : undefined,
+  const send = (/** @type {any} */ each, /** @type {string[]} */ words) => (
+    promising(each).sendCommand(words, plain));
+  if (!client.duplicate) return { send: (_, words) => send(client, words) }; // a pool
+  const driver = withSpare(client, {
+    send,
+    isOpen: (each) => each.isOpen,
+    duplicate() {
+      const reconnectStrategy = () => new Error('the connection has closed');
+      const copy = client.duplicate({
+        socket: { ...client.options?.socket, reconnectStrategy },
+        pingInterval: undefined,
+        clientSideCache: undefined,
+      });
+      copy.unref?.();
+      return copy;
+    },
+    reconnect: () => close(client).then(() => client.connect()),
+    hasOfflineQueue: !client.options?.disableOfflineQueue,
     timeoutMs: client.options?.commandOptions?.timeout,
-  };
+  });
+  if (!client.destroy) {
+    // When node-redis 4 reconnects, its parser keeps a partly read reply and completes it with the
+    // next one, which would give one user another's session.
+    let wasReady = client.isReady;
+    client.on('ready', () => { wasReady = true; });
+    for (const event of ['reconnecting', 'end']) {
+      client.on(event, () => wasReady && driver.leave(client));
+    }
+  }
+  return driver;
 }
 
 /** @param {any} client */

@@ -37,9 +37,9 @@ class Connection {
   /** @param {string | undefined} key @param {string[]} words @param {Recognize} [recognize]
    * @returns {Promise<any>} */
   send(key, words, recognize) {
-    const { send, reconnect, timeoutMs } = this.#driver;
+    const { send, abandon, timeoutMs } = this.#driver;
     const sent = send(key, words);
-    if (!reconnect) return sent;
+    if (!abandon) return sent;
     return new Promise((resolve, reject) => {
       const call = { reject };
       this.#unanswered.add(call);
@@ -98,7 +98,7 @@ class Connection {
   #reset(error) {
     rejectAll(this.#unconfirmed, error);
     rejectAll(this.#unanswered, error);
-    this.#driver.reconnect?.();
+    this.#driver.abandon?.();
   }
 }
 

@@ -1,0 +1,84 @@
+// A connection that has timed out is not used again. Closing the application's would fail or repeat
+// its own commands, so the package goes on with a duplicate of the client.
+'use strict';
+const { setTimeout: sleep } = require('node:timers/promises');
+
+/** @import { Driver } from './clients' */
+/**
+ * @typedef {object} Library
+ * @property {(client: any, words: string[]) => Promise<any>} send
+ * @property {(client: any) => boolean} isOpen false once it neither has nor seeks a connection
+ * @property {() => any} duplicate a client that neither reconnects nor keeps the process alive
+ * @property {() => unknown} reconnect the application's client
+ * @property {boolean} hasOfflineQueue
+ * @property {number} [timeoutMs]
+ */
+/** @typedef {{client?: any, connecting?: Promise<void>}} Slot */
+
+const RECONNECT_PAUSE_MS = 100;
+
+/** @param {any} client */
+async function close(client) {
+  try {
+    await (client.destroy ? client.destroy() : client.disconnect());
+  } catch { /* it was closed already */ }
+}
+
+/** @param {any} client @param {Library} library
+ * @returns {Driver & {leave: (only: unknown) => void}} */
+function withSpare(client, { send, isOpen, duplicate, reconnect, hasOfflineQueue, timeoutMs }) {
+  /** @type {Slot} */
+  let current = { client };
+
+  /** Stops using the connection of this client, if it is the one in use. */
+  function leave(only = current.client) {
+    if (!only || only !== current.client) return;
+    current = {};
+    if (only !== client) close(only);
+  }
+
+  /** If a reply is missing and not just late, the application's commands get each other's. */
+  async function checkOrder() {
+    const first = send(client, ['ECHO', 'first']);
+    send(client, ['ECHO', 'second']).catch(() => {});
+    if (await first !== 'first' && isOpen(client)) await reconnect();
+  }
+
+  /** @param {Slot} slot */
+  async function connect(slot) {
+    for (; slot === current; await sleep(RECONNECT_PAUSE_MS, undefined, { ref: false })) {
+      try {
+        slot.client = duplicate().on('error', () => {});
+        await slot.client.connect();
+        if (slot !== current) close(slot.client);
+        return;
+      } catch (error) {
+        close(slot.client);
+        if (!hasOfflineQueue || !isOpen(client)) throw error;
+      }
+    }
+  }
+
+  client.on('end', () => setImmediate(() => isOpen(client) || leave()));
+  return {
+    leave,
+    abandon() {
+      if (current.client === client) checkOrder().catch(() => {});
+      leave();
+    },
+    timeoutMs,
+    async send(_, words) {
+      if (!isOpen(client)) return send(client, words); // fails in the library's own way
+      const slot = current;
+      if (!slot.connecting && !(slot.client && isOpen(slot.client))) {
+        slot.connecting = connect(slot).finally(() => { slot.connecting = undefined; });
+      }
+      if (slot.connecting) await slot.connecting;
+      const reply = slot === current && await send(slot.client, words);
+      if (slot !== current) throw new Error(`the connection closed during ${words[0]}`);
+      return reply;
+    },
+  };
+}
+
+module.exports = { close, withSpare };
