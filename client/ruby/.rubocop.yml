@@ -14,7 +14,8 @@ Metrics/AbcSize:
   Exclude: [test/*]
 
 Metrics/ClassLength:
-  Max: 200
+  Max: 120
+  Exclude: [test/*]
 
 Metrics/CyclomaticComplexity:
   Max: 10
@@ -22,8 +23,5 @@ Metrics/CyclomaticComplexity:
 Metrics/PerceivedComplexity:
   Max: 10
 
-Metrics/MethodLength:
-  Max: 12
-
 Metrics/ModuleLength:
-  Max: 200
+  Exclude: [test/*]

@@ -85,6 +85,31 @@ class DeviseTest < Minitest::Test
     refute_predicate unused, :in?
   end
 
+  def test_an_untied_cookie_ends_with_a_device_that_has_no_mark
+    @client.call("SESSION.POLICY", "site", "SET", "history", 60)
+    early, late = Array.new(2) { remembered_elsewhere }
+    @client.end_device(@user.id, handles.first)
+    assert_predicate early, :in?
+    @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
+    assert_equal [false, true], [late.in?, early.restart.in?]
+    assert_equal ["revoked"], @client.ended(@user.id).map(&:reason).uniq
+  end
+
+  def test_a_cookie_follows_a_login_by_password
+    @laptop.restart.log_in(@user, remember: false)
+    assert_equal [1, true], [handles.size, @laptop.restart.in?]
+    @client.end_device(@user.id, handles.first)
+    refute_predicate @laptop.log_in(@user, remember: false).restart, :in?
+  end
+
+  def test_the_cookies_of_all_scopes_end_with_the_device
+    [-> { @client.end_device(@user.id, handles.first) }, -> { @client.end_all("admin:#{@admin.id}") }].each do |ending|
+      @laptop.log_in(@user).log_in(@admin)
+      ending.call
+      refute(@laptop.run { signed_in? })
+    end
+  end
+
   def test_two_scopes
     @laptop.log_in(@admin).restart
     assert_equal [true, true], [@laptop.run { admin_signed_in? }, @laptop.in?]

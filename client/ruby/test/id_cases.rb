@@ -28,6 +28,11 @@ module IdCases
     assert_equal([0x31c3] * 2, ["123456789", "é{123456789}"].map { |name| ids.slot(ids.generate(name)) })
   end
 
+  def test_a_reserved_name_has_the_slot_of_its_user
+    names = [123_456_789, "é{123456789}"].map { |user| Cloakroom::Session::Client.reserved("scope", user) }
+    assert_equal([0x31c3] * 2, names.map { |name| Cloakroom::Session::Ids.slot(name) })
+  end
+
   # The request may have left the browser just before a login.
   def test_a_reading_page_does_not_replace_a_dead_cookie
     assert_equal [nil, nil], [visit("a" * 32) { |session| session[:cart] || session.id }, @sent]
@@ -47,6 +52,24 @@ module IdCases
     assert_nil visit { |session| session[:account] = 7 } && @sent
     visit { |session| session.options[:renew] = session[:account] = 7 }
     assert_empty data(old)
+  end
+
+  # Devise's bypass_sign_in assigns the same value, and does not set renew.
+  def test_a_second_factor_with_bypass_sign_in_is_not_for_old_cookies
+    cookies = [log_in("factors" => []) && @cookie, visit { |session| session.options[:renew] = true } && @cookie]
+    assert_nil visit { |session| session[USER] = [[7], "salt"] } && @sent
+    visit { |session| session[USER] = (session["factors"] << "otp") && [[7], "salt"] }
+    assert_equal [[{}, {}], ["otp"]], [cookies.map { |old| data(old) }, data["factors"]]
+  end
+
+  def test_an_id_in_its_grace_is_not_sent_again
+    old = log_in && @cookie
+    visit { |session| session.options[:renew] = true }
+    visit(old) { |session| session.options[:expire_after] = 9000 }
+    assert_match(/sid=#{@cookie};.*expires=/, @sent)
+    visit { |session| session.options[:renew] = true }
+    visit(old) { |session| session.options[:expire_after] = 8000 }
+    assert_includes [nil, @cookie], @sent.to_s[/sid=([^;]*)/, 1]
   end
 
   def test_a_new_password_salt_is_not_for_the_old_cookie

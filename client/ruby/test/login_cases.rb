@@ -82,17 +82,6 @@ module LoginCases
     assert_equal({ "cart" => 1 }, data)
   end
 
-  def test_a_second_scope_does_not_revive_the_first
-    log_in
-    assert_raises(Cloakroom::Session::Gone) do
-      visit do |_, cloakroom, warden|
-        @client.call("SESSION.DESTROY", @cookie) if cloakroom.user
-        warden.set_user(1, scope: :staff)
-      end
-    end
-    assert_empty handles
-  end
-
   def test_logouts_act_at_once
     [->(session) { session.destroy }, ->(session) { session.delete(USER) }].each do |out|
       log_in
@@ -141,14 +130,6 @@ module LoginCases
     log_in("cart" => 1)
     @client.call("SESSION.SET", @cookie, "LOGOUT")
     assert_equal [{ "cart" => 1 }, []], [data, handles]
-  end
-
-  def test_a_second_scope_gets_a_new_id_without_grace
-    old = log_in && @cookie
-    visit { |session| session["warden.user.admin.key"] = [[7], "salt"] }
-    assert_equal [{}, 1], [data(old), handles.size]
-    visit { |session| session.delete(USER) }
-    assert_equal [0, 1], [handles.size, handles("admin:7").size]
   end
 
   def test_no_grace_where_rights_may_be_gained

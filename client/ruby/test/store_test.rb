@@ -6,11 +6,13 @@ require_relative "fault_cases"
 require_relative "id_cases"
 require_relative "late_cases"
 require_relative "login_cases"
+require_relative "scope_cases"
 require_relative "devise_test"
 
 # The store of Rack.
 class RackTest < Minitest::Test
   include LoginCases
+  include ScopeCases
   include DataCases
   include IdCases
   include LateCases
@@ -27,6 +29,7 @@ end
 # The store of Rails, whose session is another class.
 class RailsTest < Minitest::Test
   include LoginCases
+  include ScopeCases
   include DataCases
   include IdCases
   include LateCases

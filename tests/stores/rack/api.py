@@ -80,6 +80,8 @@ def empty_session(steps: list[Step]) -> bool:
 
 def cause(steps: list[Step]) -> list[Step]:
     """Another user shows in the request that causes it, and other data in the next one."""
+    if steps[-1].ours.status != steps[-1].usual.status:
+        return []
     return steps[-1:] if steps[-1].ours.body == steps[-1].usual.body else steps[-2:]
 
 

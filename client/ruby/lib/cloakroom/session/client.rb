@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "connection"
+require_relative "scope_index"
 
 module Cloakroom
   # The session store for Rack and Rails.
@@ -15,6 +16,9 @@ module Cloakroom
     class Client
       # The entry of a session's meta that ties "remember me" cookies to it: a unique mark, and their seconds.
       REMEMBER = "cloakroom.remember"
+      # The entry that marks a session which only served to test for a revocation.
+      PROBE = "cloakroom.probe"
+      NOTES = [REMEMBER, ScopeIndex::NOTE].freeze
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES
 
@@ -30,6 +34,12 @@ module Cloakroom
         Thread.current[:cloakroom_request] = outer
       end
 
+      # A name under which the store keeps a record of its own about +user+. A hash tag puts it in the user's slot.
+      def self.reserved(purpose, user)
+        name = user.to_s.b
+        "cloakroom.#{purpose}:#{name.include?("}") ? name : "{#{name}}"}".byteslice(0, 1024)
+      end
+
       def initialize(redis, namespace)
         @connection = Connection.new(redis)
         @namespace = namespace
@@ -40,12 +50,11 @@ module Cloakroom
         list(user, *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
       end
 
-      # The handles of the user's sessions that have this mark in REMEMBER, the last used first.
-      def remembered(user, mark)
-        list(user).filter_map { |each| each["handle"] if Client.pairs(each["meta"])[REMEMBER]&.start_with?("#{mark} ") }
-      end
+      # The whole meta of a user's sessions, the last used first.
+      def meta_by_handle(user) = list(user).to_h { |each| [each["handle"], Client.pairs(each["meta"])] }
 
       def end_device(user, handle)
+        revoke_untied_cookies(user, handle)
         ended = call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
         request&.device_ended(handle) if ended
         ended
@@ -53,9 +62,13 @@ module Cloakroom
 
       # Returns how many sessions have ended. +except+ is the token of one that stays.
       def end_all(user, except: nil)
-        call("SESSION.REVOKE", namespace, user, "ALL", *(["EXCEPT", stored(except)] if except)).tap do
-          request&.all_ended(user.to_s, except&.to_s)
+        kept = except ? ["EXCEPT", stored(except)] : []
+        owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
+        shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
+          call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
         end
+        request&.all_ended(user.to_s, except&.to_s)
+        owned + shared
       end
 
       def why(token)
@@ -64,7 +77,8 @@ module Cloakroom
       end
 
       def ended(user)
-        connection.call("SESSION.ENDED", namespace, user).map { |reply| build(Ending, reply) }
+        endings = connection.call("SESSION.ENDED", namespace, user).map { |reply| build(Ending, reply) }
+        endings.reject { |ending| ending.meta.key?(PROBE) }
       end
 
       # Sends any command, at most once.
@@ -89,6 +103,14 @@ module Cloakroom
       # The server does not know the id that a request's response is going to set.
       def stored(token) = request&.stored_token(token.to_s) || token
 
+      # A device without a mark may hold any "remember me" cookie that is not tied yet. The server keeps the time.
+      def revoke_untied_cookies(user, handle)
+        meta = meta_by_handle(user)[handle]
+        return unless meta && meta[REMEMBER].to_s.empty?
+
+        connection.call("SESSION.REVOKE", namespace, Client.reserved("untied", user), "ALL")
+      end
+
       def list(user, *options)
         cursor = "0"
         found = []
@@ -108,7 +130,7 @@ module Cloakroom
         case name
         when *TIMES then Time.at(0, value, :millisecond)
         when :current then value == 1
-        when :meta then Client.pairs(value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }).except(REMEMBER)
+        when :meta then Client.pairs(value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }).except(*NOTES)
         else Client.text(value)
         end
       end

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "digest/sha2"
+
 module Cloakroom
   module Session
     # How long the cookie lasts, and when it is sent again.
@@ -7,6 +9,9 @@ module Cloakroom
     # Rack sends a cookie that expires with every response, so a slow one can bring back a token that has been replaced.
     # Here a field says when the cookie is due, and only the request that moves this time sends it. The field also keeps
     # a lifetime that a request has chosen, as for "remember me". The lifetime 0 is that of the browser's session.
+    #
+    # The field is "due[:digest ...] [chosen]". The digests are those of tokens that may be in their grace, which the
+    # server does not tell from the current one. Version 0.2.0 reads only the number before them.
     class Lifetime
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000
@@ -18,6 +23,7 @@ module Cloakroom
       def initialize(default, field = nil)
         @default = default
         @due, @chosen = field&.split&.map(&:to_i)
+        @retired = field.to_s.scan(/:(\h+)/).flatten
       end
 
       def seconds
@@ -36,13 +42,22 @@ module Cloakroom
         seconds && Time.now.to_i >= @due.to_i
       end
 
+      # The server remembers 8 old tokens of a session.
+      def retire(token) = @retired = (@retired | [digest(token)]).last(8)
+
+      def retired?(token) = @retired.include?(digest(token))
+
       # The field for a cookie that is sent now. It is not due during +grace+, when requests may have the old token.
       def stamp(grace = 0)
-        return {} unless seconds || @chosen
+        return {} unless seconds || @chosen || grace.positive?
 
         @due = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
-        { FIELD => [*@due, *@chosen].join(" ") }
+        { FIELD => [[@due, *@retired].join(":"), *@chosen].join(" ") }
       end
+
+      private
+
+      def digest(token) = Digest::SHA256.hexdigest(token)[0, 8]
     end
   end
 end

@@ -3,6 +3,7 @@
 require "rack/session/abstract/id"
 require_relative "core"
 require_relative "adapter/browser"
+require_relative "adapter/contents"
 require_relative "adapter/exchange"
 require_relative "adapter/hooks"
 require_relative "adapter/logins"
@@ -26,7 +27,7 @@ module Cloakroom
         end
         exchange = env[Exchange::KEY] = Exchange.new(@config, browser)
         env[Visit::KEY] = Visit.new(exchange)
-        Client.reporting_to(exchange) { super }
+        Client.reporting_to(exchange.logins) { super }
       ensure
         exchange&.close
       end

@@ -6,21 +6,29 @@ module Cloakroom
     # for a visitor. Writes take all fields as they shall be, and send the difference. They raise Gone if the session
     # has ended. Each is safe to resend, except for #increment, which is never resent.
     class Record
-      attr_reader :token, :user, :handle, :remember
+      attr_reader :token, :user, :handle, :notes
       attr_accessor :fields
 
       def self.find(client, token) = new(client, token).reload
+
+      # Makes a session that no browser gets, and to which the cap does not apply.
+      def self.internal(client, user, *options)
+        reply = client.connection.call("SESSION.CREATE", client.namespace, user, "MAX", 0, "EVICT", *options)
+        new(client, Client.pairs(reply)["token"], user)
+      end
 
       # The arguments for META or FIELDS.
       def self.counted(keyword, hash)
         hash.empty? ? [] : [keyword, hash.size, *hash.flatten]
       end
 
-      def initialize(client, token = nil)
+      def initialize(client, token = nil, user = nil)
         @client = client
         @connection = client.connection
         @token = token
+        @user = user
         @fields = {}
+        @notes = {}
       end
 
       # Returns nil if the session has ended.
@@ -28,7 +36,7 @@ module Cloakroom
         reply = get or return
         @user = (Client.text(reply["user"]) unless reply["user"].empty?)
         @handle, @version = reply.values_at("handle", "version")
-        @remember = Client.pairs(reply["meta"])[Client::REMEMBER]
+        @notes = Client.pairs(reply["meta"]).slice(*Client::NOTES)
         @fields = Client.pairs(reply["fields"]).to_h { |name, value| [Client.text(name), value.b] }
         self
       end
@@ -51,7 +59,7 @@ module Cloakroom
 
       # Returns whether nobody else has changed the session since it was loaded.
       def update(fields, *options)
-        known = @version
+        known = @version.to_i
         @version = versioned(*options, *difference(fields)) { |words| call("SET", *words) }
         @fields = fields
         @deadline = nil

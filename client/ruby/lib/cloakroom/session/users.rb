@@ -14,7 +14,9 @@ module Cloakroom
       end
 
       # Whether logins write this key, and logouts delete it.
-      def key?(key) = key == @key || WARDEN_KEY.match?(key.scrub)
+      def key?(key) = key == @key || warden_key?(key)
+
+      def warden_key?(key) = WARDEN_KEY.match?(key.scrub)
 
       # Warden can have one name for each scope.
       def names(data)

@@ -39,10 +39,6 @@ module Cloakroom
         options = request.session_options
         !hijacked? && !options[:skip] && !options[:drop] && @secure.call(options)
       end
-
-      # Makes Warden read its users from the session again. It caches a user before the session accepts the login, and
-      # Devise skips the login of a cached user. Warden has no public call for this.
-      def forget_users = request.get_header("warden")&.instance_variable_get(:@users)&.clear
     end
   end
 end

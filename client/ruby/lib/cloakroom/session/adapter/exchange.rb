@@ -13,6 +13,7 @@ module Cloakroom
     #
     # ActionController::Live and Action Cable use the session in other threads during the commit, hence the lock.
     class Exchange
+      extend Forwardable
       include MonitorMixin
 
       KEY = "cloakroom.exchange"
@@ -21,26 +22,24 @@ module Cloakroom
 
       attr_reader :logins, :browser
 
+      def_delegators :@config, :client, :users
+      def_delegators :@contents, :session, :options, :data, :restore
+      def_delegators :logins, :declare
+
       def initialize(config, browser)
         super()
         @config = config
         @browser = browser
-        @logins = Logins.new(config)
+        @contents = Contents.new(browser.request, users)
+        @logins = Logins.new(config, self)
         @stage = :open
-        @shown = false
       end
 
       def inspect = "#<#{self.class} #{@stage}>"
 
-      def client = @config.client
-
-      def users = @config.users
-
       def core = synchronize { @core ||= Core.open(@config, browser.cookie, browser) }
 
-      def session = browser.request.session
-
-      def data = session.to_hash.compact.transform_keys(&:to_s)
+      def opened? = !@core.nil?
 
       def sent? = @stage == :sent || (@stage != :failed && browser.hijacked?)
 
@@ -70,18 +69,15 @@ module Cloakroom
 
       def stored_id = core.record.token&.then { |token| Rack::Session::SessionId.new(token) }
 
-      # Returns the user that the session is to have.
-      def declare = logins.declare(core, data, options)
-
       # Runs a method that changes the session object.
       def change(assigned: nil, deleted: nil)
         synchronize do
-          next yield if @restoring
+          next yield if @contents.restoring?
 
           before = data if sent? && @stage != :committing && !options[:skip]
           yield.tap do
             logins.assigned(assigned) if assigned
-            log_out(deleted) if deleted && users.key?(deleted)
+            logins.deleted(deleted) if deleted
             write_through(before) if before
           end
         end
@@ -92,7 +88,7 @@ module Cloakroom
         return unless value && sent?
 
         session.destroy if name == :drop
-        browser.forget_users if name == :renew
+        @contents.forget_users if name == :renew
         raise NoCookie if COOKIE_OPTIONS.include?(name)
       end
 
@@ -109,14 +105,14 @@ module Cloakroom
       # Stores the session ahead of the commit. A refused login leaves the session object too.
       def save
         synchronize do
-          prepare
+          logins.prepare(keep_empty: @shown)
           raise NoCookie if !cookie_possible? && needs_cookie?
 
           core.save(data)
         rescue LimitReached, Gone, NoCookie => e
-          next if e.is_a?(Gone) && !logins.made?(data, options) && !(sent? && data.any?)
+          next if e.is_a?(Gone) && !logins.made? && !(sent? && data.any?)
 
-          withdraw
+          logins.withdraw
           raise
         end
       end
@@ -135,14 +131,14 @@ module Cloakroom
 
       # Returns false if the session has ended meanwhile. Only a login makes that an error.
       def write
-        prepare
+        logins.prepare(keep_empty: @shown)
         options[:defer] &&= !core.new_id?
         return write_without_cookie if options[:defer] || browser.hijacked?
 
         @cookie = core.commit(data, seconds: Lifetime.of(options), keep_empty: @shown)
         true
       rescue Gone
-        logins.made?(data, options) ? raise : false
+        logins.made? ? raise : false
       end
 
       def close
@@ -154,21 +150,17 @@ module Cloakroom
         end
       end
 
-      # The token under which the server knows +id+, if that is this session's.
-      def stored_token(id) = (core.record.token if core.id?(id))
-
-      def device_ended(handle)
-        discard if @core && handle == core.record.handle
-      end
-
-      def all_ended(user, except)
-        logins.revoked(user)
-        discard if @core && [core.user, *users.names(data)].include?(user) && !(except && core.id?(except))
+      # Empties the session after this request has ended its own device.
+      def discard
+        synchronize do
+          restore({})
+          logins.stored({})
+          core.destroy
+          @shown = false
+        end
       end
 
       private
-
-      def options = browser.request.session_options
 
       def needs_cookie? = core.new_id? || (core.record.token.nil? && data.any?)
 
@@ -179,55 +171,12 @@ module Cloakroom
         false
       end
 
-      def log_out(key)
-        return unless core.user && core.record.fields.key?(key)
-
-        rest = data
-        @logged_out = users.names(rest).none?(core.user)
-        core.logout([key, key.sub(/\.key\z/, ".session")] - rest.keys, partly: !@logged_out)
-        restore(users.strip(rest)) if sent? && @logged_out # the other scopes would need a new id
-      end
-
-      # Completes a logout that has not deleted the user's key, but cleared or overwritten it.
-      def prepare
-        return if declare || !(core.user || @logged_out)
-
-        if data.empty? && !@shown then core.destroy
-        elsif core.user then core.logout(core.record.fields.keys - data.keys)
-        end
-        declare
-      end
-
       # Rails makes a CSRF token for each layout, also for a streamed one, and expects no error.
       def write_through(before)
         save if core.record.token ? core.changed?(data) : data.except("_csrf_token") != before.except("_csrf_token")
       rescue NoCookie, Redis::BaseError
         restore(core.user ? before : users.strip(before))
         raise
-      end
-
-      def withdraw
-        restore(logins.undo(data, core))
-        logins.stored(data)
-        options[:renew] = options[:reauth] = false
-      end
-
-      def discard
-        synchronize do
-          restore({})
-          logins.stored({})
-          core.destroy
-          @shown = false
-        end
-      end
-
-      def restore(wanted)
-        @restoring = true
-        browser.forget_users if users.names(data) != users.names(wanted)
-        session.clear
-        session.update(wanted)
-      ensure
-        @restoring = false
       end
     end
   end

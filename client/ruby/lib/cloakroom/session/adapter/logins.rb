@@ -2,15 +2,20 @@
 
 module Cloakroom
   module Session
-    # Turns what a request does to the keys that name users into the logins and renewals of the core.
+    # Turns what a request does to the keys that name users into the logins, renewals and logouts of the core.
     #
-    # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ assigns another value. Both
+    # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
     class Logins
+      extend Forwardable
+
       # The user whose remembered session this request replaces.
       attr_writer :resumed
 
-      def initialize(config)
+      def_delegators :@exchange, :client, :core, :data, :options
+
+      def initialize(config, exchange)
+        @exchange = exchange
         @config = config
         @users = config.users
         @began = (Time.now.to_f * 1000).ceil
@@ -29,50 +34,91 @@ module Cloakroom
         @assigned |= [key] if @users.key?(key)
       end
 
-      # This request has logged the user out everywhere, so a login that follows is later than that.
-      def revoked(user)
-        @revoked << user
+      def deleted(key)
+        return unless @users.key?(key) && core.user && core.record.fields.key?(key)
+
+        log_out([key, key.sub(/\.key\z/, ".session")] - data.keys)
       end
 
       # Whether somebody has logged in, which includes another scope and the same user again.
-      def made?(data, options)
+      def made?
         options[:reauth] || (@users.names(data) - @names).any? ||
-          data.slice(*@assigned).any? { |key, value| options[:renew] || dump(value) != dump(@before[key]) }
+          data.slice(*@assigned).any? { |key, value| again?(key) || dump(value) != dump(@before[key]) }
       end
 
-      # Tells the core what +data+ calls for, and returns the user that the session is to have. Sends nothing.
-      def declare(core, data, options)
+      # Tells the core what the session calls for, and returns the user that it is to have. Sends nothing.
+      def declare
         names = @users.names(data)
         owner = names.include?(core.user) ? core.user : names.first
-        if owner && (owner != core.user || made?(data, options))
-          core.login(owner, auth_at: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
-                            fresh: carried(data, options).empty?)
-        else
-          grace(core, owner, data, options)&.then { |seconds| core.renew(seconds) } || core.cancel
+        core.cancel
+        if owner && (owner != core.user || made?) then log_in(owner)
+        elsif (seconds = grace(owner)) then core.renew(seconds)
         end
         owner
       end
 
-      # +data+ without the logins that are not stored.
-      def undo(data, core)
-        stored = core.data
-        @users.strip(data).merge(stored.except(*@users.strip(stored).keys))
+      # Like #declare, but also completes a logout that has cleared or overwritten the user's key.
+      def prepare(keep_empty:)
+        return if declare || !(core.user || @logged_out)
+
+        if data.empty? && !keep_empty then core.destroy
+        elsif core.user then core.logout(core.record.fields.keys - data.keys)
+        end
+        declare
+      end
+
+      # Removes the logins that are not stored from the session object.
+      def withdraw
+        known = core.data
+        @exchange.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))
+        stored(data)
+        options[:renew] = options[:reauth] = false
+      end
+
+      # The token under which the server knows +id+, if that is this session's.
+      def stored_token(id) = (core.record.token if core.id?(id))
+
+      def device_ended(handle)
+        @exchange.discard if @exchange.opened? && handle == core.record.handle
+      end
+
+      # This request has logged the user out everywhere, so a login that follows is later than that.
+      def all_ended(user, except)
+        @revoked << user
+        return unless @exchange.opened? && [core.user, *@users.names(data)].include?(user)
+
+        @exchange.discard unless except && core.id?(except)
       end
 
       private
 
+      def log_in(owner)
+        core.login(owner, auth_at: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
+                          fresh: carried.empty?)
+      end
+
+      def log_out(keys)
+        @logged_out = @users.names(data).none?(core.user)
+        core.logout(keys, partly: !@logged_out)
+        @exchange.restore(@users.strip(data)) if @logged_out && @exchange.sent? # the other scopes would need a new id
+      end
+
+      # Whether assigning the same value is a login. Gems for a second factor note it in the session and call
+      # +bypass_sign_in+. Others call that in every request, which grants nothing as long as the data stay the same.
+      def again?(key) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
+
       def dump(value) = @config.codec.dump("" => value)
 
       # The users who are only logged in because the loaded session had them.
-      def carried(data, options)
+      def carried
         @users.names(options[:renew] ? data.except(*@assigned) : data) & @names
       end
 
       # The grace of the old id, or nil if the id stays. The old id leads to the new one during a grace, so there is
       # none for a visitor whose keys change: that may be a login which the option +user+ does not describe.
-      def grace(core, owner, data, options)
+      def grace(owner)
         return owner && 0 if core.parked?
-        return 0 if made?(data, options)
+        return 0 if made?
         return unless options[:renew]
 
         owner || !core.changed?(data) ? @config.grace : 0

@@ -49,8 +49,8 @@ module Cloakroom
       def admit(mapping, resource, cookie)
         user, = @exchange.users.names(session_key(mapping) => mapping.to.serialize_into_session(resource))
         owner, mark = cookie[3]
-        return false if mark && @client.remembered(owner, mark).empty?
-        return false if user && user != owner && revoked_since?(user, issued(cookie))
+        return false if mark && remembered(owner, mark).empty?
+        return false if user && user != owner && revoked?(user, cookie)
 
         @admitted[mapping] = cookie[3] if mark
         @exchange.logins.resumed = owner
@@ -60,7 +60,7 @@ module Cloakroom
       # Ties the browser's cookies to the session. The block stores that, and returns whether it has.
       def commit
         owner = @exchange.declare or return yield
-        resumed = resumed_ties
+        resumed = resumed_ties | stray_ties
         mark = @exchange.core.mark || resumed.dig(0, 1) || new_mark
         mappings = to_tie([owner, mark], resumed)
         @exchange.core.remember(mark, seconds(mappings)) if mappings.any?
@@ -103,25 +103,47 @@ module Cloakroom
       end
 
       def resumed_ties
-        ties = @admitted.select { |mapping, _| cookie(mapping) && logged_in?(mapping) }.values.uniq
-        raise Gone, "the device has been logged out" if ties.any? { |tie| @client.remembered(*tie).empty? }
+        used = @admitted.select { |mapping, _| cookie(mapping) && logged_in?(mapping) }.values.uniq
+        raise Gone, "the device has been logged out" if used.any? { |tie| remembered(*tie).empty? }
 
-        ties
+        used
+      end
+
+      # The ties of cookies whose user has got this session in another way: by the password, or from a worker with
+      # version 0.2.0. A cookie whose device has ended is deleted, so that it is looked up only once.
+      def stray_ties
+        (ties.compact.to_a - @admitted.to_a).filter_map do |mapping, tie|
+          next if tie.last == @exchange.core.loaded_mark || !logged_in?(mapping)
+          next tie if remembered(*tie).any?
+
+          @request.cookie_jar.delete(name(mapping), RememberMe.cookie_options(mapping))
+          nil
+        end
+      end
+
+      # The tie of each cookie that the browser has, or nil, by mapping.
+      def ties
+        mappings = ::Devise.mappings.values.select { |mapping| mapping.rememberable? && cookie(mapping) }
+        mappings.to_h { |mapping| [mapping, cookie(mapping)[3]] }
       end
 
       # The scopes whose cookie is new, or belongs to a session that this one succeeds.
       def to_tie(current, resumed)
-        ::Devise.mappings.values.select do |mapping|
-          next unless mapping.rememberable? && (cookie = cookie(mapping))
+        ties.select do |mapping, tie|
+          next logged_in?(mapping) unless tie
 
-          tie = cookie[3] or next logged_in?(mapping)
           resumed.include?(tie) || (tie != current && tie.last == @exchange.core.loaded_mark)
-        end
+        end.keys
+      end
+
+      # The handles of the user's sessions that have this mark, the last used first.
+      def remembered(user, mark)
+        @client.meta_by_handle(user).select { |_, meta| meta[Client::REMEMBER]&.start_with?("#{mark} ") }.keys
       end
 
       # Of the sessions that several tabs resume at once, the last one stays.
       def end_predecessors(old, current)
-        handles = @client.remembered(*old).drop(old == current ? 1 : 0)
+        handles = remembered(*old).drop(old == current ? 1 : 0)
         return if handles.empty?
 
         @client.connection.call("SESSION.REVOKE", @client.namespace, old.first, "HANDLE", handles.size, *handles)
@@ -129,11 +151,11 @@ module Cloakroom
         @exchange.browser.warn("a remembered device may be listed twice: #{e.message}") # the cookie must still be sent
       end
 
-      # Whether the user was logged out everywhere after +time+. The server only tells by refusing a login.
-      def revoked_since?(user, time)
-        reply = @client.connection.call("SESSION.CREATE", @client.namespace, user, "AUTHAT", (time.to_r * 1000).ceil,
-                                        "IDLE", 1, "MAX", 0, "EVICT")
-        Record.new(@client, Client.pairs(reply)["token"]).destroy
+      # Whether the cookie is older than a revocation that concerns it. The server only tells by refusing a login.
+      def revoked?(user, cookie)
+        options = ["AUTHAT", (issued(cookie).to_r * 1000).ceil, "IDLE", 1, "META", 1, Client::PROBE, 1]
+        names = cookie[3] ? [user] : [user, Client.reserved("untied", user)]
+        names.each { |name| Record.internal(@client, name, *options).destroy }
         false
       rescue Gone
         true

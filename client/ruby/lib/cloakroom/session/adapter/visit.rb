@@ -63,7 +63,7 @@ module Cloakroom
         @exchange.synchronize do
           @exchange.declare
           save if core.new_user?
-          user ? Client.reporting_to(@exchange, &block) : otherwise
+          user ? Client.reporting_to(@exchange.logins, &block) : otherwise
         end
       end
 

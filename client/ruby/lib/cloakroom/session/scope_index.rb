@@ -1,0 +1,39 @@
+# frozen_string_literal: true
+
+require_relative "lifetime"
+require_relative "record"
+
+module Cloakroom
+  module Session
+    # Finds the sessions in which a user is logged in besides the owner, as in a second scope of Warden.
+    #
+    # The server lists a session only under its owner. So the session's meta names its other users, and each of them
+    # has an index entry that names the owner. An entry is an empty session under a reserved name, which expires by
+    # itself and needs no rights to keys. A stale or repeated entry does no harm, because the meta decides.
+    class ScopeIndex
+      NOTE = "cloakroom.scopes"
+
+      def self.dump(users) = users.map { |user| user.b.dump }.sort.join("\n")
+
+      def self.names?(note, user) = note.to_s.split("\n").include?(user.to_s.b.dump)
+
+      def initialize(client)
+        @client = client
+      end
+
+      # Returns the Record of the new entry.
+      def add(user, owner)
+        Record.internal(@client, Client.reserved("scope", user), "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner)
+      end
+
+      # The handles of the sessions, by owner.
+      def find(user)
+        owners = @client.meta_by_handle(Client.reserved("scope", user)).values.map { |meta| meta["owner"] }.uniq
+        owners.filter_map do |owner|
+          handles = @client.meta_by_handle(owner).select { |_, meta| ScopeIndex.names?(meta[NOTE], user) }.keys
+          [owner, handles] if handles.any?
+        end
+      end
+    end
+  end
+end
