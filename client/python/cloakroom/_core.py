@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from typing import Any
 
-from ._errors import CookieNotSendable, NoSession, Revoked, SessionLimit, VersionConflict
+from ._errors import (CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
+                      VersionConflict)
 from ._replies import named, text
 from ._store import Data, Fields, Store, Switch, log, may_have_run, new_token, send
 from ._wire import Plan, Word, option, paired
@@ -129,8 +130,23 @@ class RequestSession:
         if self.token is not None and self.user in ("", user):
             with contextlib.suppress(NoSession):  # the password was right all the same
                 yield from self._rotate(user, data, {}, "USER", user, *self._terms(user, data))
-                return (yield from self.fit())
+                return (yield from self._fit())
         yield from self._create(user, data)
+
+    def login_again(self, data: Data) -> Plan[None]:
+        """Logs the session's user in under the same token, and ends the grace of earlier ones.
+        If the token is no longer valid, this is an ordinary login."""
+        assert self.token is not None
+        with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
+            if self._replaced:
+                # Any later AUTHAT ends the grace. `_fit` needs it to stay at the start of ABS.
+                auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
+                yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
+                                "AUTHAT", auth_at)
+            yield from self._set(data, *paired("META", self.meta))
+            if not self.overtaken:
+                return (yield from self._fit())
+        yield from self.login(self.user, data)
 
     def renew(self, data: Data) -> Plan[None]:
         """Commits under a new token. Raises NoSession if the user's login has ended meanwhile."""
@@ -150,7 +166,7 @@ class RequestSession:
             return (yield from self._create("", data))
         self._replaced = replaced
         if self._lifetime != lifetime:
-            yield from self.fit()
+            yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
         """Ends the session. With `keep`, it goes on as a visitor's with these data; NoSession then
@@ -173,7 +189,7 @@ class RequestSession:
                 raise
             yield from self._wrote(self.token, "", keep, version)
             if isinstance(self._lifetime, datetime):
-                yield from self.fit()
+                yield from self._fit()
 
     def destroy(self, cookie: str) -> Plan[None]:
         """Ends the session of any cookie."""
@@ -188,7 +204,7 @@ class RequestSession:
         self._version += 1
         return value
 
-    def fit(self) -> Plan[None]:
+    def _fit(self) -> Plan[None]:
         """Moves the absolute end to that of a fixed lifetime, or far enough for the cookie."""
         end = min(_end(self._lifetime), time.time() + LONGEST_S - SLACK_S)
         if end <= time.time():
@@ -212,27 +228,30 @@ class RequestSession:
             return None
         data = self.store.data(fields, user)
         end, noted_at = data.pop(VALID_UNTIL, (0, None))
-        if noted_at == version and end <= time.time():
+        lifetime = self._lifetime_of(data)
+        if self._reads_prolong or noted_at != version:
+            end = _end(lifetime)
+        if end <= time.time():
             with contextlib.suppress(NoSession, VersionConflict):
                 yield from self.store.on("SET", token, "IFVER", version, "ABS", 1)
             return None
         fields.pop(VALID_UNTIL, None)
         self.token, self.user, self._version = token, user, version
         self._fields, self._replaced = fields, replaced
-        self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
+        self._named, self._lifetime = self.store.user_of(data), lifetime
         return data
 
-    def _set(self, data: Data) -> Plan[None]:
+    def _set(self, data: Data, *words: Word) -> Plan[None]:
         assert self.token is not None
-        expected, lifetime = self._version + 1, self._lifetime
-        changes = self._changes(data, {})
+        changes = [*words, *self._changes(data, {})]
+        expected, lifetime = self._version + bool(changes), self._lifetime
         version = yield from self._write("SET", "IDLE", _seconds(self._lifetime_of(data)), *changes)
         yield from self._wrote(self.token, self.user, data, version)
-        if self.user and not self.unconfirmed and (version != expected or not changes):
+        if self.user and not self.unconfirmed and version != expected:
             fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
             self.overtaken = _digest(self.token) in fields.get(REPLACED, b"").split()
         if self._lifetime != lifetime:
-            yield from self.fit()
+            yield from self._fit()
 
     def _rotate(self, user: str, data: Data, notes: Fields, *words: Word) -> Plan[None]:
         assert self.token is not None
@@ -259,7 +278,7 @@ class RequestSession:
         if old:
             yield from self.destroy(old)
         if reply is None or named(reply)["deadline"] / 1000 < _end(self._lifetime) - 1:
-            yield from self.fit()
+            yield from self._fit()
 
     def _issue(self, token: str | None, command: Plan[Any]) -> Plan[Any]:
         """Runs a command that stores a new token."""
@@ -281,8 +300,9 @@ class RequestSession:
         self._fields = self.store.fields(data)
         self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
         if version != expected and (note := self._valid_until(data, version + 1)):
-            yield from self._write("SET", *paired("FIELDS", note))
-            self._version += 1
+            with contextlib.suppress(VersionConflict):  # the last writer corrects it
+                self._version = yield from self._on("SET", "IFVER", version,
+                                                    *paired("FIELDS", note))
 
     def _valid_until(self, data: Data, version: int) -> Fields:
         if self._reads_prolong:
@@ -340,7 +360,7 @@ class RequestSession:
                     old.delete(token)
                 moved = RequestSession(store, self._lifetime_of)
                 moved.token, moved.user, moved._lifetime = token, user, lifetime
-                yield from moved.fit()
+                yield from moved._fit()
         reply = yield from store.on("GET", token, "BRIEF")
         if reply is None and (marked or data is not None):
             old.delete(token)

@@ -23,6 +23,7 @@ Data = dict[str, Any]
 Fields = dict[str, bytes]
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
+MARK = "cloakroom.moved."  # begins the plain keys that the switch writes
 log = logging.getLogger("cloakroom")
 _INTEGER = re.compile(rb"-?[0-9]+")
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()

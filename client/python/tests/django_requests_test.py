@@ -1,10 +1,14 @@
 """Keys, cookies and lifetimes over whole requests, with Django's own middleware."""
 
+import copy
 import importlib.util
 import itertools
+import pickle
 import unittest
 from datetime import timedelta
+from unittest.mock import AsyncMock
 
+from asgiref.sync import sync_to_async
 from clients import later
 from django.contrib import auth
 from django.contrib.sessions.backends import cached_db, db
@@ -54,6 +58,37 @@ class Logins(DjangoCase):
         self.visit(lambda request: (request.session.cycle_key(), request.session.update({"2": 1})))
         self.assertEqual((stored(old), stored(self.key)["2"]), ({}, 1))
 
+    def test_logging_in_again_ends_the_grace_and_updates_the_meta(self):
+        def second_factor(request):
+            request.session.cycle_key()
+            renewed, request.META["HTTP_USER_AGENT"] = request.session.session_key, "Newer"
+            auth.login(request, ANA)
+            return renewed
+
+        self.log_in()
+        old = self.key
+        self.assertEqual(self.visit(second_factor), self.key)
+        self.assertIsNone(cloakroom().get_session(old))
+        self.assertEqual([each.meta["agent"] for each in cloakroom().devices(1)], ["Newer"])
+
+    def test_the_devices_are_those_of_a_login_without_the_signal(self):
+        self.log_in()
+        tokens = [cloakroom().login(user.pk) for user in (ANA, BOB)]
+        self.visit(lambda request: request.session.update({auth.SESSION_KEY: str(BOB.pk)})
+                   or request.session.end_other_devices())
+        self.assertEqual([bool(cloakroom().get_session(each)) for each in (*tokens, self.key)],
+                         [True, False, True])
+
+    def test_other_engines_are_left_alone(self):
+        commands = []
+        for engine in ("db", "cache", "signed_cookies"):
+            with (override_settings(SESSION_ENGINE=f"django.contrib.sessions.backends.{engine}"),
+                  self.tap.calling(commands.append)):
+                self.browser = type(self.browser)()
+                self.log_in()
+                self.assert_sees(ANA, None)
+        self.assertEqual(commands, [])
+
     def test_a_reload_does_not_undo_a_logout(self):
         session = saved(**{auth.SESSION_KEY: "1"})
         cloakroom().end_all_devices(1)
@@ -92,6 +127,23 @@ class Failures(DjangoCase):
                 self.visit(lambda request: request.session.cycle_key(), 500)
             self.assert_sees(ANA, 3)
             self.assertEqual([each.current for each in cloakroom().devices(1, self.key)], [True])
+
+    def test_an_outer_middleware_cannot_replace_the_key(self):
+        self.log_in()
+        self.assertRaises(CookieNotSendable, self.response.wsgi_request.session.cycle_key)
+        self.assert_sees(ANA, None)
+
+    @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
+    async def test_an_http_consumer_can_replace_the_key_until_its_headers(self):
+        from channels.sessions import SessionMiddlewareStack
+
+        async def consumer(scope, receive, send):
+            await scope["session"].acycle_key()
+            await send({"type": "http.response.start", "status": 200})
+            with self.assertRaises(CookieNotSendable):
+                await scope["session"].acycle_key()
+
+        await SessionMiddlewareStack(consumer)({"type": "http", "headers": []}, None, AsyncMock())
 
     def test_a_streamed_body_cannot_replace_the_key(self):
         def body(request):
@@ -142,6 +194,27 @@ class Lifetimes(DjangoCase):
         with later(15 * 86400):
             self.assertFalse(slow.exists(slow.session_key))
 
+    def test_the_expiry_survives_a_change_during_its_correction(self):
+        first = saved(cart=3)
+        second, count = SessionStore(first.session_key), itertools.count()
+        second["lang"] = "pt"
+        second.save()
+        with self.tap.calling(lambda _: second.save() if next(count) == 1 else None):
+            first.save()
+        with later(15 * 86400):
+            self.assertFalse(first.exists(first.session_key))
+
+    @override_settings(SESSION_SAVE_EVERY_REQUEST=True)
+    def test_if_every_request_saves_only_the_server_counts_the_idle_time(self):
+        """Version 0.2.0 saves an unchanged session by reading it."""
+        self.log_in()
+        commands = []
+        with later(15 * 86400), self.tap.calling(commands.append):
+            self.assert_sees(ANA, None)
+        self.assertEqual(commands, [b"SESSION.GET", b"SESSION.SET"])
+        self.visit(lambda request: request.session.set_expiry(-1))
+        self.assert_sees(None, None)
+
     def test_a_change_by_another_client_prolongs_too(self):
         key = saved(cart=3).session_key
         cloakroom().set_session(key, {"cart": 4})
@@ -165,7 +238,7 @@ class Lifetimes(DjangoCase):
 class SwitchFromTheDatabase(DjangoCase):
     def old_key(self, engine, keep=False):
         self.policy("tombstone", 0)
-        self.configure(SWITCHED_AT=timezone.now(), KEEP_OLD=keep)
+        self.configure(SWITCHED_AT=timezone.now() - timedelta(1), KEEP_OLD=keep)
         old = engine.SessionStore()
         old.update({auth.SESSION_KEY: "1", "cart": 3})
         old.save()
@@ -180,6 +253,19 @@ class SwitchFromTheDatabase(DjangoCase):
             cloakroom().logout(key)
             cache.clear()  # as in another process
             self.assertEqual((stored(key), engine.SessionStore(key).load()), ({}, {}))
+
+    async def test_an_async_view_can_use_the_blocking_methods(self):
+        key = await sync_to_async(self.old_key)(cached_db, keep=True)
+        self.assertEqual((stored(key)["cart"], stored("a" * 32)), (3, {}))
+        SessionStore(key).flush()
+        self.assertEqual(stored(key), {})
+
+    def test_a_session_can_be_copied_and_pickled(self):
+        session = SessionStore(self.old_key(db))
+        session["cart"] += 1
+        for twin in (copy.deepcopy(session), pickle.loads(pickle.dumps(session))):
+            twin.save()
+            self.assertEqual(stored(session.session_key)["cart"], 4)
 
     def test_a_rollback_does_not_let_it_move_again(self):
         key = self.old_key(db)

@@ -1,9 +1,10 @@
 """Ids, cookies and remembered logins over whole requests."""
 
+import copy
 import importlib.util
 import itertools
 import unittest
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 import flask_login
 from clients import later
@@ -56,6 +57,19 @@ class Ids(FlaskCase):
             old = self.visit(lambda: session.update(data) or session.sid)
             self.visit(log_in)
             self.assertIsNone(self.room.get_session(old))
+
+    def test_the_devices_are_those_of_a_login_without_the_signal(self):
+        self.visit(log_in)
+        tokens = [self.room.login(name) for name in ("ana", "bob")]
+        self.visit(lambda: (session.update(_user_id="bob"), session.end_other_devices()))
+        self.assertEqual([bool(self.room.get_session(each)) for each in tokens], [True, False])
+        self.assertEqual(self.visit(who), "bob")
+
+    def test_a_copy_is_independent(self):
+        self.visit(lambda: session.update(cart=3))
+        for clone in (copy.copy, copy.deepcopy):
+            self.assertEqual(self.visit(lambda: clone(session)), {"cart": 3})
+            self.visit(lambda: clone(session).clear())
 
     def test_a_change_inside_a_value_is_saved(self):
         self.visit(lambda: session.update(cart={"tea": [1]}))
@@ -157,7 +171,8 @@ class RememberMe(FlaskCase):
             self.assertNotIn("remember_token", self.cookies)
 
     def switch(self):
-        self.configure(switched_at=datetime.now(timezone.utc))
+        self.client.flushall()
+        self.configure(switched_at=datetime.now(timezone.utc) - timedelta(1))
         self.cookies = {"remember_token": self.visit(lambda: flask_login.encode_cookie("ana"))}
         return dict(self.cookies)
 
@@ -167,11 +182,23 @@ class RememberMe(FlaskCase):
         self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
         self.assertEqual(list(self.cookies), ["session"])
         self.assert_cookie_lasts(365)
-        self.room.end_device("ana", self.room.devices("ana")[0].handle)
-        self.cookies |= old
-        self.assertIsNone(self.visit(who))
+        self.cookies = old | {"session": "expired-before-the-switch"}
+        self.assertEqual((self.visit(who), len(self.room.devices("ana"))), ("ana", 2))
+
+    def test_a_copy_of_the_second_cookie_does_not_bring_a_device_back(self):
+        for start, end in itertools.product(("cookie", "session", "password"), (
+                logout_user, lambda: session.end_device(session.devices()[0].handle))):
+            old = self.switch()
+            if start == "session":
+                self.cookies["session"] = self.room.login("ana", {"_user_id": '"ana"'})
+            self.assertTrue(self.visit(log_in if start == "password" else who))
+            self.visit(end)
+            self.cookies = old
+            self.assertIsNone(self.visit(who))
+
+    def test_logging_out_everywhere_reaches_an_unused_second_cookie(self):
+        self.switch()
         self.room.end_all_devices("ana")
-        self.cookies = old
         self.assertEqual((self.visit(who), self.cookies), (None, {}))
 
     def test_the_second_cookie_does_not_outlast_a_logout(self):

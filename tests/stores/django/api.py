@@ -49,8 +49,9 @@ def failed_with_new_key(steps: list[Step]) -> bool:
 def used_ended_key(steps: list[Step]) -> bool:
     last = steps[-1]
     ended = any(made(step, "delete") for step in steps)
-    return ended and (made(last, "login") and last.usual.status == 400 or made(
-        last, "is_empty", "session_key", "save", "clear", "modify", "token_login"))
+    return ended and (
+        made(last, "login") and last.usual.status == 400 or last.ours.user == last.usual.user
+        and made(last, "is_empty", "session_key", "save", "clear", "modify", "token_login"))
 
 
 DIFFERENCES = [

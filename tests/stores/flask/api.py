@@ -42,8 +42,10 @@ def had_second_cookie(steps: list[Step]) -> bool:
     """Flask-Login's cookie shows in `login_remembered`, and logs its user in after `clear`."""
     first = next((at for at, step in enumerate(steps) for call in step.calls
                   if call[0] == "login" and call[2].get("remember")), None)
-    return first is not None and (differs_only_in(steps[-1], "remembered", "sid")
-                                  or made(steps[first:], "clear"))
+    last = steps[-1]
+    return first is not None and (
+        differs_only_in(last, "remembered", "sid") or made(steps[first:], "clear")
+        and last.ours.status == last.usual.status and last.ours.user in (None, last.usual.user))
 
 
 def was_empty(steps: list[Step]) -> bool:
@@ -58,6 +60,8 @@ DIFFERENCES = [
                and differs_only_in(steps[-1], "sid")),
     Difference("Empty sessions", [[["append", 1]], [["pop", "list"], ["pop", "_fresh", False],
                                                     ["sid"]]], was_empty),
+    Difference("Values", [[["nest", 1, 2]], [["nested_keys"]]],
+               lambda steps: differs_only_in(steps[-1], "nested_keys")),
     Difference("Remember me", [[["login", "ana", {"remember": True}]], [["clear"]]],
                had_second_cookie),
     Difference("Streams and WebSockets", [[["login", "ana", {}]], [["stream"], ["regenerate"]]],

@@ -60,6 +60,7 @@ SPECIAL: dict[str, Callable[..., Any]] = {
     "popitem": pop_item,
     "append": lambda value: session.setdefault("list", []).append(value),
     "nest": lambda key, value: session.setdefault("dict", {}).update({key: value}),
+    "nested_keys": lambda: list(session["dict"]),
     "permanent": lambda: session.permanent,
     "assign": lambda name, value: setattr(session, name, value),
     "flash": flask.flash,

@@ -79,15 +79,26 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         with contextlib.suppress(Error, RedisError):  # the response reports a failure already
             session._undo_login()
     _send_new_cookie(session, response)
-    session._core.can_send_cookie = not response.streaming
+    # Tests often run this middleware without a view, only to give their request a session.
+    if response.streaming or getattr(request, "resolver_match", None):
+        session._core.can_send_cookie = False
     return response
 
 
 async def _resolve_session(self: Any) -> None:
+    """Channels sends cookies only with the headers of an HTTP response."""
     await _channels_resolve_session(self)
-    session = self.scope["session"]
-    if self.scope["type"] == "websocket" and isinstance(session, SessionStore):
-        session._core.can_send_cookie = False
+    session, send = self.scope["session"], self.real_send
+    if not isinstance(session, SessionStore):
+        return
+
+    async def note_headers(message: Any) -> None:
+        if message["type"] == "http.response.start":
+            session._core.can_send_cookie = False
+        await send(message)
+
+    session._core.can_send_cookie = self.scope["type"] != "websocket"
+    self.real_send = note_headers
 
 
 # Other receivers must find the login stored, and must not hear of one that is refused.

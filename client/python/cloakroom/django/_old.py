@@ -1,6 +1,8 @@
 """Reads the sessions of Django's engines `cache`, `db` and `cached_db`, for the switch."""
 
 import functools
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from typing import Any
 
@@ -8,15 +10,16 @@ from django.apps import apps
 from django.conf import settings
 from django.contrib.sessions.backends import cache, cached_db, db
 from django.core.cache import caches
+from django.core.exceptions import SynchronousOnlyOperation
 from django.db import connections, router
 from django.utils import timezone
 
 from .._calls import Cloakroom
 from .._core import VALID_UNTIL
-from .._store import Data
+from .._store import MARK, Data
+from .._wire import P, T
 
 EXPIRY = "_session_expiry"
-_MARK = "cloakroom.moved."
 
 
 def storable(data: Data) -> Data:
@@ -25,11 +28,24 @@ def storable(data: Data) -> Data:
     return {**data, EXPIRY: expiry.isoformat()} if isinstance(expiry, datetime) else data
 
 
+def _also_in_async_views(method: Callable[P, T]) -> Callable[P, T]:
+    """The `cache` engine lets an async view use the blocking methods, but the ORM does not."""
+    def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        try:
+            return method(*args, **kwargs)
+        except SynchronousOnlyOperation:
+            with ThreadPoolExecutor(1) as thread:
+                result = thread.submit(method, *args, **kwargs)
+                thread.submit(connections.close_all)
+            return result.result()
+    return call
+
+
 class OldEngines:
     """The mark of a database row is a key in Cloakroom, because the cache of such a site may be
     local to each process. Cookies must be alphanumeric, or they could name other cache keys."""
 
-    def __init__(self, room: Cloakroom) -> None:
+    def __init__(self, room: Callable[[], Cloakroom]) -> None:
         self._room = room
 
     @property
@@ -53,6 +69,7 @@ class OldEngines:
     def _row(self, cookie: str) -> Any:
         return self._table and self._table.filter(pk=cookie, expire_date__gt=timezone.now()).first()
 
+    @_also_in_async_views
     def read(self, cookie: str) -> Data | None:
         if not cookie.isalnum():
             return None
@@ -61,18 +78,21 @@ class OldEngines:
         found = self._cache.get(cache.KEY_PREFIX + cookie)
         return storable(found) if isinstance(found, dict) else None
 
+    @_also_in_async_views
     def is_marked(self, cookie: str) -> bool:
         if not cookie.isalnum():
             return False
-        mark = _MARK + cookie
-        return bool(self._room.send("EXISTS", mark) if self._row(cookie) else self._cache.get(mark))
+        key = MARK + cookie
+        return bool(self._room().send("EXISTS", key) if self._row(cookie) else self._cache.get(key))
 
+    @_also_in_async_views
     def mark(self, cookie: str, seconds: int) -> None:
         if self._row(cookie):
-            self._room.send("SETEX", _MARK + cookie, seconds, 1)
+            self._room().send("SETEX", MARK + cookie, seconds, 1)
         else:
-            self._cache.set(_MARK + cookie, 1, seconds)
+            self._cache.set(MARK + cookie, 1, seconds)
 
+    @_also_in_async_views
     def delete(self, cookie: str) -> None:
         if not cookie.isalnum():
             return

@@ -1,6 +1,5 @@
 """The object behind `request.session`."""
 
-import contextlib
 import copy
 import functools
 from collections.abc import Callable, Coroutine
@@ -13,13 +12,14 @@ from django.conf import settings
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 from django.contrib.sessions.exceptions import SessionInterrupted
 
+from .._calls import Cloakroom
 from .._core import Lifetime, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, SessionLimit
 from .._store import Data
 from .._wire import P, Plan, T
 from ._old import EXPIRY, storable
-from ._settings import configured
+from ._settings import cloakroom, configured
 
 _ENDED = "The session has ended during the request."
 
@@ -46,10 +46,15 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def __init__(self, session_key: str | None = None) -> None:
         super().__init__(session_key)
         self._cookie = self._session_key
-        self._room, self._core = configured()[0], self._new_core()
+        self._core = self._new_core()
         self._deleted: str | None = None  # this session's key, after `delete`
         # After a login or `create`: the data that a server error leaves to this session.
         self._fallback: Data | None = None
+
+    @property
+    def _room(self) -> Cloakroom:  # type: ignore[override]
+        """A session that held the client could be neither copied nor pickled."""
+        return cloakroom()
 
     @property
     def session_key(self) -> str | None:
@@ -149,7 +154,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _new_core(self) -> RequestSession:
         _, store, switch = configured()
-        return RequestSession(store, self._lifetime, reads_prolong=False, switch=switch)
+        return RequestSession(store, self._lifetime, switch=switch,
+                              reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST)
 
     def _lifetime(self, data: Data) -> Lifetime:
         if isinstance(expiry := data.get(EXPIRY), str):
@@ -160,17 +166,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _login(self) -> None:
         """Django keeps the key of a user who logs in again."""
-        def login(data: Data) -> Plan[None]:
-            if user == core.user:
-                with contextlib.suppress(NoSession):
-                    yield from core.commit(data, force=True)
-                    if not core.overtaken:
-                        return (yield from core.fit())
-            yield from core.login(user, data)
-
         core = self._opened()
         if user := core.store.user_of(self._session):
-            self._write(login, revert=True)
+            self._write(core.login_again if user == core.user else
+                        lambda data: core.login(user, data), revert=True)
 
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in."""
@@ -201,6 +200,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._core.detach()
         elif self._session_key not in (self._core.token, self._deleted):
             self.load()  # `clear` fills the cache without a load
+        return self._core
+
+    def _logged_in(self) -> RequestSession:
+        if self._opened().names_new_user(self._session):
+            self._login()
         return self._core
 
     def _drop(self) -> None:

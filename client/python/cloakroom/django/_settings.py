@@ -48,7 +48,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     serializer = import_string(settings.SESSION_SERIALIZER)()
     room = Cloakroom(_client(), option("NAMESPACE"))
     return (room, Store(room.namespace, option("USER"), serializer.dumps, serializer.loads),
-            Switch(OldEngines(room), at, option("KEEP_OLD")) if at else None)
+            Switch(OldEngines(cloakroom), at, option("KEEP_OLD")) if at else None)
 
 
 def cloakroom() -> Cloakroom:

@@ -2,6 +2,7 @@
 Flask-Login's own cookie for that would log a device in again after any logout from elsewhere."""
 
 import contextlib
+import hashlib
 import hmac
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
@@ -11,7 +12,7 @@ import flask
 from itsdangerous import want_bytes
 
 from .._errors import Revoked, SessionLimit
-from .._store import Data
+from .._store import MARK, Data
 from ._session import REMEMBER, CloakroomSession, seconds
 
 
@@ -31,6 +32,7 @@ class RememberMe:
                  switched_at: datetime | None) -> None:
         self._session, self._config = session, session._app.config
         self._own_cookie = own_cookie  # whether Flask-Login may use its cookie
+        self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
         self._old_cookie = None if own_cookie else cookies.get(
@@ -38,12 +40,12 @@ class RememberMe:
         self._reopened = bool(
             _needs_proof(session) and session.get("_fresh")
             and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
-        # Set while a cookie from before the switch can still become a session. A browser whose
-        # session has ended must stay logged out.
+        # Set while a cookie from before the switch can still become a session.
         self._claim_at: datetime | None = None
         if self._old_cookie and "_user_id" in session:
             self._remember()
-        elif self._old_cookie and not (session._cookie and session.new):
+            self._note_device()
+        elif self._old_cookie:
             self._claim_at = switched_at
         self.restrict()
 
@@ -89,6 +91,7 @@ class RememberMe:
             self.restrict()
             raise
         self._claim_at = None
+        self._note_device()
 
     def logged_out(self) -> None:
         self._claim_at, self._reopened = None, False
@@ -96,12 +99,12 @@ class RememberMe:
         self._session._logout()
 
     def claim(self) -> None:
-        """Logs in the user of a cookie from before the switch, unless logged out everywhere."""
+        """Logs in the user of a cookie from before the switch. It is the same on all devices of
+        the user, so it is void as soon as any device that had it is logged out."""
         session = self._session
         if not self._claim_at or "_user_id" in session or not session._opened().can_send_cookie:
             return
-        if user := str(self._old_cookie).rpartition("|")[2].isascii() and (
-                flask_login.decode_cookie(self._old_cookie)):
+        if (user := self._old_user()) and not self._has_ended_device(user):
             identify = getattr(session._app, "login_manager")._session_identifier_generator
             session.update(_user_id=user, _fresh=False, _id=identify())
             self._remember()
@@ -109,9 +112,33 @@ class RememberMe:
             try:
                 with contextlib.suppress(Revoked, SessionLimit):
                     session._login()
+                    self._note_device()
             finally:
                 session.auth_at = auth_at
         self._claim_at = None
+
+    def _old_user(self) -> str | None:
+        cookie = self._old_cookie
+        usable = self._switched_at and cookie and cookie.rpartition("|")[2].isascii()
+        return flask_login.decode_cookie(cookie) if usable else None
+
+    def _devices_key(self) -> str:
+        """The key of a set with the handles of the devices that had the old cookie."""
+        name = f"{self._session._room.namespace} {self._old_cookie}"
+        return MARK + hashlib.sha256(name.encode()).hexdigest()
+
+    def _note_device(self) -> None:
+        session = self._session
+        if (user := self._old_user()) and user == str(session.get("_user_id")):
+            for own in (each for each in session.devices() if each.current):
+                session._room.send("SADD", self._devices_key(), own.handle)
+                session._room.send("EXPIRE", self._devices_key(), self._duration())
+
+    def _has_ended_device(self, user_id: str) -> bool:
+        room, store = self._session._room, self._session._core.store
+        noted = set(map(want_bytes, room.send("SMEMBERS", self._devices_key())))
+        user = store.user_of({**self._session, "_user_id": user_id}) or user_id
+        return bool(noted and noted - {each.handle.encode() for each in room.devices(user)})
 
     def _refreshes(self) -> bool:
         return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
@@ -125,8 +152,10 @@ class RememberMe:
             session["_remember"] = "clear" if self._old_cookie else None
 
     def _remember(self) -> None:
-        duration = self._config.get("REMEMBER_COOKIE_DURATION", timedelta(days=365))
-        self._session.setdefault(REMEMBER, seconds(duration))
+        self._session.setdefault(REMEMBER, self._duration())
+
+    def _duration(self) -> int:
+        return seconds(self._config.get("REMEMBER_COOKIE_DURATION", timedelta(days=365)))
 
     def _proof(self) -> str:
         return hmac.new(want_bytes(self._config["SECRET_KEY"] or ""),

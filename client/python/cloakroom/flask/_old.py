@@ -8,7 +8,7 @@ from typing import Any
 from itsdangerous import BadSignature, Signer
 
 from .._calls import Cloakroom
-from .._store import Data
+from .._store import MARK, Data
 from .._wire import Client, Word
 
 
@@ -26,7 +26,7 @@ class FlaskSessionKeys:
                 cookie = signer.unsign(cookie).decode()
             except BadSignature:
                 return None
-        prefix = "cloakroom.moved." if mark else config.get("SESSION_KEY_PREFIX", "session:")
+        prefix = MARK if mark else config.get("SESSION_KEY_PREFIX", "session:")
         server = Cloakroom(config.get("SESSION_REDIS") or self._client, "")
         return server.send(command, prefix + cookie, *words)
 

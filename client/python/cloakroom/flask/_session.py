@@ -54,6 +54,10 @@ class CloakroomSession(Devices, SecureCookieSession):
         # Flask-Login sets this key just before its signal, whose receivers run in any order.
         self._logging_in |= key == "_id" and self._remember_me is not None
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy or a pickle has only the data."""
+        return SecureCookieSession, (dict(self),)
+
     @property
     def sid(self) -> str:
         """The id in the response's cookie, unless a login, `renew` or `clear` follows."""
@@ -162,6 +166,11 @@ class CloakroomSession(Devices, SecureCookieSession):
         if ({"sid", "namespace"} <= vars(self._request).keys()
                 or self._request.environ.get("HTTP_UPGRADE", "").lower() == "websocket"):
             self._core.can_send_cookie = False
+        return self._core
+
+    def _logged_in(self) -> RequestSession:
+        if self._opened().names_new_user(self):
+            self._commit()
         return self._core
 
     def _drop(self) -> None:
