@@ -47,4 +47,11 @@ const isOwnId = (id) => id.startsWith(PREFIX) && (id.length === 35 || id.length 
 /** The server takes no token below 22 characters, but connect-redis did. @param {string} id */
 const tokenOf = (id) => id.padEnd(22, '.');
 
-module.exports = { isOwnId, newId, slotOf, tokenOf };
+/** A cookie's value for a session that has one of two ids. @param {string} next
+ * @param {string} old */
+const eitherId = (next, old) => `${next}~${old}`;
+
+/** The ids in a cookie's value, the newest first. @param {string} cookie */
+const idsOf = (cookie) => /^(cr_[\w-]{32,35})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
+
+module.exports = { eitherId, idsOf, isOwnId, newId, slotOf, tokenOf };

@@ -9,6 +9,13 @@ const { call, login, put, read, renew, site } = require('./site');
 
 const ANA = { cart: 1, passport: { user: 'ana' } };
 
+const patiently = (step) => step().catch((error) => (
+  /timed out/.test(error.message) ? patiently(step) : Promise.reject(error)));
+
+/** A command of the application. */
+const own = (client, ...words) => (client.call ? client.call(...words)
+  : (client.options.legacyMode ? client.v4 : client).sendCommand(words));
+
 async function faultySite(t, { timeout, ...options } = {}) {
   const proxy = new FaultProxy();
   return { proxy, ...await site(t, { link: { proxy, timeout }, ...options }) };
@@ -59,27 +66,42 @@ for (const kind of Object.keys(CLIENTS)) {
   });
 
   test(`a missing reply gives nobody the next one with ${kind}`, async (t) => {
-    const { proxy, after } = await faultySite(t, { kind });
+    const { proxy, client, after } = await faultySite(t, { kind });
+    const reconnected = new Promise((resolve) => client.once('ready', resolve));
     const ana = await after(put({ cart: 1 }), login('ana'));
     const gone = await after(login('cy'), (req) => call(req.session, 'destroy'));
     for (const next of [await after(login('bob')), gone]) {
       const swallowed = proxy.spoil('SESSION.GET', swallow);
       await Promise.all([ana.run(read), swallowed.then(() => next.run(read))]);
       assert.deepEqual([ana.status, next.status], [500, 500]);
+      await reconnected;
+      assert.equal(await own(client, 'ECHO', 'mine'), 'mine');
       assert.deepEqual(await ana.run(read), ANA);
     }
   });
 
   test(`a timeout replaces the connection with ${kind}`, async (t) => {
     const { proxy, store, send } = await faultySite(t, { kind, timeout: 300 });
-    const patiently = (step) => step().catch((error) => (
-      /timed out/.test(error.message) ? patiently(step) : Promise.reject(error)));
-    await store.set('id', ANA);
+    await patiently(() => store.set('id', ANA));
     const before = await patiently(() => send('CLIENT', 'ID'));
     proxy.spoil('SESSION.GET', (socket, reply) => socket.write(reply.subarray(0, 9)));
     await assert.rejects(store.get('id'), /timed out/);
     assert.equal((await patiently(() => store.get('id'))).cart, 1);
     assert.notEqual(await patiently(() => send('CLIENT', 'ID')), before);
+  });
+
+  test(`a timeout leaves the application's connection alone with ${kind}`, async (t) => {
+    const { proxy, store, client, send } = await faultySite(t, { kind, timeout: 300 });
+    const ownId = () => own(client, 'CLIENT', 'ID');
+    const before = await patiently(ownId);
+    const held = proxy.spoil('SESSION.GET', (socket, reply) => () => socket.write(reply));
+    await assert.rejects(store.get('id'), /timed out/);
+    (await held)();
+    assert.equal(await patiently(ownId), before);
+    // The store's own connection is replaced when it breaks.
+    await patiently(() => send('PING'));
+    proxy.spoil('SESSION.PUT', cut);
+    await patiently(() => store.set('id', ANA));
   });
 }
 
@@ -111,3 +133,24 @@ test('a failure that no callback receives fails the response', async (t) => {
   proxy.spoil('SESSION.DESTROY', refuse('ERR broken'));
   await assert.rejects(ana.open((req) => { req.session = null; }));
 });
+
+test('the cookie outlasts an outage at a login or renewal', { concurrency: true }, (t) => (
+  Promise.all([[false, true], [false, false], [true, true]].map(([isRenewal, hasRun]) => (
+    t.test(`${isRenewal ? 'renewal' : 'login'}, ${hasRun ? 'run' : 'not run'}`, async (sub) => {
+      const { client, browser, after } = await site(sub, { graceMs: 0 });
+      const before = isRenewal ? ANA : { cart: 1 };
+      const ana = await after(put(before));
+      const old = browser(ana.cookie);
+      const { sendCommand } = client;
+      let isDown = false;
+      client.sendCommand = async (words) => {
+        if (words[0] === 'SESSION.ROTATE') isDown = true;
+        const reply = (hasRun || !isDown) && await sendCommand.call(client, words);
+        return isDown ? Promise.reject(new Error('down')) : reply;
+      };
+      assert.equal(await ana.run(isRenewal ? renew : login('ana')), 'down');
+      delete client.sendCommand;
+      assert.equal(await ana.run((req) => req.sessionID), ana.id);
+      assert.deepEqual([await ana.run(read), await old.run(read)],
+        hasRun ? [ANA, {}] : [before, before]);
+    }))))));

@@ -2,6 +2,7 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { UNDO } = require('../lib/core/fields');
 const { slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
 const { call, codeOf, login, put, read, renew, site } = require('./site');
@@ -58,6 +59,65 @@ both('an id in its grace gains nothing from the renewal', async ({ browser, afte
   await old.run(put({ cart: 1 }));
   assert.deepEqual(await old.run(read), { ...before, cart: 1 });
   assert.deepEqual(await ana.run(read), { ...ANA, role: 'admin', sudo: true, cart: 1 });
+});
+
+both('an id in its grace does not regain what it has lost', async ({ browser, after }) => {
+  const ana = await after(put({ ...ANA, role: 'admin' }));
+  const old = [];
+  for (const role of ['guest', 'guest', 'cook', 'owner']) {
+    old.push(browser(ana.cookie));
+    await ana.run(inTurn(renew, put({ role })));
+  }
+  assert.deepEqual(await Promise.all(old.map((each) => each.run((req) => req.session.role))),
+    ['admin', 'guest', 'guest', 'cook']);
+}, { graceMs: 600000 });
+
+both('a write drops only the values of expired renewals', async ({ browser, after, send }) => {
+  const ana = await after(login('ana'));
+  const expire = () => send('SESSION.SET', ana.id, 'FIELDS', 1, UNDO, '[{"until":1}]');
+  await expire();
+  const old = browser(ana.cookie);
+  await old.run(inTurn(() => ana.run(inTurn(renew, put({ sudo: true }))), put({ cart: 1 })));
+  assert.deepEqual(await old.run(read), { ...ANA, cart: 1 });
+  await expire();
+  await ana.run(put({ cart: 2 }));
+  assert.ok(!(await send('SESSION.GET', ana.id, 'BRIEF')).includes(UNDO));
+}, { graceMs: 600000 });
+
+both('a second factor gives nothing to a concurrent renewal', async ({ store, browser, after }) => {
+  for (const announce of [login('ana'), (req) => store.reauth(req)]) {
+    const ana = await after(login('ana'));
+    const other = browser(ana.cookie);
+    await ana.run(inTurn(() => other.run(renew), renew, put({ sudo: true }), announce));
+    assert.equal((await other.run(read)).sudo, undefined);
+  }
+});
+
+both('a response and its cookie arrive although the route throws afterwards', async ({ after }) => {
+  const ana = await after(put({ cart: 1 }));
+  assert.equal(await ana.run(inTurn(put(ANA), (req, res) => res.json('one').json('two'))), 'one');
+  assert.deepEqual(await ana.run(read), { ...ANA, cart: 1 });
+});
+
+both('a save without changes reports that the login has ended', async ({ store, after }) => {
+  const ana = await after(login('ana'));
+  const save = (req) => call(req.session, 'save');
+  assert.equal(await ana.run(inTurn(() => store.endAll('ana'), put(ANA), save)), 'NOSESSION');
+});
+
+both("a response need not wait for Passport's logout", async ({ after }) => {
+  for (const start of [read, put({ cart: 1 }), login('ana')]) {
+    let result;
+    const each = await after(start, (req) => { result = codeOf(call(req, 'logout')); });
+    assert.deepEqual([each.status, await result, await each.run(read)], [200, 'ok', {}]);
+  }
+});
+
+both('generate replaces the id', async ({ store, after }) => {
+  const each = await after(put({ cart: 1 }));
+  const { id } = each;
+  await each.run(inTurn((req) => store.generate(req), put({ admin: true })));
+  assert.deepEqual([await store.get(id), await each.run(read)], [null, { admin: true }]);
 });
 
 both('a login follows any end of the session in the same request', async ({ store, after }) => {
@@ -125,8 +185,10 @@ both('a refused login loses nothing', async ({ after, send }) => {
     for (const page of [login('ana'), inTurn(renew, put(ANA))]) {
       assert.deepEqual([await each.run(page), await each.run(read)], ['SESSLIMIT', data]);
     }
-    await assert.rejects(each.run(inTurn(put(ANA), flush)));
-    assert.deepEqual(await each.run(read), data);
+    for (const writeHeaders of [flush, (req, res) => void res.writeHead(302)]) {
+      await assert.rejects(each.run(inTurn(put(ANA), writeHeaders)));
+      assert.deepEqual(await each.run(read), data);
+    }
   }
 });
 
@@ -162,7 +224,7 @@ both('data that cannot be stored fail the request', async ({ after }) => {
   const each = await after(put({ cart: 1 }));
   assert.match(await each.run(put({ big: 1n })), /BigInt/);
   assert.match(await each.run(put({ passport: { user: {} } })), /no id/);
-  await each.run(put({ '.newest': 'x', '.before': 'y' }));
+  await each.run(put({ '.newest': 'x' }));
   assert.deepEqual(await each.run(read), { cart: 1 });
 });
 

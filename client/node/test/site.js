@@ -21,6 +21,7 @@ async function site(t, {
   }), logins.initialize(), logins.session()];
   const pages = [];
   const server = require(express)()
+    .set('env', 'test')
     .use(stack)
     .get('/:page', async (req, res, next) => {
       try {
@@ -31,9 +32,8 @@ async function site(t, {
         next(error);
       }
     })
-    // eslint-disable-next-line no-unused-vars -- Express counts the parameters
     .use((error, req, res, next) => (
-      res.headersSent || res.status(500).json(error.code ?? error.message)))
+      res.headersSent ? next(error) : res.status(500).json(error.code ?? error.message)))
     .listen(0, '127.0.0.1');
   t.after(() => {
     server.close();

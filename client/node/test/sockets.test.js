@@ -33,9 +33,17 @@ const socketIo = (transport) => (t, { server, stack, url }) => {
   };
 };
 
+/** express-socket.io-session gives the middleware a handshake in place of a request. */
+const handshake = (t, { stack }) => async ({ cookie }) => {
+  const req = { headers: { cookie }, url: '/' };
+  for (const middleware of stack) await promisify(middleware)(req, {});
+  return req;
+};
+
 // Each returns a function that connects a browser, and resolves to the request of its socket.
 const LIBRARIES = {
   ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling'),
+  'a handshake': handshake,
 };
 
 for (const [name, serve] of Object.entries(LIBRARIES)) {
@@ -87,7 +95,7 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     }
   });
 
-  if (serve === ws) continue;
+  if (serve === ws || serve === handshake) continue;
   test(`a handshake that sets the cookie begins a session, with ${name}`, async (t) => {
     const middleware = { saveUninitialized: true };
     const { store, browser, connect } = await socketSite(t, { middleware });

@@ -72,13 +72,20 @@ def no_cookie(steps: list[Step]) -> bool:
 
 
 def ended_stays_ended(steps: list[Step]) -> bool:
-    return any("storeDestroy" in names(step) for step in steps[-2:])
+    """Ours has refused a write, or has nothing where connect-redis has stored the session again."""
+    last = steps[-1]
+    if "storeDestroy" in names(last) and "NOSESSION" in str(last.ours.body):
+        return True
+    return (follows(last, {"storeDestroy"}, {"save", "storeSet"}) and last.ours.user is None
+            or "storeDestroy" in names(last) and last.ours.user is None and bool(last.usual.user)
+            or any("storeDestroy" in names(step) for step in steps[-2:-1]) and began_empty(last))
 
 
 def logout_leaves_nothing(steps: list[Step]) -> bool:
     last = steps[-1]
-    if {"regenerate", "renew", "logout"} & set(names(last)) and differing(last) == {"id"}:
-        return last.ours.user is None and "<the request's id>" in str(last.usual.body)
+    if ({"regenerate", "renew", "logout"} & set(names(last)) and differing(last) == {"id"}
+            and last.ours.user is None):
+        return "<the request's id>" in str(last.usual.body)
     return (began_empty(last) and any(NEW_ID & set(names(step)) for step in steps[:-1])
             and (differing(last) <= BY_ID | {"cookie"} or "reload" in names(last))
             or any({"flushHeaders", "unset"} & set(names(step)) and began_empty(step)

@@ -5,13 +5,21 @@ const { counted } = require('../link');
 
 /** @typedef {Map<string, string>} Fields */
 /** @typedef {Record<string, any>} Data */
+/**
+ * @typedef {object} Undo
+ * @property {string} tag of the id that the renewal has made
+ * @property {number} until unix milliseconds, after the end of the grace
+ * @property {[string, string | null][]} fields names and earlier values
+ */
 
 // Four letters of the session's newest id. Any other id that reaches the session is in its grace.
 const NEWEST = '.newest';
-// What the request of a renewal has overwritten: {"until": unix ms, "fields": [[name, JSON|null]]}.
-// An id in its grace sees these values, so it gains none of the rights that came with the new id.
-const BEFORE = '.before';
-const RESERVED = [NEWEST, BEFORE, '__proto__'];
+// What the requests of recent renewals have overwritten: Undo[], the oldest first. An id in its
+// grace sees these values, so it gains none of the rights that came with a newer id. Version 0.2.0
+// would show a field of any other name to the application.
+const UNDO = '__proto__';
+const RESERVED = [NEWEST, UNDO];
+const OLD_IDS_MAX = 8; // that the server remembers
 
 /** @param {string} id */
 const tagOf = (id) => JSON.stringify(id.slice(3, 7));
@@ -42,6 +50,10 @@ function hasTag(reply, id) {
   return isOwnId(id) && reply[at + 1] === tagOf(id);
 }
 
+/** @param {string} [undo] @returns {Undo[]} */
+const liveUndo = (undo = '[]') => JSON.parse(undo)
+  .filter((/** @type {Undo} */ { until }) => until > Date.now());
+
 /** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id */
 function parseBrief(reply, id) {
   const version = Number(reply[1]);
@@ -49,14 +61,17 @@ function parseBrief(reply, id) {
   /** @type {Fields} */
   const fields = new Map();
   for (let i = 2; i < reply.length; i += 2) fields.set(reply[i], reply[i + 1]);
-  const isSuperseded = fields.has(NEWEST) && fields.get(NEWEST) !== tagOf(id);
-  const before = fields.get(BEFORE);
-  for (const [name, json] of isSuperseded && before ? JSON.parse(before).fields : []) {
+  const newest = fields.get(NEWEST) ?? tagOf(id);
+  const isSuperseded = newest !== tagOf(id);
+  const undo = fields.get(UNDO);
+  const entries = isSuperseded ? liveUndo(undo) : [];
+  const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
+  for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
     if (json === null) fields.delete(name);
     else fields.set(name, json);
   }
   for (const name of RESERVED) fields.delete(name);
-  return { user: String(reply[0]), version, fields, before, isSuperseded };
+  return { user: String(reply[0]), version, fields, newest, undo, isSuperseded };
 }
 
 /** @param {Fields} from @param {Fields} to */
@@ -64,16 +79,18 @@ const changedNames = (from, to) => [...new Set([...from.keys(), ...to.keys()])]
   .filter((name) => from.get(name) !== to.get(name));
 
 /**
- * The value of BEFORE after a write, if it is still needed.
- * @param {string | undefined} before @param {Fields} from @param {Fields} to
- * @param {number} until up to when older ids must not see this write; 0 if they may
+ * The value of UNDO after a write that ids older than `tag` must not see.
+ * @param {string | undefined} undo @param {Fields} from @param {Fields} to
+ * @param {string} tag @param {number} until
  */
-function nextBefore(before, from, to, until) {
-  const kept = before && JSON.parse(before).until > Date.now() ? before : undefined;
-  const overwritten = changedNames(from, to).map((name) => [name, from.get(name) ?? null]);
-  if (!until || !overwritten.length) return kept;
-  const fields = new Map([...overwritten, ...(kept ? JSON.parse(kept).fields : [])]);
-  return JSON.stringify({ until, fields: [...fields] });
+function nextUndo(undo, from, to, tag, until) {
+  const entries = liveUndo(undo);
+  const fields = new Map(entries.at(-1)?.tag === tag ? entries.pop()?.fields : []);
+  for (const name of changedNames(from, to)) {
+    if (!fields.has(name)) fields.set(name, from.get(name) ?? null);
+  }
+  if (!entries.length && !fields.size) return undefined;
+  return JSON.stringify([...entries, { tag, until, fields: [...fields] }].slice(-OLD_IDS_MAX));
 }
 
 /** The options `DEL` and `FIELDS`. @param {(string | undefined)[][]} changes names and values */
@@ -87,6 +104,6 @@ function changeOptions(changes) {
 }
 
 module.exports = {
-  BEFORE, NEWEST, changeOptions, changedNames, decode, encode, hasTag, nextBefore, parseBrief,
+  NEWEST, UNDO, changeOptions, changedNames, decode, encode, hasTag, liveUndo, nextUndo, parseBrief,
   tagOf,
 };

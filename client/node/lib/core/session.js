@@ -1,10 +1,10 @@
 // One request's session, without a framework. Each call has had its effect when it resolves, and
-// calls must not overlap. Afterwards, also after an error, `id` is what the cookie must hold.
+// calls must not overlap. Afterwards, also after an error, the browser needs `cookie`.
 'use strict';
-const { isOwnId, newId, tokenOf } = require('../ids');
+const { eitherId, isOwnId, newId, tokenOf } = require('../ids');
 const { CloakroomError, counted, hasCode, option, record } = require('../link');
 const {
-  BEFORE, NEWEST, changeOptions, changedNames, decode, encode, nextBefore, tagOf,
+  NEWEST, UNDO, changeOptions, changedNames, decode, encode, liveUndo, nextUndo, tagOf,
 } = require('./fields');
 
 /** @import { Word } from '../link' */
@@ -17,7 +17,9 @@ const {
  * @property {string} user empty for a visitor
  * @property {number} version
  * @property {Fields} fields
- * @property {string} [before] the field BEFORE
+ * @property {string} [newest] the field NEWEST
+ * @property {string} [undo] the field UNDO
+ * @property {string} [unconfirmedId] may have replaced `id`; the server could not be asked
  * @property {boolean} [isSuperseded] another request has renewed the id, which is in its grace
  * @property {boolean} [hasEnded] the id or its login has ended since it was loaded
  */
@@ -48,6 +50,12 @@ class Session {
 
   get id() {
     return this.#stored.id;
+  }
+
+  /** The id, or both possible ids if the outcome of a login or renewal is unknown. */
+  get cookie() {
+    const { id, unconfirmedId } = this.#stored;
+    return id && unconfirmedId ? eitherId(unconfirmedId, id) : id;
   }
 
   get user() {
@@ -87,6 +95,7 @@ class Session {
     const { version } = this.#stored;
     await this.#update(this.user, this.id, []);
     if (this.#stored.version !== version + 1) await this.#checkNewest();
+    else await this.#dropExpiredUndo();
   }
 
   /** Logs in under a new id. Earlier ids stop working at once. @param {string} user */
@@ -209,11 +218,13 @@ class Session {
     const isRotation = id !== old.id;
     const isLoginOrLogout = options[0] === 'USER' || options[0] === 'LOGOUT';
     const fields = encode(this.data);
-    const before = isLoginOrLogout ? undefined
-      : nextBefore(old.before, old.fields, fields, this.graceUntil);
+    const newest = (!isRotation && old.newest) || tagOf(id);
+    let { undo } = old;
+    if (isLoginOrLogout) undo = undefined;
+    else if (this.graceUntil) undo = nextUndo(undo, old.fields, fields, newest, this.graceUntil);
     const changes = changedNames(old.fields, fields).map((name) => [name, fields.get(name)]);
-    if (before !== old.before) changes.push([BEFORE, before]);
-    if (isRotation) changes.push([NEWEST, tagOf(id)]);
+    if (undo !== old.undo) changes.push([UNDO, undo]);
+    if (isRotation) changes.push([NEWEST, newest]);
     const gained = this.#seconds() - this.#seconds(this.storedData());
     const words = [...options, ...changeOptions(changes),
       ...this.#lifetimeOptions(user, isLoginOrLogout || gained !== 0),
@@ -225,7 +236,10 @@ class Session {
       : { version: await this.#write('SET', ...words) };
     const isSuperseded = old.isSuperseded && !isRotation;
     const hasEnded = isSuperseded && isLoginOrLogout; // a logout ends the grace
-    this.#stored = { id, user, version: Number(version), fields, before, isSuperseded, hasEnded };
+    this.#stored = {
+      id, user, version: Number(version), fields, newest, undo, isSuperseded, hasEnded,
+      unconfirmedId: isRotation ? undefined : old.unconfirmedId,
+    };
     this.lacksMeta = false;
     if (isLoginOrLogout) this.graceUntil = 0;
     if (user && (isLoginOrLogout || gained > 0)) await this.#outlastCookie(deadline - began);
@@ -253,9 +267,17 @@ class Session {
    * @param {string} id @param {unknown} error @returns {Promise<never>} */
   async #recover(id, error) {
     if (!hasCode(error, 'NOSESSION', 'SESSLIMIT', 'REVOKED', 'QUOTA', 'TOOBIG', 'EXISTS')) {
-      this.#stored = await this.#sessions.read(id).catch(() => undefined) ?? this.#stored;
+      const unconfirmed = () => ({ ...this.#stored, unconfirmedId: id });
+      this.#stored = await this.#sessions.read(id).catch(unconfirmed) ?? this.#stored;
     }
     throw error;
+  }
+
+  /** The version protects the entry of a concurrent renewal. A later write tries again. */
+  async #dropExpiredUndo() {
+    const { id, undo, version } = this.#stored;
+    if (!undo || liveUndo(undo).length) return;
+    await this.#sessions.onToken('SET', id, 'IFVER', version, 'DEL', 1, UNDO).catch(() => {});
   }
 
   /** Finds out whether another request has renewed the id. */

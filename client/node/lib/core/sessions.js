@@ -1,7 +1,7 @@
 // The sessions of one namespace, without a framework. Nothing about a request is kept here.
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
-const { tokenOf } = require('../ids');
+const { idsOf, tokenOf } = require('../ids');
 const { CloakroomError, hasCode, option, pages, record, sender, text } = require('../link');
 const { hasTag, parseBrief } = require('./fields');
 const { Session } = require('./session');
@@ -63,9 +63,11 @@ class Sessions {
     return new Session(this);
   }
 
-  /** The session of a cookie. An unknown id gives a blank one. @param {string} [id] */
-  async open(id) {
-    return new Session(this, id ? await this.read(id) : undefined);
+  /** The session of a cookie. An unknown id gives a blank one. @param {string} [cookie] */
+  async open(cookie) {
+    let stored;
+    for (const id of cookie ? idsOf(cookie) : []) stored ??= await this.read(id);
+    return new Session(this, stored);
   }
 
   /** @param {string} id */

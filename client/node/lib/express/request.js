@@ -98,7 +98,11 @@ const ACCESSORS = {
         const callback = args.pop();
         answer(visitOf(this).login((done) => manager.logIn(...args, done)), callback);
       };
-      return Object.assign(Object.create(manager), { logIn });
+      const logOut = (/** @type {any[]} */ ...args) => {
+        visitOf(this).hasLoggedOut = true;
+        manager.logOut(...args);
+      };
+      return Object.assign(Object.create(manager), { logIn, logOut });
     },
     set(manager) {
       this[PASSPORT] = manager;

@@ -8,13 +8,14 @@
 // The headers of a response that an error page must not inherit.
 const NOT_FOR_ERRORS =
   /^(content-(?!security)|(etag|last-modified|location|cache-control|expires|set-cookie)$)/;
+const CLOSE_AFTER_MS = 5000;
 
 function refuseHeaders() {
   const error = new Error('Cannot set headers after they are sent to the client');
   throw Object.assign(error, { code: 'ERR_HTTP_HEADERS_SENT' });
 }
 
-const SEALED = Object.getOwnPropertyDescriptors({
+const SEALED = {
   headersSent: true,
   writableEnded: true,
   appendHeader: refuseHeaders,
@@ -24,19 +25,39 @@ const SEALED = Object.getOwnPropertyDescriptors({
   writeHead: refuseHeaders,
   flushHeaders() {},
   write: () => false,
-});
+};
+
+/** @param {any} object @param {object} values @returns {() => void} undoes it */
+function override(object, values) {
+  const names = Object.keys(values);
+  const own = names.map((name) => Object.getOwnPropertyDescriptor(object, name));
+  Object.defineProperties(object, Object.getOwnPropertyDescriptors(values));
+  return () => names.forEach((name, at) => (
+    own[at] ? Object.defineProperty(object, name, own[at]) : delete object[name]));
+}
+
+/** Express closes the socket if a route throws after its response, as with a second `res.send`.
+ * The response and its cookie must leave first. @param {any} res */
+function postponeClose(res) {
+  const { socket } = res;
+  const close = socket.destroy.bind(socket);
+  return override(socket, {
+    destroy(/** @type {unknown} */ error) {
+      if (error || !socket.writable) return close(error);
+      res.shouldKeepAlive = false;
+      setTimeout(close, CLOSE_AFTER_MS).unref();
+      return socket;
+    },
+  });
+}
 
 /** @param {any} res @returns {() => void} undoes it */
 function seal(res) {
   const { statusCode, statusMessage } = res;
-  const names = Object.keys(SEALED);
-  const own = names.map((name) => Object.getOwnPropertyDescriptor(res, name));
-  Object.defineProperties(res, SEALED);
+  const holdsHeaders = !res.headersSent && !res.stream && res.socket?.destroy; // not with HTTP/2
+  const overrides = [override(res, SEALED), ...(holdsHeaders ? [postponeClose(res)] : [])];
   return () => {
-    for (const [at, name] of names.entries()) {
-      if (own[at]) Object.defineProperty(res, name, own[at]);
-      else delete res[name];
-    }
+    for (const undo of overrides) undo();
     Object.assign(res, { statusCode, statusMessage });
   };
 }
@@ -59,6 +80,10 @@ function responseOf(req) {
   if (req.upgrade) return undefined;
   return req.res ?? (req.socket?._httpMessage?.req === req ? req.socket._httpMessage : undefined);
 }
+
+/** Never for a request without a response, such as Socket.IO's `handshake`. A plain HTTP/2 request
+ * has only its stream. @param {any} req @param {any} res */
+const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
 /** @param {any} req @param {any} res @param {Visit} visit */
 function saveBeforeSending(req, res, visit) {
@@ -90,4 +115,4 @@ function saveBeforeSending(req, res, visit) {
   };
 }
 
-module.exports = { responseOf, saveBeforeSending };
+module.exports = { canSetCookie, responseOf, saveBeforeSending };

@@ -63,7 +63,7 @@ class CloakroomStore extends Store {
   get generate() {
     return (/** @type {any} */ req) => {
       const visit = this.#findVisit(req);
-      if (visit) visit.clear();
+      if (visit) visit.regenerate().catch(visit.failResponse);
       else new Visit(this.#site, req, this.#sessions.blank()).begin();
     };
   }

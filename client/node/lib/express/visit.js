@@ -2,11 +2,11 @@
 'use strict';
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
-const { newId } = require('../ids');
+const { idsOf, newId } = require('../ids');
 const { hasCode } = require('../link');
 const { isEmpty, secondsOf, snapshot, storable, withExpiry } = require('./data');
 const { attachSession, attachVisit, coreOf, setCore } = require('./request');
-const { responseOf, saveBeforeSending } = require('./response');
+const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
 const { noCookie, write } = require('./write');
 
 /** @import { Data } from '../core/fields' */
@@ -36,8 +36,9 @@ class Visit {
   #nextId;
   /** @type {string | undefined} the id of a new session, unless a login comes before it is shown */
   #draftId;
-  /** express-session reads the id of a new session once, before the application runs. */
-  #isFirstRead = false;
+  /** @type {string | undefined} for express-session's read of the id before the application runs.
+   * It sends a cookie if the id differs later. */
+  #firstId;
   /** @type {string | undefined} the new id that has left with the headers */
   #sentId;
   /** @type {Write['event']} */
@@ -45,6 +46,8 @@ class Visit {
   #isRegenerated = false;
   /** The last user that the session has had in this request. */
   lastUser = '';
+  /** Whether the request has called Passport's logout, which a visitor may do, too. */
+  hasLoggedOut = false;
   /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
   assigned;
 
@@ -53,7 +56,8 @@ class Visit {
     this.site = site;
     this.core = core;
     /** @type {string | undefined} */
-    this.cookieId = req.sessionID;
+    this.cookieId = core.id || req.sessionID;
+    if (core.id && idsOf(String(req.sessionID)).length > 1) this.#firstId = req.sessionID;
     this.#req = req;
     this.#res = responseOf(req);
     attachVisit(req, this);
@@ -75,8 +79,7 @@ class Visit {
   begin() {
     this.clear();
     this.#isRegenerated = false;
-    this.#draftId = newId();
-    this.#isFirstRead = true;
+    this.#firstId = this.#draftId = newId();
   }
 
   /** Gives the request an empty session object. The old one keeps its id, and cannot be saved. */
@@ -98,10 +101,9 @@ class Visit {
   /** The id that the cookie has or will have. A new one is chosen as late as possible, because it
    * should be in the slot of the user. @returns {string} */
   get id() {
-    if (this.#isFirstRead) {
-      this.#isFirstRead = false;
-      return String(this.#draftId);
-    }
+    const first = this.#firstId;
+    this.#firstId = undefined;
+    if (first) return first;
     if (this.core.id && !this.#req.session) return this.core.id;
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
   }
@@ -131,7 +133,7 @@ class Visit {
   }
 
   #canSetCookie() {
-    return Boolean(this.#req.headers) && !this.#req.upgrade && !this.#res?.headersSent;
+    return canSetCookie(this.#req, this.#res);
   }
 
   /** @param {any} session @returns {string} */
@@ -188,14 +190,20 @@ class Visit {
   async #write(wanted, session) {
     const { core } = this;
     const { data, id, isImplicit } = wanted;
-    const isKeepAlive = !isImplicit && !this.#canSetCookie() && !core.changedKeys(data).length;
+    // A save without changes keeps a socket's session alive, and finds out if a login has ended.
+    const needsTouch = !isImplicit && !id && (core.user || !this.#canSetCookie())
+      && !core.changedKeys(data).length;
     this.#queued.delete(data);
     try {
       await write(core, wanted);
-      if (isKeepAlive && core.id) await core.touch();
+      if (needsTouch && core.id) await core.touch();
     } catch (error) {
-      // The browser has the new id already, so the session moves there without the changes.
-      if (core.id && id && id === this.#sentId && id !== core.id) await this.#renewAsStored(id);
+      if (core.id && id && id === this.#sentId && id !== core.id) {
+        // Headers that Node still buffers are dropped. If the browser has the new id already, the
+        // session moves there without the changes.
+        if (this.#res?._headerSent === false) this.#res.destroy();
+        else await this.#renewAsStored(id);
+      }
       const isLateWrite = isImplicit && !id && !wanted.isRegenerated && hasCode(error, 'NOSESSION');
       if (!isLateWrite) throw error;
     }
@@ -229,16 +237,16 @@ class Visit {
 
   /** Replaces the id at once. The stored data stay until the next save, which may keep the user. */
   async regenerate() {
-    const canSetCookie = this.#canSetCookie();
+    const isInTime = this.#canSetCookie();
     // Without a new cookie it can only be a logout: on a socket, or the second half of Passport's.
     const isStream = this.#res && !this.#res.writableEnded;
-    const mayLogOut = this.core.user ? !isStream : this.lastUser !== '';
-    if (!canSetCookie && this.core.id && !mayLogOut) throw noCookie('a new session');
+    const mayLogOut = this.core.user ? !isStream : this.hasLoggedOut || this.lastUser !== '';
+    if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
     this.clear();
     if (this.#event) return; // within `req.login`, whose one command also replaces the id
     await this.#enqueue(async () => {
       try {
-        if (!canSetCookie) await this.core.destroy();
+        if (!isInTime) await this.core.destroy();
         else if (this.core.id) await this.#renewAsStored();
       } catch (error) {
         this.#rollBack();
@@ -350,11 +358,16 @@ class Visit {
       this.save(true).catch((error) => { this.#unreported = error; });
     }
     if (id === core.id && (!id || core.isStale)) this.assigned = { id: undefined }; // no cookie
+    const nextId = this.#nextId;
+    if (core.cookie !== core.id && id === core.id) {
+      this.#nextId = core.cookie;
+      this.assigned = undefined;
+    }
     try {
       return writeHead();
     } finally {
       this.assigned = assigned;
-      if (isSaved && core.id) this.#nextId = undefined;
+      this.#nextId = isSaved && core.id ? undefined : nextId;
       if (id && String(this.#res.getHeader('set-cookie')).includes(id)) this.#sentId = id;
     }
   }
