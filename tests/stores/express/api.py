@@ -29,6 +29,9 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
     # A failure at the end of a streamed response closes the connection: nothing is left to compare.
     if {"assignUser", "storeDestroy"} & {call[0] for call in calls}:
         calls = [call for call in calls if call[0] != "flushHeaders"]
+    # With connect-redis, a new session that is saved and then emptied is stored without a cookie.
+    if {"save", "delete"} <= {call[0] for call in calls}:
+        calls.insert(0, ["push", 0])
     return [["data"], *calls]
 
 
