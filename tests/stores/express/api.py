@@ -29,9 +29,6 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
     # A failure at the end of a streamed response closes the connection: nothing is left to compare.
     if {"assignUser", "storeDestroy"} & {call[0] for call in calls}:
         calls = [call for call in calls if call[0] != "flushHeaders"]
-    # With connect-redis, a new session that is saved and then emptied is stored without a cookie.
-    if {"save", "delete"} <= {call[0] for call in calls}:
-        calls.insert(0, ["push", 0])
     return [["data"], *calls]
 
 
@@ -87,8 +84,8 @@ def ended_stays_ended(steps: list[Step]) -> bool:
 def logout_leaves_nothing(steps: list[Step]) -> bool:
     last = steps[-1]
     if ({"regenerate", "renew", "logout"} & set(names(last)) and differing(last) == {"id"}
-            and last.ours.user is None):
-        return "<the request's id>" in str(last.usual.body)
+            and last.ours.user is None and "<the request's id>" in str(last.usual.body)):
+        return True
     return (began_empty(last) and any(NEW_ID & set(names(step)) for step in steps[:-1])
             and (differing(last) <= BY_ID | {"cookie"} or "reload" in names(last))
             or any({"flushHeaders", "unset"} & set(names(step)) and began_empty(step)

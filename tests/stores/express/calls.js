@@ -67,7 +67,8 @@ async function makeCalls(req, res) {
   res.end(JSON.stringify(results));
   // As in a route that lacks a `return`: nothing of this may reach the browser or the store.
   res.status(418);
-  if (req.session) req.session.a = 'after the end';
+  // For an empty session that was saved, any change makes express-session send the cookie.
+  if (Object.keys(req.session ?? {}).length > 1) req.session.a = 'after the end';
 }
 
 module.exports = { call, makeCalls };
