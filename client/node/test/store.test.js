@@ -128,6 +128,17 @@ test('regenerate ends the old session, whatever follows', async (t) => {
   }
 });
 
+test('after regenerate, the id of an unset session does not lead to the old data', async (t) => {
+  const { store, browser } = await site(t, { user });
+  const ana = browser();
+  await ana.run(put({ userId: 1, secret: 2 }));
+  assert.deepEqual(await ana.run(async (req) => {
+    await call(req.session, 'regenerate');
+    req.session = null;
+    return [await store.get(req.sessionID)];
+  }), [null]);
+});
+
 test('an id in its grace writes, and is not sent to the browser again', async (t) => {
   const { store, browser } = await site(t, { user, middleware: { rolling: true } });
   const ana = browser();

@@ -61,7 +61,10 @@ def login_replaces_id(steps: list[Step]) -> bool:
     last = steps[-1]
     return ("assignUser" in names(last) and differing(last) <= BY_ID
             or follows(last, {"assignUser"}, {"storeDestroy"})
-            or any(follows(step, {"assignUser"}, {"unset"}) for step in steps[-2:]))
+            or any(follows(step, {"assignUser"}, {"unset"}) for step in steps[-2:])
+            # The login has sent its cookie, although the request has emptied the session again.
+            or began_empty(last) and differing(last) <= BY_ID
+            and any(follows(step, {"assignUser"}, {"delete"}) for step in steps[:-1]))
 
 
 def no_cookie(steps: list[Step]) -> bool:

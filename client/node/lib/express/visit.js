@@ -104,7 +104,9 @@ class Visit {
     const first = this.#firstId;
     this.#firstId = undefined;
     if (first) return first;
-    if (this.core.id && !this.#req.session) return this.core.id;
+    // Between `regenerate` and the next save, the old data lie under an id that nobody may see.
+    const isHidden = this.#isRegenerated && ![this.cookieId, this.#sentId].includes(this.core.id);
+    if (this.core.id && !this.#req.session && !isHidden) return this.core.id;
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
   }
 
