@@ -3,6 +3,7 @@ the first run downloads Debian's source package into build/platforms."""
 
 import importlib
 import pathlib
+import platform
 import subprocess
 import sys
 import tempfile
@@ -22,13 +23,16 @@ TESTS = ROOT / "build" / "platforms" / f"django-tests-{SUITE}"
 
 def download() -> None:
     """Uses package lists of its own, so it needs no root and leaves the machine's alone."""
+    mirror = subprocess.check_output(
+        ["apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)",
+         f"Release: {platform.freedesktop_os_release()['VERSION_CODENAME']}"], text=True).split()[0]
     TESTS.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=TESTS.parent) as name:
         scratch = pathlib.Path(name)
         (scratch / "lists" / "partial").mkdir(parents=True)
         (scratch / "sources.list").write_text(
             "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "
-            f"http://deb.debian.org/debian {SUITE} main\n")
+            f"{mirror} {SUITE} main\n")
         apt = ["apt-get", "-qq", f"-oDir::Etc::SourceList={scratch}/sources.list",
                "-oDir::Etc::SourceParts=-", f"-oDir::State::Lists={scratch}/lists",
                f"-oDir::Cache={scratch}"]
