@@ -71,6 +71,8 @@ def no_cookie(steps: list[Step]) -> bool:
     last = steps[-1]
     return "flushHeaders" in names(last) and (
         "NOCOOKIE" in str(last.ours.body)
+        or ["delete", "passport"] in last.calls and last.ours.user is None
+        and follows(last, {"flushHeaders"}, {"unset", *READS})
         or follows(last, NEW_ID, {"flushHeaders"}) and follows(last, {"flushHeaders"}, READS))
 
 
