@@ -72,6 +72,10 @@ class AnyRelease(UpgradeCase):
         wait_for(lambda: is_level(nodes[0], 2))
         self.assertEqual(nodes[2].call("DBSIZE"), 50)
 
+
+class From020(UpgradeCase):
+    """A node of 0.1.0 hands its role over without waiting for logins between shards."""
+
     def test_two_shards_are_upgraded_under_load(self) -> None:
         nodes = self.form_old(3)
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
@@ -177,4 +181,4 @@ if __name__ == "__main__":
     if not OLD_BUILD:
         sys.exit(77)  # ctest then says that it was skipped
     version = subprocess.check_output([f"{OLD_BUILD}/cloakroom-server", "--version"], text=True)
-    unittest.main(defaultTest=None if "0.1.0" in version else "AnyRelease")
+    unittest.main(defaultTest=["AnyRelease", "From010" if "0.1.0" in version else "From020"])
