@@ -11,17 +11,12 @@ Style/StringLiteralsInInterpolation:
 
 Metrics/AbcSize:
   Max: 23
-  Exclude: [test/*]
 
 Metrics/ClassLength:
   Max: 120
-  Exclude: [test/*]
 
 Metrics/CyclomaticComplexity:
   Max: 10
 
 Metrics/PerceivedComplexity:
   Max: 10
-
-Metrics/ModuleLength:
-  Exclude: [test/*]

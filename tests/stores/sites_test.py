@@ -99,9 +99,8 @@ class Site:
                                  [False, False, True])
             if mode == "cloakroom":  # the laptop returns with a cookie whose session has ended
                 place.call("SESSION.REVOKEALL", NAMESPACE)
-                if not steps.get("HAS_LOGIN_COOKIE"):
-                    self.assertFalse(is_logged_in(laptop))
-                    log_in(laptop)
+                self.assertFalse(is_logged_in(laptop))
+                log_in(laptop)
                 steps["work"](laptop)
 
     def test_with_the_usual_store(self) -> None:

@@ -3,8 +3,22 @@
 require_relative "browsing"
 require_relative "devise_site"
 
+# Steps of DeviseTest that go around the browser.
+module DeviseSteps
+  def end_an_unmarked_device
+    @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
+  end
+
+  def session_after(headers)
+    (browser = device).cookies["sid"] = headers["Set-Cookie"].to_s[/sid=([^;]*)/, 1]
+    browser.run { session.to_hash }
+  end
+end
+
 # A whole application of Rails, above all with Devise's "remember me".
 class DeviseTest < Minitest::Test
+  include DeviseSteps
+
   # A browser.
   class Device < ActionDispatch::Integration::Session
     def run(env = {}, &block)
@@ -90,7 +104,7 @@ class DeviseTest < Minitest::Test
     early, late = Array.new(2) { remembered_elsewhere }
     @client.end_device(@user.id, handles.first)
     assert_predicate early, :in?
-    @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
+    end_an_unmarked_device
     assert_equal [false, true], [late.in?, early.restart.in?]
     assert_equal ["revoked"], @client.ended(@user.id).map(&:reason).uniq
   end
@@ -153,7 +167,6 @@ class DeviseTest < Minitest::Test
     sent << "2"
     body.each(&:itself)
     body.close
-    (browser = device).cookies["sid"] = headers["Set-Cookie"].to_s[/sid=([^;]*)/, 1]
-    assert_equal({ "early" => "1", "late" => "2" }, browser.run { session.to_hash })
+    assert_equal({ "early" => "1", "late" => "2" }, session_after(headers))
   end
 end

@@ -4,12 +4,16 @@
 module IdCases
   include Browsing
 
+  ID_STEPS = [
+    proc { |session| session.clear }, proc { |session| session[:cart] = 1 }, proc { |session| session[USER] = 7 },
+    proc { |session| session.options[:renew] = true }, proc { |session| renew_by_reset(session) },
+    proc { |session| session[USER] = 8 }, proc { |session| session.destroy }, proc { |session| session[USER] = 7 },
+    proc { |session| session.options[:renew] = session.clear }
+  ].freeze
+
   def test_the_id_is_the_one_in_the_cookie
-    [proc { |session| session.clear }, proc { |session| session[:cart] = 1 }, proc { |session| session[USER] = 7 },
-     proc { |session| session.options[:renew] = true }, proc { |session| renew_by_reset(session) },
-     proc { |session| session[USER] = 8 }, proc { |session| session.destroy }, proc { |session| session[USER] = 7 },
-     proc { |session| session.options[:renew] = session.clear }].each do |step|
-      seen = visit { |session| step.call(session).then { session.id.to_s } }
+    ID_STEPS.each do |step|
+      seen = visit { |session| instance_exec(session, &step).then { session.id.to_s } }
       assert_equal [seen, seen], [@cookie, visit { |session| session.id.to_s }]
     end
   end

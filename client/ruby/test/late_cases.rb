@@ -43,10 +43,14 @@ module LateCases
     assert_raises(Cloakroom::Session::Gone) { session[:cart] = 1 }
   end
 
+  def ways_to_log_out
+    [proc { |session| session.destroy }, proc { |session| session.clear }, proc { |_, cloakroom| cloakroom.end_all },
+     proc { |session| session.options[:drop] = true }, proc { |_, _, warden| warden.logout(:user) }]
+  end
+
   def test_late_logouts_hold_although_the_id_has_changed
     policy("tombstone", 0)
-    [proc { |session| session.destroy }, proc { |session| session.clear }, proc { |_, cloakroom| cloakroom.end_all },
-     proc { |session| session.options[:drop] = true }, proc { |_, _, warden| warden.logout(:user) }].each do |out|
+    ways_to_log_out.each do |out|
       log_in
       objects = socket.tap { |session, _| session[USER] }
       visit { |session| session.options[:reauth] = true }

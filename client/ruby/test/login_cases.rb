@@ -1,36 +1,8 @@
 # frozen_string_literal: true
 
-# Logins, renewals and logouts.
+# Logins, and whom a session belongs to.
 module LoginCases
   include Browsing
-
-  def test_a_reset_with_the_same_user_is_a_renewal_without_grace
-    old = log_in("cart" => 1) && @cookie
-    before = handles
-    visit { |session| renew_by_reset(session) }
-    assert_equal [before, [USER], {}], [handles, data.keys, data(old)]
-  end
-
-  def test_a_reset_cannot_undo_a_logout
-    log_in
-    visit do |session, cloakroom|
-      revoke(cloakroom.user)
-      renew_by_reset(session)
-    end
-    assert_equal [nil, []], [@sent, handles]
-  end
-
-  def test_a_reset_holds_if_the_application_raises
-    log_in
-    assert_raises(IOError) { visit { |session| session.destroy.then { raise IOError } } }
-    assert_empty handles
-  end
-
-  def test_drop_ends_a_session_that_was_not_loaded
-    log_in
-    visit { |session| session.options[:drop] = true }
-    assert_empty handles
-  end
 
   def test_a_login_form_is_sent_twice
     fill_cart
@@ -39,28 +11,6 @@ module LoginCases
       visit(@cookie) { |first| first[USER] = 7 }
     end
     assert_equal({ "cart" => 1, USER => 7 }, data)
-  end
-
-  def test_two_renewals_at_once_keep_both_writes
-    old = log_in && @cookie
-    visit do |slow|
-      slow[:a] = slow.options[:renew] = true
-      visit(old) { |fast| fast[:b] = fast.options[:renew] = true }
-    end
-    refute_equal old, @cookie
-    assert_equal [%w[a b], 1], [data.except(USER).keys.sort, handles.size]
-  end
-
-  def test_a_logout_wins_against_a_renewal
-    [->(session) { session.destroy }, ->(session) { session[:flash] = session.delete(USER) && "bye" }].each do |out|
-      @cookie = nil
-      log_in
-      visit do |slow|
-        visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER]
-        out.call(slow)
-      end
-      assert_empty handles
-    end
   end
 
   def test_a_login_follows_log_out_everywhere_in_one_request
@@ -80,13 +30,6 @@ module LoginCases
     fill_cart
     later(-10) { assert_raises(Cloakroom::Session::Gone) { visit { |_, _, warden| revoke && warden.set_user(7) } } }
     assert_equal({ "cart" => 1 }, data)
-  end
-
-  def test_logouts_act_at_once
-    [->(session) { session.destroy }, ->(session) { session.delete(USER) }].each do |out|
-      log_in
-      visit { |session| out.call(session).then { assert_empty data(@cookie) } }
-    end
   end
 
   def test_a_logout_and_a_login_in_one_request_share_nothing

@@ -6,12 +6,14 @@ require_relative "fault_cases"
 require_relative "id_cases"
 require_relative "late_cases"
 require_relative "login_cases"
+require_relative "logout_cases"
 require_relative "scope_cases"
 require_relative "devise_test"
 
 # The store of Rack.
 class RackTest < Minitest::Test
   include LoginCases
+  include LogoutCases
   include ScopeCases
   include DataCases
   include IdCases
@@ -29,6 +31,7 @@ end
 # The store of Rails, whose session is another class.
 class RailsTest < Minitest::Test
   include LoginCases
+  include LogoutCases
   include ScopeCases
   include DataCases
   include IdCases

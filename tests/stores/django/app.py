@@ -7,7 +7,6 @@ from datetime import datetime, timezone
 
 import calls
 import django
-import redis
 from django.conf import settings
 from django.contrib import auth
 from django.core.management import call_command
@@ -15,20 +14,11 @@ from django.core.servers import basehttp
 from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse, JsonResponse
 from django.urls import path
-from redis.backoff import NoBackoff
-from redis.retry import Retry
+from redis_options import CLIENT
 
 from cloakroom import SessionLimit
 
 MODE = os.environ["STORE_MODE"]
-CLIENT = {"socket_timeout": int(os.environ["STORE_TIMEOUT_MS"]) / 1000} | {
-    "redis-py": {},
-    # From version 6 on, redis.Redis() retries like this by default, but with pauses.
-    "redis-py-retrying": {"retry": Retry(NoBackoff(), 3),
-                          "retry_on_error": [redis.ConnectionError, redis.TimeoutError]},
-    "redis-py-without-hiredis": {"parser_class": getattr(
-        redis.connection, "PythonParser" if redis.VERSION < (5,) else "_RESP2Parser")},
-}[os.environ["STORE_CLIENT"]]
 ENGINES = {"plain": "django.contrib.sessions.backends.cache",
            "usual": "django.contrib.sessions.backends.db"}
 OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"]}

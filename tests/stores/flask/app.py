@@ -10,21 +10,12 @@ import calls
 import flask_login
 import redis
 from flask import Flask, jsonify, request, session
-from redis.backoff import NoBackoff
-from redis.retry import Retry
+from redis_options import CLIENT
 
 from cloakroom import SessionLimit
 from cloakroom.flask import CloakroomInterface
 
 MODE = os.environ["STORE_MODE"]
-CLIENT = {"socket_timeout": int(os.environ["STORE_TIMEOUT_MS"]) / 1000} | {
-    "redis-py": {},
-    # From version 6 on, redis.Redis() retries like this by default, but with pauses.
-    "redis-py-retrying": {"retry": Retry(NoBackoff(), 3),
-                          "retry_on_error": [redis.ConnectionError, redis.TimeoutError]},
-    "redis-py-without-hiredis": {"parser_class": getattr(
-        redis.connection, "PythonParser" if redis.VERSION < (5,) else "_RESP2Parser")},
-}[os.environ["STORE_CLIENT"]]
 client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", **CLIENT)
 app = Flask(__name__)
 app.config.update(SECRET_KEY="of the tests", PERMANENT_SESSION_LIFETIME=timedelta(days=14))

@@ -1,0 +1,1 @@
+../django/redis_options.py
