@@ -109,6 +109,17 @@ enum class Bug : uint8_t {
   // Transactions and scripts in several shards.
   kRepeatsTransactionPart,  // a part of a split transaction is executed again
   kForgetsScripts,          // a node that joins or restarts does not learn the scripts
+  // Logouts across shards.
+  kMovesBeforeSync,          // slots change their owner before the receiver has synced them
+  kMoveForgetsEarlierIds,    // a logout during a move sends no tombstones for earlier ids
+  kLogsWhilePaused,          // work between shards writes despite CLIENT PAUSE
+  kLoginOutlivesRevocation,  // a login misses a revocation that overlaps it
+  kMissesSessionInTransit,   // a list or revocation misses a session that changes shards
+  kCapMissesSession,         // a cap is checked against an incomplete count
+  kScriptLeavesShardOut,     // a script answers for one shard in a scattered namespace
+  kMissesFirstStray,         // a stray is confirmed before its namespace is known to be scattered
+  kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
+  kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS
