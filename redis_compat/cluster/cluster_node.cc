@@ -16,6 +16,7 @@
 #include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/replication/diverged_states.h"
 
@@ -261,7 +262,8 @@ void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
   // Nodes before build 4 hand a connection on to the primary of their own shard.
   const auto leads_there = [&](const TopologyNode& node) {
     const TopologyShard* const its = topology()->ShardWith(node.id);
-    return node.link_address() == via && (node.build >= 4 || (its != nullptr && its->id == shard));
+    return node.link_address() == via &&
+           (Supports(node, Feature::kShardInGreeting) || (its != nullptr && its->id == shard));
   };
   if (std::ranges::any_of(topology()->nodes, leads_there)) shard_links_->To(shard).SetDetour(via);
 }

@@ -4,6 +4,7 @@
 
 #include "redis_compat/command/cluster_settings.h"
 #include "store/base/coding.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -64,7 +65,7 @@ void EventRelay::Flush(const Topology& newest, NodeId self) {
   };
   const auto kind_for = [&newest](NodeId node) {
     const TopologyNode* const entry = newest.Find(node);
-    const bool knows = entry != nullptr && entry->build >= ClusterSwitch::kFirstBuild;
+    const bool knows = entry != nullptr && Supports(*entry, Feature::kClusterSettings);
     return knows ? NodeMessageKind::kShardEvents : NodeMessageKind::kKeyEvents;
   };
   for (const auto& [node, until_us] : listeners_) {

@@ -17,6 +17,7 @@
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/topology/features.h"
 #include "store/replication/diverged_states.h"
 
 namespace cloakroom {
@@ -299,10 +300,7 @@ Result<JobId> NodeRequests::Reweigh(ShardId shard, Weight weight) {
 Result<JobId> NodeRequests::Dedicate(ShardId shard, bool dedicated) {
   const auto check = [this, shard, dedicated](const Topology& now) -> Result<void> {
     if (!dedicated) return {};
-    if (const TopologyNode* const old = NodeBefore(now, ShardRows::kFirstBuild))
-      return Fail(Code::kUnavailable,
-                  "dedicated shards need version 0.2.0 on all nodes: upgrade {}:{}", old->host,
-                  old->port);
+    TRY_VOID(CheckSupport(&now, Feature::kRows, "dedicated shards need"));
     const TopologyShard& its = *now.FindShard(shard);
     if (its.leaves || its.weight == 0)
       return Fail(Code::kUnavailable, "shard {} takes no slots: {}", shard,
@@ -389,7 +387,7 @@ bool NodeRequests::AllHave(uint64_t version) {
   const bool may_ask = now_us >= asks_versions_us_;
   bool all = true;
   for (const TopologyNode& node : topology()->nodes) {
-    const bool answers = node.id != self() && node.build >= ClusterSwitch::kFirstBuild;
+    const bool answers = node.id != self() && Supports(node, Feature::kClusterSettings);
     if (!answers || !IsThere(node.id) || versions_[node.id] >= version) continue;
     all = false;
     if (may_ask) member_.Post(node.id, NodeMessageKind::kVersion, {});

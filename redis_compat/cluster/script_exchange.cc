@@ -4,6 +4,7 @@
 
 #include "redis_compat/script/sha1_text.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -24,7 +25,7 @@ void ScriptExchange::Attach(uint64_t run, JobTable& jobs, Events events) {
 }
 
 void ScriptExchange::Learn(const Topology& newest, NodeId self) {
-  const bool is_on = newest.Find(self) != nullptr && NodeBefore(newest, kFirstBuild) == nullptr;
+  const bool is_on = newest.Find(self) != nullptr && AllSupport(newest, Feature::kSharedScripts);
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes)
     if (is_on && node.id != self) peers_.try_emplace(node.id);

@@ -25,7 +25,6 @@ namespace cloakroom {
 /// waits for that but a client whose script has not arrived yet. PROTOCOL.md describes it.
 class ScriptExchange final : public SharedScripts {
  public:
-  static constexpr uint32_t kFirstBuild = 7;  // see kNodeBuild
   /// How long the answer of a node is awaited. Then it is silent, until it answers.
   static constexpr int64_t kPatienceUs = 1'000'000;
   /// So many new scripts are shared at once. After that, one in each kShareUs.
@@ -42,7 +41,7 @@ class ScriptExchange final : public SharedScripts {
   /// Called before the first turn. `run` is the random number of this process.
   void Attach(uint64_t run, JobTable& jobs, Events events);
   void set_bytes_max(size_t bytes) { library_.set_bytes_max(bytes); }
-  /// Learns which nodes there are. Nothing is exchanged while one is of a build before kFirstBuild.
+  /// Learns which nodes there are. Nothing is exchanged while one lacks kSharedScripts.
   void Learn(const Topology& newest, NodeId self);
   /// Takes a message of the kinds kAskScripts and kScripts. Others are ignored.
   void OnMessage(const NodeMessage& message);

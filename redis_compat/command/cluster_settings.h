@@ -11,9 +11,6 @@ namespace cloakroom {
 /// A rule for clients that CLUSTER SET switches on and off. It is a setting of the topology, and
 /// off in a new cluster.
 struct ClusterSwitch {
-  /// The first build that knows such rules. See kNodeBuild.
-  static constexpr uint32_t kFirstBuild = 7;
-
   std::string_view word;  // of CLUSTER SET
   std::string_view name;  // in the topology
   std::string_view on;

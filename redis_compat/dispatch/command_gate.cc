@@ -8,6 +8,7 @@
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -75,15 +76,9 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
 }
 
 Result<void> CommandGate::CheckSequences() const {
-  constexpr uint32_t kFirstBuild = 5;  // see kNodeBuild
-  const Topology* const topology =
-      server_.cluster == nullptr ? nullptr : server_.cluster->topology();
-  const TopologyNode* const old =
-      topology == nullptr ? nullptr : NodeBefore(*topology, kFirstBuild);
-  if (old == nullptr) return {};
-  return Fail(Code::kUnavailable,
-              "lists and sorted sets need version 0.2.0 on all nodes: upgrade {}:{}", old->host,
-              old->port);
+  if (server_.cluster == nullptr) return {};
+  return CheckSupport(server_.cluster->topology(), Feature::kSequences,
+                      "lists and sorted sets need");
 }
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {

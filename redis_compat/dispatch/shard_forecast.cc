@@ -7,6 +7,7 @@
 #include "redis_compat/command/cluster_settings.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -149,7 +150,7 @@ void ShardForecast::Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_vie
     AppendVarint(payload, calls);
   }
   for (const TopologyNode& node : topology()->nodes)
-    if (node.id != server_.cluster->self() && node.build >= ClusterSwitch::kFirstBuild)
+    if (node.id != server_.cluster->self() && Supports(node, Feature::kClusterSettings))
       post(node.id, payload);
 }
 

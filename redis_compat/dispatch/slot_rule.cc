@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "store/base/hash.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -50,7 +51,7 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key) {
 }
 
 bool SplitsTransactions(const Topology* topology) {
-  return kMultiSplit.IsOn(topology) && NodeBefore(*topology, ClusterSwitch::kFirstBuild) == nullptr;
+  return kMultiSplit.IsOn(topology) && AllSupport(*topology, Feature::kClusterSettings);
 }
 
 void QueueSlots::Add(const Command& command, Args words, KeyPlace place) {

@@ -5,6 +5,7 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -63,7 +64,7 @@ StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
   const Topology* const topology = control_.cluster->topology();
   const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
   const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
-  if (primary != nullptr && primary->build >= 4) greeting.shard = shard;
+  if (primary != nullptr && Supports(*primary, Feature::kShardInGreeting)) greeting.shard = shard;
   if (!is_here_ || shard != router_.home()) return open_(shard, EncodeGreeting(greeting));
   auto [near, far] = loopback_.MakeStream();
   accept_(std::move(far), greeting);

@@ -15,6 +15,7 @@
 #include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/server_replication.h"
 #include "store/base/log.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -116,7 +117,7 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
 bool ServerOptions::MayShareEvents() const {
   const Topology* const topology = parts_.cluster->topology();
   return topology != nullptr && topology->Find(parts_.cluster->self()) != nullptr &&
-         NodeBefore(*topology, ClusterSwitch::kFirstBuild) == nullptr;
+         AllSupport(*topology, Feature::kClusterSettings);
 }
 
 /// Has the cluster agree on the letters. kNoJob: they are this node's own until that is possible.

@@ -11,7 +11,7 @@
 namespace cloakroom {
 
 // What is remembered of ended sessions, and the ops that move and erase it. No op makes such a
-// record: it follows from the end of the session. Builds before kFirstBuildForStores know none of
+// record: it follows from the end of the session. Builds without kSessionStores know none of
 // it.
 
 inline constexpr auto kOpSessionEnded = static_cast<OpKind>(76);

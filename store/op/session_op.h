@@ -28,9 +28,6 @@ inline constexpr auto kOpSessionPolicy = static_cast<OpKind>(71);
 inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
 inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
 
-/// The first build of a node that knows logouts, chosen tokens and the history. See kNodeBuild.
-inline constexpr uint32_t kFirstBuildForStores = 6;
-
 /// The name of no user. Its mark tells when all sessions of a namespace were revoked. It belongs to
 /// no slot: each shard has it.
 inline constexpr std::string_view kEveryUser = "";

@@ -221,7 +221,7 @@ class SessionTable {
   void set_serial(uint64_t serial) { serial_ = serial; }
 
   /// Whether there was a chosen token, a logged-out session or a history since the start. Builds
-  /// before kFirstBuildForStores cannot read those.
+  /// without kSessionStores cannot read those.
   [[nodiscard]] bool had_store_forms() const { return had_store_forms_; }
   void NoteStoreForm() { had_store_forms_ = true; }
 

@@ -159,7 +159,9 @@ class Shard {
   /// Sets how much memory the process has allocated outside the tables.
   void SetOutsideBytes(size_t bytes) { budget_.set_outside(bytes); }
   [[nodiscard]] MemoryBudget& budget() { return budget_; }
+  [[nodiscard]] const MemoryBudget& budget() const { return budget_; }
   [[nodiscard]] Evictor& evictor() { return evictor_; }
+  [[nodiscard]] const Evictor& evictor() const { return evictor_; }
   /// How long the sweep has worked at compressing and expanding values.
   [[nodiscard]] int64_t compressing_us() const { return compressing_us_; }
   /// Reads how much memory the tables use, and returns the budget.

@@ -7,6 +7,7 @@
 
 #include "redis_compat/cluster/script_exchange.h"
 #include "store/base/check.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

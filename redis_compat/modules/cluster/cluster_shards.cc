@@ -13,6 +13,7 @@
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_job.h"
 #include "store/base/format.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -53,11 +54,9 @@ Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args ar
   const bool is_on = absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.on));
   if (!is_on && !absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.off)))
     return Fail(Code::kInvalid, "Invalid value {}, must be {} or {}", args[3], rule.on, rule.off);
-  if (const Topology* const topology = cluster.topology(); topology != nullptr && is_on)
-    if (const TopologyNode* const old = NodeBefore(*topology, ClusterSwitch::kFirstBuild))
-      return Fail(Code::kUnavailable,
-                  "CLUSTER SET {} needs version 0.2.0 on all nodes: upgrade {}:{}", rule.word,
-                  old->host, old->port);
+  if (is_on)
+    TRY_VOID(CheckSupport(cluster.topology(), Feature::kClusterSettings,
+                          fmt::format("CLUSTER SET {} needs", rule.word)));
   return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
 

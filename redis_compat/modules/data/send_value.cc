@@ -11,6 +11,7 @@
 #include "redis_compat/modules/await_job.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 #include "store/collections/set_value.h"
 
 namespace cloakroom {
@@ -66,10 +67,8 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
     return Sent::kHere;
   }
   // These hold for two slots of one shard, too: where slots are must not matter to a client.
-  if (const TopologyNode* const old = NodeBefore(*topology, ValueOffer::kFirstBuild))
-    return Fail(Code::kVerbatim,
-                "CROSSSLOT Keys of two slots need version 0.2.0 on all nodes: upgrade {}:{}",
-                old->host, old->port);
+  TRY_VOID(CheckSupport(topology, Feature::kRenames, "CROSSSLOT Keys of two slots need",
+                        Code::kVerbatim));
   std::optional<std::string> ops = OpsToSend(ctx, args, *source, offer.way);
   if (!ops || ops->size() + args[1].size() + args[2].size() > ValueOffer::kBytesMax)
     return Fail(Code::kVerbatim,

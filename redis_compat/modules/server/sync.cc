@@ -12,6 +12,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 #include "store/cluster/slots/slot_rest.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -79,7 +80,7 @@ void SendOwnDump(CommandContext& ctx) {
 Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   const ClusterControl& cluster = *ctx.server.cluster;
   const Topology* const topology = cluster.topology();
-  if (topology != nullptr && NodeBefore(*topology, SlotRest::kFirstBuild) != nullptr)
+  if (topology != nullptr && !AllSupport(*topology, Feature::kSlotRest))
     return Fail(Code::kUnavailable,
                 "This backup needs all nodes upgraded. Use cloakroom-cli cluster backup");
   TRY(const bool may_begin, RestSlots(ctx));

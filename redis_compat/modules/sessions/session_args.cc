@@ -9,6 +9,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "store/cluster/topology/features.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
 #include "store/types/token.h"
@@ -331,13 +332,10 @@ SetSessionRequest ChangesOf(const SessionOptions& options) {
           .logout = options.has(kOptLogout)};
 }
 
-Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what) {
+Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs) {
   const ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster == nullptr || cluster->topology() == nullptr) return {};
-  if (const TopologyNode* const old = NodeBefore(*cluster->topology(), kFirstBuildForStores))
-    return Fail(Code::kUnavailable, "{} needs version 0.2.0 on all nodes: upgrade {}:{}", what,
-                old->host, old->port);
-  return {};
+  if (cluster == nullptr) return {};
+  return CheckSupport(cluster->topology(), Feature::kSessionStores, what_needs);
 }
 
 Result<void> CheckNamespace(std::string_view ns) {

@@ -101,9 +101,9 @@ struct SessionOptions {
 ///   precondition  the client has `rights`
 void ConfineToken(const CommandContext& ctx, ShownToken& token);
 
-/// Checks that all nodes of the cluster, if there is one, have kFirstBuildForStores.
+/// Checks that all nodes of the cluster, if there is one, have Feature::kSessionStores.
 ///   what  names what needs that
-[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what);
+[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs);
 
 /// What the options of SET or ROTATE change in a session, and on which condition.
 [[nodiscard]] SetSessionRequest ChangesOf(const SessionOptions& options);

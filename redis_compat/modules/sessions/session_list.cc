@@ -11,6 +11,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "store/cluster/topology/features.h"
 #include "store/types/policy.h"
 #include "store/types/token.h"
 #include "store/types/user.h"
@@ -26,10 +27,9 @@ bool MemoryIsFull(const CommandContext& ctx) {
 
 /// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
 Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
-  constexpr uint32_t kFirstBuild = 3;  // see kNodeBuild
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return {};
-  if (const TopologyNode* const old = NodeBefore(*cluster->topology(), kFirstBuild))
+  if (const TopologyNode* const old = NodeWithout(*cluster->topology(), Feature::kQuotas))
     return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
                 old->host);
   return {};
@@ -203,7 +203,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     TRY_VOID(SetPolicyItems(policy, items));
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
-    if (policy.history_ms != 0) TRY_VOID(CheckNodesKnow(ctx, "history"));
+    if (policy.history_ms != 0) TRY_VOID(CheckNodesKnow(ctx, "history needs"));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.dispatcher.shard().durability().has_journal())
       return Fail(

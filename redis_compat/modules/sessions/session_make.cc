@@ -144,7 +144,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   RotateRequest request;
   if (options.has(kOptTo)) {
     TRY_VOID(CheckOwnToken("TO", options.token));
-    TRY_VOID(CheckNodesKnow(ctx, "TO"));
+    TRY_VOID(CheckNodesKnow(ctx, "TO needs"));
     request.to = options.token;
   }
   request.changes = ChangesOf(options);

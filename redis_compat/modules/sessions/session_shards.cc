@@ -155,7 +155,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   if (!changes.deleted.empty() || !changes.meta.empty() || !changes.fields.empty())
     Add(merge, SessionMergeOp{found.key, 0, changes.deleted, changes.meta, changes.fields});
   if (!merge.empty() || changes.idle_ms || changes.abs_ms)
-    TRY_VOID(CheckNodesKnow(ctx_, "a login that changes the session"));
+    TRY_VOID(CheckNodesKnow(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
   goes_far_ = !request.to || request.to->key.slot() == SlotOf(user);
   // Nothing may be evicted for a login that cannot succeed.

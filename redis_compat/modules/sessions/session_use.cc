@@ -114,7 +114,7 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
                           kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields |
                               kOptNs | kOptIdle | kOptAbs | kOptLogout));
   const ShownToken token = TokenAt(ctx, args, 1, options.ns);
-  if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT"));
+  if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT needs"));
   const auto version =
       SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
   if (!version) return Refuse(ctx, version.error(), reply);

@@ -10,6 +10,7 @@
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/failover/votes.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -147,7 +148,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
   plan_.expects_more = attendance_.expects_more();
   if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, silent_ms)) {
-    const bool places = led_epoch_ != 0 && !AllKnowPlacement(next);
+    const bool places = led_epoch_ != 0 && !AllSupport(next, Feature::kPlacement);
     return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
   }
   // With a node that has just died, there would seem to be enough for a further shard.

@@ -7,6 +7,7 @@
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {

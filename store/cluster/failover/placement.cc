@@ -11,11 +11,11 @@
 #include "store/base/log.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr uint32_t kPlacementBuild = 4;
 constexpr size_t kLooksMax = 2048;  // pairs of a shard and a node that one call looks at
 constexpr size_t kHelpersMax = 8;   // nodes of third shards that are tried for an exchange
 
@@ -81,7 +81,7 @@ class Placer {
         silent_ms_(silent_ms),
         options_(options),
         rules_(ShardRules::Of(next)),
-        is_modern_(!options.only_free && AllKnowPlacement(next)),
+        is_modern_(!options.only_free && AllSupport(next, Feature::kPlacement)),
         repairs_(is_modern_ && MayMoveSlots(next)) {
     Gather();
   }
@@ -375,11 +375,6 @@ Place PlaceOf(const TopologyNode& node) {
   const uint64_t zone = HashBytes(node.zone, 0);
   const uint64_t machine = HashBytes(node.link_host.empty() ? node.host : node.link_host, zone);
   return {.zone = node.zone.empty() ? machine : zone, .machine = machine};
-}
-
-bool AllKnowPlacement(const Topology& topology) {
-  return std::ranges::all_of(
-      topology.nodes, [](const TopologyNode& node) { return node.build >= kPlacementBuild; });
 }
 
 Placing PlaceNodes(Topology& next, SilenceOf silent_ms, const PlacementOptions& options,

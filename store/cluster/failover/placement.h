@@ -19,9 +19,6 @@ struct Place {
 /// zone of its own.
 [[nodiscard]] Place PlaceOf(const TopologyNode& node);
 
-/// Whether all nodes know the rules of placement. Older builds would undo a repair.
-[[nodiscard]] bool AllKnowPlacement(const Topology& topology);
-
 /// Whether the node can have a replica that counts.
 [[nodiscard]] inline bool Serves(const TopologyNode& node) {
   return !node.witness && !node.leaves && !node.delayed;

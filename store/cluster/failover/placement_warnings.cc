@@ -7,6 +7,7 @@
 #include "store/base/format.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -39,7 +40,7 @@ class Review {
       if (Serves(node)) ++domain.nodes;
       if (HasNode(topology.voters, node.id)) ++domain.votes;
     }
-    if (!AllKnowPlacement(topology))
+    if (!AllSupport(topology, Feature::kPlacement))
       hindrance_ = "That is mended when all nodes have this version, and older ones are forgotten";
   }
 
@@ -141,7 +142,7 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedica
   const bool all_vote = std::ranges::none_of(topology.voters, [&](NodeId voter) {
     return IsSilent(silent_ms(voter)) && !IsLost(silent_ms(voter));
   });
-  if (can_move && all_vote && AllKnowPlacement(topology)) return;
+  if (can_move && all_vote && AllSupport(topology, Feature::kPlacement)) return;
   warnings.push_back(fmt::format(
       "The nodes of {} shards have most votes, so the cluster stops if they all do. Keep them "
       "running until other nodes, or a witness, have taken the votes",

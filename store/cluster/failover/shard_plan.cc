@@ -10,6 +10,7 @@
 #include "store/base/log.h"
 #include "store/base/number.h"
 #include "store/cluster/failover/placement.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -26,7 +27,7 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
 }
 
 /// Whether a node could not read a topology with several shards.
-bool HasOldNode(const Topology& topology) { return NodeBefore(topology, 1) != nullptr; }
+bool HasOldNode(const Topology& topology) { return !AllSupport(topology, Feature::kShards); }
 
 size_t Staying(const Topology& topology) {
   return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
@@ -79,7 +80,7 @@ bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
 /// one. Then the empty shards leave.
 bool Reprieve(Topology& next, SilenceOf silent_ms) {
   if (Staying(next) == next.shards.size()) return false;
-  if (AllKnowPlacement(next) && HasNodesForAnother(next, silent_ms))
+  if (AllSupport(next, Feature::kPlacement) && HasNodesForAnother(next, silent_ms))
     for (TopologyShard& shard : next.shards)
       if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
   const size_t replicas = ShardRules::Of(next).replication_factor();

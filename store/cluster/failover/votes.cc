@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "store/cluster/failover/placement.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -53,7 +54,7 @@ class VoterChoice {
   VoterChoice(const Topology& topology, NodeId self, SilenceOf silent_ms)
       : self_(self),
         wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted),
-        spreads_(AllKnowPlacement(topology)) {
+        spreads_(AllSupport(topology, Feature::kPlacement)) {
     for (const TopologyNode& node : topology.nodes) {
       const Place place = PlaceOf(node);
       all_.push_back({&node, silent_ms(node.id), {place.zone, place.machine, node.id}});

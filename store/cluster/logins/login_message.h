@@ -22,7 +22,7 @@ struct LoginMessage {
     kArrive = 1,  // make the session
     kRefuse = 2,  // end the session, and refuse its token from now on
     kReuse = 3,   // somebody has shown a token that the session had before
-    // For kFirstBuildForStores and later.
+    // With Feature::kSessionStores.
     kEnd = 4,     // a DESTROY has named a token whose heir is `next`: see HeirOf
     kRepeat = 5,  // tell of the session, if `next` has been rotated to `to`
   };
@@ -43,7 +43,7 @@ struct LoginMessage {
   std::optional<SessionCap> cap;
   std::string_view op{};  // a SessionPlaceOp, and perhaps a SessionMergeOp that is to follow
 
-  // kArrive, for kFirstBuildForStores and later: see ArrivalRequest. kRepeat has `to` and `user`.
+  // kArrive, with Feature::kSessionStores: see ArrivalRequest. kRepeat has `to` and `user`.
   std::optional<SessionKey> to{};
   bool is_login = true;
   bool knows_revocation = false;

@@ -6,6 +6,7 @@
 #include <set>
 #include <vector>
 
+#include "store/cluster/topology/features.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -65,7 +66,7 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
                 [now_us](const auto& each) { return now_us - each.second > kWantedUs; });
   std::erase_if(proposed_, [&next](const auto& each) { return each.second < next.version; });
   const SessionSpace& sessions = shard_.keys().sessions();
-  const bool all_know = NodeBefore(next, kFirstBuildForStores) == nullptr;
+  const bool all_know = AllSupport(next, Feature::kSessionStores);
   std::set<std::string> needed;
   for (const auto& [name, since_us] : wanted_us_) needed.insert(name);
   for (const std::string& ns : sessions.namespaces().with_strays())

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -23,7 +24,8 @@ ShardLogins::ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMemb
            .owns = [this](uint32_t slot) { return moves_.own()[slot]; },
            .settled = settled,
            .wound_down = [this] { member_.Consider(); },
-           .all_know_namespaces = [this] { return NodeBefore(*member_.topology(), 4) == nullptr; },
+           .all_know_namespaces =
+               [this] { return AllSupport(*member_.topology(), Feature::kNamespaceInLogin); },
            .admit = [this](std::string_view ns) { return Admit(ns); }}),
       arrivals_(
           shard,
@@ -63,7 +65,7 @@ void ShardLogins::OnTopologyChanged() {
   const SlotSet gained = KeySlotsOf(moves_.own() & ~before);
   if (is_new || gained.any()) cross_shard_.Begin(member_.shard(), epoch_, gained);
   cross_shard_.SendAgain();
-  all_answer_ = NodeBefore(*newest, 2) == nullptr;
+  all_answer_ = AllSupport(*newest, Feature::kUserChecks);
   checks_.OnTopologyChanged(epoch_);
   answers_.OnTopologyChanged(member_.shard(), OwnersNumber(*newest));
 }

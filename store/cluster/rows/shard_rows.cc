@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/topology/features.h"
+
 namespace cloakroom {
 
 ShardRows::ShardRows(Clock& clock, Shard& shard)
@@ -22,11 +24,8 @@ void ShardRows::EndCommand(uint64_t client) {
 void ShardRows::OnTopologyChanged(const Topology& newest) {
   if (std::exchange(cluster_, newest.cluster) != newest.cluster) inbox_.ForgetFence();
   refusal_.reset();
-  if (const TopologyNode* const old = NodeBefore(newest, kFirstBuild))
-    refusal_ = Fail(Code::kUnavailable,
-                    "ids, users and friendships need version 0.2.0 on all nodes: upgrade {}:{}",
-                    old->host, old->port)
-                   .value();
+  if (auto known = CheckSupport(&newest, Feature::kRows, "ids, users and friendships need"); !known)
+    refusal_ = known.error();
   if (std::exchange(context_.version, newest.version) == newest.version || !serves_) return;
   claims_.OnTopologyChanged();
   lookups_.OnTopologyChanged();

@@ -23,9 +23,6 @@ namespace cloakroom {
 /// with entries in the outboxes.
 class ShardRows {
  public:
-  /// See kNodeBuild.
-  static constexpr uint32_t kFirstBuild = 6;
-
   ShardRows(Clock& clock, Shard& shard);
   ShardRows(const ShardRows&) = delete;
   ShardRows& operator=(const ShardRows&) = delete;

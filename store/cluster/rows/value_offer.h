@@ -12,8 +12,6 @@ namespace cloakroom {
 
 /// A value that RENAME, COPY or SMOVE sends to a key of another shard.
 struct ValueOffer {
-  /// The first build that takes offers. See kNodeBuild.
-  static constexpr uint32_t kFirstBuild = 7;
   /// How large `ops` and the two keys may be together: a value of 2 MB, and usual names.
   static constexpr size_t kBytesMax = 2'010'000;
 

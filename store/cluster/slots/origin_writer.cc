@@ -6,17 +6,16 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr uint32_t kFirstBuildWithOrigin = 4;
-
 /// Whether all nodes know the op, and a recovery needs more than the data.
 bool NeedsOrigin(const Topology& topology) {
   const auto is_user = [](const auto& setting) { return setting.first.starts_with(kUserSetting); };
-  return NodeBefore(topology, kFirstBuildWithOrigin) == nullptr &&
+  return AllSupport(topology, Feature::kOriginOp) &&
          (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, is_user));
 }
 

@@ -7,12 +7,12 @@
 
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/ring/range_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr uint64_t kMemoryMibMax = uint64_t{1} << 23;  // more counts as this, so no share overflows
-constexpr uint32_t kFirstBuildWithRanges = 7;
 
 /// Rounds memory to one of eight steps for each doubling, so that small differences between
 /// machines move no slots.
@@ -63,7 +63,7 @@ std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Tr
     const ShardShares shares = SharesOf(topology, of_friends);
     // Older builds follow the ring. Shards with different plans would move too many slots.
     const Result<std::vector<SlotMove>> plan =
-        NodeBefore(topology, kFirstBuildWithRanges) == nullptr
+        AllSupport(topology, Feature::kSlotRanges)
             ? RangePlan(owners, shares.rounded, shares.exact)
             : RebalancePlan(owners, shares.rounded, kVirtualNodes, shares.exact);
     if (!plan) continue;

@@ -17,8 +17,6 @@ namespace cloakroom {
 /// node removes its setting when the tool has had time to ask the next one.
 class SlotRest {
  public:
-  /// The first build that lets slots rest. See kNodeBuild.
-  static constexpr uint32_t kFirstBuild = 7;
   /// How long slots rest after a file, beyond the time that the file has taken. The tool syncs it.
   static constexpr TimeMs kGraceMs = 10'000;
 

@@ -189,12 +189,6 @@ void SeparateFriendSlots(Topology& topology) {
     AppendFriendSpans(shard.transfer.slots, shard.transfer.slots);
 }
 
-const TopologyNode* NodeBefore(const Topology& topology, uint32_t build) {
-  const auto found = std::ranges::find_if(
-      topology.nodes, [build](const TopologyNode& node) { return node.build < build; });
-  return found == topology.nodes.end() ? nullptr : &*found;
-}
-
 uint64_t OwnersNumber(const Topology& topology) {
   std::string bytes;
   for (const SlotRange& range : topology.slots)

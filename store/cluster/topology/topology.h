@@ -22,19 +22,6 @@ inline constexpr NodeId kNoNode = 0;
 using ClusterId = uint64_t;
 inline constexpr ClusterId kNoCluster = 0;
 
-/// Tells which parts of this document, of the log and of the protocols a build knows.
-///   1  several shards, between which slots move
-///   2  messages about users with sessions in several shards; ops of any size in those about slots
-///   3  policies with quotas
-///   4  zones, addresses for other nodes, and nodes that avoid the primary's role
-///   5  lists and sorted sets
-///   6  ids, users and friendships; shards that are dedicated to friendships; chosen tokens,
-///   logouts
-///      and the history of sessions
-///   7  values that go to keys of other shards; scripts, key events and rules for clients that hold
-///      in the whole cluster
-inline constexpr uint32_t kNodeBuild = 7;
-
 /// The epochs of a shard begin here. So no epoch belongs to two shards, and the epoch of a record
 /// tells to which shard it belongs.
 [[nodiscard]] constexpr uint64_t FirstEpochOf(ShardId shard) { return uint64_t{shard} << 32 | 1; }
@@ -58,7 +45,7 @@ struct TopologyNode {
   bool witness = false;              // it votes, and has no replica of any shard
   bool leaves = false;               // it is to be removed once others do what it did
   bool delayed = false;              // its replicas stay behind, and none becomes the primary
-  uint32_t build = 0;                // see kNodeBuild
+  uint32_t build = 0;                // see features.h
   uint32_t memory_mib = 0;           // how much it has for data; 0: not known
   ShardId shard = kNoShard;          // whose replica it shall have; kNoShard: any
   std::string zone{};                // machines that may fail together; empty: not known
@@ -188,8 +175,6 @@ inline constexpr std::string_view kMovesSetting = "slots-move";
 [[nodiscard]] uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard);
 /// Fills Topology::friend_slots, if it is empty. No slot changes its owner or its transfer.
 void SeparateFriendSlots(Topology& topology);
-/// A node whose build is before `build`, or nullptr.
-[[nodiscard]] const TopologyNode* NodeBefore(const Topology& topology, uint32_t build);
 /// A number that names the owners of all key slots. Nodes that know the same owners have the same.
 /// It is never 0.
 [[nodiscard]] uint64_t OwnersNumber(const Topology& topology);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "redis_compat/script/sha1_text.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/manual_clock.h"
 
 namespace cloakroom {
@@ -198,7 +199,7 @@ TEST_F(ScriptExchangeTest, LoadedScriptsStayWhenTheMemoryIsFull) {
 }
 
 TEST_F(ScriptExchangeTest, NothingIsSentUntilTheLastOldNodeIsUpgraded) {
-  topology.nodes[2].build = ScriptExchange::kFirstBuild - 1;
+  topology.nodes[2].build = static_cast<uint32_t>(Feature::kSharedScripts) - 1;
   for (const auto& [id, node] : nodes) node->Learn(topology, id);
   posted = 0;
   EXPECT_EQ(nodes[2]->Flush(), kNoJob);

@@ -8,6 +8,7 @@
 
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/modules/all_modules.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/fake_cluster_control.h"
 #include "tests/support/harness.h"
 
@@ -38,7 +39,7 @@ class ShardForecastTest : public testing::Test {
     Topology& topology = cluster.known.emplace();
     for (const NodeId id : {cluster.id, NodeId{2}, NodeId{3}}) {
       topology.nodes.push_back({.id = id, .host = "n"});
-      topology.nodes.back().build = ClusterSwitch::kFirstBuild;
+      topology.nodes.back().build = static_cast<uint32_t>(Feature::kClusterSettings);
     }
     topology.shards.push_back({.id = 0});
     h.server.control.cluster = &cluster;

@@ -12,6 +12,7 @@
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/forwarding/transaction_plan.h"
 #include "redis_compat/modules/all_modules.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -31,7 +32,7 @@ class SplitTransactionTest : public testing::Test {
     RegisterAllModules(registry);
     for (const ShardId shard : {0U, 1U, 2U}) {
       topology.nodes.push_back({.id = shard + 1, .host = "n"});
-      topology.nodes.back().build = ClusterSwitch::kFirstBuild;
+      topology.nodes.back().build = static_cast<uint32_t>(Feature::kClusterSettings);
       topology.shards.push_back(
           {.id = shard, .primary = shard + 1, .replicas = {{.node = shard + 1}}});
     }

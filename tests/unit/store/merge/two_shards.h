@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {

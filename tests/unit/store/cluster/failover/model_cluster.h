@@ -15,6 +15,7 @@
 #include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/failover/votes.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/seeded_random.h"
 
 namespace cloakroom {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/topology/features.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/store/cluster/failover/model_cluster.h"
 

@@ -18,6 +18,7 @@
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/ring/range_plan.h"
 #include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/topology_document.h"
 #include "tests/support/seeded_random.h"
 

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {

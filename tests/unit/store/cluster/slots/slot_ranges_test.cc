@@ -11,6 +11,7 @@
 
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/topology/features.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/seeds.h"
 

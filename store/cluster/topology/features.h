@@ -1,0 +1,57 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/cluster/topology/topology.h"
+
+namespace cloakroom {
+
+/// The build that this node announces in the topology.
+inline constexpr uint32_t kNodeBuild = 7;
+
+/// Ops, messages and settings that older nodes do not know. The value is the first build that does.
+enum class Feature : uint8_t {
+  kShards = 1,
+  kUserChecks = 2,  // caps and AUTHAT across shards
+  kQuotas = 3,
+  // Version 0.2.0.
+  kPlacement = 4,  // zones, and nodes that avoid the primary's role
+  kShardInGreeting = 4,
+  kNamespaceInLogin = 4,
+  kOriginOp = 4,
+  kSequences = 5,      // lists and sorted sets
+  kRows = 6,           // ids, users, friendships and dedicated shards
+  kSessionStores = 6,  // LOGOUT, ROTATE TO and the history
+  kRenames = 7,
+  kSharedScripts = 7,
+  kClusterSettings = 7,  // also relayed key events and the forecast of refusals
+  kSlotRanges = 7,
+  kSlotRest = 7,
+};
+
+[[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {
+  return node.build >= static_cast<uint32_t>(feature);
+}
+/// The first node that lacks `feature`, or nullptr.
+[[nodiscard]] inline const TopologyNode* NodeWithout(const Topology& topology, Feature feature) {
+  const auto found = std::ranges::find_if(
+      topology.nodes, [feature](const TopologyNode& node) { return !Supports(node, feature); });
+  return found == topology.nodes.end() ? nullptr : &*found;
+}
+[[nodiscard]] inline bool AllSupport(const Topology& topology, Feature feature) {
+  return NodeWithout(topology, feature) == nullptr;
+}
+/// Fails with the node to upgrade. `what_needs` starts the message. Without a topology it succeeds.
+[[nodiscard]] inline Result<void> CheckSupport(const Topology* topology, Feature feature,
+                                               std::string_view what_needs,
+                                               Code code = Code::kUnavailable) {
+  const TopologyNode* const old = topology == nullptr ? nullptr : NodeWithout(*topology, feature);
+  if (old == nullptr) return {};
+  return Fail(code, "{} version 0.2.0 on all nodes: upgrade {}:{}", what_needs, old->host,
+              old->port);
+}
+
+}  // namespace cloakroom
