@@ -22,7 +22,7 @@ class PrimaryChannel;
 /// How long a request waits for a primary.
 inline constexpr TimeMs kPrimaryWaitMs = 5000;
 
-/// What all channels of a node share. Forwarding owns it.
+/// What all channels of a node share. ClientRoutes owns it.
 struct ChannelContext {
   struct Counters {
     uint64_t forwarded = 0;  // requests

@@ -16,7 +16,11 @@ namespace {
 
 using Kind = SlotRouter::Route::Kind;
 
-bool Writes(const CommandSpec& spec) { return (spec.flags & kWrite) != 0; }
+/// Suspends the client until at most `unanswered` of its requests are in flight.
+Forwarder::Verdict AwaitReplies(Connection& connection, size_t unanswered = 0) {
+  connection.route->order().ContinueAt(unanswered);
+  return Forwarder::Verdict::kWait;
+}
 
 /// Whether the command goes to the owner of `to.slot`.
 bool HasSlot(SlotRouter::Route to) { return to.kind == Kind::kSlot || to.kind == Kind::kSends; }
@@ -33,48 +37,20 @@ Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
                        ServerControl& control, const Settings& settings, Open open,
                        Primaries::Accept accept, Primaries::Keeps keeps)
     : clock_(env.clock),
-      scheduler_(env.scheduler),
       turn_(turn),
       dispatcher_(dispatcher),
       control_(control),
       settings_(settings),
-      retry_timer_(env.scheduler.MakeTimer([this] {
-        retry_due_ = false;
-        Retry();
-      })),
       primaries_(env.clock, env.scheduler, dispatcher.shard(), control, router_, std::move(open),
                  std::move(accept), std::move(keeps)),
-      gatherer_(env.clock, env.random, dispatcher.registry(), control, router_, primaries_),
-      channels_{.clock = env.clock,
-                .shard = dispatcher.shard(),
-                .turn = turn,
-                .router = router_,
-                .primaries = primaries_,
-                .await_primary = std::bind_front(&Forwarding::AwaitPrimary, this),
-                .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
-                  return connection.route->To(shard);
-                },
-                .conclude =
-                    [this](Connection& connection, const Gathering& last) {
-                      return gatherer_.Conclude(*connection.route, last);
-                    }} {
+      routes_(env, turn, dispatcher, control, router_, primaries_) {
   PrimaryChanged(router_.home(), false);
 }
 
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   primaries_.OnPrimaryChanged(shard, is_here);
-  if (is_here)
-    ForEachChannelTo(router_.home(), [this](PrimaryChannel& channel) {
-      primaries_.CheckOwnWrite(channel.last_write());
-    });
-  changed_us_ = clock_.MonotonicUs();
   TellTurn();
-  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
-    channel.PrimaryChanged();
-    late_shards_.insert(shard);
-  });
-  retry_due_ = false;  // the next attempt is due sooner than before
-  Retry();
+  routes_.OnPrimaryChanged(shard, is_here);
 }
 
 /// Tells the turn which slots this node serves, and whether it must ask about requests at all.
@@ -84,24 +60,6 @@ void Forwarding::TellTurn() {
   for (uint32_t slot = 0; held_ != nullptr && slot < kAllSlotCount; ++slot)
     owned_[slot] = router_.OwnerOf(slot) == router_.own();
   if (!is_here() || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
-}
-
-void Forwarding::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit) {
-  for (const auto& [id, route] : routes_)
-    if (PrimaryChannel* const channel = route->Find(shard)) visit(*channel);
-}
-
-/// Notes which clients may have lost their last write to a shard that has just gone.
-void Forwarding::CheckWritesToGone(ShardId shard) {
-  control_.clients.ForEach([&](ClientState& client) {
-    const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
-    if (shard != primaries_.led_shard() || !has_written || client.is_forwarded) return;
-    primaries_.TakeOwnWrites(client, shard, RouteOf(*client.connection).To(shard).last_write());
-    client.written = 0;
-  });
-  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
-    primaries_.CheckWriteToGone(shard, channel.last_write());
-  });
 }
 
 bool Forwarding::Admit(ClientGreeting& greeting) const {
@@ -115,69 +73,10 @@ void Forwarding::TopologyChanged() {
   const ClusterControl* const cluster = control_.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return;
   const ShardId home = router_.home();
-  if (router_.Learn(*cluster->topology(), cluster->self())) changed_us_ = clock_.MonotonicUs();
+  const bool slots_moved = router_.Learn(*cluster->topology(), cluster->self());
   if (router_.home() != home) primaries_.OnHomeChanged();
-  for (const ShardId shard : primaries_.OnTopologyChanged(*cluster->topology()))
-    CheckWritesToGone(shard);
+  routes_.OnTopologyChanged(*cluster->topology(), slots_moved);
   TellTurn();
-  retry_due_ = false;
-  Retry();
-}
-
-void Forwarding::LinkIsUp() { Retry(); }
-
-/// Opens the channels that wait for a primary. Gives up those that have waited for too long, and
-/// the primary before this one if it has not taken its leave in time.
-void Forwarding::Retry() {
-  for (PrimaryChannel* const channel : std::exchange(waiting_, {})) {
-    if (channel->WaitedUs() >= kPrimaryWaitMs * 1000 || !primaries_.has_cluster())
-      channel->GiveUp();
-    else if (!channel->Reopen())
-      waiting_.push_back(channel);
-  }
-  std::erase_if(late_shards_, [this](ShardId shard) {
-    if (primaries_.SinceChangeUs(shard) < kFarewellMs * 1000) return false;
-    ForEachChannelTo(shard, [](PrimaryChannel& channel) { channel.EndLate(); });
-    return true;
-  });
-  if (std::exchange(holds_paused_, false)) turn_.ResumePaused();
-  if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
-  if (!channels_.flushing.empty()) scheduler_.RequestTurn();
-}
-
-void Forwarding::RetrySoon() {
-  if (std::exchange(retry_due_, true)) return;
-  // The next primary refuses clients until it has its lease.
-  const bool takes_over = clock_.MonotonicUs() - changed_us_ < kTakeOverMs * 1000;
-  retry_timer_->Start(takes_over ? kRetrySoonMs : kRetryMs);
-}
-
-void Forwarding::AwaitPrimary(PrimaryChannel& channel) {
-  waiting_.push_back(&channel);
-  // The owner of a slot may have ended the channel because the slot has just moved.
-  if (router_.has_many()) changed_us_ = clock_.MonotonicUs();
-  RetrySoon();
-}
-
-ClientRoute& Forwarding::RouteOf(Connection& connection) {
-  if (connection.route == nullptr) {
-    auto route = std::make_unique<ClientRoute>(channels_, connection);
-    connection.route = route.get();
-    routes_.emplace(connection.client.id, std::move(route));
-  }
-  return *connection.route;
-}
-
-void Forwarding::Leave(Connection& connection) {
-  const ClientRoute* const route = std::exchange(connection.route, nullptr);
-  const auto is_its = [route](const PrimaryChannel* channel) {
-    return std::any_of(route->channels().begin(), route->channels().end(),
-                       [channel](const auto& each) { return each.get() == channel; });
-  };
-  std::erase_if(channels_.flushing, is_its);
-  std::erase_if(waiting_, is_its);
-  std::erase_if(channels_.held_up, is_its);
-  routes_.erase(connection.client.id);
 }
 
 Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* command, Args words,
@@ -185,10 +84,8 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
     dispatcher_.gate().SetMisroute({});
-  if (client.blocking >= Blocking::kForwarded) [[unlikely]] {
-    connection.route->order().ContinueAt(0);
-    return Verdict::kWait;
-  }
+  if (client.blocking >= Blocking::kForwarded) [[unlikely]]
+    return AwaitReplies(connection);
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
@@ -233,7 +130,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
 /// wait are refused.
 Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Command& command) {
   const int64_t now_us = clock_.MonotonicUs();
-  if (blind_us_ == 0 || now_us - blind_us_ > (kPrimaryWaitMs + 3 * kRetryMs) * 1000)
+  if (blind_us_ == 0 || now_us - blind_us_ > (kPrimaryWaitMs + 3 * ClientRoutes::kRetryMs) * 1000)
     blind_us_ = now_us;
   if (now_us - blind_us_ >= kPrimaryWaitMs * 1000)
     return Refuse(
@@ -241,8 +138,7 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
         std::string(primaries_.has_cluster() ? "CLUSTERDOWN No other node has told this one the "
                                                "topology: the command was not executed"
                                              : Primaries::kNoClusterError));
-  holds_paused_ = true;
-  RetrySoon();
+  routes_.WakePausedSoon();
   return Verdict::kPaused;
 }
 
@@ -274,24 +170,21 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
                                           std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
-  ClientRoute& route = RouteOf(connection);
+  ClientRoute& route = routes_.Of(connection);
   const bool blocks = (spec.flags & kBlocking) != 0;
   if (!route.order().Admit(/*alone=*/blocks || to.kind == Kind::kSends)) return Verdict::kWait;
   PrimaryChannel& channel = route.To(shard);
-  if (channel.full()) [[unlikely]] {
-    route.order().ContinueAt(route.order().unanswered() / 2);
-    return Verdict::kWait;
-  }
+  if (channel.full()) [[unlikely]]
+    return AwaitReplies(connection, route.order().unanswered() / 2);
   if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
   const ForwardedRequests::Request request{
-      .silent = !WantsReply(connection.client),
+      .silent = Count(connection.client, command),
       .repeatable = IsRepeatable(spec),
       .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
   if (blocks) [[unlikely]]
     channel.ForwardBlocking(spec, words, request);
   else
     channel.Forward(bytes, request);
-  Count(connection.client, command);
   return Verdict::kForwarded;
 }
 
@@ -329,10 +222,7 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
 Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* command,
                                         bool for_primary) {
   if (ClientRoute* const route = connection.route) {
-    if (!route->order().idle()) {
-      route->order().ContinueAt(0);
-      return Verdict::kWait;
-    }
+    if (!route->order().idle()) return AwaitReplies(connection);
     for (const auto& channel : route->channels()) channel->BeforeHere(command);
   }
   connection.client.queues_for_primary = for_primary;
@@ -346,77 +236,39 @@ bool Forwarding::IsPaused(bool repeatable) const {
   return mode == PauseMode::kAll || (mode == PauseMode::kWrite && !repeatable);
 }
 
-/// Whether the client gets the reply to its next request: see CLIENT REPLY.
-bool Forwarding::WantsReply(ClientState& client) {
-  if (client.reply_mode == ReplyMode::kOn) [[likely]]
-    return true;
-  if (client.reply_mode != ReplyMode::kOff) client.reply_mode = ReplyMode::kOn;
-  return false;
-}
-
-void Forwarding::Count(ClientState& client, const Command& command) {
-  ++channels_.counters.forwarded;
+/// Accounts for a request that is forwarded. Returns whether CLIENT REPLY suppresses its reply.
+bool Forwarding::Count(ClientState& client, const Command& command) {
+  ++routes_.counters().forwarded;
   client.awaited_job = 0;  // a job that was begun here, before the slot has moved
   ++client.commands;
   client.last_active_ms = dispatcher_.shard().steady();
   client.last_command = command.full_name;
+  return client.reply_mode == ReplyMode::kOff ||
+         std::exchange(client.reply_mode, ReplyMode::kOn) != ReplyMode::kOn;
 }
 
 bool Forwarding::EndTurn() {
-  // A channel may hand requests on to others.
-  for (size_t i = 0; i < channels_.flushing.size(); ++i) channels_.flushing[i]->Flush();
-  channels_.flushing.clear();
-  if (!channels_.held_up.empty())
-    std::erase_if(channels_.held_up, [](PrimaryChannel* channel) { return channel->ReadOn(); });
-  if (is_here() && !router_.has_many() && turn_.forwards()) [[unlikely]]
-    LeaveIdle();
+  routes_.Flush();
+  if (is_here() && !router_.has_many() && turn_.forwards() && routes_.EndIdle()) [[unlikely]] {
+    turn_.SetForwarder(nullptr);
+    if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
+    control_.clients.ForEach([](ClientState& client) { client.queues_for_primary = false; });
+  }
   return primaries_.loopback().due();
 }
 
-/// Called on the primary of a single shard until it has answered all requests that were forwarded
-/// before.
-void Forwarding::LeaveIdle() {
-  constexpr size_t kFewRoutes = 16;
-  constexpr int64_t kUsARoute = 20;  // those of blocked clients may be many, and stay for long
-  const int64_t now_us = clock_.MonotonicUs();
-  if (routes_.size() > kFewRoutes && now_us < leave_us_) return;
-  std::erase_if(routes_, [](const auto& each) {
-    const bool ends = std::all_of(each.second->channels().begin(), each.second->channels().end(),
-                                  [](const auto& channel) { return channel->EndIfIdle(); });
-    if (ends) each.second->Detach();
-    return ends;
-  });
-  leave_us_ = now_us + kUsARoute * static_cast<int64_t>(routes_.size());
-  if (!routes_.empty()) return;
-  turn_.SetForwarder(nullptr);
-  if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
-  control_.clients.ForEach([](ClientState& client) { client.queues_for_primary = false; });
-}
-
-// Requests in a cluster of several shards
-
-bool Forwarding::IsHeld(uint32_t slot) const {
-  const SlotSet* const held = control_.cluster->held_slots();
-  return held != nullptr && (*held)[slot];
-}
-
-bool Forwarding::AnyHeld() const {
-  const SlotSet* const held = control_.cluster->held_slots();
-  return held != nullptr && held->any();
-}
-
 /// Has the next command answer an error.
-void Forwarding::Misroute(std::string error) {
+Forwarding::Verdict Forwarding::Misroute(std::string error) {
   dispatcher_.gate().SetMisroute(std::move(error));
   misroutes_ = true;
+  return Verdict::kHere;
 }
 
 /// Has a command answer an error, after the replies to the requests before it.
 Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* command,
                                        std::string error) {
   const Verdict verdict = RunHere(connection, command, false);
-  if (verdict == Verdict::kHere) Misroute(std::move(error));
-  return verdict;
+  return verdict == Verdict::kHere ? Misroute(std::move(error)) : verdict;
 }
 
 Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command& command,
@@ -443,31 +295,25 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     // A later request must not overtake one that goes after a slot that has moved, or one that
     // brings the text of its script.
     if (!is_idle && (route->moves() != router_.moves() ||
-                     MayLackScript(control_.cluster->scripts(), spec, words))) {
-      route->order().ContinueAt(0);
-      return Verdict::kWait;
-    }
+                     MayLackScript(control_.cluster->scripts(), spec, words)))
+      return AwaitReplies(connection);
     if (is_idle && is_here() && shard == router_.own()) {
       if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
       connection.client.queues_for_primary = false;
       return Verdict::kHere;
     }
-    RouteOf(connection).NoteMoves(router_.moves());
+    routes_.Of(connection).NoteMoves(router_.moves());
     return ForwardTo(connection, shard, command, words, to, bytes);
   }
   if (to.ObstacleFor(false) != Obstacle::kNone)
     return Refuse(connection, &command, std::string(kCrossSlot));
-  if (!is_idle) {
-    route->order().ContinueAt(0);
-    return Verdict::kWait;
-  }
+  if (!is_idle) return AwaitReplies(connection);
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
-  const bool silent = !WantsReply(connection.client);
+  const bool silent = Count(connection.client, command);
   if (to.kind == Kind::kAll)
-    gatherer_.AskAll(RouteOf(connection), command, words, silent);
+    routes_.gatherer().AskAll(routes_.Of(connection), command, words, silent);
   else
-    gatherer_.AskByKeys(RouteOf(connection), command, words, silent);
-  Count(connection.client, command);
+    routes_.gatherer().AskByKeys(routes_.Of(connection), command, words, silent);
   return Verdict::kForwarded;
 }
 
@@ -485,8 +331,7 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
   const bool is_due = owner->primary == control_.cluster->self() && !is_here();
   if (owner->primary != kNoNode && !is_due) return false;
   if (primaries_.SinceChangeUs(owner->id) >= kAwareWaitMs * 1000) return false;
-  holds_paused_ = true;
-  RetrySoon();
+  routes_.WakePausedSoon();
   return true;
 }
 
@@ -507,31 +352,23 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
     const TransactionPlan plan = PlanOf(connection);
     std::string error = plan.BoundError();
-    if (error.empty()) return TakeBoundSlots(client, plan.slots());
-    Misroute(std::move(error));
-    return Verdict::kHere;
+    return error.empty() ? TakeBoundSlots(client, plan.slots()) : Misroute(std::move(error));
   }
   if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   // A node that asks all shards first asks each for the owners. This one has asked only here.
   const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&
                              client.takes_write_marks && client.last_command != "cluster|owners";
-  if (misses_shards) {
-    Misroute(std::string(Gathering::kAskAll));
-    return Verdict::kHere;
-  }
-  if (to.kind == Kind::kAll && Writes(spec) && AnyHeld()) return Verdict::kPaused;
+  if (misses_shards) return Misroute(std::string(Gathering::kAskAll));
+  if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
   if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
-  if (to.ObstacleFor(!client.is_forwarded) != Obstacle::kNone) {
-    Misroute(std::string(kCrossSlot));
-  } else if (to.kind != Kind::kSplit) {
-    return TakeBoundSlots(client, {&to.slot, 1});
-  } else if (!router_.HasAllSlots(router_.own()) || AnyHeld()) {
-    // A node sends such a command whole only if it has not heard of the second shard yet.
-    Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
-  }
-  return Verdict::kHere;
+  if (to.ObstacleFor(!client.is_forwarded) != Obstacle::kNone)
+    return Misroute(std::string(kCrossSlot));
+  if (to.kind != Kind::kSplit) return TakeBoundSlots(client, {&to.slot, 1});
+  // A node sends such a command whole only if it has not heard of the second shard yet.
+  if (router_.HasAllSlots(router_.own()) && !AnyHeld()) return Verdict::kHere;
+  return Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
 }
 
 /// Decides about a request of TakeBound that needs all of `slots`.
@@ -541,12 +378,9 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
     if (router_.OwnerOf(slot) == router_.own()) continue;
     client.awaited_job = 0;  // it has had no effect: see HasBegun
     if (client.is_forwarded) return Verdict::kElsewhere;
-    Misroute(MovedTo(client, slot, *control_.cluster).message);
-    return Verdict::kHere;
+    return Misroute(MovedTo(client, slot, *control_.cluster).message);
   }
-  // On a replica the dispatcher decides.
-  const bool waits =
-      is_here() && std::ranges::any_of(slots, std::bind_front(&Forwarding::IsHeld, this));
+  const bool waits = std::ranges::any_of(slots, std::bind_front(&Forwarding::IsHeld, this));
   return waits ? Verdict::kPaused : Verdict::kHere;
 }
 
@@ -578,19 +412,16 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
     return RunHere(connection, &command, false);
   }
   if (IsPaused(plan.repeatable())) return Verdict::kPaused;
-  ClientRoute& route = RouteOf(connection);
-  if (!route.order().idle() || !route.order().Admit(/*alone=*/plan.db() >= 0)) {
-    route.order().ContinueAt(0);
-    return Verdict::kWait;
-  }
+  ClientRoute& route = routes_.Of(connection);
+  if (!route.order().idle() || !route.order().Admit(/*alone=*/plan.db() >= 0))
+    return AwaitReplies(connection);
   route.NoteMoves(router_.moves());
-  const bool silent = !WantsReply(client);
+  const bool silent = Count(client, command);
   if (way == Way::kSplit)
-    gatherer_.AskByShards(route, client, settings_.databases, silent);
+    routes_.gatherer().AskByShards(route, client, settings_.databases, silent);
   else
     route.To(shard).ForwardQueue(
         {.db = plan.db(), .silent = silent, .repeatable = plan.repeatable(), .slot = plan.slot()});
-  Count(client, command);
   dispatcher_.Forget(client);
   return Verdict::kForwarded;
 }

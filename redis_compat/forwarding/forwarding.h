@@ -1,14 +1,9 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <vector>
 
 #include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/connection.h"
@@ -18,11 +13,8 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
 #include "redis_compat/dispatch/dispatcher.h"
-#include "redis_compat/forwarding/channel_context.h"
-#include "redis_compat/forwarding/client_route.h"
-#include "redis_compat/forwarding/gatherer.h"
+#include "redis_compat/forwarding/client_routes.h"
 #include "redis_compat/forwarding/primaries.h"
-#include "redis_compat/forwarding/primary_channel.h"
 #include "redis_compat/forwarding/slot_router.h"
 #include "redis_compat/forwarding/transaction_plan.h"
 
@@ -36,21 +28,11 @@ namespace cloakroom {
 /// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction, or each
 /// shard its part. The primary watches keys for the client. If the channel is lost, the next EXEC
 /// answers a null.
-///
-/// A blocking command is forwarded alone: after the replies before it, and before any other
-/// request.
-///
-/// While there is no primary, requests wait. When there is one again, it gets those that were
-/// surely not executed, and those that only read. The others are answered with UNCERTAIN.
 class Forwarding final : public Forwarder {
  public:
   using Open = Primaries::Open;
 
-  static constexpr TimeMs kRetryMs = 100;       // between two attempts to open channels
-  static constexpr TimeMs kRetrySoonMs = 2;     // the same while the next primary is taking over
-  static constexpr TimeMs kTakeOverMs = 500;    // how long that may last
-  static constexpr TimeMs kAwareWaitMs = 2000;  // how long a cluster-aware client waits for one
-  static constexpr TimeMs kFarewellMs = 200;    // for the last replies of the primary before
+  static constexpr TimeMs kAwareWaitMs = 2000;  // a cluster-aware client's wait for a primary
 
   /// At first, another node is taken for the primary.
   Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
@@ -66,13 +48,13 @@ class Forwarding final : public Forwarder {
   /// Called when the topology is another one.
   void TopologyChanged();
   /// Called when a channel can be opened again, as after a link was lost.
-  void LinkIsUp();
+  void LinkIsUp() { routes_.Retry(); }
   /// Whether this node is the primary that a channel is meant for. If so, notes in the greeting
   /// whether the client's last write is lost.
   [[nodiscard]] bool Admit(ClientGreeting& greeting) const;
   [[nodiscard]] bool is_here() const { return primaries_.is_here(); }
   [[nodiscard]] const SlotRouter& router() const { return router_; }
-  [[nodiscard]] const ChannelContext::Counters& counters() const { return channels_.counters; }
+  [[nodiscard]] const ChannelContext::Counters& counters() { return routes_.counters(); }
 
   // For the turn and the server.
 
@@ -84,13 +66,10 @@ class Forwarding final : public Forwarder {
   /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
   [[nodiscard]] bool EndTurn();
   /// Ends the channel of a connection that is about to be destroyed.
-  void Leave(Connection& connection);
+  void Leave(Connection& connection) { routes_.Leave(connection); }
 
  private:
   void TellTurn();
-  void ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit);
-  void CheckWritesToGone(ShardId shard);
-  void AwaitPrimary(PrimaryChannel& channel);
   [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
   [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
                                 Args words) const;
@@ -113,40 +92,23 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
                                   Args words, SlotRouter::Route to, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
-  void Misroute(std::string error);
+  [[nodiscard]] Verdict Misroute(std::string error);
   [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                    const KeyRef& first_key);
-  [[nodiscard]] bool IsHeld(uint32_t slot) const;
-  [[nodiscard]] bool AnyHeld() const;
-  [[nodiscard]] ClientRoute& RouteOf(Connection& connection);
-  [[nodiscard]] static bool WantsReply(ClientState& client);
+  [[nodiscard]] bool IsHeld(uint32_t slot) const { return held_ != nullptr && (*held_)[slot]; }
+  [[nodiscard]] bool AnyHeld() const { return held_ != nullptr && held_->any(); }
   [[nodiscard]] bool IsPaused(bool repeatable) const;
-  void Count(ClientState& client, const Command& command);
-  void Retry();
-  void RetrySoon();
-  void LeaveIdle();
+  [[nodiscard]] bool Count(ClientState& client, const Command& command);
 
   Clock& clock_;
-  Scheduler& scheduler_;
   Turn& turn_;
   Dispatcher& dispatcher_;
   ServerControl& control_;
   const Settings& settings_;
-  std::unique_ptr<Timer> retry_timer_;
-
   SlotRouter router_;
   Primaries primaries_;
-  Gatherer gatherer_;
-  std::set<ShardId> late_shards_;  // whose former primaries may still send replies
-  bool holds_paused_ = false;      // a paused client waits for a primary or for the topology
-  bool retry_due_ = false;         // whether retry_timer_ runs
-  int64_t changed_us_ = 0;         // when a primary or the owner of a slot changed last
-  int64_t blind_us_ = 0;           // since when requests wait for the topology
-  int64_t leave_us_ = 0;           // when LeaveIdle is due
-
-  ChannelContext channels_;
-  std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id
-  std::vector<PrimaryChannel*> waiting_;  // wait for a primary, or for the owner of a slot
+  ClientRoutes routes_;
+  int64_t blind_us_ = 0;  // since when requests wait for the topology
 };
 
 }  // namespace cloakroom

@@ -57,7 +57,7 @@ class PrimaryChannel final : public StreamEvents {
   /// Called before a request is executed here. All before it are answered.
   void BeforeHere(const Command* command);
 
-  // For the rest of Forwarding.
+  // For ClientRoutes.
 
   /// Sends what is to be sent, and opens the stream if necessary.
   void Flush();

@@ -54,7 +54,7 @@ TEST_F(ForwardingLossTest, AReadIsSentAgain) {
   Break();
   Settle();
   EXPECT_EQ(peer->Take(), "");
-  Pass(Forwarding::kRetryMs);
+  Pass(ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), "$1\r\n1\r\n:1\r\n");
 }
 
@@ -115,7 +115,7 @@ TEST_F(ForwardingLossTest, AServerThatStopsLeavesNothingUncertain) {
   nodes[0]->server->Stop();
   EXPECT_EQ(Ask(peer, "INCR k\r\n"), "");
   SetPrimary(2);
-  Pass(Forwarding::kRetryMs);
+  Pass(ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), ":1\r\n");
 }
 
@@ -128,7 +128,7 @@ TEST_F(ForwardingLossTest, APrimaryThatIsSilentIsGivenUp) {
   SetPrimary(2);
   Settle();
   EXPECT_EQ(peer->Take(), "");
-  Pass(Forwarding::kFarewellMs + Forwarding::kRetryMs);
+  Pass(ClientRoutes::kFarewellMs + ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), "$-1\r\n" + std::string(kUncertain));
   EXPECT_EQ(Ask(peer, "INCR k\r\n"), ":1\r\n");
 }
@@ -140,10 +140,10 @@ TEST_F(ForwardingLossTest, ANodeThatIsNotThePrimaryYetIsAskedAgain) {
   nodes[1]->server->PrimaryChanged(false);
   const SimPeerPtr peer = Connect(1);
   EXPECT_EQ(Ask(peer, "INCR k\r\n"), "");
-  Pass(2 * Forwarding::kRetryMs);
+  Pass(2 * ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), "");
   nodes[2]->server->PrimaryChanged(true);
-  Pass(2 * Forwarding::kRetryMs);
+  Pass(2 * ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), ":1\r\n");
 }
 
@@ -154,7 +154,7 @@ TEST_F(ForwardingLossTest, RequestsWaitForAPrimary) {
   Pass(kPrimaryWaitMs / 2);
   EXPECT_EQ(peer->Take(), "");
   SetPrimary(2);
-  Pass(Forwarding::kRetryMs);
+  Pass(ClientRoutes::kRetryMs);
   EXPECT_EQ(peer->Take(), ":1\r\n+PONG\r\n");
 }
 
@@ -284,7 +284,7 @@ TEST_F(ForwardingLossTest, APrimaryThatHandsItsRoleOverStillAnswers) {
 
 // A client must not wait for longer because its channel has ended before this node knew why.
 TEST_F(ForwardingLossTest, RequestsFollowTheRoleAtOnce) {
-  Pass(Forwarding::kTakeOverMs);
+  Pass(ClientRoutes::kTakeOverMs);
   AskPrimary("CLIENT PAUSE 100000 ALL\r\n");
   const SimPeerPtr peer = Connect(1);
   EXPECT_EQ(Ask(peer, "GET k\r\n"), "");
@@ -303,7 +303,7 @@ TEST_F(ForwardingLossTest, ANodeWithoutAClusterSaysSo) {
   control.known.reset();
   const SimPeerPtr peer = Connect(1);
   peer->Send("GET k\r\n");
-  Pass(Forwarding::kRetryMs);
+  Pass(ClientRoutes::kRetryMs);
   EXPECT_TRUE(peer->Take().starts_with("-CLUSTERDOWN This node belongs to no cluster yet"));
 }
 

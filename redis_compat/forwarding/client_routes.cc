@@ -1,0 +1,138 @@
+#include "redis_compat/forwarding/client_routes.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+namespace cloakroom {
+
+ClientRoutes::ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
+                           ServerControl& control, const SlotRouter& router, Primaries& primaries)
+    : scheduler_(env.scheduler),
+      control_(control),
+      primaries_(primaries),
+      retry_timer_(env.scheduler.MakeTimer([this] { Retry(); })),
+      gatherer_(env.clock, env.random, dispatcher.registry(), control, router, primaries_),
+      context_{.clock = env.clock,
+               .shard = dispatcher.shard(),
+               .turn = turn,
+               .router = router,
+               .primaries = primaries_,
+               .await_primary = std::bind_front(&ClientRoutes::AwaitPrimary, this),
+               .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
+                 return connection.route->To(shard);
+               },
+               .conclude =
+                   [this](Connection& connection, const Gathering& last) {
+                     return gatherer_.Conclude(*connection.route, last);
+                   }} {}
+
+void ClientRoutes::OnPrimaryChanged(ShardId shard, bool is_here) {
+  if (is_here)
+    ForEachChannelTo(context_.router.home(), [this](PrimaryChannel& channel) {
+      primaries_.CheckOwnWrite(channel.last_write());
+    });
+  changed_us_ = context_.clock.MonotonicUs();
+  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
+    channel.PrimaryChanged();
+    late_shards_.insert(shard);
+  });
+  Retry();
+}
+
+void ClientRoutes::OnTopologyChanged(const Topology& topology, bool slots_moved) {
+  if (slots_moved) changed_us_ = context_.clock.MonotonicUs();
+  for (const ShardId shard : primaries_.OnTopologyChanged(topology)) CheckWritesToGone(shard);
+  Retry();
+}
+
+void ClientRoutes::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit) {
+  for (const auto& [id, route] : routes_)
+    if (PrimaryChannel* const channel = route->Find(shard)) visit(*channel);
+}
+
+/// Notes which clients may have lost their last write to a shard that has just gone.
+void ClientRoutes::CheckWritesToGone(ShardId shard) {
+  control_.clients.ForEach([&](ClientState& client) {
+    const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
+    if (shard != primaries_.led_shard() || !has_written || client.is_forwarded) return;
+    primaries_.TakeOwnWrites(client, shard, Of(*client.connection).To(shard).last_write());
+    client.written = 0;
+  });
+  ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
+    primaries_.CheckWriteToGone(shard, channel.last_write());
+  });
+}
+
+void ClientRoutes::Retry() {
+  retry_due_ = false;
+  for (PrimaryChannel* const channel : std::exchange(waiting_, {})) {
+    if (channel->WaitedUs() >= kPrimaryWaitMs * 1000 || !primaries_.has_cluster())
+      channel->GiveUp();
+    else if (!channel->Reopen())
+      waiting_.push_back(channel);
+  }
+  std::erase_if(late_shards_, [this](ShardId shard) {
+    if (primaries_.SinceChangeUs(shard) < kFarewellMs * 1000) return false;
+    ForEachChannelTo(shard, [](PrimaryChannel& channel) { channel.EndLate(); });
+    return true;
+  });
+  if (std::exchange(holds_paused_, false)) context_.turn.ResumePaused();
+  if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
+  if (!context_.flushing.empty()) scheduler_.RequestTurn();
+}
+
+void ClientRoutes::RetrySoon() {
+  if (std::exchange(retry_due_, true)) return;
+  // The next primary refuses clients until it has its lease.
+  const bool takes_over = context_.clock.MonotonicUs() - changed_us_ < kTakeOverMs * 1000;
+  retry_timer_->Start(takes_over ? kRetrySoonMs : kRetryMs);
+}
+
+void ClientRoutes::AwaitPrimary(PrimaryChannel& channel) {
+  waiting_.push_back(&channel);
+  // The owner of a slot may have ended the channel because the slot has just moved.
+  if (context_.router.has_many()) changed_us_ = context_.clock.MonotonicUs();
+  RetrySoon();
+}
+
+ClientRoute& ClientRoutes::Of(Connection& connection) {
+  if (connection.route == nullptr) {
+    auto route = std::make_unique<ClientRoute>(context_, connection);
+    connection.route = route.get();
+    routes_.emplace(connection.client.id, std::move(route));
+  }
+  return *connection.route;
+}
+
+void ClientRoutes::Leave(Connection& connection) {
+  for (const auto& channel : std::exchange(connection.route, nullptr)->channels())
+    for (auto* const list : {&context_.flushing, &context_.held_up, &waiting_})
+      std::erase(*list, channel.get());
+  routes_.erase(connection.client.id);
+}
+
+void ClientRoutes::Flush() {
+  // A channel may hand requests on to others.
+  for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
+  context_.flushing.clear();
+  if (!context_.held_up.empty())
+    std::erase_if(context_.held_up, [](PrimaryChannel* channel) { return channel->ReadOn(); });
+}
+
+bool ClientRoutes::EndIdle() {
+  constexpr size_t kFewRoutes = 16;
+  constexpr int64_t kUsARoute = 20;  // those of blocked clients may be many, and stay for long
+  const int64_t now_us = context_.clock.MonotonicUs();
+  if (routes_.size() > kFewRoutes && now_us < leave_us_) return false;
+  std::erase_if(routes_, [](const auto& each) {
+    const bool ends = std::all_of(each.second->channels().begin(), each.second->channels().end(),
+                                  [](const auto& channel) { return channel->EndIfIdle(); });
+    if (ends) each.second->Detach();
+    return ends;
+  });
+  leave_us_ = now_us + kUsARoute * static_cast<int64_t>(routes_.size());
+  return routes_.empty();
+}
+
+}  // namespace cloakroom

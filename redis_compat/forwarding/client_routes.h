@@ -1,0 +1,69 @@
+#pragma once
+
+#include <memory>
+#include <set>
+#include <unordered_map>
+#include <vector>
+
+#include "redis_compat/clients/server_env.h"
+#include "redis_compat/forwarding/gatherer.h"
+
+namespace cloakroom {
+
+/// Owns the routes of all clients, and reconnects their channels when primaries change.
+///
+/// While there is no primary, requests wait. When there is one again, it gets those that were
+/// surely not executed, and those that only read. The others are answered with UNCERTAIN.
+class ClientRoutes {
+ public:
+  static constexpr TimeMs kRetryMs = 100;     // between two attempts to open channels
+  static constexpr TimeMs kRetrySoonMs = 2;   // the same while the next primary is taking over
+  static constexpr TimeMs kTakeOverMs = 500;  // how long that may last
+  static constexpr TimeMs kFarewellMs = 200;  // for the last replies of the primary before
+
+  ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
+               const SlotRouter& router, Primaries& primaries);
+
+  /// The connection's route, which is created if it has none.
+  [[nodiscard]] ClientRoute& Of(Connection& connection);
+  void Leave(Connection& connection);
+  /// Ends the routes without requests in flight. Returns whether no route is left.
+  [[nodiscard]] bool EndIdle();
+  [[nodiscard]] bool empty() const { return routes_.empty(); }
+  [[nodiscard]] Gatherer& gatherer() { return gatherer_; }
+  [[nodiscard]] ChannelContext::Counters& counters() { return context_.counters; }
+
+  void OnPrimaryChanged(ShardId shard, bool is_here);
+  void OnTopologyChanged(const Topology& topology, bool slots_moved);
+  /// Sends what the turn has forwarded.
+  void Flush();
+  /// Opens the channels that wait for a primary, and gives up on those that have timed out.
+  void Retry();
+  /// Makes the next retry wake the clients that wait for a primary or for the topology.
+  void WakePausedSoon() {
+    holds_paused_ = true;
+    RetrySoon();
+  }
+
+ private:
+  void ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit);
+  void CheckWritesToGone(ShardId shard);
+  void AwaitPrimary(PrimaryChannel& channel);
+  void RetrySoon();
+
+  Scheduler& scheduler_;
+  ServerControl& control_;
+  Primaries& primaries_;
+  const std::unique_ptr<Timer> retry_timer_;
+  Gatherer gatherer_;
+  ChannelContext context_;
+  std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id
+  std::vector<PrimaryChannel*> waiting_;  // wait for a primary, or for the owner of a slot
+  std::set<ShardId> late_shards_;         // whose former primaries may still send replies
+  bool holds_paused_ = false;             // see WakePausedSoon
+  bool retry_due_ = false;                // whether retry_timer_ runs
+  int64_t changed_us_ = 0;                // when a primary or the owner of a slot changed last
+  int64_t leave_us_ = 0;                  // when EndIdle is due
+};
+
+}  // namespace cloakroom
