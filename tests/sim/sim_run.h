@@ -24,6 +24,7 @@ class SimRun {
 
   [[nodiscard]] SeededRandom& random() { return random_; }
   [[nodiscard]] int64_t now_ms() const { return now_ms_; }
+  [[nodiscard]] bool traces() const { return trace_; }
   [[nodiscard]] bool good() const { return problem_.empty(); }
   [[nodiscard]] bool Chance(uint64_t percent) { return random_.Below(100) < percent; }
   /// A moment less than `span_ms` from now.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "redis_compat/clients/server_env.h"
+#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server_setup.h"
 #include "store/base/check.h"
@@ -23,8 +24,6 @@ const Registry& AllCommands() {
 
 Host::Host(SimCluster::Machine& its_machine, size_t its_number, uint64_t seed)
     : number(its_number), machine(its_machine), disk(machine.clock, seed), random_(~seed) {
-  // The store times of two shards have nothing in common.
-  machine.clock.JumpWall(static_cast<TimeMs>(random_.Below(100'000'000)));
   ReplaceDirectory({});
 }
 
@@ -48,6 +47,20 @@ void Host::Kill() {
   assembly_.reset();
   disk.KillProcess();
 }
+
+void Host::CutPower() {
+  Kill();
+  disk.Crash();
+  machine.clock.Reboot();
+}
+
+void Host::Configure(const std::string& name, const std::string& value) {
+  if (!runs()) return;
+  CHECK(server().control().options.Set({{name, value}}).has_value());
+  machine.RequestTurn();
+}
+
+const Shard& Host::shard() { return server().dispatcher().shard(); }
 
 void Host::ReplaceDirectory(const SimDisk::Files& files) {
   disk.Replace(files);

@@ -34,6 +34,10 @@ class Host {
   [[nodiscard]] Result<void> Start(const std::vector<Words>& options);
   /// Ends the process at once, as kill -9 does.
   void Kill();
+  /// Ends the process, loses what the disk has not synced, and reboots the machine.
+  void CutPower();
+  /// Sets an option as CONFIG SET does, if a server runs.
+  void Configure(const std::string& name, const std::string& value);
   /// Puts `files` in place of the data directory.
   void ReplaceDirectory(const SimDisk::Files& files);
   /// Runs what is due. Returns false if nothing was.
@@ -43,6 +47,10 @@ class Host {
   [[nodiscard]] bool is_member() const { return use == Use::kNode || use == Use::kLeaves; }
   /// Precondition: runs()
   [[nodiscard]] Server& server() { return assembly_->server(); }
+  /// Precondition: runs()
+  [[nodiscard]] const Shard& shard();
+  /// Whether it is a primary with a lease.
+  [[nodiscard]] bool serves() { return runs() && server().control().cluster->serves(); }
   /// nullptr: no server runs, or it knows none.
   [[nodiscard]] const Topology* topology() {
     return runs() ? server().control().cluster->topology() : nullptr;

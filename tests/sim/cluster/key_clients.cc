@@ -252,10 +252,13 @@ std::vector<Words> QuestionsForAll() {
 
 void WriteFixtures(World& world, RespClient& client) {
   std::vector<Words> commands;
-  for (const Words& policy : std::vector<Words>{{"default"},
+  const bool needs_sync = world.outages == World::Outages::kSyncEverySecond;
+  for (const Words& policy : std::vector<Words>{{"default", "ack", needs_sync ? "disk" : "server"},
                                                 {"safe", "ack", "replicas 1"},
                                                 {"put", "ack", "replicas 1"},
-                                                {"cap", "max", "2"}}) {
+                                                {"cap", "max", "2"},
+                                                {"evict", "max", "2"},
+                                                {"reject", "max", "2", "on-limit", "reject"}}) {
     Words& words =
         commands.emplace_back(Words{"SESSION.POLICY", policy[0], "SET", "tombstone", "3600",
                                     "history", "3600", "ack-timeout-ms", "1500"});
@@ -266,6 +269,7 @@ void WriteFixtures(World& world, RespClient& client) {
   commands.push_back({"SELECT", std::to_string(kRestingDb)});
   commands.push_back(WithResting("MSET", "rests"));
   commands.push_back({"SELECT", "0"});
+  if (needs_sync) commands.push_back({"WAITAOF", "1", "0", "0"});
   WriteSafely(world, client, commands);
 }
 

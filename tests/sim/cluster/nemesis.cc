@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/sim/cluster/clients.h"
+#include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {
 namespace {
@@ -27,7 +28,7 @@ class Nemesis {
         {"power", &Nemesis::CutPower},   {"sync", &Nemesis::FailSync},
         {"tail", &Nemesis::LoseTail},    {"wipe", &Nemesis::Wipe},
         {"put back", &Nemesis::PutBack}, {"clone", &Nemesis::Clone},
-        {"mute", &Nemesis::Mute}};
+        {"mute", &Nemesis::Mute},        {"pause", &Nemesis::Pause}};
     std::vector<Act> acts;
     if (only.empty()) acts.push_back(&Nemesis::Stop);
     // A run has some kinds, so that each of them is met often and by itself.
@@ -35,6 +36,12 @@ class Nemesis {
       if (world_.weather == World::Weather::kFaults &&
           (only.empty() ? world_.Chance(45) : name == only))
         acts.push_back(act);
+    if (world_.outages != World::Outages::kNone) {
+      // An outage is survived by the disks, so these must be intact.
+      for (const Act act : {&Nemesis::LoseTail, &Nemesis::Wipe, &Nemesis::PutBack})
+        std::erase(acts, act);
+      acts.insert(acts.end(), 1 + acts.size() / 2, &Nemesis::Outage);
+    }
     for (world_.SleepUpTo(900); world_.storms(); world_.SleepUpTo(900)) {
       Host& host = Victim();
       if (host.runs()) (this->*world_.Any(acts))(host);
@@ -138,6 +145,11 @@ class Nemesis {
     host.hangs_until_ms = world_.now_ms() + Span();
   }
 
+  void Pause(Host& host) {
+    Note("pause", host);
+    PauseClients(world_, host, Span());
+  }
+
   void Isolate(Host& host) {
     const int64_t span_ms = Span();
     if (world_.Chance(60)) {
@@ -160,8 +172,7 @@ class Nemesis {
     world_.Await(2000, [this, &host, id = shard->id] {
       const TopologyShard* const now = world_.topology().FindShard(id);
       Host* const next = now == nullptr ? nullptr : world_.HostOf(now->primary);
-      return next != nullptr && next != &host && next->runs() &&
-             next->server().control().cluster->serves();
+      return next != nullptr && next != &host && next->serves();
     });
     for (const Host* const other : others) world_.EndCut(host, *other);
   }
@@ -190,7 +201,8 @@ class Nemesis {
     Note("broken connections", host);
     for (int i = 0; i < 8; ++i) world_.network().CutAny(false);
     world_.network().direction(host.number, AnyNode().number).delay_us = 40'000;
-    host.machine.clock.JumpWall(static_cast<TimeMs>(world_.random().Below(3'600'000)));
+    if (world_.outages == World::Outages::kNone)
+      host.machine.clock.JumpWall(static_cast<TimeMs>(world_.random().Below(3'600'000)));
   }
 
   void FillDisk(Host& host) {
@@ -249,10 +261,44 @@ class Nemesis {
 
   void CutPower(Host& host) {
     Forget("power cut", host, [&] {
-      host.disk.Crash();
-      host.machine.clock.Reboot();
+      host.CutPower();
       CutAround(host, 300);  // nobody is told that its connections have ended
     });
+  }
+
+  /// Moves slots away from `host`. Returns a shard at the moment when it gains some, or kNoShard.
+  [[nodiscard]] ShardId AwaitNewOwner(Host& host) {
+    world_.Spawn([&world = world_, &host] { MoveSlotsAway(world, host); });
+    const std::vector<SlotRange> before = world_.topology().slots;
+    for (int left_ms = 1000; left_ms > 0 && world_.topology().slots == before; --left_ms)
+      world_.Sleep(1);
+    for (const TopologyShard& shard : world_.topology().shards)
+      if (CountSlots(world_.topology().slots, shard.id) > CountSlots(before, shard.id))
+        return shard.id;
+    return kNoShard;
+  }
+
+  /// Cuts the power of a whole shard or of all nodes, often just when slots change their owner.
+  void Outage(Host& host) {
+    const ShardId receiver = world_.Chance(60) ? AwaitNewOwner(host) : kNoShard;
+    if (world_.Chance(50)) world_.SleepUpTo(50);
+    const Topology& topology = world_.topology();
+    const TopologyShard* const shard =
+        receiver == kNoShard ? topology.ShardWith(host.id) : topology.FindShard(receiver);
+    // An election does not wait for a node that is being removed, whatever its disk has.
+    const auto leaves = [](const Host& each) { return each.use == Host::Use::kLeaves; };
+    if (!world_.storms() || !world_.Hosts(leaves).empty()) return;
+    if (receiver != kNoShard) world_.Count("outage of a new owner");
+    const bool hits_all = shard == nullptr || world_.Chance(35);
+    for (Host* const each : world_.Members()) {
+      if (!hits_all && topology.ShardWith(each->id) != shard) continue;
+      Note(hits_all ? "outage of all nodes" : "outage of a shard", *each);
+      each->CutPower();
+      CutAround(*each, 100);
+      Restart(*each, Span() / 4);
+    }
+    world_.forgot_ms = world_.now_ms() + 5000;
+    if (world_.Chance(70)) world_.Await(2000, [this] { return world_.IsWhole(); });
   }
 
   /// The server must stop by itself. What it had not synced may be gone after the next reboot.
@@ -265,8 +311,7 @@ class Nemesis {
     host.Kill();
     host.disk.faults.sync_fails = 0;
     if (has_stopped && was_failure) world_.Count("stop after a failed sync");
-    host.disk.Crash();
-    host.machine.clock.Reboot();
+    host.CutPower();
     Restart(host, Span());
     world_.forgot_ms = host.starts_ms;
   }

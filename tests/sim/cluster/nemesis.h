@@ -11,7 +11,8 @@ namespace cloakroom {
 ///     perhaps at new addresses.
 ///   - Cables are cut, in one direction or both, between two nodes or around some. They are slow,
 ///     and connections break. Names resolve slowly.
-///   - Disks are full. Wall clocks jump.
+///   - Disks are full. Wall clocks jump. CLIENT PAUSE holds up a primary.
+///   - In a world with outages, a whole shard or all nodes lose their power.
 ///   - A node forgets: it restarts without a log, fails to sync, loses its power, the tail of its
 ///   log or its whole disk, or gets an old directory back. A copy of its directory is started
 ///   beside it. This

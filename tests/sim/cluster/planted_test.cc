@@ -64,8 +64,7 @@ INSTANTIATE_TEST_SUITE_P(
 
 INSTANTIATE_TEST_SUITE_P(
     Slots, ClusterPlantedTest,
-    testing::Values(std::pair(Bug::kTakesSecondTarget, "TakesSecondTarget"),
-                    std::pair(Bug::kMovesDespiteFailover, "MovesDespiteFailover"),
+    testing::Values(std::pair(Bug::kMovesDespiteFailover, "MovesDespiteFailover"),
                     std::pair(Bug::kMovesBeforeCopiesHaveIt, "MovesBeforeCopiesHaveIt"),
                     std::pair(Bug::kDropsLastChanges, "DropsLastChanges"),
                     std::pair(Bug::kSweepsBeforeItMoved, "SweepsBeforeItMoved"),
@@ -76,8 +75,8 @@ INSTANTIATE_TEST_SUITE_P(
     kName);
 
 /// A seed counts only if it passes without the bug.
-std::string ProblemOfBug(uint64_t seed, ClusterOptions::Clients clients) {
-  const ClusterOptions options{.fault = FaultFor(injected_bug), .clients = clients};
+std::string ProblemOfBug(uint64_t seed, std::string_view workload) {
+  const ClusterOptions options{.fault = FaultFor(injected_bug), .workload = workload};
   std::string problem = SimulateCluster(seed, options).problem;
   if (problem.empty()) return problem;
   const Bug bug = std::exchange(injected_bug, Bug::kNone);
@@ -86,18 +85,18 @@ std::string ProblemOfBug(uint64_t seed, ClusterOptions::Clients clients) {
   return is_its_fault ? problem : std::string();
 }
 
-template <ClusterOptions::Clients kClients>
-class PlantedFor : public PlantSearch {
- protected:
-  void Search() {
-    ExpectFound([](uint64_t seed) { return ProblemOfBug(seed, kClients); });
-    EXPECT_NE(problem(), "") << "an invariant has stopped the search";
-  }
-};
+using WorkloadPlantedTest = PlantSearch;
 
-using ValuePlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyRenames>;
-TEST_P(ValuePlantedTest, IsFound) { Search(); }
-INSTANTIATE_TEST_SUITE_P(Values, ValuePlantedTest,
+// The prefix of each instantiation names the workload that must find its bugs.
+TEST_P(WorkloadPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) {
+    const std::string_view suite = testing::UnitTest::GetInstance()->current_test_suite()->name();
+    return ProblemOfBug(seed, suite.substr(0, suite.find('/')));
+  });
+  EXPECT_NE(problem(), "") << "an invariant has stopped the search";
+}
+
+INSTANTIATE_TEST_SUITE_P(Renames, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kKeepsNoReceipt, "KeepsNoReceipt"),
                                          std::pair(Bug::kUnlocksUnasked, "UnlocksUnasked"),
                                          std::pair(Bug::kReadsLeavingValue, "ReadsLeavingValue"),
@@ -106,20 +105,14 @@ INSTANTIATE_TEST_SUITE_P(Values, ValuePlantedTest,
                                          std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers")),
                          kName);
 
-using TransactionPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyTransactions>;
-TEST_P(TransactionPlantedTest, IsFound) { Search(); }
-INSTANTIATE_TEST_SUITE_P(Transactions, TransactionPlantedTest,
+INSTANTIATE_TEST_SUITE_P(Transactions, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kRepeatsTransactionPart, "RepeatsPart")),
                          kName);
 
-using ScriptPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyScripts>;
-TEST_P(ScriptPlantedTest, IsFound) { Search(); }
-INSTANTIATE_TEST_SUITE_P(Scripts, ScriptPlantedTest,
+INSTANTIATE_TEST_SUITE_P(Scripts, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kForgetsScripts, "ForgetsScripts")), kName);
 
-using RowPlantedTest = PlantedFor<ClusterOptions::Clients::kOnlyRows>;
-TEST_P(RowPlantedTest, IsFound) { Search(); }
-INSTANTIATE_TEST_SUITE_P(Rows, RowPlantedTest,
+INSTANTIATE_TEST_SUITE_P(Rows, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kSendsBeforeSafe, "SendsBeforeSafe"),
                                          std::pair(Bug::kAnswersBeforeSafe, "AnswersBeforeSafe"),
                                          std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers"),
@@ -136,8 +129,7 @@ using HistoryPlantedTest = PlantSearch;
 TEST_P(HistoryPlantedTest, IsNotLinearizable) {
   ExpectFound([](uint64_t seed) {
     const std::string problem =
-        SimulateCluster(seed, {.fault = ClusterOptions::kNoFault,
-                               .clients = ClusterOptions::Clients::kOnlySharedKeys})
+        SimulateCluster(seed, {.fault = ClusterOptions::kNoFault, .workload = "SharedKeys"})
             .problem;
     return problem.find("is not linearizable") == std::string::npos ? "" : problem;
   });

@@ -44,7 +44,71 @@ bool IsExcused(const RespValue& reply, World::Weather weather) {
           reply.Says("MOVED"));
 }
 
+/// Whether the command only removes data, and so must work at maxmemory.
+bool OnlyDeletes(const Words& words) {
+  const Words deletes = {"SESSION.DESTROY",
+                         "SESSION.REVOKE",
+                         "SESSION.REVOKEALL",
+                         "USER.DELETE",
+                         "FRIEND.REMOVE",
+                         "FRIEND.CLEAR",
+                         "DEL",
+                         "FLUSHDB"};
+  return std::ranges::count(deletes, words[0]) > 0 || words.back() == "LOGOUT";
+}
+
+/// An EVAL that runs session commands. Its key is the token or user of the first one.
+Words AsScript(const std::vector<Words>& commands) {
+  const Words with_namespace = {"SESSION.CREATE", "SESSION.PUT",   "SESSION.LIST",
+                                "SESSION.REVOKE", "SESSION.ENDED", "USER.DELETE"};
+  const Words& first = commands.front();
+  const size_t key = std::ranges::count(with_namespace, first[0]) > 0 ? 2 : 1;
+  Words words = {"EVAL",
+                 "local replies, at = {}, 1 while ARGV[at] do local last = at + ARGV[at] "
+                 "replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, last)) at = last + 1 "
+                 "end return replies",
+                 "1", first[std::min(key, first.size() - 1)]};
+  for (const Words& command : commands) {
+    words.push_back(std::to_string(command.size()));
+    words.insert(words.end(), command.begin(), command.end());
+  }
+  return words;
+}
+
 }  // namespace
+
+std::string_view NameOf(Form form) {
+  if (form == Form::kPlain) return "in a pipeline";
+  return form == Form::kMulti ? "in MULTI" : "in a script";
+}
+
+bool IsRefusal(const RespValue& reply, Form form) {
+  return reply.Says("MOVED") ||
+         (form != Form::kPlain && reply.SaysAny({"CROSSSLOT", "EXECABORT", "TRYAGAIN", "ERR"}));
+}
+
+bool RespValue::SaysAny(std::initializer_list<std::string_view> words) const {
+  return std::ranges::any_of(words, [this](std::string_view word) { return Says(word); });
+}
+
+const RespValue& RespValue::At(size_t index) const {
+  static const RespValue null{Kind::kNull};
+  return index < elements.size() ? elements[index] : null;
+}
+
+const RespValue& RespValue::operator[](std::string_view name) const {
+  size_t index = 0;
+  while (index < elements.size() && elements[index].text != name) index += 2;
+  return At(index + 1);
+}
+
+std::string RespValue::Shown() const {
+  if (kind == Kind::kLost) return "(lost)";
+  if (kind != Kind::kArray) return is_null() ? "nil" : text;
+  std::string shown;
+  for (const RespValue& element : elements) shown += (shown.empty() ? "" : " ") + element.Shown();
+  return fmt::format("[{}]", shown);
+}
 
 int64_t RespValue::number() const { return kind == Kind::kText ? std::atoll(text.c_str()) : 0; }
 
@@ -68,25 +132,30 @@ bool RespClient::Connect() {
   ++connections_;
   stream_->SetEvents(this);
   stream_->StartReading();
-  return db_ == 0 || (Exchange({"SELECT", std::to_string(db_)}).ok() && stream_ != nullptr);
+  return db_ == 0 ||
+         (Exchange({Words{"SELECT", std::to_string(db_)}})[0].ok() && stream_ != nullptr);
 }
 
-RespValue RespClient::Exchange(const Words& words) {
+std::vector<RespValue> RespClient::Exchange(const std::vector<Words>& commands) {
   std::string request;
-  AppendCommand(request, std::vector<std::string_view>(words.begin(), words.end()));
+  for (const Words& words : commands)
+    AppendCommand(request, std::vector<std::string_view>(words.begin(), words.end()));
   scanner_ = {};
   received_.clear();
-  is_complete_ = false;
+  awaited_ = commands.size();
   stream_->Send(request);
   world_.Sleep(patience_ms);
-  if (!is_complete_) {
-    if (stream_ != nullptr && world_.weather != World::Weather::kFaults && words[0] != "CLUSTER")
-      world_.Problem("{} does not answer {}", node_, words[0]);
+  const size_t answered = commands.size() - std::exchange(awaited_, 0);
+  if (answered < commands.size()) {
+    const std::string& name = commands[answered][0];
+    if (stream_ != nullptr && world_.weather != World::Weather::kFaults && name != "CLUSTER")
+      world_.Problem("{} does not answer {}", node_, name);
     stream_.reset();
-    return {};
   }
+  std::vector<RespValue> replies(commands.size());
   std::string_view bytes = received_;
-  return Parse(bytes);
+  for (size_t i = 0; i < answered; ++i) replies[i] = Parse(bytes);
+  return replies;
 }
 
 void RespClient::SendAndLeave(const Words& words, int64_t span_ms) {
@@ -100,35 +169,58 @@ void RespClient::SendAndLeave(const Words& words, int64_t span_ms) {
 }
 
 void RespClient::Received(size_t size_bytes) {
-  const std::string_view bytes(space_.data(), size_bytes);
-  const ReplyScanner::Step step = scanner_.Next(bytes);
-  if (is_complete_ || step.consumed != size_bytes)
-    return world_.Problem("{} has sent more than a reply: {}", node_, bytes);
+  std::string_view bytes(space_.data(), size_bytes);
   received_ += bytes;
-  is_complete_ = step.status == ReplyScanner::Status::kEnd;
-  if (is_complete_) Wake();
+  while (!bytes.empty()) {
+    const ReplyScanner::Step step = scanner_.Next(bytes);
+    if (awaited_ == 0 || step.status == ReplyScanner::Status::kError)
+      return world_.Problem("{} has sent more than its replies: {}", node_, bytes);
+    bytes.remove_prefix(step.consumed);
+    if (step.status == ReplyScanner::Status::kEnd && --awaited_ == 0) Wake();
+  }
 }
 
 void RespClient::Broken() {
   stream_.reset();
-  if (!is_complete_) Wake();
+  if (awaited_ > 0) Wake();
+}
+
+std::vector<RespValue> RespClient::AskAll(const std::vector<Words>& commands, Form form) {
+  constexpr int kConnectsMax = 20;
+  actor_ = &world_.actor();
+  for (int tried = 0; !world_.good() || (stream_ == nullptr && !Connect()); ++tried) {
+    stream_.reset();
+    if (tried == kConnectsMax) return std::vector<RespValue>(commands.size());
+    world_.Sleep(tried * 5);
+  }
+  std::vector<Words> sent =
+      form == Form::kScript ? std::vector<Words>{AsScript(commands)} : commands;
+  if (form == Form::kMulti) {
+    sent.insert(sent.begin(), Words{"MULTI"});
+    sent.push_back({"EXEC"});
+  }
+  const int64_t sent_ms = world_.now_ms();
+  std::vector<RespValue> replies = Exchange(sent);
+  if (form == Form::kMulti && !replies.front().ok()) replies.back() = {};  // they have run alone
+  if (form != Form::kPlain) {
+    const RespValue whole = std::move(replies.back());
+    replies = whole.elements;
+    if (whole.ok() && replies.size() != commands.size())
+      world_.Problem("{} commands {} get {}", commands.size(), NameOf(form), whole.Shown());
+    replies.resize(commands.size(), whole);
+  }
+  for (size_t i = 0; world_.traces() && i < commands.size(); ++i)
+    world_.Trace("{}{}, sent at {}{}{}: {:.150} -> {:.120}", node_, is_aware_ ? " (aware)" : "",
+                 sent_ms, sent == commands ? "" : " ", sent == commands ? "" : NameOf(form),
+                 fmt::format("{}", fmt::join(commands[i], " ")), replies[i].Shown());
+  return replies;
 }
 
 RespValue RespClient::Ask(const Words& words) {
   constexpr int kRedirectionsMax = 20;
-  actor_ = &world_.actor();
   RespValue reply;
   for (int asked = 0; asked < kRedirectionsMax && world_.good(); ++asked) {
-    if (stream_ == nullptr && !Connect()) {
-      stream_.reset();
-      world_.Sleep(asked * 5);
-      continue;
-    }
-    reply = Exchange(words);
-    world_.Trace("{}: {:.150} -> {:.80}", node_, fmt::format("{}", fmt::join(words, " ")),
-                 reply.kind == Kind::kLost   ? "(lost)"
-                 : reply.elements.size() > 1 ? reply.elements[1].text
-                                             : reply.text);
+    reply = std::move(AskAll({words}).front());
     if (!reply.Says("MOVED") || !is_aware_) break;
     world_.Count("MOVED");
     const size_t host = reply.text.rfind(' ') + 1;
@@ -139,14 +231,21 @@ RespValue RespClient::Ask(const Words& words) {
   return reply;
 }
 
+void RespClient::CheckError(const Words& words, const RespValue& reply) {
+  const bool is_for_memory =
+      reply.text.find("OOM") != std::string::npos || reply.text.find("memory") != std::string::npos;
+  if (is_for_memory ? world_.memory == World::Memory::kAmple || OnlyDeletes(words)
+                    : !IsExcused(reply, world_.weather))
+    world_.Problem("{} answers {} with {}", node_, words[0], reply.text);
+}
+
 RespValue RespClient::Use(const Words& words, std::string_view expected) {
   world_.SleepUpTo(pause_ms);
   if (world_.Chance(4)) stream_.reset();
   RespValue reply = Ask(words);
   world_.Count(reply.ok() ? "replies" : "errors");
   if (reply.ok() || reply.Says(expected)) return reply;
-  if (!IsExcused(reply, world_.weather))
-    world_.Problem("{} answers {} with {}", node_, words[0], reply.text);
+  CheckError(words, reply);
   if (world_.Chance(50)) stream_.reset();
   return reply;
 }

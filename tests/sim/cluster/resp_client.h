@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <initializer_list>
 #include <span>
 #include <string>
 #include <string_view>
@@ -27,7 +28,20 @@ struct RespValue {
   }
   /// 0 if it is none.
   [[nodiscard]] int64_t number() const;
+  [[nodiscard]] bool SaysAny(std::initializer_list<std::string_view> words) const;
+  /// An element, or a null if there is none.
+  [[nodiscard]] const RespValue& At(size_t index) const;
+  /// The value of `name` in an array of pairs, or a null.
+  [[nodiscard]] const RespValue& operator[](std::string_view name) const;
+  /// The whole reply in one line.
+  [[nodiscard]] std::string Shown() const;
 };
+
+/// How commands are sent: as a pipeline, in one transaction, or in one script.
+enum class Form : uint8_t { kPlain, kMulti, kScript };
+[[nodiscard]] std::string_view NameOf(Form form);
+/// Whether the reply says that the command cannot run here or in this form, and had no effect.
+[[nodiscard]] bool IsRefusal(const RespValue& reply, Form form);
 
 /// The connection of an actor to one node after the other. The actor sleeps until a reply is there.
 class RespClient final : private StreamEvents {
@@ -38,6 +52,11 @@ class RespClient final : private StreamEvents {
 
   /// Sends a command to the node of the last one. If there is no connection, to any node.
   RespValue Ask(const Words& words);
+  /// Sends commands in one write, and returns a reply for each. If a transaction or script fails as
+  /// a whole, each gets its error. MOVED is not followed.
+  std::vector<RespValue> AskAll(const std::vector<Words>& commands, Form form = Form::kPlain);
+  /// Reports an error that no application should see in this weather.
+  void CheckError(const Words& words, const RespValue& reply);
   /// Asks as an application does: now and then at another node, after a pause. An error that no
   /// application should see in this weather is a problem.
   ///   expected  a further error that this command may get
@@ -58,7 +77,7 @@ class RespClient final : private StreamEvents {
 
  private:
   [[nodiscard]] bool Connect();
-  [[nodiscard]] RespValue Exchange(const Words& words);
+  [[nodiscard]] std::vector<RespValue> Exchange(const std::vector<Words>& commands);
   void Wake() { actor_->wakes_ms = 0; }
 
   // StreamEvents
@@ -78,7 +97,7 @@ class RespClient final : private StreamEvents {
   World::Actor* actor_ = nullptr;  // the one that waits for a reply
   ReplyScanner scanner_;
   std::string received_;
-  bool is_complete_ = false;
+  size_t awaited_ = 0;  // replies
   std::array<char, 8192> space_{};
 };
 

@@ -4,11 +4,10 @@
 #include <vector>
 
 #include "tests/sim/cluster/clients.h"
+#include "tests/sim/cluster/episode.h"
 
 namespace cloakroom {
 namespace {
-
-const std::string kLongAgo = "1700000000000";  // before the clocks of all machines
 
 struct Session {
   std::string ns;
@@ -94,7 +93,7 @@ class Site {
   void CheckRemembered(const Session& session) {
     const RespValue why = client_.Insist({"SESSION.WHY", session.token});
     const RespValue all = client_.Insist({"SESSION.ENDED", session.ns, session.user});
-    if (!why.ok() || !all.ok() || all.elements.size() >= 20) return;
+    if (!why.ok() || !all.ok() || all.elements.size() >= 20 || !world_.keeps_history()) return;
     world_.Count("logouts in the history");
     if (why.is_null() || why.elements.at(7).text != "logout" || all.elements.empty())
       world_.Problem("the history lacks the logout of {} in {}", session.token, session.ns);

@@ -5,11 +5,14 @@
 
 #include <array>
 #include <cinttypes>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <tuple>
 
 #include "tests/sim/cluster/simulation.h"
 #include "tests/support/seeds.h"
@@ -41,24 +44,34 @@ constexpr const char* kExpected[] = {
     // Transactions and scripts.
     "split transactions", "scripts called by hash"};
 
+/// Prints the seed if it fails, also by an assertion of the server.
+ClusterSimulation RunSeed(uint64_t seed, std::string_view workload = {}) {
+  static std::string label;
+  label = fmt::format("CLOAKROOM_SIM_SEED={} {}", seed, workload);
+  std::signal(SIGABRT, [](int /*signal*/) {
+    std::ignore = write(STDERR_FILENO, label.data(), label.size());
+  });
+  const bool trace = OneSeed() && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  ClusterSimulation run = SimulateCluster(seed, {.trace = trace, .workload = workload});
+  if (!run.problem.empty()) fmt::print(stderr, "{}: {}\n", label, run.problem);
+  return run;
+}
+
 /// Runs every second seed below `end`, and writes a line "count what" for all that they met.
 bool RunHalf(uint64_t first, uint64_t end, std::FILE* out) {
+  bool all_pass = true;
   for (uint64_t seed = first; seed < end; seed += 2) {
-    const ClusterSimulation run = SimulateCluster(seed);
-    if (!run.problem.empty()) {
-      fmt::print(stderr, "CLOAKROOM_SIM_SEED={}: {}\n", seed, run.problem);
-      return false;
-    }
+    const ClusterSimulation run = RunSeed(seed);
+    all_pass = all_pass && run.problem.empty();
     for (const auto& [what, count] : run.counts) fmt::print(out, "{} {}\n", count, what);
   }
-  return std::fflush(out) == 0;
+  return std::fflush(out) == 0 && all_pass;
 }
 
 // Two processes share the seeds, because a simulation uses one core.
 TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   if (const std::optional<uint64_t> seed = OneSeed()) {
-    const bool trace = std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
-    EXPECT_EQ(SimulateCluster(*seed, {.trace = trace}).problem, "");
+    EXPECT_EQ(RunSeed(*seed).problem, "");
     return;
   }
   const uint64_t seeds = SeedCount(200);
@@ -84,14 +97,24 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
 }
 
-// Without other clients a run is short, so rows meet more faults for the time.
-TEST(ClusterSimTest, RowsHoldWhateverHappens) {
+using ClusterWorkloadTest = testing::TestWithParam<const char*>;
+
+// Without other clients a run is short, so one kind meets more faults for the time.
+TEST_P(ClusterWorkloadTest, Holds) {
   const std::optional<uint64_t> one = OneSeed();
-  const ClusterOptions options{.trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr,
-                               .clients = ClusterOptions::Clients::kOnlyRows};
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(20)); ++seed)
-    EXPECT_EQ(SimulateCluster(seed, options).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+  const uint64_t seeds = SeedCount(GetParam() == std::string("Rows") ? 20 : 8);
+  int failures = 0;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed)
+    if (!RunSeed(seed, GetParam()).problem.empty()) ++failures;
+  EXPECT_EQ(failures, 0);
 }
+
+const auto kWorkloadName = [](const auto& param_info) { return std::string(param_info.param); };
+INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest, testing::Values("Rows"), kWorkloadName);
+INSTANTIATE_TEST_SUITE_P(DISABLED_Alone, ClusterWorkloadTest,
+                         testing::Values("Transit", "LatePuts", "StaleLogins", "FirstStray", "Caps",
+                                         "Pipelines", "Atomic", "Memory", "Pauses", "Outages"),
+                         kWorkloadName);
 
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {
   EXPECT_EQ(SimulateCluster(2).hash, SimulateCluster(2).hash);

@@ -5,17 +5,54 @@
 #include <set>
 
 #include "redis_compat/command/cluster_health.h"
+#include "store/base/check.h"
 #include "tests/sim/cluster/clients.h"
+#include "tests/sim/cluster/episode.h"
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/operator.h"
+#include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr int64_t kServesMs = 10'000;  // after the faults
 
-void Bootstrap(World& world) {
-  for (size_t nodes = 3 + world.random().Below(4); nodes > 0; --nodes) {
+/// Clients that can run alone. Those with episodes get several shards, whose slots keep moving.
+struct Workload {
+  std::string_view name;
+  std::vector<Story> stories{};
+  void (*spawn)(World&) = [](World& /*world*/) {};
+};
+
+const Workload& WorkloadNamed(std::string_view name) {
+  static const std::vector<Workload> all = {
+      {""},
+      {"SharedKeys", {}, UseSharedKeys},
+      {"Rows", {}, UseRows},
+      {"Renames", {}, UseRenames},
+      {"Transactions", {}, UseSplitTransactions},
+      {"Scripts", {}, UseScripts},
+      {"Transit", {RaceRotation}},
+      {"LatePuts", {PutAfterLogout}},
+      {"StaleLogins", {RaceStaleLogin}},
+      {"FirstStray", {ScatterNamespace}},
+      {"Caps", {RaceForCap}},
+      {"Pipelines", {SendPipelines}},
+      {"Atomic", {SendAtomically}},
+      {"Memory",
+       {DeleteWhenFull},
+       [](World& world) { world.Spawn([&world] { FillMemory(world); }); }},
+      {"Pauses",
+       {RaceRotation, RaceForCap, WriteDurably},
+       [](World& world) { world.checks_pauses = true; }},
+      {"Outages", {WriteDurably, WriteDurably, PutAfterLogout, RaceRotation, RaceStaleLogin}}};
+  const auto found = std::ranges::find(all, name, &Workload::name);
+  CHECK(found != all.end());
+  return *found;
+}
+
+void Bootstrap(World& world, size_t nodes) {
+  for (; nodes > 0; --nodes) {
     Host& host = *world.Unused();
     host.use = Host::Use::kNode;
     host.starts_ms = 0;
@@ -27,7 +64,7 @@ void Bootstrap(World& world) {
   WriteFixtures(world, client);
 }
 
-void SpawnClients(World& world) {
+void SpawnMixedClients(World& world, uint64_t seed) {
   for (size_t i = 0; i < 3; ++i) {
     world.Spawn([&world, i] { UseOwnKeys(world, i, i == 0); });
     world.Spawn([&world, i] { UseSessions(world, i, i == 0); });
@@ -37,6 +74,11 @@ void SpawnClients(World& world) {
     world.Spawn([&world] { RushLogins(world); });
   if (world.Chance(15)) world.Spawn([&world] { UseLargeValues(world); });
   if (world.Chance(30)) UseQueues(world);
+  if (seed % 5 == 1) UseRenames(world);
+  if (seed % 5 == 2) UseSplitTransactions(world);
+  if (seed % 5 == 3) UseRows(world);
+  if (seed % 5 == 4) UseScripts(world);
+  if (world.weather != World::Weather::kFaults) UseSharedKeys(world);
 }
 
 void CheckAllServe(World& world) {
@@ -89,20 +131,19 @@ void CheckCopies(World& world) {
 }
 
 void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
-  using Clients = ClusterOptions::Clients;
-  Bootstrap(world);
+  const Workload& workload = WorkloadNamed(options.workload);
+  const bool has_episodes = !workload.stories.empty();
+  const size_t nodes_min = has_episodes ? 2 * (world.replicas + 1) : 3;
+  Bootstrap(world, nodes_min + world.random().Below(7 - nodes_min));
   if (!world.good()) return;
-  const bool by_seed = options.clients == Clients::kBySeed;
-  if (by_seed) SpawnClients(world);
-  if (options.clients == Clients::kOnlyRows || (by_seed && seed % 5 == 3)) UseRows(world);
-  if (options.clients == Clients::kOnlyRenames || (by_seed && seed % 5 == 1)) UseRenames(world);
-  if (options.clients == Clients::kOnlyTransactions || (by_seed && seed % 5 == 2))
-    UseSplitTransactions(world);
-  if (options.clients == Clients::kOnlyScripts || (by_seed && seed % 5 == 4)) UseScripts(world);
-  if ((by_seed || options.clients == Clients::kOnlySharedKeys) &&
-      world.weather != World::Weather::kFaults)
-    UseSharedKeys(world);
-  world.Spawn([&world] { Operate(world); });
+  if (has_episodes) {
+    world.Await(5000, [&world] { return world.topology().slots.size() > 1; });
+    PlayEpisodes(world, 3, workload.stories);
+    if (world.Chance(70)) world.Spawn([&world] { KeepSlotsMoving(world); });
+  }
+  if (workload.name.empty()) SpawnMixedClients(world, seed);
+  workload.spawn(world);
+  if (!has_episodes || world.Chance(30)) world.Spawn([&world] { Operate(world); });
   world.Spawn([&world] { TidyNodes(world); });
   const auto does_harm = std::make_shared<bool>(true);
   world.Spawn([&world, does_harm, only = options.fault] {
@@ -121,12 +162,21 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
 
 }  // namespace
 
-ClusterSimulation SimulateCluster(uint64_t seed, const ClusterOptions& options) {
+ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   using Weather = World::Weather;
+  using Outages = World::Outages;
+  const bool has_outages = options.workload == "Outages";
+  if (options.fault.empty() && !WorkloadNamed(options.workload).stories.empty()) {
+    // The faults that disturb the work between shards most.
+    constexpr std::string_view kFaults[] = {"pause", "", "doom", "", "cut", "", "hang", ""};
+    options.fault = has_outages && seed % 4 == 1 ? "outage" : kFaults[seed % 8];
+  }
   Weather weather = options.fault == ClusterOptions::kNoFault ? Weather::kCalm : Weather::kFaults;
   if (options.fault.empty() && seed % 4 == 1)
     weather = seed % 8 == 1 ? Weather::kCalm : Weather::kRestarts;
-  World world(seed, weather, options.trace);
+  Outages outages = Outages::kNone;
+  if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
+  World world(seed, weather, outages, options.trace);
   return world.Run([&] { Direct(world, seed, options); });
 }
 

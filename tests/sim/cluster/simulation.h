@@ -20,15 +20,8 @@ struct ClusterOptions {
   bool trace = false;
   /// The only kind of fault, by its name in nemesis.cc, or kNoFault. Empty: the seed decides.
   std::string_view fault{};
-  enum class Clients : uint8_t {
-    kBySeed,
-    kOnlySharedKeys,
-    kOnlyRows,
-    kOnlyRenames,
-    kOnlyTransactions,
-    kOnlyScripts
-  };
-  Clients clients = Clients::kBySeed;
+  /// The only kind of clients, by its name in simulation.cc. Empty: the seed mixes them.
+  std::string_view workload{};
 };
 
 /// Runs a cluster of whole servers, which are made by the same code as those of the program.
@@ -37,6 +30,6 @@ struct ClusterOptions {
 /// checked: see clients.h. After the last fault,
 ///   - every node must serve every key within 10 s;
 ///   - the cluster must become whole, without detours, and all copies of a shard must be equal.
-[[nodiscard]] ClusterSimulation SimulateCluster(uint64_t seed, const ClusterOptions& options = {});
+[[nodiscard]] ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options = {});
 
 }  // namespace cloakroom

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/base/hash.h"
 
 namespace cloakroom {
 namespace {
@@ -28,26 +29,32 @@ const std::string& SecretFile() {
 
 }  // namespace
 
-World::World(uint64_t seed, Weather its_weather, bool trace)
+World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace)
     : SimRun(seed * 7919 + 1, trace),
       weather(its_weather),
-      has_log(Chance(75)),
+      outages(its_outages),
+      has_log(Chance(75) || outages != Outages::kNone),
+      replicas(Chance(80) ? 1 : 2),
       network_(random_.Draw(), kHosts + 1, kBufferBytes),
       cut_until_ms_(kHosts * kHosts),
       has_names_(Chance(3)),
-      zones_(Chance(25) ? 2 + random_.Below(2) : 0),
-      replicas_(Chance(80) ? 1 : 2) {
+      zones_(Chance(25) ? 2 + random_.Below(2) : 0) {
   network_.all_loopback = true;
   for (size_t i = 0; i < kHosts; ++i) {
     Host& host =
         *hosts_.emplace_back(std::make_unique<Host>(network_.machine(i), i, random_.Draw()));
     GiveAddress(host);
+    // The store times of two shards have nothing in common. But after an outage only the wall
+    // clocks tell how long it has lasted, so they must agree.
+    if (outages == Outages::kNone)
+      host.machine.clock.JumpWall(static_cast<TimeMs>(random_.Below(100'000'000)));
     host.disk.reserves = Chance(10);  // megabytes of zeros take most of the time of a run
     if (Chance(50)) host.drift = (Chance(50) ? 1 : -1) * static_cast<int>(13 + random_.Below(50));
     if (weather == Weather::kFaults && Chance(30)) host.disk.faults.slow = 30;
   }
-  Trace("weather {}, log {}, names {}, zones {}, replicas {}", static_cast<int>(weather), has_log,
-        has_names_, zones_, replicas_);
+  Trace("weather {}, outages {}, log {}, names {}, zones {}, replicas {}",
+        static_cast<int>(weather), static_cast<int>(outages), has_log, has_names_, zones_,
+        replicas);
 }
 
 World::~World() {
@@ -59,10 +66,11 @@ std::vector<Words> World::OptionsOf(const Host& host) {
       {"bind", fmt::format("127.0.0.{}", host.number + 1)},
       {"databases", "3"},
       {"appendonly", has_log ? "yes" : "no"},
+      {"appendfsync", outages == Outages::kSyncAlways ? "always" : "everysec"},
       {"save", "3600 1"},
       {"enable-debug-command", "yes"},
       {"cluster-enabled", "yes"},
-      {"cluster-replicas", std::to_string(replicas_)},
+      {"cluster-replicas", std::to_string(replicas)},
       {has_names_ ? "cluster-announce-hostname" : "cluster-announce-ip", host.address},
   };
   if (has_names_) options.push_back({"cluster-secret-file", SecretFile()});
@@ -152,6 +160,8 @@ void World::Watch(const Topology& newest) {
     const TopologyShard* const before = topology_.FindShard(shard.id);
     if (before == nullptr && shard.id != 0) Count("shard made");
     if (before != nullptr && before->epoch != shard.epoch) Count("failover");
+    if (before != nullptr && (before->epoch != shard.epoch || before->run != shard.run))
+      ++primary_changes_;
     text += fmt::format(", shard {} epoch {}", shard.id, EpochNumber(shard.epoch));
     for (const ShardReplica& copy : shard.replicas) {
       const Host* const host = HostOf(copy.node);
@@ -186,6 +196,19 @@ Host* World::HostOf(NodeId node) {
   for (const auto& host : hosts_)
     if (host->is_member() && host->id == node) return host.get();
   return nullptr;
+}
+
+Host* World::PrimaryOf(std::string_view name) {
+  const TopologyShard* const shard = topology_.OwnerOf(SlotOf(name));
+  return shard == nullptr || shard->primary == kNoNode ? nullptr : HostOf(shard->primary);
+}
+
+bool World::IsMoving(std::string_view name) const {
+  const uint16_t slot = SlotOf(name);
+  const TopologyShard* const shard = topology_.OwnerOf(slot);
+  return shard != nullptr && std::ranges::any_of(shard->transfer.slots, [slot](SlotSpan span) {
+           return span.first <= slot && slot <= span.last;
+         });
 }
 
 void World::GiveAddress(Host& host) {
@@ -224,6 +247,7 @@ void World::Heal() {
   for (Host* const host : Members()) {
     host->hangs_until_ms = host->starts_ms = 0;
     host->disk.capacity_bytes = UINT64_MAX;
+    host->Configure("migration-bandwidth", "0");
   }
   Trace("healed");
 }
@@ -238,7 +262,7 @@ bool World::IsWhole() {
   };
   const auto is_safe = [this](const TopologyShard& shard) {
     Host* const primary = HostOf(shard.primary);
-    return primary != nullptr && primary->server().control().cluster->serves() &&
+    return primary != nullptr && primary->serves() &&
            std::ranges::all_of(shard.replicas, &ShardReplica::in_step);
   };
   return cuts_ == 0 && members.size() == topology_.nodes.size() && topology_.IsSettled() &&

@@ -26,13 +26,20 @@ class World : public SimRun {
     kRestarts,  // servers are stopped in order, and started again
     kFaults,
   };
+  /// Whether all nodes of a shard may lose their power at once, and if so, under which appendfsync.
+  enum class Outages : uint8_t {
+    kNone,
+    kSyncAlways,
+    kSyncEverySecond,  // only rows, and sessions under `ack disk`, are promised to survive
+  };
+  enum class Memory : uint8_t { kAmple, kFull, kWasFull };
   struct Actor {
     std::function<void()> script;
     Fiber fiber{};
     int64_t wakes_ms = 0;
   };
 
-  World(uint64_t seed, Weather its_weather, bool trace);
+  World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace);
   ~World();
 
   /// Runs `script`, and the actors that it spawns, to their ends.
@@ -82,14 +89,26 @@ class World : public SimRun {
   /// Whether all nodes run and hear each other, and know a topology in which they are all there is,
   /// each shard has a primary, and each copy is in step.
   [[nodiscard]] bool IsWhole();
+  /// The primary of the shard that has the slot of `name`, or nullptr.
+  [[nodiscard]] Host* PrimaryOf(std::string_view name);
+  /// Whether the slot of `name` is being copied to another shard.
+  [[nodiscard]] bool IsMoving(std::string_view name) const;
+  /// How often a shard has lost or got a primary. A failover counts twice.
+  [[nodiscard]] uint64_t primary_changes() const { return primary_changes_; }
+  /// False once maxmemory may have evicted records of ended sessions.
+  [[nodiscard]] bool keeps_history() const { return memory == Memory::kAmple; }
 
   const Weather weather;
+  const Outages outages;
   const bool has_log;
+  const size_t replicas;  // of each shard, at first
   /// Whether faults and changes go on.
   [[nodiscard]] bool storms() const { return good() && !is_healed_; }
   /// Whether clients go on. Afterwards they check all that they were told once more.
   [[nodiscard]] bool is_open() const { return good() && !closes; }
   bool closes = false;
+  bool checks_pauses = false;
+  Memory memory = Memory::kAmple;
   /// When the last node that has forgotten something was back with the other copies, at the latest.
   int64_t forgot_ms = -10'000;
 
@@ -108,10 +127,10 @@ class World : public SimRun {
   size_t cuts_ = 0;
   const bool has_names_;
   const size_t zones_;
-  const size_t replicas_;
   size_t addresses_ = 0;  // how many were given
   bool is_healed_ = false;
   Topology topology_;
+  uint64_t primary_changes_ = 0;
   std::map<std::string, uint64_t> counts_;
   std::list<Actor> actors_;
   Actor* actor_ = nullptr;  // the one that runs

@@ -1,0 +1,115 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/world.h"
+
+namespace cloakroom {
+
+/// An AUTHAT before the clocks of all machines.
+inline const std::string kLongAgo = "1700000000000";
+
+/// A short story about one fresh user, told by up to four clients at once. It is verified when it
+/// ends, and again when the cluster has healed.
+class Episode {
+ public:
+  using Clients = std::array<RespClient, 4>;
+  using Lane = std::function<void(RespClient&)>;
+
+  Episode(World& its_world, Clients& clients, std::string name);
+
+  /// Moves the episode to a namespace that nobody has used.
+  void UseFreshNamespace() { ns = "ns:" + user; }
+  [[nodiscard]] bool owns_namespace() const { return ns.ends_with(user); }
+  /// An unused session id in a random slot, or in the slot of `neighbour`.
+  [[nodiscard]] std::string NewId(const std::string& neighbour = "");
+  [[nodiscard]] Form AnyForm();
+
+  /// Sends commands, and notes whether the outcome of a write stays unknown.
+  std::vector<RespValue> SendAll(RespClient& via, const std::vector<Words>& commands, Form form);
+  RespValue Send(RespClient& via, const Words& words, Form form = Form::kPlain) {
+    return SendAll(via, {words}, form).front();
+  }
+  /// Sends commands one by one. Returns whether all have succeeded and survive any failover.
+  [[nodiscard]] bool Prepare(const std::vector<Words>& commands);
+  /// Runs the lanes concurrently, each with its own client. Slow links, paused primaries and slot
+  /// moves around the shards of `names` vary the order in which their steps happen.
+  void Race(const Words& names, const std::vector<Lane>& lanes);
+
+  /// The handles of those of `ids` with which a user is logged in, sorted.
+  [[nodiscard]] Words LiveHandles(const Words& ids);
+  /// Checks that SESSION.LIST shows exactly these sorted handles.
+  void ExpectListed(const Words& handles);
+
+  /// How many failovers have overlapped the episode so far.
+  [[nodiscard]] uint64_t failovers() const {
+    return (world.primary_changes() - primary_changes_ + 1) / 2;
+  }
+  /// Whether a write of the episode that no replica had confirmed may be lost.
+  [[nodiscard]] bool MayHaveLostWrites() const {
+    return world.weather == World::Weather::kFaults && failovers() > 0;
+  }
+  template <typename... Args>
+  void Expect(bool holds, fmt::format_string<Args...> otherwise, Args&&... args) {
+    if (!holds) world.Problem("{}: {}", user, fmt::format(otherwise, std::forward<Args>(args)...));
+  }
+
+  World& world;
+  RespClient& client;
+  const std::string user;
+  std::string ns = "scattered";
+  bool is_in_doubt = false;  // a write may still take effect, so `verify` waits for the healing
+  std::function<void()> verify = [] {};
+
+ private:
+  void Hinder(const std::string& name, uint64_t span_ms);
+
+  Clients& clients_;
+  const uint64_t primary_changes_;  // before the episode
+  size_t ids_ = 0;
+};
+
+/// The sorted handles in a list of sessions.
+[[nodiscard]] Words HandlesOf(const RespValue& sessions);
+
+using Story = void (*)(Episode&);
+/// Spawns `players` actors, which play random ones of `stories` while the world storms.
+void PlayEpisodes(World& world, size_t players, const std::vector<Story>& stories);
+
+// logout_episodes.cc
+
+/// A session that ROTATE TO takes from shard to shard exists exactly once for lists, counts and
+/// reads, and no kind of logout misses it.
+void RaceRotation(Episode& episode);
+/// After any kind of logout, PUT is refused under the session's last id and all earlier ones.
+void PutAfterLogout(Episode& episode);
+/// A login whose password check came before a revocation is refused, or ended by it.
+void RaceStaleLogin(Episode& episode);
+/// Lists and revocations see the first session of a namespace outside its user's slot.
+void ScatterNamespace(Episode& episode);
+/// Logouts and deletes work at maxmemory.
+void DeleteWhenFull(Episode& episode);
+
+// login_episodes.cc
+
+/// Concurrent logins and rotations keep a cap. Only a failover may exceed it, by one and until the
+/// next login.
+void RaceForCap(Episode& episode);
+/// Rows, keys and sessions that were synced and replicated are never lost.
+void WriteDurably(Episode& episode);
+
+// command_episodes.cc
+
+/// Random session commands, alone and in pipelines, are answered as by a single server.
+void SendPipelines(Episode& episode);
+/// In MULTI and in scripts they are, too, unless they are refused without any effect.
+void SendAtomically(Episode& episode);
+
+}  // namespace cloakroom

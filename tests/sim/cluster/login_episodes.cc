@@ -1,0 +1,86 @@
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/episode.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kCap = 2;  // of the namespaces "evict" and "reject": see WriteFixtures
+
+/// Logs the user in, in any way, and perhaps rotates. Adds all ids that this may use to `ids`.
+RespValue LogInUnderCap(Episode& episode, RespClient& client, Words& ids) {
+  World& world = episode.world;
+  std::string id = ids.emplace_back(episode.NewId());
+  Words login = {"SESSION.PUT", episode.ns, id, episode.user};
+  const uint64_t draw = world.random().Below(8);
+  if (draw < 4 && !episode.Send(client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return {};
+  if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
+  if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
+  if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+  RespValue reply = episode.Send(client, login, episode.AnyForm());
+  if (!reply.ok()) return reply;
+  if (login[0] != "SESSION.PUT") id = reply["token"].text;
+  if (std::ranges::count(ids, id) == 0) ids.push_back(id);
+  for (int left = 3; left > 0 && world.Chance(60); --left) {
+    const Words rotation = {"SESSION.ROTATE", id, "TO", ids.emplace_back(episode.NewId())};
+    if (!episode.Send(client, rotation).ok()) break;
+    id = rotation.back();
+  }
+  return reply;
+}
+
+}  // namespace
+
+void RaceForCap(Episode& episode) {
+  World& world = episode.world;
+  episode.ns = world.Chance(50) ? "evict" : "reject";
+  Words ids;
+  size_t logins = 0;
+  const auto log_in = [&](RespClient& client) {
+    const RespValue reply = LogInUnderCap(episode, client, ids);
+    if (reply.ok()) ++logins;
+    if (reply.Says("SESSLIMIT")) world.Count("SESSLIMIT");
+  };
+  if (world.Chance(50)) log_in(episode.client);
+  episode.Race({episode.user, episode.NewId()}, {log_in, log_in, log_in});
+  episode.verify = [&episode, ids, logins, failovers = episode.failovers()] {
+    const auto list = [&episode] {
+      return HandlesOf(episode.client.Insist({"SESSION.LIST", episode.ns, episode.user}).At(1));
+    };
+    const Words live = episode.LiveHandles(ids);
+    const Words listed = list();
+    const size_t count = std::max(live.size(), listed.size());
+    episode.Expect(count <= kCap + (episode.is_in_doubt ? episode.failovers() : failovers),
+                   "{} sessions exceed the cap of {} ({})", count, kCap, episode.ns);
+    if (!episode.is_in_doubt && !episode.MayHaveLostWrites()) {
+      episode.Expect(live == listed, "LIST shows {} of {} sessions", listed.size(), live.size());
+      episode.Expect(count >= std::min(logins, kCap) || failovers > 0,
+                     "the cap leaves {} sessions of {} logins", count, logins);
+    }
+    if (count <= kCap || episode.ns != "evict" || episode.world.is_open()) return;
+    static_cast<void>(episode.client.Insist({"SESSION.CREATE", episode.ns, episode.user}));
+    episode.Expect(list().size() == kCap, "the next login does not restore the cap");
+  };
+}
+
+void WriteDurably(Episode& episode) {
+  const std::string& user = episode.user;
+  const std::string id = episode.NewId();
+  // The row is in the key's slot, so its sync covers the key.
+  if (!episode.Prepare({{"SET", user, "synced"},
+                        {"USER.CREATE", episode.ns, user, "FIELDS", "1", "email", user},
+                        {"SESSION.PUT", episode.ns, id, user}}))
+    return;
+  episode.world.Count("durable writes");
+  episode.verify = [&episode, &user, id] {
+    RespClient& client = episode.client;
+    episode.Expect(!client.Insist({"USER.FIND", episode.ns, "email", user}).is_null(),
+                   "a confirmed user is lost");
+    episode.Expect(!client.Insist({"GET", user}).is_null(), "a synced key is lost");
+    episode.Expect(!episode.LiveHandles({id}).empty(), "a synced session is lost");
+  };
+}
+
+}  // namespace cloakroom

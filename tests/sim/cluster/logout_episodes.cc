@@ -1,0 +1,283 @@
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/episode.h"
+
+namespace cloakroom {
+namespace {
+
+/// A command that ends all sessions of the user, and refuses earlier password checks.
+Words AnyRevocation(Episode& episode) {
+  if (episode.owns_namespace() && episode.world.Chance(40))
+    return {"SESSION.REVOKEALL", episode.ns};
+  if (episode.world.Chance(40)) return {"USER.DELETE", episode.ns, episode.user};
+  return {"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
+}
+
+/// Sends a command in any form. If that fails, sends it alone.
+RespValue SendWithFallback(Episode& episode, RespClient& client, const Words& words) {
+  const RespValue reply = episode.Send(client, words, episode.AnyForm());
+  return reply.ok() ? reply : episode.Send(client, words);
+}
+
+/// One session of the episode's user, through all its ids.
+class Device {
+ public:
+  explicit Device(Episode& episode) : episode_(episode), world_(episode.world) {}
+
+  /// Logs in, rotates up to twice, and has the episode verify the session. nullptr: that has
+  /// failed.
+  static std::shared_ptr<Device> LogIn(Episode& episode) {
+    World& world = episode.world;
+    if (world.Chance(25)) episode.UseFreshNamespace();
+    auto device = std::make_shared<Device>(episode);
+    Words& ids = device->ids_;
+    ids = {episode.NewId(world.Chance(40) ? episode.user : "")};
+    std::vector<Words> commands = {{"SESSION.PUT", episode.ns, ids[0], episode.user, "NX"}};
+    for (uint64_t left = world.random().Below(3); left > 0; --left) {
+      ids.push_back(episode.NewId(world.Chance(50) ? ids.back() : ""));
+      commands.push_back({"SESSION.ROTATE", ids[ids.size() - 2], "TO", ids.back()});
+    }
+    if (world.Chance(25)) {
+      device->other_ = episode.NewId();
+      commands.push_back({"SESSION.PUT", episode.ns, device->other_, episode.user, "NX"});
+    }
+    if (!episode.Prepare(commands)) return nullptr;
+    device->confirmed_ = ids.size();
+    device->handle_ = episode.client.Insist({"SESSION.GET", ids.back()})["handle"].text;
+    episode.Expect(!device->handle_.empty(), "a confirmed login is lost");
+    episode.verify = [device] { device->Verify(); };
+    return device;
+  }
+
+  /// The newest id that the device was told.
+  [[nodiscard]] std::string id() const { return ids_[confirmed_ - 1]; }
+
+  bool Rotate(RespClient& client, const std::string& to) {
+    ids_.push_back(to);
+    if (!SendWithFallback(episode_, client, {"SESSION.ROTATE", id(), "TO", to}).ok()) return false;
+    ++confirmed_;
+    world_.Count("rotations in a race");
+    return true;
+  }
+
+  /// Looks for the session in one of three ways, while it may be changing shards.
+  void Observe(RespClient& client) {
+    if (world_.Chance(30)) return Follow(client);
+    const bool counts = episode_.owns_namespace() && world_.Chance(50);
+    const Words words = counts ? Words{"SESSION.STATS", episode_.ns}
+                               : Words{"SESSION.LIST", episode_.ns, episode_.user};
+    const RespValue reply = episode_.Send(client, words);
+    if (!reply.ok()) return;
+    const int64_t copies = counts ? reply["live"].number() - (other_.empty() ? 0 : 1)
+                                  : std::ranges::count(HandlesOf(reply.At(1)), handle_);
+    episode_.Expect(copies == 1 || (copies == 0 && !logout_.empty()),
+                    "{} shows a rotating session {} times", words[0], copies);
+  }
+
+  void LogOut(RespClient& client) {
+    logout_ = AnyLogout();
+    const RespValue reply = SendWithFallback(episode_, client, logout_);
+    if (!reply.ok()) return;
+    has_ended_ = true;
+    world_.Count("logouts in episodes");
+    for (size_t i = ids_.size(); i-- > 0;) {
+      const RespValue session = episode_.Send(client, {"SESSION.GET", ids_[i]});
+      episode_.Expect(session["user"].text.empty(), "{} is logged in right after {}", ids_[i],
+                      fmt::join(logout_, " "));
+    }
+    // After a fault, a node may repeat a revocation whose first count it has lost.
+    if (logout_[0].starts_with("SESSION.REVOKE") && world_.weather == World::Weather::kCalm &&
+        !episode_.is_in_doubt)
+      episode_.Expect(reply.number() == 1, "{} counts one session as {}", logout_[0], reply.text);
+  }
+
+ private:
+  [[nodiscard]] Words AnyLogout() {
+    const uint64_t draw = world_.random().Below(10);
+    if (draw < 3) return {"SESSION.REVOKE", episode_.ns, episode_.user, "HANDLE", "1", handle_};
+    if (draw < 5) return {"SESSION.DESTROY", ids_[world_.random().Below(confirmed_)]};
+    // `ack disk` does not apply to SET.
+    if (draw < 6 && world_.outages != World::Outages::kSyncEverySecond)
+      return {"SESSION.SET", id(), "LOGOUT"};
+    if (other_.empty()) return AnyRevocation(episode_);
+    return {"SESSION.REVOKE", episode_.ns, episode_.user, "ALL", "EXCEPT", other_};
+  }
+
+  /// An id that no longer works must have a successor that does, and no earlier id works again.
+  void Follow(RespClient& client) {
+    for (size_t i = confirmed_ - 1; i < ids_.size(); ++i) {
+      const RespValue session = episode_.Send(client, {"SESSION.GET", ids_[i]});
+      if (session.is_null()) continue;
+      if (!session.ok() || i == 0) return;
+      const RespValue earlier = episode_.Send(client, {"SESSION.GET", ids_[i - 1]});
+      return episode_.Expect(earlier.elements.empty() || episode_.MayHaveLostWrites(),
+                             "{} works after its successor did", ids_[i - 1]);
+    }
+    episode_.Expect(!logout_.empty() || episode_.MayHaveLostWrites(),
+                    "GET finds a rotating session under none of its ids");
+  }
+
+  void Verify() {
+    Words live = episode_.LiveHandles(ids_);
+    episode_.Expect(!has_ended_ || live.empty(), "logged in after {}", fmt::join(logout_, " "));
+    episode_.Expect(live.size() == 1 || (live.empty() && !logout_.empty()),
+                    "the session exists {} times", live.size());
+    if (!other_.empty()) {
+      live.push_back(episode_.client.Insist({"SESSION.GET", other_})["handle"].text);
+      episode_.Expect(!live.back().empty(), "the user's other session is lost");
+      std::ranges::sort(live);
+    }
+    episode_.ExpectListed(live);
+    if (!has_ended_) return;
+    for (size_t i = 0; i < confirmed_; ++i) {
+      const Words put = {"SESSION.PUT", episode_.ns, ids_[i], episode_.user};
+      episode_.Expect(!episode_.Send(episode_.client, put).ok(),
+                      "a late PUT of the {} id {} undoes {}",
+                      i + 1 < confirmed_ ? "earlier" : "last", ids_[i], fmt::join(logout_, " "));
+      world_.Count("late PUTs");
+    }
+    const Words ended =
+        HandlesOf(episode_.client.Insist({"SESSION.ENDED", episode_.ns, episode_.user}));
+    episode_.Expect(ended == (logout_[0] == "USER.DELETE" ? Words() : Words{handle_}) ||
+                        (ended.empty() && !world_.keeps_history()),
+                    "ENDED has {} records after {}", ended.size(), fmt::join(logout_, " "));
+  }
+
+  Episode& episode_;
+  World& world_;
+  Words ids_;             // oldest first
+  size_t confirmed_ = 0;  // how many of them the session has surely had
+  std::string handle_;
+  std::string other_;  // the id of a second session, which no logout concerns; may be empty
+  Words logout_;       // empty: none was sent
+  bool has_ended_ = false;
+};
+
+}  // namespace
+
+void RaceRotation(Episode& episode) {
+  const std::shared_ptr<Device> device = Device::LogIn(episode);
+  if (device == nullptr) return;
+  World& world = episode.world;
+  const std::string next = episode.NewId(world.Chance(25) ? episode.user : "");
+  bool rotates = true;
+  const auto rotate = [&](RespClient& client) {
+    rotates = device->Rotate(client, next);
+    for (uint64_t left = world.random().Below(4); rotates && left > 0; --left)
+      rotates = device->Rotate(client, episode.NewId());
+    rotates = false;
+  };
+  const auto observe = [&](RespClient& client) {
+    for (uint64_t i = 1; i <= 6 && rotates; world.SleepUpTo(4 * i++)) device->Observe(client);
+  };
+  std::vector<Episode::Lane> lanes = {rotate};
+  if (world.Chance(50)) lanes.emplace_back(observe);
+  if (world.Chance(75)) lanes.emplace_back([&](RespClient& client) { device->LogOut(client); });
+  episode.Race({device->id(), next}, lanes);
+}
+
+void PutAfterLogout(Episode& episode) {
+  const std::shared_ptr<Device> device = Device::LogIn(episode);
+  if (device == nullptr) return;
+  // The most delicate moment is when a move has copied the session, and has not ended yet.
+  episode.world.Await(300, [&] { return episode.world.IsMoving(device->id()); });
+  episode.world.SleepUpTo(100);
+  device->LogOut(episode.client);
+}
+
+void RaceStaleLogin(Episode& episode) {
+  World& world = episode.world;
+  if (world.Chance(20)) episode.UseFreshNamespace();
+  const Words revocation = AnyRevocation(episode);
+  bool is_revoked = false;
+  std::vector<Episode::Lane> lanes = {
+      [&](RespClient& client) { is_revoked = SendWithFallback(episode, client, revocation).ok(); }};
+  Words ids;
+  for (int i = 0; i < 3; ++i) {
+    const std::string id = ids.emplace_back(episode.NewId());
+    Words login = {"SESSION.PUT", episode.ns, id, episode.user};
+    const uint64_t draw = world.random().Below(8);
+    if (draw < 4 && !episode.Send(episode.client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return;
+    if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
+    if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
+    if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+    login.insert(login.end(), {"AUTHAT", kLongAgo});
+    lanes.emplace_back([&, login](RespClient& client) {
+      const RespValue reply = episode.Send(client, login, episode.AnyForm());
+      if (reply.Says("REVOKED")) world.Count("stale logins refused");
+      if (!reply["token"].text.empty()) ids.push_back(reply["token"].text);
+    });
+  }
+  episode.Race({episode.user, episode.user, ids.back()}, lanes);
+  if (!is_revoked) return;
+  episode.verify = [&episode, ids, how = revocation[0]] {
+    episode.Expect(episode.LiveHandles(ids).empty(), "a login with an old AUTHAT outlives {}", how);
+    episode.ExpectListed({});
+    const Words put = {"SESSION.PUT", episode.ns, episode.NewId(),
+                       episode.user,  "AUTHAT",   kLongAgo};
+    episode.Expect(!episode.Send(episode.client, put).ok(), "{} is forgotten", how);
+  };
+}
+
+void ScatterNamespace(Episode& episode) {
+  World& world = episode.world;
+  episode.UseFreshNamespace();
+  const std::string id = episode.NewId();
+  Words login = {"SESSION.PUT", episode.ns, id, episode.user};
+  if (world.Chance(40)) {
+    const std::string visitor = episode.NewId(world.Chance(70) ? id : "");
+    if (!episode.Prepare({{"SESSION.PUT", episode.ns, visitor, ""}})) return;
+    login = {"SESSION.ROTATE", visitor, "TO", id, "USER", episode.user};
+  }
+  const auto log_in_and_out = [&](RespClient& client) {
+    const auto form = static_cast<Form>(world.random().Below(3));
+    if (!episode.Send(client, login, form).ok() && !episode.Send(client, login, form).ok()) return;
+    world.Count("namespaces scattered");
+    if (const Host* const home = world.PrimaryOf(episode.user); home && world.Chance(50))
+      client.GoTo(*home);
+    if (world.Chance(30)) {
+      const RespValue listed = episode.Send(client, {"SESSION.LIST", episode.ns, episode.user});
+      episode.Expect(
+          !listed.ok() || listed.At(1).elements.size() == 1 || episode.MayHaveLostWrites(),
+          "LIST misses the first stray session, made {}", NameOf(form));
+    }
+    const Words revocation = AnyRevocation(episode);
+    if (!episode.Send(client, revocation).ok() || episode.is_in_doubt) return;
+    episode.verify = [&episode, id, form, how = revocation[0]] {
+      episode.Expect(episode.LiveHandles({id}).empty(),
+                     "{} misses the first stray session, made {}", how, NameOf(form));
+    };
+  };
+  episode.Race({episode.user, id}, {log_in_and_out});
+}
+
+void DeleteWhenFull(Episode& episode) {
+  World& world = episode.world;
+  const std::shared_ptr<Device> device = Device::LogIn(episode);
+  const std::string& ns = episode.ns;
+  const std::string a = episode.user + "a";
+  const std::string b = episode.user + "b";
+  if (device == nullptr || !episode.Prepare({{"USER.CREATE", ns, a, "FIELDS", "1", "email", a},
+                                             {"FRIEND.ADD", ns, a, b},
+                                             {"MSET", a, "1", b, "2"}}))
+    return;
+  if (world.Await(500, [&] { return world.memory == World::Memory::kFull; }))
+    world.Count("deletes at maxmemory");
+  device->LogOut(episode.client);
+  // RespClient::CheckError reports a delete that fails for memory.
+  const auto send = [&](const Words& words) { return episode.Send(episode.client, words); };
+  if (send({"USER.DELETE", ns, a}).ok())
+    episode.Expect(send({"USER.FIND", ns, "email", a}).elements.empty(), "a deleted user is found");
+  if (send(world.Chance(50) ? Words{"FRIEND.REMOVE", ns, a, b} : Words{"FRIEND.CLEAR", ns, b}).ok())
+    episode.Expect(send({"FRIEND.CHECK", ns, a, b}).At(0).text != "friends", "a friendship stays");
+  if (send({"DEL", a, b}).ok())
+    episode.Expect(send({"EXISTS", a, b}).number() == 0 || episode.MayHaveLostWrites(),
+                   "a deleted key stays");
+}
+
+}  // namespace cloakroom

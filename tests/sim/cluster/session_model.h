@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/cluster/resp_client.h"
+
+namespace cloakroom {
+
+/// What docs/sessions.md says that a single server answers, for one user and some visitors. It
+/// knows the options that command_episodes.cc sends.
+class SessionModel {
+ public:
+  SessionModel(const World& world, std::string ns) : world_(world), ns_(std::move(ns)) {}
+
+  /// Executes a command. Returns what `reply` should have been, or "" if it is right.
+  [[nodiscard]] std::string Apply(const Words& words, const RespValue& reply);
+
+  /// The handle of the session with this id, if a reply has shown it.
+  [[nodiscard]] std::string HandleOf(const std::string& id) const;
+  /// The ids that a session has had, and that work no longer.
+  [[nodiscard]] Words DeadIds() const;
+
+ private:
+  struct Session {
+    std::string id{};
+    std::string user{};
+    std::string handle{};
+    int64_t counter = 0;         // the field "n"
+    bool is_logged_out = false;  // by SET ... LOGOUT
+    Words earlier_ids{};         // those whose DESTROY ends it
+  };
+
+  [[nodiscard]] Session* Find(const std::string& id);
+  [[nodiscard]] std::string Make(const std::string& id, const std::string& user,
+                                 const RespValue& reply);
+  [[nodiscard]] std::string UseToken(const Words& words, const RespValue& reply);
+  [[nodiscard]] std::string Rotate(Session& session, const Words& words, const RespValue& reply);
+  [[nodiscard]] std::string End(const Words& words, const RespValue& reply);
+  [[nodiscard]] std::string Report(const Words& words, const RespValue& reply) const;
+
+  const World& world_;
+  const std::string ns_;
+  std::vector<Session> sessions_;
+  Words used_ids_;
+  std::map<std::string, std::string> reasons_;  // the history, by the last ids of its sessions
+  std::string idle_ = "1800";                   // of the policy
+};
+
+}  // namespace cloakroom
