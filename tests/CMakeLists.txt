@@ -122,6 +122,14 @@ foreach(part replication store)  # in `./dev test all`, however little time is l
                        ENVIRONMENT CLOAKROOM_TEST_SEEDS=10 COST 100)
 endforeach()
 cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc)
+if(CLOAKROOM_COVERAGE)  # forked simulations end with _Exit, which would not write their counters
+  file(CONFIGURE OUTPUT exit.cc CONTENT [[
+extern "C" void __gcov_dump(), __real__Exit(int);
+extern "C" void __wrap__Exit(int status) { __gcov_dump(); __real__Exit(status); }
+]])
+  target_sources(cluster_sim_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/exit.cc)
+  target_link_options(cluster_sim_test PRIVATE -Wl,--wrap=_Exit)
+endif()
 cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE server_simulations)
 
