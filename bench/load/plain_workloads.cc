@@ -1,9 +1,9 @@
 #include "bench/load/plain_workloads.h"
 
-#include "bench/load/reply_scanner.h"
 #include "bench/load/request_text.h"
 #include "bench/load/session_fields.h"
 #include "bench/load/session_mix.h"
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom::bench {
 namespace {
@@ -93,8 +93,7 @@ class PlainWorkload : public Workload {
 
   static void TakeMembers(Lane& lane, std::string_view reply) {
     lane.members.clear();
-    ReplyWords words(reply);
-    for (std::string_view word; words.Next(word);) lane.members.emplace_back(word);
+    for (const std::string_view word : ScalarsOf(reply)) lane.members.emplace_back(word);
   }
 
   Step AppendLogout(uint64_t owner, std::string_view id, std::string& out) {

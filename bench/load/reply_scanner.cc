@@ -88,35 +88,4 @@ ReplyScanner::Found ReplyScanner::ScanElement(std::string_view bytes) {
   return Found::kReply;
 }
 
-bool ReplyWords::Next(std::string_view& word) {
-  while (!rest_.empty()) {
-    const char type = rest_[0];
-    const size_t end = rest_.find('\r');
-    const std::string_view line = rest_.substr(1, end - 1);
-    rest_.remove_prefix(end + 2);
-    switch (type) {
-      case '*':
-      case '~':
-      case '%':
-      case '>':
-        continue;
-      case '$':
-      case '=': {
-        int64_t count = 0;
-        if (!ReadCount(line.data(), line.data() + line.size(), count) || count < 0) {
-          word = {};
-          return true;
-        }
-        word = rest_.substr(0, static_cast<size_t>(count));
-        rest_.remove_prefix(static_cast<size_t>(count) + 2);
-        return true;
-      }
-      default:
-        word = line;
-        return true;
-    }
-  }
-  return false;
-}
-
 }  // namespace cloakroom::bench

@@ -1,9 +1,9 @@
 #include "bench/load/session_workloads.h"
 
-#include "bench/load/reply_scanner.h"
 #include "bench/load/request_text.h"
 #include "bench/load/session_fields.h"
 #include "bench/load/session_mix.h"
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom::bench {
 namespace {
@@ -58,15 +58,10 @@ class SessionWorkload : public Workload {
 
   /// Keeps the token of a CREATE's reply in the lane; abandons the flow when there is none.
   static Verdict TakeToken(Lane& lane, std::string_view reply) {
-    ReplyWords words(reply);
-    std::string_view word;
-    while (words.Next(word)) {
-      if (word == "token" && words.Next(word)) {
-        lane.token.assign(word);
-        return Verdict::kFine;
-      }
-    }
-    return Verdict::kAbandon;
+    const std::string_view token = ScalarAfter(reply, "token");
+    if (token.empty()) return Verdict::kAbandon;
+    lane.token.assign(token);
+    return Verdict::kFine;
   }
 
   const WorkloadOptions& options_;

@@ -8,8 +8,8 @@
 #include <limits>
 #include <lua.hpp>
 
+#include "redis_compat/resp/reply_reader.h"
 #include "redis_compat/script/script_state.h"
-#include "store/base/number.h"
 #include "store/base/put.h"
 
 namespace cloakroom {
@@ -27,25 +27,6 @@ void PushField(lua_State* lua, const char* name, std::string_view text) {
   lua_createtable(lua, 0, 1);
   Push(lua, text);
   lua_setfield(lua, -2, name);
-}
-
-std::string_view TakeLine(std::string_view& reply) {
-  const size_t end = reply.find("\r\n");
-  const std::string_view line = reply.substr(0, end);
-  reply.remove_prefix(end + 2);
-  return line;
-}
-
-std::string_view TakeBytes(std::string_view& reply, size_t size) {
-  const std::string_view bytes = reply.substr(0, size);
-  reply.remove_prefix(size + 2);
-  return bytes;
-}
-
-int64_t IntegerOf(std::string_view line) {
-  int64_t value = 0;
-  static_cast<void>(ParseInteger(line, value));
-  return value;
 }
 
 /// Pushes an array of `count` elements.
@@ -363,42 +344,35 @@ void PushErrorValue(lua_State* lua, std::string_view line) {
 
 void PushReplyValue(lua_State* lua, std::string_view& reply) {
   Need(lua, 3);
-  const char type = reply[0];
-  reply.remove_prefix(1);
-  if (type == '-') {
-    // This is the line with its '-', which was removed above.
-    const std::string_view line = TakeLine(reply);
-    PushErrorValue(lua, {line.data() - 1, line.size() + 1});
-    lua_pushboolean(lua, 1);
-    return lua_setfield(lua, -2, "ignore_error_stats_update");
-  }
-  const std::string_view line = TakeLine(reply);
-  switch (type) {
-    case '+':
-      return PushField(lua, "ok", line);
-    case ':':
-      return lua_pushnumber(lua, static_cast<double>(IntegerOf(line)));
-    case '$':
-      if (line == "-1") return lua_pushboolean(lua, 0);
-      return Push(lua, TakeBytes(reply, static_cast<size_t>(IntegerOf(line))));
-    case '*':
-    case '>':
-      if (line == "-1") return lua_pushboolean(lua, 0);
-      return PushArray(lua, IntegerOf(line), reply);
-    case '%':
-      return PushKeyed(lua, "map", IntegerOf(line), reply);
-    case '~':
-      return PushKeyed(lua, "set", IntegerOf(line), reply);
-    case '#':
-      return lua_pushboolean(lua, line == "t" ? 1 : 0);
-    case ',':
-      return PushDouble(lua, line);
-    case '(':
-      return PushField(lua, "big_number", line);
-    case '=':
-      return PushVerbatim(lua, TakeBytes(reply, static_cast<size_t>(IntegerOf(line))));
+  const auto [kind, text, number] = TakeReplyToken(reply);
+  switch (kind) {
+    case ReplyKind::kError:
+      PushErrorValue(lua, {text.data() - 1, text.size() + 1});  // with the '-' before it
+      lua_pushboolean(lua, 1);
+      return lua_setfield(lua, -2, "ignore_error_stats_update");
+    case ReplyKind::kStatus:
+      return PushField(lua, "ok", text);
+    case ReplyKind::kInteger:
+      return lua_pushnumber(lua, static_cast<double>(number));
+    case ReplyKind::kString:
+      return Push(lua, text);
+    case ReplyKind::kArray:
+    case ReplyKind::kPush:
+      return PushArray(lua, number, reply);
+    case ReplyKind::kMap:
+      return PushKeyed(lua, "map", number / 2, reply);
+    case ReplyKind::kSet:
+      return PushKeyed(lua, "set", number, reply);
+    case ReplyKind::kBoolean:
+      return lua_pushboolean(lua, text == "t" ? 1 : 0);
+    case ReplyKind::kDouble:
+      return PushDouble(lua, text);
+    case ReplyKind::kBigNumber:
+      return PushField(lua, "big_number", text);
+    case ReplyKind::kVerbatim:
+      return PushVerbatim(lua, text);
     default:
-      return lua_pushnil(lua);
+      return number == -1 ? lua_pushboolean(lua, 0) : lua_pushnil(lua);
   }
 }
 

@@ -1,8 +1,9 @@
 #include "tests/sim/random_commands.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom {
 namespace {
@@ -12,17 +13,6 @@ constexpr size_t kRemembered = 40;
 const std::vector<std::string> kNamespaces = {"shop", "blog", "bank"};
 const std::vector<std::string> kUsers = {"ana", "bob", "{tag}carl"};
 const std::vector<std::string> kNames = {"a", "b", "c", "d"};
-
-/// The bulk string that follows `name` in a reply of names and values. Empty if there is none.
-std::string_view BulkAfter(std::string_view reply, std::string_view name) {
-  const size_t at = reply.find("\r\n" + std::string(name) + "\r\n$");
-  if (at == std::string_view::npos) return {};
-  const size_t size_at = at + name.size() + 5;
-  const size_t line_end = reply.find("\r\n", size_at);
-  size_t size_bytes = 0;
-  std::from_chars(reply.data() + size_at, reply.data() + line_end, size_bytes);
-  return reply.substr(line_end + 2, size_bytes);
-}
 
 void Remember(std::deque<std::string>& in, std::string_view what) {
   if (what.empty()) return;
@@ -58,17 +48,14 @@ RandomCommands::Words RandomCommands::Next() {
 void RandomCommands::Learn(const Words& words, std::string_view reply) {
   if (words[0] == "MULTI") in_multi_ = reply == "+OK\r\n" || in_multi_;
   if (words[0] == "EXEC" || words[0] == "DISCARD") in_multi_ = false;
-  if (words[0] == "DUMP" && reply.size() > 10 && reply[0] == '$') {
-    const size_t line_end = reply.find("\r\n");
-    dump_ = reply.substr(line_end + 2, reply.size() - line_end - 4);
-  }
+  if (words[0] == "DUMP" && reply.size() > 10 && reply[0] == '$') dump_ = FirstToken(reply).text;
   if (!words[0].starts_with("SESSION.")) return;
   Remember(tokens_, TokenIn(reply));
-  Remember(handles_, BulkAfter(reply, "handle"));
+  Remember(handles_, ScalarAfter(reply, "handle"));
 }
 
 std::string_view RandomCommands::TokenIn(std::string_view reply) {
-  return BulkAfter(reply, "token");
+  return ScalarAfter(reply, "token");
 }
 
 // Keys

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "client/cli/talk/reply_tree.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom {
 

@@ -68,7 +68,7 @@ Result<bool> Conversation::Exchange(const Words& words, FunctionRef<bool(ReplyTr
       !in_transaction() && absl::AsciiStrToLower(words[0]).ends_with("unsubscribe");
   for (size_t left = unsubscribes ? std::max<size_t>(words.size() - 1, 1) : 1; left > 0;) {
     TRY(ReplyTree reply, Receive());
-    if (!is_endless && (unsubscribes || reply.kind != ReplyTree::Kind::kPush)) {
+    if (!is_endless && (unsubscribes || reply.kind != ReplyKind::kPush)) {
       Follow(words, reply);
       --left;
     }

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/talk/reply_tree.h"
 #include "client/link.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom {

@@ -57,7 +57,7 @@ void RedactByRow(const Command& command, size_t names, std::vector<std::string>&
 std::string AsTyped(const std::string& word) {
   if (!word.empty() && word.find_first_of(" \t\"'") == word.npos && PrintableText(word) == word)
     return word;
-  std::string quoted = ReplyText({ReplyTree::Kind::kString, word}, ReplyForm::kTerminal);
+  std::string quoted = ReplyText({ReplyKind::kString, word}, ReplyForm::kTerminal);
   quoted.pop_back();
   return quoted;
 }

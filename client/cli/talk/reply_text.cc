@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-using enum ReplyTree::Kind;
+using enum ReplyKind;
 
 void AppendRaw(std::string& out, const ReplyTree& reply) {
   for (const ReplyTree& element : reply.elements) AppendRaw(out, element);
@@ -87,8 +87,6 @@ struct QuotedWriter {
   /// blanks.
   void Append(const ReplyTree& reply, size_t indent) {
     switch (reply.kind) {
-      case kNil:
-        return AppendPlain("(nil)");
       case kStatus:
         return AppendPlain(reply.text);
       case kError:
@@ -112,6 +110,8 @@ struct QuotedWriter {
         return AppendElements(reply, '~', "(empty set)", indent);
       case kMap:
         return AppendElements(reply, '#', "(empty hash)", indent);
+      default:
+        return AppendPlain("(nil)");
     }
   }
 

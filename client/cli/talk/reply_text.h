@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/cli/talk/reply_tree.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/time.h"
 
 namespace cloakroom {

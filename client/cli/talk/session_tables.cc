@@ -17,7 +17,7 @@ namespace {
 
 /// All pages of SESSION.LIST as one array, the last used first.
 Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& request) {
-  ReplyTree all{.kind = ReplyTree::Kind::kArray};
+  ReplyTree all{.kind = ReplyKind::kArray};
   std::set<std::string> handles;
   std::string cursor = "0";
   do {
@@ -37,7 +37,7 @@ Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& reque
 /// The sessions as a line of JSON. In RESP2, they and their meta have come as flat arrays.
 std::string SessionsAsJson(ReplyTree sessions) {
   const auto as_map = [](ReplyTree& pairs) {
-    if (pairs.is_aggregate() && pairs.elements.size() % 2 == 0) pairs.kind = ReplyTree::Kind::kMap;
+    if (pairs.is_aggregate() && pairs.elements.size() % 2 == 0) pairs.kind = ReplyKind::kMap;
   };
   for (ReplyTree& session : sessions.elements) {
     as_map(session);

@@ -86,15 +86,18 @@ void RedisCopier::Disconnected() {
 }
 
 Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
-  size_t used = 0;
+  constexpr size_t kTokenBytesMax = size_t{1} << 20;  // no reply that the copier asks for is longer
+  std::string_view rest = input;
   while (!done_) {
-    TRY(const ReplyToken token, ReadReplyToken(input.substr(used)));
-    if (token.size_bytes == 0) break;
-    used += token.size_bytes;
+    const ReplyToken token = TakeReplyToken(rest);
+    if (token.kind == ReplyKind::kIncomplete && rest.size() <= kTokenBytesMax) break;
+    if (!token.ok())
+      return Fail(Code::kInvalid, "no reply begins with '{}'",
+                  rest.substr(0, rest.find_first_of("\r\n")).substr(0, 40));
     heard_ms_ = now;
     TRY_VOID(state_ == State::kHandshake ? TakeAnswer(token) : TakeReply(token));
   }
-  return used;
+  return input.size() - rest.size();
 }
 
 // The handshake
@@ -104,10 +107,10 @@ Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
   expected_.pop_front();
   if (answer == Answer::kEpochs) return TakeEpochs(token);
   if (answer == Answer::kDb || answer == Answer::kDbSize) return TakeDatabase(answer, token);
-  if (token.error() && answer == Answer::kLastDb)
+  if (token.is_error() && answer == Answer::kLastDb)
     return Fail(Code::kUnavailable, "database {} is in use here, which would be its {}: {}",
                 last_db_, options_.first_db + last_db_, ShownAnswer(token.text));
-  if (token.error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
+  if (token.is_error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
   if (answer == Answer::kServer) return TakeServer(token.text);
   if (answer == Answer::kMarker) marker_ = token.text;
   if (answer != Answer::kKeyspace) return {};
@@ -133,7 +136,7 @@ Result<void> RedisCopier::TakeServer(std::string_view info) {
 /// A server outside of a cluster answers an error. INFO of a cluster's node knows only one shard,
 /// so the keys of each database are counted again.
 Result<void> RedisCopier::TakeEpochs(const ReplyToken& token) {
-  const std::string_view epochs = token.error() ? std::string_view() : token.text;
+  const std::string_view epochs = token.is_error() ? std::string_view() : token.text;
   // A failover may have lost what had arrived. The marker tells nothing of other shards.
   const bool any_flush = std::any_of(sent_.begin(), sent_.end(),
                                      [](const Transaction& each) { return !each.flushed.empty(); });
@@ -152,10 +155,10 @@ Result<void> RedisCopier::TakeEpochs(const ReplyToken& token) {
 
 Result<void> RedisCopier::TakeDatabase(Answer answer, const ReplyToken& token) {
   if (answer == Answer::kDb) {
-    has_db_ = !token.error();
+    has_db_ = !token.is_error();
     return {};
   }
-  if (token.error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
+  if (token.is_error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
   if (has_db_ && token.number > 0) remote_keys_[counted_db_] = static_cast<uint64_t>(token.number);
   ++counted_db_;
   return expected_.empty() ? Begin() : Result<void>();
@@ -326,7 +329,8 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   if (sent_.empty()) return Fail(Code::kInvalid, "it says unasked: {}", token.text);
   Transaction& transaction = sent_.front();
   if (transaction.executed) {
-    if (token.kind == '*' && token.number == 1) return {};  // HPEXPIRE's array: its element follows
+    if (token.kind == ReplyKind::kArray && token.number == 1)
+      return {};  // HPEXPIRE's array: its element follows
     TakeResult(transaction, token);
     if (++transaction.replies < transaction.commands) return {};
     if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
@@ -336,10 +340,10 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   // The replies are that of MULTI, one for each queued command, and the array of EXEC.
   if (transaction.replies <= transaction.commands) {
     ++transaction.replies;
-    if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
+    if (token.is_error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
     return {};
   }
-  if (token.kind != '*' || token.number != transaction.commands)
+  if (token.kind != ReplyKind::kArray || token.number != transaction.commands)
     return Fail(Code::kUnavailable, "{}",
                 transaction.error.empty() ? ShownAnswer(token.text) : transaction.error);
   transaction.executed = true;
@@ -349,13 +353,13 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
 
 void RedisCopier::TakeResult(Transaction& transaction, const ReplyToken& token) {
   const std::vector<CommandSink::Guard>& guards = transaction.guards;
-  if (token.error() && token.text.starts_with("WRONGTYPE") && !guards.empty()) {
+  if (token.is_error() && token.text.starts_with("WRONGTYPE") && !guards.empty()) {
     // The key has another type there, so the whole value must be sent.
     for (const CommandSink::Guard& guard : guards) copier_.changes().Add(guard.name);
     return;
   }
-  if (token.error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
-  if (token.kind != ':' || token.number != 0) return;
+  if (token.is_error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
+  if (token.kind != ReplyKind::kInteger || token.number != 0) return;
   for (const CommandSink::Guard& guard : guards)
     if (guard.reply == transaction.replies) copier_.changes().Add(guard.name);
 }

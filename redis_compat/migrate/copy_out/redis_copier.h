@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "redis_compat/migrate/copy_out/command_sink.h"
-#include "redis_compat/migrate/copy_out/reply_token.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/keyspace/live_copier.h"

@@ -1,8 +1,8 @@
 #include "tests/sim/replication/cluster_client.h"
 
-#include <charconv>
 #include <utility>
 
+#include "redis_compat/resp/reply_scanner.h"
 #include "store/base/format.h"
 
 namespace cloakroom {
@@ -10,24 +10,6 @@ namespace {
 
 constexpr size_t kUnansweredMax = 12;
 constexpr int64_t kPatienceUs = 4'000'000;
-
-/// The size of the first reply. 0 if it has not arrived as a whole.
-size_t FirstReplyBytes(std::string_view text) {
-  size_t at = 0;
-  for (int64_t left = 1; left > 0; --left) {
-    const size_t end = text.find("\r\n", at);
-    if (end == text.npos) return 0;
-    const char type = text[at];
-    int64_t number = 0;
-    if (type == '$' || type == '*')
-      std::from_chars(text.data() + at + 1, text.data() + end, number);
-    at = end + 2;
-    if (type == '$' && number >= 0) at += static_cast<size_t>(number) + 2;
-    if (type == '*' && number > 0) left += number;
-    if (at > text.size()) return 0;
-  }
-  return at;
-}
 
 }  // namespace
 
@@ -84,8 +66,8 @@ void ClusterClient::Received(size_t size_bytes) {
   size_t done = 0;
   while (!asked_.empty()) {
     const std::string_view rest = std::string_view(received_).substr(done);
-    const size_t bytes = FirstReplyBytes(rest);
-    if (bytes == 0) break;
+    const auto [status, bytes] = ReplyScanner().Next(rest);
+    if (status != ReplyScanner::Status::kEnd) break;
     const Asked asked = std::move(asked_.front());
     asked_.pop_front();
     commands_.Learn(asked.words, rest.substr(0, bytes));

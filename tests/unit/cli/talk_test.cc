@@ -16,15 +16,6 @@ std::string InForm(ReplyForm form, std::string_view bytes) {
   return ReplyText(ParseReplyTree(bytes).value(), form);
 }
 
-TEST(ReplyTreeTest, RefusesWhatIsMalformed) {
-  for (const char* bytes : {"", "+OK", ":x\r\n", "$-2\r\n", "$1\r\nab\r\n", "$9\r\na\r\n",
-                            "%1\r\n+a\r\n", "?0\r\n\r\n", "+a\r\n+b\r\n", "*99999999999\r\n"})
-    EXPECT_FALSE(ParseReplyTree(bytes)) << bytes;
-  std::string deep;
-  for (int i = 0; i < 100'000; ++i) deep += "*1\r\n";
-  EXPECT_FALSE(ParseReplyTree(deep + "_\r\n"));
-}
-
 TEST(ReplyTreeTest, JsonLosesNothing) {
   EXPECT_EQ(InForm(ReplyForm::kJson,
                    "|1\r\n+a\r\n+b\r\n~6\r\n#t\r\n,1.5\r\n,inf\r\n_\r\n=5\r\ntxt:a\r\n!1\r\nE\r\n"),

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "client/link.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -36,15 +37,9 @@ class CannedServer {
     std::array<char, 65536> buffer;
     const ssize_t size = read(ends_[0], buffer.data(), buffer.size());
     CHECK(size > 0);
-    std::string_view left(buffer.data(), static_cast<size_t>(size));
     std::string words;
-    left.remove_prefix(left.find('\n') + 1);
-    while (!left.empty()) {
-      const size_t length = std::stoul(std::string(left.substr(1, left.find('\r') - 1)));
-      left.remove_prefix(left.find('\n') + 1);
-      words.append(words.empty() ? "" : " ").append(left.substr(0, length));
-      left.remove_prefix(length + 2);
-    }
+    for (const std::string_view word : ScalarsOf({buffer.data(), static_cast<size_t>(size)}))
+      words.append(words.empty() ? "" : " ").append(word);
     return words;
   }
 

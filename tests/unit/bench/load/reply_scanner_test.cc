@@ -72,12 +72,5 @@ TEST(ReplyScannerTest, RefusesWhatIsNoResp) {
   EXPECT_EQ(scanner.Next(std::string(100'000, '+')), Found::kBroken) << "a line without an end";
 }
 
-TEST(ReplyScannerTest, WordsOfAReplyComeInOrder) {
-  ReplyWords words("*4\r\n$5\r\ntoken\r\n$3\r\nabc\r\n*2\r\n:7\r\n$-1\r\n+OK\r\n");
-  std::vector<std::string> found;
-  for (std::string_view word; words.Next(word);) found.emplace_back(word);
-  EXPECT_EQ(found, (std::vector<std::string>{"token", "abc", "7", "", "OK"}));
-}
-
 }  // namespace
 }  // namespace cloakroom::bench

@@ -9,6 +9,7 @@
 
 #include "bench/load/reply_scanner.h"
 #include "bench/load/session_fields.h"
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom::bench {
 namespace {
@@ -25,8 +26,7 @@ std::vector<Request> Requests(std::string_view bytes) {
       break;
     }
     Request& request = requests.emplace_back();
-    ReplyWords words(scanner.reply());
-    for (std::string_view word; words.Next(word);) request.emplace_back(word);
+    for (const std::string_view word : ScalarsOf(scanner.reply())) request.emplace_back(word);
     bytes.remove_prefix(scanner.reply().size());
   }
   return requests;

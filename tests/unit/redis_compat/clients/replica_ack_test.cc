@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "redis_compat/resp/reply_reader.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 
 namespace cloakroom {
@@ -33,10 +34,7 @@ class ReplicaAckTest : public ServerTest {
   }
   /// The text that follows `name` in a reply.
   static std::string After(const std::string& reply, std::string_view name) {
-    const size_t at = reply.find(std::string(name) + "\r\n$");
-    if (at == std::string::npos) return "";
-    const size_t from = reply.find("\r\n", at + name.size() + 2) + 2;
-    return reply.substr(from, reply.find("\r\n", from) - from);
+    return std::string(ScalarAfter(reply, name));
   }
   /// The live sessions of all applications.
   std::string Live() {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "tests/support/harness.h"
 
 namespace cloakroom {
@@ -29,20 +30,15 @@ class KeyEventsFamilyTest : public ::testing::Test {
   /// The events since the last call. A message on __keyevent@0__:set gives "0 set k".
   Lines Told() {
     const std::string text = std::exchange(h.server.pushed[listener.id], {});
-    Lines words;
-    for (size_t at = 0; at < text.size();) {
-      const size_t end = text.find("\r\n", at);
-      words.push_back(text.substr(at, end - at));
-      at = end + 2;
-    }
+    const std::vector<std::string_view> words = ScalarsOf(text);
     Lines told;
-    constexpr size_t kWordsEach = 9;  // *4, then size and bytes of four
+    constexpr size_t kWordsEach = 4;
     for (size_t i = 0; i + kWordsEach <= words.size(); i += kWordsEach) {
-      const std::string& channel = words[i + 6];
+      const std::string channel(words[i + 2]);
       const size_t at = channel.find('@') + 1;
       const size_t event = channel.find(':') + 1;
       told.push_back(channel.substr(at, channel.find("__", at) - at) + " " + channel.substr(event) +
-                     " " + words[i + 8]);
+                     " " + std::string(words[i + 3]));
     }
     return told;
   }
@@ -138,8 +134,7 @@ TEST_F(KeyEventsFamilyTest, KeyCommandsCauseTheEventsOfRedis) {
 TEST_F(KeyEventsFamilyTest, RestoreCausesTheEventsOfRedis) {
   h.Run("SET", "k", "v");
   const std::string reply = h.Run("DUMP", "k");
-  const std::string payload = reply.substr(reply.find("\r\n") + 2, reply.size());
-  const std::string bytes = payload.substr(0, payload.size() - 2);
+  const std::string bytes(FirstToken(reply).text);
   Told();
   EXPECT_EQ(After("RESTORE", "r", "0", bytes), (Lines{"0 new r", "0 restore r"}));
   EXPECT_EQ(After("RESTORE", "r", "0", bytes, "REPLACE"), (Lines{"0 new r", "0 restore r"}));
@@ -191,9 +186,7 @@ TEST_F(KeyEventsFamilyTest, OnlyTheClassesAskedFor) {
 TEST_F(KeyEventsFamilyTest, SessionEventsNameTheHandle) {
   h.UseProtocol(2);
   const auto value = [](const std::string& reply, std::string_view name) {
-    const size_t at = reply.find(std::string(name) + "\r\n$");
-    const size_t from = reply.find("\r\n", at + name.size() + 2) + 2;
-    return reply.substr(from, reply.find("\r\n", from) - from);
+    return std::string(ScalarAfter(reply, name));
   };
   const std::string made = h.Run("SESSION.CREATE", "web", "ana");
   const std::string token = value(made, "token");

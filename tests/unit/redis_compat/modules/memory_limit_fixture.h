@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "tests/support/harness.h"
 
 namespace cloakroom {
@@ -32,10 +33,8 @@ class MemoryLimitTest : public testing::Test {
       ASSERT_EQ(h.Run("SET", "key" + std::to_string(i), std::string(value_bytes, 'v')), "+OK\r\n");
   }
   static std::string Word(const std::string& reply, const std::string& name) {
-    const size_t at = reply.find("\r\n" + name + "\r\n");
-    size_t from = at + name.size() + 4;
-    if (reply[from] == '$') from = reply.find("\r\n", from) + 2;
-    return reply.substr(from, reply.find("\r\n", from) - from);
+    const ReplyTree value = ParseReplyTree(reply).value()[name];
+    return (value.kind == ReplyKind::kInteger ? ":" : "") + value.text;
   }
 
   Harness h{{RegisterStrings, RegisterKeys, RegisterExpiry, RegisterHashes, RegisterSets,

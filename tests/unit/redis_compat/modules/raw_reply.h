@@ -1,9 +1,10 @@
 #pragma once
 
-#include <cstdlib>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom {
 
@@ -23,15 +24,8 @@ inline std::string Bulk(std::string_view text) {
 /// All bulk strings of a reply, however they are nested, in order.
 inline std::vector<std::string> BulksIn(std::string_view reply) {
   std::vector<std::string> bulks;
-  while (!reply.empty()) {
-    const size_t end = reply.find("\r\n");
-    const std::string line(reply.substr(0, end));
-    reply.remove_prefix(end + 2);
-    if (line[0] != '$' || line[1] == '-') continue;
-    const size_t size = std::strtoul(line.c_str() + 1, nullptr, 10);
-    bulks.emplace_back(reply.substr(0, size));
-    reply.remove_prefix(size + 2);
-  }
+  for (ReplyToken token; (token = TakeReplyToken(reply)).ok();)
+    if (token.kind == ReplyKind::kString) bulks.emplace_back(token.text);
   return bulks;
 }
 

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/rdb/crc64.h"
 #include "tests/support/harness.h"
 #include "tests/support/rdb_bytes.h"
@@ -32,8 +33,7 @@ class DumpTest : public testing::Test {
   /// The bytes that DUMP answers.
   std::string Dumped(std::string_view key) {
     const std::string reply = Run("DUMP", key);
-    const size_t start = reply.find("\r\n") + 2;
-    return reply.substr(start, reply.size() - start - 2);
+    return std::string(FirstToken(reply).text);
   }
 
   Harness h{RegisterStrings, RegisterHashes, RegisterSets,         RegisterExpiry,

@@ -8,6 +8,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "tests/support/harness.h"
+#include "tests/unit/redis_compat/modules/raw_reply.h"
 
 namespace cloakroom {
 namespace {
@@ -18,19 +19,6 @@ class ScanTest : public testing::Test {
   std::string Run(const Words&... words) {
     return h.Run(words...);
   }
-  /// The bulk strings of a reply, in order. The first one in a reply of SCAN is the cursor.
-  static std::vector<std::string> Bulks(const std::string& reply) {
-    std::vector<std::string> bulks;
-    for (size_t at = reply.find('$'); at != std::string::npos;) {
-      const size_t line = reply.find("\r\n", at);
-      const size_t size = std::stoul(reply.substr(at + 1, line - at - 1));
-      bulks.push_back(reply.substr(line + 2, size));
-      const size_t next = line + 2 + size + 2;
-      at = next < reply.size() ? next : std::string::npos;
-      if (at != std::string::npos && reply[at] != '$') at = reply.find('$', at);
-    }
-    return bulks;
-  }
   /// A whole scan with these options after the cursor.
   std::multiset<std::string> ScanAll(const std::vector<std::string>& options, size_t* calls) {
     std::multiset<std::string> keys;
@@ -39,7 +27,7 @@ class ScanTest : public testing::Test {
     do {
       std::vector<std::string> words = {"SCAN", cursor};
       words.insert(words.end(), options.begin(), options.end());
-      const std::vector<std::string> bulks = Bulks(h.Run(words));
+      const std::vector<std::string> bulks = BulksIn(h.Run(words));
       cursor = bulks.at(0);
       keys.insert(bulks.begin() + 1, bulks.end());
       ++*calls;
@@ -115,7 +103,7 @@ TEST_F(ScanTest, OddCursorsAreTaken) {
 TEST_F(ScanTest, KeysMatchesPatterns) {
   Run("MSET", "one", "1", "two", "2", "three", "3");
   const auto sorted = [&](std::string_view pattern) {
-    std::vector<std::string> keys = Bulks(Run("KEYS", pattern));
+    std::vector<std::string> keys = BulksIn(Run("KEYS", pattern));
     std::sort(keys.begin(), keys.end());
     return keys;
   };
