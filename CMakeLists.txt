@@ -31,8 +31,7 @@ set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
 set(CLOAKROOM_COVERAGE "" CACHE STRING "The folders whose line coverage is measured, as a/|b/")
 set(CLOAKROOM_PROFILE "" CACHE STRING "With g++: the server is to `record` a profile, or to `use` it")
 
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror=switch -fno-exceptions -fno-rtti
-                    -ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror=switch -fno-exceptions -fno-rtti)
 # A newer compiler may warn of more. That must not keep anybody from building.
 if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13))
   add_compile_options(-Werror)
@@ -60,6 +59,8 @@ endif()
 if(CLOAKROOM_COVERAGE)
   add_compile_options(--coverage -fprofile-filter-files=${CLOAKROOM_COVERAGE})
   add_link_options(--coverage)
+else()  # gcovr needs the real paths
+  add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
 endif()
 if(CLOAKROOM_PLANTED)
   add_compile_definitions(CLOAKROOM_INJECT_BUGS)
