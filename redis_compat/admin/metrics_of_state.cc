@@ -113,7 +113,7 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
       keys.counters().expired_keys - source.dispatcher.meter().counters().expired_keys_before);
   text.Counter("keys_evicted_total", "Keys and sessions that were deleted to free memory.",
                source.dispatcher.shard().evictor().counters().evicted_keys);
-  const LookupCounters& lookups = source.dispatcher.lookups();
+  const LookupCounters& lookups = source.dispatcher.executor().lookups();
   text.Begin(kCounter, "key_lookups_total", "Lookups of keys by commands that read.");
   text.Add(lookups.hits, {{"result", "hit"}});
   text.Add(lookups.misses, {{"result", "miss"}});

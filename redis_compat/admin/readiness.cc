@@ -13,7 +13,7 @@ std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& disp
   const bool linked = status.link == ReplicationStatus::Link::kConnected;
   if (!linked && dispatcher.shard().blank())
     return "this replica has no data yet: it waits for its primary";
-  const RoleLimits::Lag& lag = dispatcher.role_limits().lag;
+  const RoleLimits::Lag& lag = dispatcher.gate().role_limits().lag;
   if (lag.cut_off)
     return "this replica has no link to its primary, and replica-serve-stale-data is no";
   if (lag.max_ms > 0 && lag.behind_ms > lag.max_ms)

@@ -25,10 +25,10 @@ AckWaiter::AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& 
 
 void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
   const uint64_t epoch = dispatcher_.shard().newest().epoch;
-  for (const AckDemand::Awaited& each : dispatcher_.acks().awaited()) {
-    const int64_t until_us = each.timeout_ms == 0
-                                 ? INT64_MAX
-                                 : dispatcher_.LastReadingUs() + int64_t{each.timeout_ms} * 1000;
+  for (const AckDemand::Awaited& each : dispatcher_.executor().acks().awaited()) {
+    const int64_t until_us = each.timeout_ms == 0 ? INT64_MAX
+                                                  : dispatcher_.executor().last_reading_us() +
+                                                        int64_t{each.timeout_ms} * 1000;
     connection.output.HoldForReplicas({each.from, each.to, each.replicas, epoch, sequence,
                                        each.timeout_ms, until_us, each.undelivered, "", 0,
                                        each.delivery});
@@ -90,7 +90,7 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
     }
     if (hold.undelivered.verb != nullptr && !shard.following()) {
       if (CanUndo())
-        hold.undo_record = dispatcher_.UndoLogin(hold.undelivered);
+        hold.undo_record = dispatcher_.executor().UndoLogin(hold.undelivered);
       else
         logins_to_undo_.push_back(hold.undelivered);
     }
@@ -143,7 +143,7 @@ void AckWaiter::UndoLogins() {
   const bool mine = !dispatcher_.shard().following();
   if (mine && !CanUndo()) return;
   for (const UndeliveredToken& undelivered : std::exchange(logins_to_undo_, {}))
-    if (mine) static_cast<void>(dispatcher_.UndoLogin(undelivered));
+    if (mine) static_cast<void>(dispatcher_.executor().UndoLogin(undelivered));
 }
 
 bool AckWaiter::SettleForFailover() {

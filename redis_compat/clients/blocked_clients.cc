@@ -7,17 +7,14 @@
 
 namespace cloakroom {
 
-BlockedClients::BlockedClients(Dispatcher& dispatcher, Scheduler& scheduler,
-                               ConnectionQueues& queues, ReplyWriter& replies)
+BlockedClients::BlockedClients(Dispatcher& dispatcher, Waiters& suspended, ConnectionQueues& queues,
+                               ReplyWriter& replies)
     : shard_(dispatcher.shard()),
       meter_(dispatcher.meter()),
+      suspended_(suspended),
       queues_(queues),
       replies_(replies),
-      lines_(0, KeyedHash{shard_.keys().hash_seed()}),
-      timer_(scheduler.MakeTimer([this, &scheduler] {
-        timer_due_ms_ = kNoDeadline;
-        scheduler.RequestTurn();
-      })) {}
+      lines_(0, KeyedHash{shard_.keys().hash_seed()}) {}
 
 BlockedClients::~BlockedClients() {
   if (!waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
@@ -33,25 +30,29 @@ const std::string& BlockedClients::NameOf(uint32_t db, ValueType type, std::stri
 void BlockedClients::Suspend(Connection& connection, const Command* command, Args words,
                              size_t bytes, Queue queue) {
   ClientState& client = connection.client;
-  if (client.blocking == Blocking::kNo && command != nullptr &&
+  if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
       (command->spec->flags & kBlocking) != 0 && !client.in_multi)
-    client.blocking = Blocking::kHeld;
-  const bool on_keys = client.blocking == Blocking::kOnKeys && queue == Queue::kPaused;
-  queues_.Suspend(connection, on_keys ? Queue::kBlocked : queue);
-  if (client.blocking != Blocking::kNo && connection.peer_ended) return CloseGone(connection);
+    client.wait.pop().stage = Wait::Pop::kNotRun;
+  const bool on_keys = client.wait.pop_stage() == Wait::Pop::kOnKeys && queue == Queue::kSuspended;
+  if (queue == Queue::kSuspended)
+    suspended_.Suspend(connection);
+  else
+    queues_.Suspend(connection, queue);
+  if (client.wait.pop_stage() != Wait::Pop::kNone && connection.peer_ended)
+    return CloseGone(connection);
   if (!on_keys) return;
   Add(connection, words);
-  client.block.request_bytes = bytes;
+  client.wait.pop().request_bytes = bytes;
   // A node sends something behind a blocking command only to end its wait.
   const bool is_recalled = client.is_forwarded && connection.input().size() > bytes;
-  if (is_recalled || client.wait_until_ms.value_or(INT64_MAX) <= shard_.steady())
+  const TimeMs until_ms = client.wait.until_ms;
+  if (is_recalled || (until_ms != kNoDeadline && until_ms <= shard_.steady()))
     Unblock(connection, false);
 }
 
 void BlockedClients::Unblock(Connection& connection, bool with_error) {
   ClientState& client = connection.client;
   Remove(connection);
-  client.EndWait();
   client.last_active_ms = shard_.steady();
   if (with_error) meter_.CountError(kUnblockedReply);
   const std::string_view null = client.protocol == 3 ? "_\r\n" : "*-1\r\n";
@@ -60,40 +61,39 @@ void BlockedClients::Unblock(Connection& connection, bool with_error) {
   if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
   replies_.NeedsFlush(connection);
   connection.ParseAgain();
-  connection.Skip(client.block.request_bytes);
+  connection.Skip(client.wait.pop().request_bytes);
+  client.wait.End();
+  suspended_.Forget(connection);
   queues_.Resume(connection);
 }
 
 void BlockedClients::CloseGone(Connection& connection) {
-  if (connection.client.blocking >= Blocking::kForwarded) return queues_.Close(connection);
+  if (connection.client.wait.pop_stage() >= Wait::Pop::kForwarded) return queues_.Close(connection);
   Remove(connection);
   replies_.CloseAfterReply(connection);
 }
 
-/// Puts a client at the end of the lines that its ClientState::block names among `words`, unless it
+/// Puts a client at the end of the lines that its Wait::pop names among `words`, unless it
 /// stands in them already.
 void BlockedClients::Add(Connection& connection, Args words) {
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
-  Waiter& waiter = at->second;
-  const ClientState& client = connection.client;
+  ClientState& client = connection.client;
   for (const std::string_view key :
-       words.words().subspan(client.block.first_key, client.block.keys)) {
-    Lines::value_type& line = *lines_.try_emplace(NameOf(client.db, client.block.type, key)).first;
+       words.words().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
+    Lines::value_type& line =
+        *lines_.try_emplace(NameOf(client.db, client.wait.pop().type, key)).first;
     std::list<Connection*>& clients = line.second.clients;
     if (!clients.empty() && clients.back() == &connection) continue;  // the key is named twice
-    waiter.places.emplace_back(&line, clients.insert(clients.end(), &connection));
+    at->second.emplace_back(&line, clients.insert(clients.end(), &connection));
   }
-  waiter.timeout = client.wait_until_ms ? timeouts_.emplace(*client.wait_until_ms, &connection)
-                                        : timeouts_.end();
-  StartTimer();
 }
 
 void BlockedClients::Remove(Connection& connection) {
   const auto at = waiters_.find(&connection);
   if (at == waiters_.end()) return;
-  for (const auto& [line, place] : at->second.places) {
+  for (const auto& [line, place] : at->second) {
     const bool was_first = place == line->second.clients.begin();
     line->second.clients.erase(place);
     if (line->second.clients.empty())
@@ -101,7 +101,6 @@ void BlockedClients::Remove(Connection& connection) {
     else if (was_first)
       MarkReady(*line);  // the key may exist, and Serve may have waited for this client
   }
-  if (at->second.timeout != timeouts_.end()) timeouts_.erase(at->second.timeout);
   waiters_.erase(at);
   if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
 }
@@ -144,7 +143,7 @@ void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> 
       if (first.queue == Queue::kClosing || first.queue == Queue::kClosed) {
         Remove(first);
       } else if (entry != nullptr && entry->type() == type &&
-                 (first.queue == Queue::kBlocked || first.queue == Queue::kFresh) &&
+                 (first.queue == Queue::kSuspended || first.queue == Queue::kFresh) &&
                  std::exchange(last, &first) != &first) {
         run(first, key.bytes);
       } else {  // there is nothing to pop, or the first client cannot yet and will run again
@@ -153,25 +152,6 @@ void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> 
       }
     }
   }
-}
-
-// Timeouts
-
-void BlockedClients::EndTimedOut() {
-  while (!timeouts_.empty()) {
-    const auto [until_ms, connection] = *timeouts_.begin();
-    if (until_ms > shard_.steady()) return StartTimer();
-    timeouts_.erase(std::exchange(waiters_.at(connection).timeout, timeouts_.end()));
-    if (connection->queue == Queue::kBlocked) Unblock(*connection, false);
-  }
-}
-
-void BlockedClients::StartTimer() {
-  if (timeouts_.empty()) return;
-  const TimeMs until_ms = timeouts_.begin()->first;
-  if (timer_due_ms_ != kNoDeadline && timer_due_ms_ <= until_ms) return;
-  timer_due_ms_ = until_ms;
-  timer_->Start(std::max<TimeMs>(until_ms - shard_.steady(), 0));
 }
 
 }  // namespace cloakroom

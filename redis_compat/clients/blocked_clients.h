@@ -3,8 +3,6 @@
 #include <cstddef>
 #include <deque>
 #include <list>
-#include <map>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -13,27 +11,27 @@
 #include "redis_compat/clients/connection.h"
 #include "redis_compat/clients/connection_queues.h"
 #include "redis_compat/clients/reply_writer.h"
+#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/args.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "store/base/function_ref.h"
 #include "store/base/hash.h"
-#include "store/env/scheduler.h"
 #include "store/sessions/change_observer.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
 
-/// The clients that wait for a list or sorted set, in a line for each key, and their timeouts. It
+/// The clients that wait for a list or sorted set, in a line for each key. It
 /// observes the keyspace only while there are any, and then costs a lookup for each op that may
 /// make such a key. A client keeps its places while its command runs again.
 class BlockedClients final : private ChangeObserver {
  public:
-  BlockedClients(Dispatcher& dispatcher, Scheduler& scheduler, ConnectionQueues& queues,
+  BlockedClients(Dispatcher& dispatcher, Waiters& suspended, ConnectionQueues& queues,
                  ReplyWriter& replies);
   ~BlockedClients() override;
 
-  /// Has a connection wait in `queue` with a request of `bytes`. If that waits for keys, it waits
-  /// in kBlocked and in their lines instead. nullptr: there is no such command.
+  /// Has a connection wait in `queue` with a request of `bytes`. If that waits for keys, it also
+  /// stands in their lines. nullptr: there is no such command.
   void Suspend(Connection& connection, const Command* command, Args words, size_t bytes,
                Connection::Queue queue);
   /// Ends the wait of a client that is in its lines, with a null or with the error UNBLOCKED.
@@ -48,8 +46,6 @@ class BlockedClients final : private ChangeObserver {
   /// Has the clients of such keys run their commands, the first in a line first, as long as the key
   /// exists. `run` removes a client that waits no longer.
   void Serve(FunctionRef<void(Connection&, std::string_view key)> run);
-  /// Ends the waits whose timeouts have passed.
-  void EndTimedOut();
 
  private:
   using Queue = Connection::Queue;
@@ -59,11 +55,7 @@ class BlockedClients final : private ChangeObserver {
   };
   /// The name of a line is the database, the type and the key.
   using Lines = std::unordered_map<std::string, Line, KeyedHash, std::equal_to<>>;
-  using Timeouts = std::multimap<TimeMs, Connection*>;
-  struct Waiter {
-    std::vector<std::pair<Lines::value_type*, std::list<Connection*>::iterator>> places;
-    Timeouts::iterator timeout;  // end(): it has none
-  };
+  using Places = std::vector<std::pair<Lines::value_type*, std::list<Connection*>::iterator>>;
 
   void WillApply(const Op& op) override;
   void SessionEnded(const SessionKey& /*key*/) override {}
@@ -72,19 +64,16 @@ class BlockedClients final : private ChangeObserver {
   [[nodiscard]] const std::string& NameOf(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(Lines::value_type& line);
-  void StartTimer();
 
   Shard& shard_;
   CommandMeter& meter_;
+  Waiters& suspended_;
   ConnectionQueues& queues_;
   ReplyWriter& replies_;
   Lines lines_;
-  std::unordered_map<Connection*, Waiter> waiters_;
-  std::deque<std::string> ready_;      // names of lines
-  std::string name_;                   // a buffer, kept for its memory
-  Timeouts timeouts_;                  // in steady time
-  TimeMs timer_due_ms_ = kNoDeadline;  // when timer_ fires; kNoDeadline: it is stopped
-  std::unique_ptr<Timer> timer_;
+  std::unordered_map<Connection*, Places> waiters_;
+  std::deque<std::string> ready_;  // names of lines
+  std::string name_;               // a buffer, kept for its memory
 };
 
 }  // namespace cloakroom

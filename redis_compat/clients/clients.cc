@@ -22,7 +22,7 @@ constexpr TimeMs kOverLimitMs = 2000;
 }  // namespace
 
 Clients::Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
-                 Accounts& accounts, JobTable& jobs, Replication* replication)
+                 Accounts& accounts, Replication* replication)
     : turn_(turn),
       dispatcher_(dispatcher),
       settings_(settings),
@@ -31,11 +31,13 @@ Clients::Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const
       tls_(env.tls),
       peers_(env.clock, dispatcher.shard(), replication, [this] { return next_id_++; }),
       monitors_(turn),
-      pause_(env.scheduler, [&turn] { turn.ResumePaused(); }),
-      waiting_(env.scheduler, [&jobs] { jobs.Announce(AwaitedEvent::kTimeOrAck); }) {}
+      pause_(env.scheduler, [&turn] {
+        turn.waiters().Wake(await::Event::kUnpaused);
+        turn.waiters().Wake(await::Slot{});
+      }) {}
 
 Clients::~Clients() {
-  for (auto& [id, connection] : connections_) dispatcher_.Leave(connection->client);
+  for (auto& [id, connection] : connections_) dispatcher_.executor().Leave(connection->client);
 }
 
 void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
@@ -170,7 +172,7 @@ void Clients::Visit(Connection& connection, TimeMs now) {
     return;
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
-  const bool waits = connection.queue == Queue::kPaused || connection.forwarded_bytes > 0 ||
+  const bool waits = connection.queue == Queue::kSuspended || connection.forwarded_bytes > 0 ||
                      connection.client.is_blocked() || connection.client.takes_dump;
   if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
       !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
@@ -218,7 +220,7 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
       continue;
     }
     turn_.queues().Close(*connection);
-    dispatcher_.Leave(connection->client);  // PUBLISH must not count it any more
+    dispatcher_.executor().Leave(connection->client);  // PUBLISH must not count it any more
   }
   return killed + peers_.Kill(filter);
 }
@@ -241,10 +243,6 @@ void Clients::Pause(PauseMode mode, TimeMs until_ms) {
   pause_.Begin(mode, until_ms, dispatcher_.shard().steady());
 }
 
-void Clients::ResumeWaitingAt(TimeMs until_ms) {
-  waiting_.Add(until_ms, dispatcher_.shard().steady());
-}
-
 void Clients::StartMonitor(ClientState& client) {
   if (client.connection != nullptr) monitors_.Add(*client.connection);
 }
@@ -262,8 +260,9 @@ size_t Clients::CountWaiting() const {
   return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
     const Connection& connection = *each.second;
     // A client that this node forwards to itself has two connections.
-    return connection.queue == Connection::Queue::kPaused ||
-           (connection.client.is_blocked() && !connection.client.also_writes_here);
+    if (connection.client.is_blocked()) return !connection.client.also_writes_here;
+    return connection.queue == Connection::Queue::kSuspended &&
+           connection.client.wait.room() == nullptr;
   }));
 }
 

@@ -17,7 +17,6 @@
 #include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/server_tls.h"
 #include "redis_compat/clients/turn.h"
-#include "redis_compat/clients/waiting_clients.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
@@ -38,7 +37,7 @@ class Clients final : public ClientControl {
  public:
   /// `replication` is nullptr if the server has none.
   Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
-          Accounts& accounts, JobTable& jobs, Replication* replication);
+          Accounts& accounts, Replication* replication);
   ~Clients() override;
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -65,8 +64,6 @@ class Clients final : public ClientControl {
   void DirtyWatches();
   /// Begins or ends the pause of writes for a failover. The caller resumes the waiting clients.
   void HoldWrites(bool held) { pause_.HoldWrites(held); }
-  /// Resumes the commands that wait for acknowledgements of records.
-  void OnAcknowledged() { waiting_.Wake(); }
 
   // ClientControl
   void ForEach(FunctionRef<void(ClientState&)> visit) override;
@@ -76,7 +73,6 @@ class Clients final : public ClientControl {
   void Pause(PauseMode mode, TimeMs until_ms) override;
   void Unpause() override { pause_.End(); }
   [[nodiscard]] PauseMode paused() const override { return pause_.mode(); }
-  void ResumeWaitingAt(TimeMs until_ms) override;
   [[nodiscard]] bool HasMonitors() const override { return !monitors_.empty(); }
   void StartMonitor(ClientState& client) override;
   void FeedMonitors(std::string_view line) override { monitors_.Feed(line); }
@@ -113,7 +109,6 @@ class Clients final : public ClientControl {
   PeerNodes peers_;
   Monitors monitors_;
   ClientPause pause_;
-  WaitingClients waiting_;
 };
 
 }  // namespace cloakroom

@@ -65,7 +65,7 @@ StreamPtr Connection::Release(std::string& received) {
 }
 
 std::span<char> Connection::ReadSpace() {
-  if (client.blocking != Blocking::kNo) [[unlikely]]
+  if (client.wait.pop_stage() != Wait::Pop::kNone) [[unlikely]]
     return input_.Space(events_.arena(), 0);
   // A connection reads nothing more while it has a backlog.
   if (queue != Queue::kIdle && queue != Queue::kFresh) return {};

@@ -108,9 +108,7 @@ class Connection final : public StreamEvents {
     kSpent,       // has a backlog, and has had its share of this turn
     kRunning,     // has requests in the group that is being executed
     kScript,      // has sent the slow script that is under way
-    kPaused,      // waits for the end of CLIENT PAUSE
-    kBlocked,     // waits for a key: see BlockedClients
-    kWaiting,     // waits for the next turn, because memory or the log has no room for its command
+    kSuspended,   // its command waits for what ClientState::wait names: see Waiters
     kStalled,     // waits until its output shrinks
     kForwarding,  // waits for replies of the primary, which has its earlier requests
     kClosing,     // is closed when its output has been sent; executes nothing

@@ -28,7 +28,8 @@ void ConnectionQueues::MoveTo(Connection& connection, Queue queue, bool front) {
 
 void ConnectionQueues::Suspend(Connection& connection, Queue queue) {
   connection.ParseAgain();
-  connection.SetReading(connection.client.blocking != Blocking::kNo && !connection.peer_ended);
+  connection.SetReading(connection.client.wait.pop_stage() != Wait::Pop::kNone &&
+                        !connection.peer_ended);
   MoveTo(connection, queue);
 }
 

@@ -125,8 +125,7 @@ void ReplyWriter::EndForwarded(Connection& connection) {
   if (connection.queue == Queue::kScript) return queues_.Close(connection);
   // A blocked command has no reply yet, so the farewell needs no lease.
   if (connection.PendingBytes() == 0) connection.leased = false;
-  // A command that waits for a job, such as a login in another shard, has begun.
-  const bool has_begun = connection.client.awaited_job != 0;
+  const bool has_begun = connection.client.wait.has_call();
   connection.output.Writer(pool_).push_back(has_begun ? kRepliesLost : kFarewell);
   CloseAfterReply(connection);
 }

@@ -33,14 +33,14 @@ Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
            std::function<void(Connection&)> destroy)
     : dispatcher_(dispatcher),
       meter_(meter),
-      scheduler_(scheduler),
       control_(control),
       settings_(settings),
       destroy_(std::move(destroy)),
       queues_(scheduler),
       replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
       acks_(dispatcher, meter, scheduler, control, replies_),
-      blocked_(dispatcher, scheduler, queues_, replies_) {}
+      waiters_(scheduler, dispatcher.shard(), queues_),
+      blocked_(dispatcher, waiters_, queues_, replies_) {}
 
 bool Turn::Run() {
   executed_ = 0;
@@ -50,11 +50,12 @@ bool Turn::Run() {
   shared_ = meter_.since_us() < shared_until_us_;
   dispatcher_.shard().BeginTurn();
   replies_.BeginTurn();
-  if (dispatcher_.HasExpiryListeners()) [[unlikely]]
+  if (dispatcher_.executor().key_events().HasExpiryListeners()) [[unlikely]]
     EndDue();
   acks_.BeginTurn();
-  ResumeWaiting();
-  blocked_.EndTimedOut();
+  waiters_.Wake(await::Room{});
+  while (Connection* const connection = waiters_.FirstTimedOut())
+    if (!Unblock(*connection, false)) waiters_.Wake(*connection);
   if (blocked_.any_ready() && !pauses_) [[unlikely]]
     ServeBlocked();
   bool flushed = false;
@@ -88,8 +89,8 @@ bool Turn::Run() {
   arena_.Reset();
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
   return !stopped_ && !dispatcher_.shard().durability().Congested() &&
-         (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) || AnyWaitsForMemory() ||
-          blocked_.any_ready());
+         (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) ||
+          waiters_.AnyAwaitsMemory() || blocked_.any_ready());
 }
 
 void Turn::RunBusy() {
@@ -116,8 +117,7 @@ void Turn::RunBusy() {
     Finish(connection, *outcome, start);
     if (queues_.TakeDeferredClose()) queues_.Close(connection);
     if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);
-    if (resumes_after_script_) ResumePaused();
-    ResumeIf([](const ClientState& /*client*/) { return true; });
+    waiters_.Wake(await::Event::kScriptEnded);
   }
   replies_.EndTurn();
   EmptyArena();
@@ -126,9 +126,9 @@ void Turn::RunBusy() {
 }
 
 void Turn::AnswerBusy(Connection& connection) {
-  if (connection.client.waits) {  // it was resumed just before the script began
-    queues_.Suspend(connection, Queue::kPaused);
-    return;
+  if (connection.client.wait.suspended()) {  // BUSY would deny what its command has started
+    connection.client.wait.reason = await::Event::kScriptEnded;
+    return waiters_.Suspend(connection);
   }
   items_.clear();
   visits_.clear();
@@ -291,13 +291,7 @@ void Turn::Execute(const Item& item) {
   if (was_blocked && !connection.client.is_blocked()) [[unlikely]]
     blocked_.Remove(connection);
   if (outcome.postponed) [[unlikely]] {
-    Suspend(item, Queue::kPaused);
-    replies_.NeedsFlush(connection);
-    return;
-  }
-  if (outcome.waits_for_room) [[unlikely]] {
-    connection.ParseAgain();
-    queues_.MoveTo(connection, Queue::kWaiting);
+    Suspend(item, Queue::kSuspended);
     replies_.NeedsFlush(connection);
     return;
   }
@@ -316,7 +310,7 @@ void Turn::Execute(const Item& item) {
     ReportMemory();
   }
   Finish(connection, outcome, start);
-  late_ = dispatcher_.LastReadingUs() - meter_.since_us() > kTurnMaxUs;
+  late_ = dispatcher_.executor().last_reading_us() - meter_.since_us() > kTurnMaxUs;
 }
 
 /// Forwards a request to the primary, or has it wait for earlier replies of the primary. Returns
@@ -332,13 +326,17 @@ bool Turn::Forwards(const Item& item) {
     case Forwarder::Verdict::kHere:
       return false;
     case Forwarder::Verdict::kPaused:
-      Suspend(item, Queue::kPaused);
+      connection.client.wait.reason = await::Slot{};
+      Suspend(item, Queue::kSuspended);
       return true;
     case Forwarder::Verdict::kWait:
       Suspend(item, Queue::kForwarding);
       return true;
     case Forwarder::Verdict::kForwarded:
-      if (connection.client.is_blocked()) blocked_.Remove(connection);
+      if (connection.client.is_blocked())
+        blocked_.Remove(connection);
+      else
+        connection.client.wait.End();
       ++executed_;
       ++connection.taken;
       connection.Executed(item.bytes);
@@ -359,12 +357,13 @@ void Turn::Suspend(const Item& item, Queue queue) {
 void Turn::ServeBlocked() {
   if (stopped_ || dispatcher_.busy()) return;
   blocked_.Serve([this](Connection& connection, std::string_view key) {
+    waiters_.Forget(connection);
     queues_.MoveTo(connection, Queue::kRunning);
     Item item{&connection, words_.views.size(), 0, 0, false, {}};
     (void)ParseItem(item, {.word_bytes_max = kWordBytesMax, .unauthenticated = false});
-    connection.client.block.ready_key = key;
+    connection.client.wait.pop().ready_key = key;
     if (forwarder_ == nullptr || !Forwards(item)) Execute(item);
-    connection.client.block.ready_key.reset();
+    if (connection.client.is_blocked()) connection.client.wait.pop().ready_key.reset();
     if (connection.queue == Queue::kRunning) queues_.Resume(connection);
   });
 }
@@ -372,13 +371,13 @@ void Turn::ServeBlocked() {
 bool Turn::Unblock(Connection& connection, bool with_error) {
   ClientState& client = connection.client;
   if (connection.queue == Queue::kClosing || connection.queue == Queue::kClosed) return false;
-  if (client.blocking == Blocking::kForwarded) {
-    client.blocking = Blocking::kUnblocking;
-    client.block.ends_with_error = with_error;
+  if (client.wait.pop_stage() == Wait::Pop::kForwarded) {
+    client.wait.pop().stage = Wait::Pop::kUnblocking;
+    client.wait.pop().ends_with_error = with_error;
     forwarder_->Unblock(connection);
     return true;
   }
-  if (client.blocking != Blocking::kOnKeys) return false;
+  if (client.wait.pop_stage() != Wait::Pop::kOnKeys) return false;
   blocked_.Unblock(connection, with_error);
   return true;
 }
@@ -484,43 +483,15 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
         connection.client.address, held_bytes);
     ++counters_.query_buffer_limit_disconnections;
     queues_.Close(connection);
-  } else if (connection.peer_ended && connection.client.blocking != Blocking::kNo) [[unlikely]] {
+  } else if (connection.peer_ended && connection.client.wait.pop_stage() != Wait::Pop::kNone)
+      [[unlikely]] {
     blocked_.CloseGone(connection);
-  } else if (connection.queue == Queue::kBlocked && connection.client.is_forwarded) [[unlikely]] {
-    queues_.Resume(connection);  // see BlockedClients::Suspend
+  } else if (connection.client.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
+    waiters_.Wake(connection);  // see BlockedClients::Suspend
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
   }
-}
-
-void Turn::ResumeIf(FunctionRef<bool(const ClientState&)> is_due) {
-  if (!queues_.Empty(Queue::kScript)) return;  // RunBusy resumes all when the script has ended
-  for (Connection* next = queues_.First(Queue::kPaused); next != nullptr;) {
-    Connection& connection = *std::exchange(next, next->next_in_queue);
-    if (is_due(connection.client)) queues_.Resume(connection);
-  }
-  scheduler_.RequestTurn();
-}
-
-void Turn::ResumePaused() {
-  resumes_after_script_ = !queues_.Empty(Queue::kScript);
-  if (resumes_after_script_) return;
-  while (Connection* const connection = queues_.First(Queue::kBlocked)) queues_.Resume(*connection);
-  ResumeIf([](const ClientState& /*client*/) { return true; });
-}
-
-void Turn::ResumeWaiting() {
-  while (Connection* const connection = queues_.First(Queue::kWaiting))
-    queues_.MoveTo(*connection, Queue::kBacklog);
-}
-
-/// Whether a client waits for memory. The log asks for a turn by itself, so clients that wait for
-/// the log do not count.
-bool Turn::AnyWaitsForMemory() {
-  for (const Connection* at = queues_.First(Queue::kWaiting); at != nullptr; at = at->next_in_queue)
-    if (at->client.awaited_log_bytes == 0) return true;
-  return false;
 }
 
 void Turn::EmptyArena() {
@@ -561,10 +532,11 @@ void Turn::DestroyClosed() {
   while (Connection* const connection = queues_.PopClosed()) {
     if (connection->touched) std::erase(touched_, connection);
     replies_.Forget(*connection);
+    waiters_.Forget(*connection);
     blocked_.Remove(*connection);
     acks_.AdoptTokens(*connection);
     client_memory_.Forget(*connection);
-    dispatcher_.Leave(connection->client);
+    dispatcher_.executor().Leave(connection->client);
     destroy_(*connection);
   }
 }

@@ -15,9 +15,9 @@
 #include "redis_compat/clients/loop_meter.h"
 #include "redis_compat/clients/read_arena.h"
 #include "redis_compat/clients/reply_writer.h"
+#include "redis_compat/clients/waiters.h"
 #include "redis_compat/config/settings.h"
 #include "redis_compat/dispatch/dispatcher.h"
-#include "store/base/function_ref.h"
 #include "store/env/scheduler.h"
 
 namespace cloakroom {
@@ -78,16 +78,12 @@ class Turn final : public ConnectionEvents {
     acks_.Stop();
   }
 
-  /// Runs the commands of those postponed clients again for which `is_due` holds.
-  void ResumeIf(FunctionRef<bool(const ClientState&)> is_due);
-  /// Runs the commands of all postponed and blocked clients again, because a pause has ended or
-  /// requests go another way.
-  void ResumePaused();
   /// See ClientControl::Unblock. Called during a turn.
   bool Unblock(Connection& connection, bool with_error);
 
   [[nodiscard]] ConnectionQueues& queues() { return queues_; }
   [[nodiscard]] ReplyWriter& replies() { return replies_; }
+  [[nodiscard]] Waiters& waiters() { return waiters_; }
   [[nodiscard]] AckWaiter& acks() { return acks_; }
   [[nodiscard]] ConnectionCounters& counters() { return counters_; }
   /// Memory of the buffers that all connections share.
@@ -138,8 +134,6 @@ class Turn final : public ConnectionEvents {
   void EndMark(const ClientState& client, size_t at, std::string& out);
   void Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start);
   void AnswerBusy(Connection& connection);
-  void ResumeWaiting();
-  [[nodiscard]] bool AnyWaitsForMemory();
   void EndMalformed(Connection& connection);
   void AfterGroup();
   void NoteServed(Connection& connection, bool fresh);
@@ -151,7 +145,6 @@ class Turn final : public ConnectionEvents {
 
   Dispatcher& dispatcher_;
   LoopMeter& meter_;
-  Scheduler& scheduler_;
   const ServerControl& control_;
   const Settings& settings_;
   std::function<void(Connection&)> destroy_;
@@ -165,6 +158,7 @@ class Turn final : public ConnectionEvents {
   ConnectionQueues queues_;
   ReplyWriter replies_;
   AckWaiter acks_;
+  Waiters waiters_;
   BlockedClients blocked_;
   ReadArena arena_;
   std::vector<Connection*> touched_;  // have input in the arena
@@ -180,8 +174,7 @@ class Turn final : public ConnectionEvents {
   std::vector<Visit> visits_;
 
   bool stopped_ = false;
-  bool resumes_after_script_ = false;  // ResumePaused was called while one was under way
-  bool pauses_ = false;                // see SetPauses
+  bool pauses_ = false;  // see SetPauses
   uint32_t executed_ = 0;
   uint32_t picks_ = 0;
   bool late_ = false;            // the turn has lasted kTurnMaxUs, and executes nothing more

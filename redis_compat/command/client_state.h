@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "redis_compat/command/multi_queue.h"
+#include "redis_compat/command/wait.h"
 #include "store/base/time.h"
-#include "store/table/entry.h"
 
 namespace cloakroom {
 
@@ -27,25 +27,6 @@ struct AclUser;
 /// Whether a failover has lost a write of a client. WAIT then counts no replica, until it has told
 /// the client so and the client has written again.
 enum class WriteLoss : uint8_t { kNone, kTold, kUntold };
-
-/// What a command can wait for besides the end of its own job. See JobTable::Announce.
-enum class AwaitedEvent : uint8_t {
-  kNone,
-  kTimeOrAck,       // a time has come, or a replica has acknowledged records
-  kSaveEnded,       // any image, backup or dump file has ended
-  kPromotionEnded,  // this replica has become a primary, or has failed to
-  kCopyChanged,     // the copy to a Redis has reached another state
-};
-
-/// How far a command with kBlocking has come. In each state but kNo the client's input is still
-/// read, so that its end is noticed.
-enum class Blocking : uint8_t {
-  kNo,
-  kHeld,        // it has not run yet, and waits as any command may
-  kOnKeys,      // it has found none of its keys, and waits here for one
-  kForwarded,   // a primary elsewhere has it
-  kUnblocking,  // that primary was told to end the wait
-};
 
 inline constexpr std::string_view kUnblockedReply =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
@@ -137,37 +118,8 @@ struct ClientState {
   }
   Connection* connection = nullptr;  // where the server sends messages; unused by commands
 
-  // What the next command waits for. It has run before without an effect, and will run again.
-  bool waits = false;  // its handler has set CommandContext::waits
-  AwaitedEvent awaited_event = AwaitedEvent::kNone;
-  size_t awaited_memory_bytes = 0;      // 0: it does not wait for memory
-  uint64_t awaited_log_bytes = 0;       // space in the log; 0: it does not wait for that
-  uint64_t awaited_job = 0;             // a job that it has begun, such as an image; 0: none
-  int64_t awaited_count = 0;            // what it will answer when that job has ended
-  std::optional<TimeMs> wait_until_ms;  // when WAIT or a blocking command gives up
-  Blocking blocking = Blocking::kNo;
-  struct Block {
-    ValueType type{};      // of the keys that it waits for
-    size_t first_key = 0;  // the index of a word
-    size_t keys = 0;
-    size_t request_bytes = 0;                     // of the command, which stays in the input
-    std::optional<std::string_view> ready_key{};  // the key for which it runs again
-    bool ends_with_error = false;                 // kUnblocking: for CLIENT UNBLOCK ERROR
-  };
-  Block block;
-  [[nodiscard]] bool awaits_room() const { return (awaited_memory_bytes | awaited_log_bytes) != 0; }
-  [[nodiscard]] bool is_blocked() const { return blocking >= Blocking::kOnKeys; }
-  /// Called when a command has ended, perhaps with an error. The next one must not take over what
-  /// it has waited for.
-  void EndWait() {
-    waits = false;
-    blocking = Blocking::kNo;
-    awaited_event = AwaitedEvent::kNone;
-    awaited_memory_bytes = 0;
-    awaited_log_bytes = 0;
-    awaited_job = 0;
-    wait_until_ms.reset();
-  }
+  Wait wait;  // of the command that is running or suspended
+  [[nodiscard]] bool is_blocked() const { return wait.pop_stage() >= Wait::Pop::kOnKeys; }
 
   uint64_t written = 0;  // the record of the client's last write, which WAIT checks
   /// `loss`, unless the client has written again since it was told.

@@ -16,7 +16,7 @@
 namespace cloakroom {
 
 struct ServerControl;
-class Dispatcher;
+class Executor;
 
 /// Counters of lookups, for INFO stats.
 struct LookupCounters {
@@ -30,23 +30,25 @@ struct LookupCounters {
 struct CommandContext {
   // An aggregate of this size would be zeroed first, which costs more than a small command. So the
   // constructor is written out.
-  CommandContext(const Keyspace& its_keys, WriteBatch& its_batch, TimeMs its_now,
-                 TimeMs its_ahead_ms, ClientState& its_client, Random& its_random,
-                 ServerControl& its_server, Dispatcher& its_dispatcher, const Command& its_command,
-                 LookupCounters& its_lookups, const KeyRef& its_first_key)
-      : keys(its_keys),
+  CommandContext(const Shard& its_shard, WriteBatch& its_batch, TimeMs its_now, TimeMs its_ahead_ms,
+                 ClientState& its_client, Random& its_random, ServerControl& its_server,
+                 Executor& its_executor, const Command& its_command, LookupCounters& its_lookups,
+                 const KeyRef& its_first_key)
+      : shard(its_shard),
+        keys(its_shard.keys()),
         batch(its_batch),
         now(its_now),
         ahead_ms(its_ahead_ms),
         client(its_client),
         random(its_random),
         server(its_server),
-        dispatcher(its_dispatcher),
+        executor(its_executor),
         command(its_command),
         lookups(its_lookups),
-        access(its_keys.access_clock()),
+        access(keys.access_clock()),
         first_key(its_first_key) {}
 
+  const Shard& shard;
   const Keyspace& keys;
   WriteBatch& batch;
   /// Store time, the clock of all deadlines in the keyspace.
@@ -56,7 +58,7 @@ struct CommandContext {
   ClientState& client;
   Random& random;
   ServerControl& server;
-  Dispatcher& dispatcher;
+  Executor& executor;
   const Command& command;
   LookupCounters& lookups;
   const AccessClock& access;
@@ -74,13 +76,24 @@ struct CommandContext {
   const SessionPolicy* awaited = nullptr;
   /// Set by a handler whose row has no kEndsSessions, if this call is to wait as those do.
   bool ends_login = false;
-  /// Set by a handler that must wait. Its batch is empty, and the dispatcher drops its reply. The
-  /// command runs again when the server resumes the client: see modules/await_job.h.
-  bool waits = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;
   /// Where the command's key events are collected, or nullptr if nobody listens.
   KeyEventList* events = nullptr;
+
+  /// Drops the command's batch and reply. The handler returns, and runs again when the client is
+  /// woken for `reason`. Not allowed inside a transaction or script.
+  Result<void> Suspend(const WaitReason& reason) const {
+    batch.Clear();
+    client.wait.reason = reason;
+    return {};
+  }
+  /// Suspends the command for a condition that nobody announces.
+  void RetryAfter(TimeMs delay_ms) const {
+    client.wait.until_ms = shard.steady() + delay_ms;
+    Suspend(await::Timeout{});
+  }
+  [[nodiscard]] bool suspended() const { return client.wait.suspended(); }
 
   [[nodiscard]] uint32_t db() const { return client.db; }
   /// A time that the client has sent, in store time. For a client that decides expiry, none is

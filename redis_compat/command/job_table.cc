@@ -14,15 +14,11 @@ void JobTable::End(JobId job, JobOutcome outcome) {
   CHECK(was_under_way);
   ended_.emplace_front(job, std::move(outcome));
   if (ended_.size() > kOutcomesKept) ended_.pop_back();
-  resume_([job](const ClientState& client) { return client.awaited_job == job; });
+  wake_({job});
 }
 
 void JobTable::End(JobId job, const Result<void>& result) {
   End(job, result ? JobOutcome() : JobOutcome(tl::unexpected(result.error())));
-}
-
-void JobTable::Announce(AwaitedEvent event) {
-  resume_([event](const ClientState& client) { return client.awaited_event == event; });
 }
 
 std::optional<JobOutcome> JobTable::OutcomeOf(JobId job) const {

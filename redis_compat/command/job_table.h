@@ -9,8 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "redis_compat/command/client_state.h"
-#include "store/base/function_ref.h"
+#include "redis_compat/command/wait.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -28,19 +27,15 @@ class JobTable {
  public:
   static constexpr size_t kOutcomesKept = 256;
 
-  /// Runs the commands of those postponed clients again for which `is_due` holds.
-  using Resume = std::function<void(FunctionRef<bool(const ClientState&)> is_due)>;
-  explicit JobTable(Resume resume) : resume_(std::move(resume)) {}
+  explicit JobTable(std::function<void(await::Job)> wake) : wake_(std::move(wake)) {}
 
   /// Adds a job that is under way. Returns its number, which is never kNoJob.
   [[nodiscard]] JobId Begin();
-  /// Ends a job, and resumes the clients whose ClientState::awaited_job it is.
+  /// Ends a job, and wakes the clients that wait for it.
   ///   precondition  the job is under way
   void End(JobId job, JobOutcome outcome);
   /// Ends a job that has no text.
   void End(JobId job, const Result<void>& result);
-  /// Resumes the clients whose ClientState::awaited_event is `event`.
-  void Announce(AwaitedEvent event);
 
   /// How a job has ended. No value: it is under way. A job with more than kOutcomesKept newer
   /// outcomes counts as failed.
@@ -51,7 +46,7 @@ class JobTable {
   }
 
  private:
-  const Resume resume_;
+  const std::function<void(await::Job)> wake_;
   JobId last_ = kNoJob;
   std::set<JobId> under_way_;
   std::deque<std::pair<JobId, JobOutcome>> ended_;  // the newest is first

@@ -197,9 +197,6 @@ class ClientControl {
   virtual void Pause(PauseMode mode, TimeMs until_ms) = 0;
   virtual void Unpause() = 0;
   [[nodiscard]] virtual PauseMode paused() const = 0;
-  /// Announces AwaitedEvent::kTimeOrAck at `until_ms`, in steady time, or sooner if a replica
-  /// acknowledges records.
-  virtual void ResumeWaitingAt(TimeMs until_ms) = 0;
   [[nodiscard]] virtual bool HasMonitors() const = 0;
   virtual void StartMonitor(ClientState& client) = 0;
   /// Sends `line`, which has its + and CRLF, to every monitor.
@@ -213,7 +210,7 @@ class PersistenceControl {
 
   [[nodiscard]] virtual PersistenceStatus status() const = 0;
   /// Whether an image or a backup is under way. Only one can be at a time.
-  /// AwaitedEvent::kSaveEnded is announced when it has ended.
+  /// await::Event::kSaveEnded is announced when it has ended.
   [[nodiscard]] virtual bool IsSaving() const = 0;
   /// Begins a save.
   ///   errors   kSaving       an image or a backup is under way
@@ -245,7 +242,7 @@ class ReplicationControl {
   [[nodiscard]] virtual Result<void> ReplicaOf(std::string_view host, uint16_t port) = 0;
   /// Makes this replica a primary after it has applied the records that it holds back, up to
   /// `point`.
-  ///   returns  false if that takes longer; AwaitedEvent::kPromotionEnded follows
+  ///   returns  false if that takes longer; await::Event::kPromotionEnded follows
   ///   errors   kOutOfRange  the point is before the newest applied record, or beyond what is here
   ///            those of ReplicaOf
   [[nodiscard]] virtual Result<bool> Promote(const PromotionPoint& point) = 0;
@@ -266,7 +263,7 @@ class CopyOutControl {
   virtual ~CopyOutControl() = default;
 
   /// Begins to copy the state into the Redis at `url`, and then all changes.
-  /// AwaitedEvent::kCopyChanged is announced whenever status().state changes.
+  /// await::Event::kCopyChanged is announced whenever status().state changes.
   ///   replace  whether the Redis may hold other data, which is deleted
   ///   returns  the number of the copy: see CopyStatus::job
   ///   errors   kInvalid  `url` is wrong, a copy is under way, or this server is a replica

@@ -54,7 +54,7 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
     if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster))
       return moved;
   if (AnyOf(client, args, command, Writes)) {
-    if (shard_.following() && client.blocking == Blocking::kOnKeys)
+    if (shard_.following() && client.wait.pop_stage() == Wait::Pop::kOnKeys)
       return Error{Code::kVerbatim,
                    "UNBLOCKED force unblock from blocking operation, instance state changed "
                    "(master -> replica?)"};

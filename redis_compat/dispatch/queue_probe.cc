@@ -42,6 +42,7 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
   ClientState& client = exec.client;
   const uint32_t db = client.db;
   const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use
+  client.in_exec = true;  // no handler may wait, or start a login in another shard
   QueueProbe probe;
   LookupCounters lookups;
   WriteBatch batch;
@@ -53,8 +54,8 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol);
-    CommandContext ctx(exec.keys, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
-                       exec.dispatcher, command, lookups, KeyRef{});
+    CommandContext ctx(exec.shard, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
+                       exec.executor, command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
@@ -64,6 +65,7 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     probe.positions.insert(probe.positions.end(), batch.positions().begin(),
                            batch.positions().end());
   });
+  client.in_exec = false;
   client.db = db;
   client.no_touch = no_touch;
   return probe;

@@ -6,7 +6,7 @@
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/command_gate.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/queue_probe.h"
 #include "store/op/log_room.h"
 
@@ -18,7 +18,7 @@ constexpr int kRunsMax = 3;  // how often a handler runs again while memory is s
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogRoom room = shard.durability().MakeLogRoom(bytes);
   if (room == LogRoom::kYes || (room == LogRoom::kLater && client.is_script)) return {};
-  if (room == LogRoom::kLater) client.awaited_log_bytes = bytes;
+  if (room == LogRoom::kLater) client.wait.reason = await::Room{.log_bytes = bytes};
   return Fail(Code::kRefused, "{}", shard.durability().log_denial());
 }
 
@@ -46,7 +46,7 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
     const QueueProbe probe = ProbeQueue(ctx, &plan);
     const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
     if (room == Shard::Room::kYes) return {};
-    if (room == Shard::Room::kLater) client.awaited_memory_bytes = reserved;
+    if (room == Shard::Room::kLater) client.wait.reason = await::Room{.memory_bytes = reserved};
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
   }
 }
@@ -62,24 +62,19 @@ bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState&
   return grows && server.clients.paused() == PauseMode::kOff && !shard.MakeRoom();
 }
 
-bool MustWaitLongerForRoom(Shard& shard, const ServerControl& server, ClientState& client) {
-  const size_t memory_bytes = std::exchange(client.awaited_memory_bytes, 0);
-  const uint64_t log_bytes = std::exchange(client.awaited_log_bytes, 0);
+bool MustWaitLongerForRoom(Shard& shard, const ServerControl& server, const await::Room& room) {
   if (server.clients.paused() != PauseMode::kOff) return false;
-  if (memory_bytes != 0 && shard.budget().limited() && shard.ContinueEvictingFor(memory_bytes))
-    client.awaited_memory_bytes = memory_bytes;
-  if (log_bytes != 0 && shard.durability().MakeLogRoom(log_bytes) == LogRoom::kLater)
-    client.awaited_log_bytes = log_bytes;
-  return client.awaits_room();
+  if (room.log_bytes != 0) return shard.durability().MakeLogRoom(room.log_bytes) == LogRoom::kLater;
+  return shard.budget().limited() && shard.ContinueEvictingFor(room.memory_bytes);
 }
 
-Result<void> MakeRoomInMemory(CommandContext& ctx, Args args, Reply& reply, size_t start) {
-  Shard& shard = ctx.dispatcher.shard();
+Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
+                              size_t start) {
   size_t reserved = 0;
   for (int runs = 0; !ctx.batch.empty() && !shard.budget().Fits(ctx.batch.reach()); ++runs) {
     const Shard::Room room = shard.Reserve(ctx.batch, ctx.client.input_memory_bytes, reserved);
     if (room == Shard::Room::kYes) return {};
-    if (room == Shard::Room::kLater) ctx.client.awaited_memory_bytes = reserved;
+    if (room == Shard::Room::kLater) ctx.client.wait.reason = await::Room{.memory_bytes = reserved};
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
     const LookupCounters counted = ctx.lookups;
     ctx.batch.Clear();
@@ -91,20 +86,19 @@ Result<void> MakeRoomInMemory(CommandContext& ctx, Args args, Reply& reply, size
   return {};
 }
 
-Result<void> MakeRoomInLog(const CommandContext& ctx) {
-  Shard& shard = ctx.dispatcher.shard();
+Result<void> MakeRoomInLog(Shard& shard, const CommandContext& ctx) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
   if (ctx.client.in_exec && !ctx.client.is_script)
     return Fail(Code::kRefused, "{}", shard.durability().log_denial());
   return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
 }
 
-Result<void> MakeRoomForQueue(const CommandContext& ctx) {
+Result<void> MakeRoomForQueue(Shard& shard, const CommandContext& ctx) {
   // The log comes first, because evicted entries are lost even if the log has no room.
-  Result<void> fits = FitQueueInLog(ctx, ctx.dispatcher.shard());
-  if (fits) fits = FitQueueInMemory(ctx, ctx.dispatcher.shard());
-  if (fits || ctx.client.awaits_room()) return fits;
-  ctx.dispatcher.Forget(ctx.client);
+  Result<void> fits = FitQueueInLog(ctx, shard);
+  if (fits) fits = FitQueueInMemory(ctx, shard);
+  if (fits || ctx.suspended()) return fits;
+  ctx.executor.Forget(ctx.client);
   return Fail(Code::kExecAbort, "Transaction discarded because of: {}", ErrorLine(fits.error()));
 }
 

@@ -147,8 +147,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   const Shebang& says = call.script.shebang;
   ClientState& caller = ctx.client;
   in_exec_ = caller.in_exec;
-  ctx.waits = AwaitsSlots(caller, call);
-  if (ctx.waits) return {};
+  if (AwaitsSlots(caller, call)) return ctx.Suspend(await::Slot{});
   TRY_VOID(AwaitLogRoom(caller, call));
   // Eviction makes records, which is not possible while EXEC's record is open.
   lacks_memory_ = parts_.shard.budget().limited() && parts_.shard.budget().IsOver() &&
@@ -206,7 +205,7 @@ Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& c
   if (parts_.shard.HasLogRoom(bytes) ||
       parts_.shard.durability().MakeLogRoom(bytes) != LogRoom::kLater)
     return {};
-  client.awaited_log_bytes = bytes;
+  client.wait.reason = await::Room{.log_bytes = bytes};
   return Fail(Code::kRefused, "");
 }
 

@@ -28,7 +28,8 @@ class Transactions {
   /// Executes the client's queue as one record, and ends MULTI. `run` appends the elements of the
   /// array that this begins in `reply`.
   void Execute(ClientState& client, Reply& reply, Run run);
-  /// See Dispatcher::ChangeRole.
+  /// Calls `change`, which gives this server another role. No record may be open then. So within a
+  /// transaction, the commands before and after it have a record each.
   [[nodiscard]] Result<void> ChangeRole(const ClientState& client,
                                         FunctionRef<Result<void>()> change);
 

@@ -77,7 +77,7 @@ void ClientRoutes::Retry() {
     ForEachChannelTo(shard, [](PrimaryChannel& channel) { channel.EndLate(); });
     return true;
   });
-  if (std::exchange(holds_paused_, false)) context_.turn.ResumePaused();
+  if (std::exchange(holds_paused_, false)) context_.turn.waiters().Wake(await::Slot{});
   if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
   if (!context_.flushing.empty()) scheduler_.RequestTurn();
 }

@@ -84,7 +84,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
     dispatcher_.gate().SetMisroute({});
-  if (client.blocking >= Blocking::kForwarded) [[unlikely]]
+  if (client.wait.pop_stage() >= Wait::Pop::kForwarded) [[unlikely]]
     return AwaitReplies(connection);
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
@@ -239,7 +239,6 @@ bool Forwarding::IsPaused(bool repeatable) const {
 /// Accounts for a request that is forwarded. Returns whether CLIENT REPLY suppresses its reply.
 bool Forwarding::Count(ClientState& client, const Command& command) {
   ++routes_.counters().forwarded;
-  client.awaited_job = 0;  // a job that was begun here, before the slot has moved
   ++client.commands;
   client.last_active_ms = dispatcher_.shard().steady();
   client.last_command = command.full_name;
@@ -376,7 +375,6 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
                                                std::span<const uint32_t> slots) {
   for (const uint32_t slot : slots) {
     if (router_.OwnerOf(slot) == router_.own()) continue;
-    client.awaited_job = 0;  // it has had no effect: see HasBegun
     if (client.is_forwarded) return Verdict::kElsewhere;
     return Misroute(MovedTo(client, slot, *control_.cluster).message);
   }
@@ -422,7 +420,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   else
     route.To(shard).ForwardQueue(
         {.db = plan.db(), .silent = silent, .repeatable = plan.repeatable(), .slot = plan.slot()});
-  dispatcher_.Forget(client);
+  dispatcher_.executor().Forget(client);
   return Verdict::kForwarded;
 }
 

@@ -44,8 +44,8 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args words,
   ClientState& client = connection_.client;
   const size_t timeout_word = TimeoutWordOf(spec, words);
   Result<TimeMs> timeout_ms = ParseTimeout(words[timeout_word]);  // the primary refuses a wrong one
-  if (client.wait_until_ms)
-    timeout_ms = std::max<TimeMs>(*client.wait_until_ms - context_.shard.steady(), 1);
+  if (client.wait.until_ms != kNoDeadline)
+    timeout_ms = std::max<TimeMs>(client.wait.until_ms - context_.shard.steady(), 1);
   if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
   std::string bytes = fmt::format("*{}\r\n", words.size());
   for (size_t i = 0; i < words.size(); ++i) {
@@ -61,8 +61,8 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args words,
   }
   request.blocks = true;
   Forward(bytes, request);
-  client.EndWait();
-  client.blocking = Blocking::kForwarded;
+  client.wait.End();
+  client.wait.pop().stage = Wait::Pop::kForwarded;
 }
 
 // Any request will do. With the slot of the blocking command, it follows that to another shard.
@@ -333,7 +333,8 @@ void PrimaryChannel::EndStrange() {
 void PrimaryChannel::Show(std::string_view piece, bool is_end) {
   const ClientState& client = connection_.client;
   std::string whole_reply;
-  if (client.blocking == Blocking::kUnblocking && client.block.ends_with_error) [[unlikely]] {
+  if (client.wait.pop_stage() == Wait::Pop::kUnblocking &&
+      connection_.client.wait.pop().ends_with_error) [[unlikely]] {
     partial_.append(piece);
     if (!is_end) return;
     whole_reply = std::exchange(partial_, {});
@@ -441,8 +442,8 @@ void PrimaryChannel::Lose(bool none_executed) {
   // The mark of a pop leaves the primary at once, while its reply waits for the log and for
   // replicas. Without one, a blocking command was waiting, and goes on with that at the next
   // primary.
-  const bool was_waiting =
-      connection_.client.blocking >= Blocking::kForwarded && !std::exchange(is_served_, false);
+  const bool was_waiting = connection_.client.wait.pop_stage() >= Wait::Pop::kForwarded &&
+                           !std::exchange(is_served_, false);
   requests_.Lose(none_executed || was_waiting);
   AnswerLost();
   watches_ = watches_ && !idle();  // WATCH itself may be sent again

@@ -83,8 +83,8 @@ void ReplyOrder::Report() {
   for (const ForwardedRequests* channel : channels_) bytes += channel->bytes();
   connection_.forwarded_bytes = bytes + early_bytes_;
   ClientState& client = connection_.client;
-  if (client.blocking >= Blocking::kForwarded && idle()) {
-    client.blocking = Blocking::kNo;
+  if (client.wait.pop_stage() >= Wait::Pop::kForwarded && idle()) {
+    client.wait.End();
     client.last_active_ms = context_.shard.steady();
   }
   replies.Answered(connection_, unanswered() <= continue_at_);

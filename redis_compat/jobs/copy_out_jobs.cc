@@ -20,14 +20,14 @@ bool IsUnsettled(CopyOutJobs::Source source) {
 }  // namespace
 
 CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication,
-                         Config& config, std::string run_id, JobTable& table,
+                         Config& config, std::string run_id, Waiters& waiters,
                          std::function<Source()> source)
     : env_(env),
       shard_(shard),
       replication_(replication),
       config_(config),
       run_id_(std::move(run_id)),
-      table_(table),
+      waiters_(waiters),
       source_(std::move(source)) {}
 
 void CopyOutJobs::ResumeIfKnown() {
@@ -76,7 +76,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, *network, shard_.keys(),
                                          std::move(options), [this] {
                                            if (!status().active()) config_.NoteCopyOut("");
-                                           table_.Announce(AwaitedEvent::kCopyChanged);
+                                           waiters_.Wake(await::Event::kCopyChanged);
                                          });
   config_.NoteCopyOut(url);
   has_all_ = source_() != Source::kOneShard;

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/copy_status.h"
-#include "redis_compat/command/job_table.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
 #include "redis_compat/migrate/copy_out/copier_link.h"
@@ -33,7 +33,7 @@ class CopyOutJobs final : public CopyOutControl {
 
   /// `replication` is nullptr if the server has none. `run_id` names this process in the Redis.
   CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* replication, Config& config,
-              std::string run_id, JobTable& table, std::function<Source()> source);
+              std::string run_id, Waiters& waiters, std::function<Source()> source);
 
   [[nodiscard]] Result<uint64_t> Begin(std::string_view url, bool replace) override {
     return BeginJob(url, {.replace = replace, .resumes = false});
@@ -66,7 +66,7 @@ class CopyOutJobs final : public CopyOutControl {
   const Replication* const replication_;
   Config& config_;
   const std::string run_id_;
-  JobTable& table_;
+  Waiters& waiters_;
   const std::function<Source()> source_;
   bool resumes_ = false;                // Resume waits for the primary
   bool has_all_ = false;                // there was no other shard when the job began

@@ -17,8 +17,13 @@ DumpJob::Options DumpOptions(const Settings& settings) {
 }
 
 DumpSaves::DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard,
-                     Persistence* persistence, JobTable& jobs)
-    : env_(env), settings_(settings), shard_(shard), persistence_(persistence), jobs_(jobs) {
+                     Persistence* persistence, JobTable& jobs, Waiters& waiters)
+    : env_(env),
+      settings_(settings),
+      shard_(shard),
+      persistence_(persistence),
+      jobs_(jobs),
+      waiters_(waiters) {
   NoteImages();
 }
 
@@ -153,7 +158,7 @@ void DumpSaves::End(const Result<void>& result) {
   stage_ = Stage::kNone;
   dump_.reset();
   saver_.reset();
-  jobs_.Announce(AwaitedEvent::kSaveEnded);
+  waiters_.Wake(await::Event::kSaveEnded);
   env_.scheduler.RequestTurn();  // another save may be scheduled
 }
 

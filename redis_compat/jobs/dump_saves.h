@@ -6,6 +6,7 @@
 #include <string>
 
 #include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/job_table.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
@@ -29,7 +30,7 @@ class DumpSaves {
  public:
   /// `persistence` is nullptr if the server has none.
   DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard, Persistence* persistence,
-            JobTable& jobs);
+            JobTable& jobs, Waiters& waiters);
 
   /// Begins a save. An image that is under way ends first.
   ///   errors   kSaving  a save or a backup is under way
@@ -68,6 +69,7 @@ class DumpSaves {
   Shard& shard_;
   Persistence* const persistence_;
   JobTable& jobs_;
+  Waiters& waiters_;
 
   Stage stage_ = Stage::kNone;
   JobId job_ = kNoJob;      // of the save under way, unless that only renews the file

@@ -9,7 +9,7 @@
 namespace cloakroom {
 
 void LoginKeyKeeper::EnsureKey() {
-  std::string key(dispatcher_.login_key());
+  std::string key(dispatcher_.executor().login_key());
   if (stored_ || shard_.loading()) return;
   const bool keeps = persistence_ != nullptr && env_.disk != nullptr &&
                      persistence_->options().keeps() && persistence_->Claim();
@@ -32,7 +32,7 @@ void LoginKeyKeeper::EnsureKey() {
   } else if (key.empty()) {
     key = DrawLoginKey(env_.random);
   }
-  dispatcher_.set_login_key(std::move(key));
+  dispatcher_.executor().set_login_key(std::move(key));
 }
 
 }  // namespace cloakroom

@@ -21,9 +21,10 @@ Saves::Saves(const ServerEnv& env, const Settings& settings, std::string directo
       shard_(shard),
       persistence_(persistence),
       jobs_(jobs),
+      waiters_(turn.waiters()),
       started_ms_(shard.steady()),
       digest_(shard, persistence, [this] { EndDigests(); }),
-      dump_saves_(env, settings, shard, persistence, jobs),
+      dump_saves_(env, settings, shard, persistence, jobs, waiters_),
       dump_transfers_(env, settings, shard, persistence, turn) {}
 
 bool Saves::Step(UpkeepSlices& slices, bool served) {
@@ -92,7 +93,7 @@ Result<JobId> Saves::BeginBackup(std::string_view name, uint32_t keep) {
       [this, job](const Result<void>& result) {
         rotating_ = false;
         jobs_.End(job, result);
-        jobs_.Announce(AwaitedEvent::kSaveEnded);
+        waiters_.Wake(await::Event::kSaveEnded);
       });
   return job;
 }
@@ -112,7 +113,7 @@ void Saves::OnImageEnded() {
       jobs_.End(ended.job, *result);
   }
   dump_saves_.JobEnded();
-  jobs_.Announce(AwaitedEvent::kSaveEnded);
+  waiters_.Wake(await::Event::kSaveEnded);
   env_.scheduler.RequestTurn();  // a digest or a dump file may have waited for the image
 }
 

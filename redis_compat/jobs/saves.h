@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "redis_compat/clients/server_env.h"
+#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/job_table.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
@@ -71,6 +72,7 @@ class Saves final : public PersistenceControl {
   Shard& shard_;
   Persistence* const persistence_;
   JobTable& jobs_;
+  Waiters& waiters_;
   const TimeMs started_ms_;
 
   std::optional<Image> image_;                // Persistence takes one at a time

@@ -55,7 +55,7 @@ Result<void> AofLoader::Open() {
 Result<bool> AofLoader::Step(uint64_t bytes) {
   if (target_ == nullptr) {
     if (SweepExpired() || TouchKeys()) return true;
-    dispatcher_.ResetStats();  // these commands are not from clients
+    dispatcher_.executor().ResetStats();  // these commands are not from clients
     return false;
   }
   if (const Result<void> done = Read(bytes); !done)

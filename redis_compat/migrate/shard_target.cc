@@ -208,7 +208,7 @@ Result<void> ShardTarget::Change(const StreamCommand& command, Args args, const 
   }
   client_.db = command.db;
   const Result<void> done =
-      dispatcher_.ExecuteForPrimary(client_, args, found, command.first_key, ahead_ms_);
+      dispatcher_.executor().ExecuteForPrimary(client_, args, found, command.first_key, ahead_ms_);
   if (done) return {};
   return Refused(command, FirstKey(args), "fails here: " + ErrorLine(done.error()));
 }

@@ -18,32 +18,19 @@ namespace cloakroom {
 ///   errors   those of `begin`, and those of the job
 template <typename Begin>
 Result<std::optional<std::string>> AwaitJob(CommandContext& ctx, Begin begin) {
-  JobId& job = ctx.client.awaited_job;
+  JobId& job = ctx.client.wait.Progress<Wait::Job>().id;
   if (job == kNoJob) {
     TRY(job, begin());
     if (job == kNoJob) return std::string();
   }
   std::optional<JobOutcome> outcome = ctx.server.jobs.OutcomeOf(job);
   if (!outcome) {
-    ctx.waits = true;
+    ctx.Suspend(await::Job{job});
     return std::nullopt;
   }
   job = kNoJob;
   TRY(std::string text, *std::move(outcome));
   return text;
-}
-
-/// Has the client wait for `event`. The handler runs again then.
-inline void AwaitEvent(CommandContext& ctx, AwaitedEvent event) {
-  ctx.waits = true;
-  ctx.client.awaited_event = event;
-}
-
-/// Has the client wait at most until `until_ms`, in steady time, or until a replica acknowledges
-/// records. The handler runs again then.
-inline void AwaitTime(CommandContext& ctx, TimeMs until_ms) {
-  AwaitEvent(ctx, AwaitedEvent::kTimeOrAck);
-  ctx.server.clients.ResumeWaitingAt(until_ms);
 }
 
 }  // namespace cloakroom

@@ -6,8 +6,6 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
-#include "redis_compat/modules/await_job.h"
 
 namespace cloakroom {
 
@@ -24,7 +22,7 @@ inline bool AwaitsLongLease(CommandContext& ctx, uint64_t elements) {
     return false;
   // No command can wait within a transaction or a script.
   if (ctx.client.in_exec || cluster->MayServeFor(std::min(busy_ms, kLongestMs))) return false;
-  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
+  ctx.RetryAfter(kLookAgainMs);
   return true;
 }
 

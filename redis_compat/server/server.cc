@@ -19,6 +19,7 @@
 #include "redis_compat/command/slow_log.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/forwarding/forwarding.h"
 #include "redis_compat/jobs/login_key_keeper.h"
 #include "redis_compat/jobs/memory_return.h"
@@ -142,7 +143,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       persistence_(persistence),
       replication_(replication),
       cluster_(cluster),
-      jobs_([this](FunctionRef<bool(const ClientState&)> is_due) { turn_.ResumeIf(is_due); }),
+      jobs_([this](await::Job job) { turn_.waiters().Wake(job); }),
       options_(env, std::move(setup.config), std::move(setup.config_file),
                {users_, listeners_, role_, jobs_, cluster},
                [this] {
@@ -159,7 +160,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
             }),
       users_(env, control_, dispatcher_, options_.config(), directory_,
              [this] { role_.ApplyOptions(); }),
-      clients_(env, turn_, dispatcher_, options_.settings(), users_.accounts(), jobs_, replication),
+      clients_(env, turn_, dispatcher_, options_.settings(), users_.accounts(), replication),
       listeners_(env.network,
                  [this](StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
                    meter_.Wake();
@@ -172,7 +173,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       saves_(env, options_.settings(), directory_, shard, persistence, turn_, jobs_),
       login_key_(env, shard, dispatcher_, persistence),
       role_(env,
-            {options_.config(), dispatcher_, turn_, clients_, users_.accounts(), jobs_, replication,
+            {options_.config(), dispatcher_, turn_, clients_, users_.accounts(), replication,
              cluster},
             run_id_, [this](const Error& error) { GiveUp(error); }),
       stop_(env.clock, clients_, persistence, [this] { role_.Stop(); }),
@@ -214,46 +215,47 @@ void ServerImpl::WireCluster() {
   JoinCluster(*cluster_, [this](ShardId shard, std::string_view greeting) {
     return cluster_->OpenChannel(shard, greeting);
   });
-  dispatcher_.SetRemoteListeners(&cluster_->remote_listeners());
+  dispatcher_.executor().key_events().set_remote(&cluster_->remote_listeners());
   turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
-  cluster_->Attach(jobs_, dispatcher_.rows(),
-                   {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
-                    .other_primary_changed =
-                        [this](ShardId shard) {
-                          forwarding_->PrimaryChanged(shard, false);
-                          turn_.ResumePaused();  // a waiting command may concern it
-                        },
-                    .topology_changed = [this] { TopologyChanged(); },
-                    .slots_released = [this] { turn_.ResumePaused(); },
-                    .link_is_up = [this] { forwarding_->LinkIsUp(); },
-                    .client_accepted =
-                        [this](StreamPtr channel, std::string_view greeting) {
-                          AcceptForwarded(std::move(channel), greeting);
-                        },
-                    .replica_accepted =
-                        [this](StreamPtr stream) {
-                          meter_.Wake();
-                          clients_.AcceptNode(std::move(stream));
-                        },
-                    .has_subscribers =
-                        [this] {
-                          const PubSub& pubsub = dispatcher_.pubsub();
-                          return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
-                        },
-                    .message = std::bind_front(&PubSub::Deliver, &dispatcher_.pubsub()),
-                    .compiled_script = [this](std::string_view sha) -> const std::string* {
-                      if (dispatcher_.script_figures().scripts == 0) return nullptr;
-                      const Script* const script = dispatcher_.scripts().Find(sha);
-                      return script == nullptr ? nullptr : &script->text;
-                    },
-                    .scripts_flushed =
-                        [this] {
-                          if (dispatcher_.script_figures().scripts > 0)
-                            dispatcher_.scripts().Flush();
-                        },
-                    .is_busy = [this] { return dispatcher_.busy(); },
-                    .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.forecast()),
-                    .failed = [this](const Error& error) { GiveUp(error); }});
+  cluster_->Attach(
+      jobs_, dispatcher_.rows(),
+      {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
+       .other_primary_changed =
+           [this](ShardId shard) {
+             forwarding_->PrimaryChanged(shard, false);
+             turn_.waiters().WakeAll();  // a waiting command may concern it
+           },
+       .topology_changed = [this] { TopologyChanged(); },
+       .slots_released = [this] { turn_.waiters().WakeAll(); },
+       .link_is_up = [this] { forwarding_->LinkIsUp(); },
+       .client_accepted =
+           [this](StreamPtr channel, std::string_view greeting) {
+             AcceptForwarded(std::move(channel), greeting);
+           },
+       .replica_accepted =
+           [this](StreamPtr stream) {
+             meter_.Wake();
+             clients_.AcceptNode(std::move(stream));
+           },
+       .has_subscribers =
+           [this] {
+             const PubSub& pubsub = dispatcher_.pubsub();
+             return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
+           },
+       .message = std::bind_front(&PubSub::Deliver, &dispatcher_.pubsub()),
+       .compiled_script = [this](std::string_view sha) -> const std::string* {
+         if (dispatcher_.executor().script_figures().scripts == 0) return nullptr;
+         const Script* const script = dispatcher_.executor().scripts().engine().Find(sha);
+         return script == nullptr ? nullptr : &script->text;
+       },
+       .scripts_flushed =
+           [this] {
+             if (dispatcher_.executor().script_figures().scripts > 0)
+               dispatcher_.executor().scripts().engine().Flush();
+           },
+       .is_busy = [this] { return dispatcher_.busy(); },
+       .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.executor().forecast()),
+       .failed = [this](const Error& error) { GiveUp(error); }});
 }
 
 /// Hands the options to those who do not read them from settings() whenever they need one.
@@ -270,7 +272,7 @@ void ServerImpl::ApplyOptions() {
   if (persistence_ != nullptr) persistence_->SetOptions(now.persistence);
   role_.ApplyOptions();
   users_.accounts().log().set_items_max(now.denials_logged_max);
-  dispatcher_.SetEventClasses(now.event_classes);
+  dispatcher_.executor().key_events().set_classes(now.event_classes);
   dispatcher_.meter().latency_events().set_threshold_ms(now.latency_threshold_ms);
   slow_log_.SetOptions({now.slow_log_threshold_us, now.slow_log_entries_max});
   process_.ApplyMemoryOptions();
@@ -339,8 +341,8 @@ bool ServerImpl::LoadSlice() {
 /// Called when an image or a backup has ended.
 void ServerImpl::OnImageEnded() {
   saves_.OnImageEnded();
-  clients_.OnAcknowledged();  // WAITAOF may wait for this disk
-  sweeper_.SweepSoon();       // some entries were only kept for the image
+  turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
+  sweeper_.SweepSoon();                               // some entries were only kept for the image
   login_key_.EnsureKey();
 }
 
@@ -410,15 +412,16 @@ bool ServerImpl::RunUpkeep(uint32_t executed) {
   if (saves_.Step(upkeep_, served)) more = true;
   if (const uint64_t synced = shard_.Reached(AckLevel::kDisk); synced != synced_) {
     synced_ = synced;
-    clients_.OnAcknowledged();  // WAITAOF may wait for this disk
+    turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
   }
   if (cluster_ != nullptr &&
       cluster_->EndTurn(upkeep_.LimitUs(env_.clock.MonotonicUs(), served, 2), executed))
     more = true;
   if (cluster_ != nullptr)
-    dispatcher_.forecast().Tell(shard_.steady(), [this](NodeId to, std::string_view payload) {
-      cluster_->Post(to, NodeMessageKind::kForecast, payload);
-    });
+    dispatcher_.executor().forecast().Tell(
+        shard_.steady(), [this](NodeId to, std::string_view payload) {
+          cluster_->Post(to, NodeMessageKind::kForecast, payload);
+        });
   shard_.EndTurn();  // what came before may have logged something
   if (role_.Step()) more = true;
   return more;
@@ -431,8 +434,7 @@ bool ServerImpl::StepRows() {
   if (cluster_ == nullptr) rows.SetServing(!shard_.following() && !shard_.loading());
   if (!rows.Step(clients_.paused() == PauseMode::kOff)) [[likely]]
     return false;
-  if (const std::set<uint64_t> woken = rows.TakeWoken(); !woken.empty())
-    turn_.ResumeIf([&woken](const ClientState& client) { return woken.contains(client.id); });
+  for (const uint64_t client : rows.TakeWoken()) turn_.waiters().Wake(await::RemoteCall{client});
   return true;
 }
 
@@ -526,14 +528,14 @@ void ServerImpl::PrimaryChanged(bool is_here) {
     clients_.DirtyWatches();  // the next primary does not know what they watch
   }
   forwarding_->PrimaryChanged(forwarding_->router().home(), is_here);
-  turn_.ResumePaused();  // a waiting command may concern the other primary
+  turn_.waiters().WakeAll();  // a waiting command may concern the other primary
 }
 
 void ServerImpl::TopologyChanged() {
   users_.FollowCluster();
   if (options_.FollowCluster()) ApplyOptions();
   forwarding_->TopologyChanged();
-  turn_.ResumePaused();
+  turn_.waiters().WakeAll();
 }
 
 void ServerImpl::AcceptForwarded(StreamPtr stream, std::string_view greeting) {

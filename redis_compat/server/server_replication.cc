@@ -35,20 +35,19 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
       replication_(parts.replication),
       cluster_(parts.cluster),
       failed_(std::move(failed)),
-      copy_out_(env, shard_, replication_, config_, std::move(run_id), parts.jobs,
+      copy_out_(env, shard_, replication_, config_, std::move(run_id), parts.turn.waiters(),
                 [this] { return StateSource(); }) {
   if (replication_ != nullptr) Wire(parts);
 }
 
 void ServerReplication::Wire(const Parts& parts) {
-  Clients& clients = parts.clients;
-  replication_->SetEvents({.wake = [this] { env_.scheduler.RequestTurn(); },
-                           .acknowledged = [&clients] { clients.OnAcknowledged(); },
-                           .published =
-                               [this](const Publish& publish) {
-                                 dispatcher_.pubsub().Deliver(publish.channel, publish.message,
-                                                              publish.sharded);
-                               }});
+  replication_->SetEvents(
+      {.wake = [this] { env_.scheduler.RequestTurn(); },
+       .acknowledged = [this] { turn_.waiters().Wake(await::Event::kAcknowledged); },
+       .published =
+           [this](const Publish& publish) {
+             dispatcher_.pubsub().Deliver(publish.channel, publish.message, publish.sharded);
+           }});
   if (cluster_ == nullptr)
     standalone_ =
         std::make_unique<StandaloneRole>(env_.clock, shard_, *replication_, RoleEvents(parts));
@@ -61,18 +60,17 @@ void ServerReplication::Wire(const Parts& parts) {
 StandaloneRole::Events ServerReplication::RoleEvents(const Parts& parts) {
   Turn& turn = parts.turn;
   Clients& clients = parts.clients;
-  JobTable& jobs = parts.jobs;
   return {.promoted =
-              [this, &jobs] {
+              [this, &turn] {
                 if (!replication_->is_replica()) config_.NoteReplicaOf("", 0);
-                jobs.Announce(AwaitedEvent::kPromotionEnded);
+                turn.waiters().Wake(await::Event::kPromotionEnded);
               },
           .hold_writes =
               [&turn, &clients](bool held) {
                 clients.HoldWrites(held);
                 if (held) return;
                 turn.acks().EndFailoverLimit();
-                turn.ResumePaused();
+                turn.waiters().WakeAll();
               },
           .settled = [&turn] { return turn.acks().SettleForFailover(); },
           .role_changed =
@@ -147,7 +145,8 @@ void ServerReplication::CountReplicas() {
       now.replicas_min > 0 && now.replicas_lag_max_s > 0 && !replication_->is_replica();
   const size_t good =
       counts ? replication_->feeds().CountWithin(TimeMs{now.replicas_lag_max_s} * 1000) : 0;
-  dispatcher_.role_limits().lacks_replicas = counts && good < static_cast<size_t>(now.replicas_min);
+  dispatcher_.gate().role_limits().lacks_replicas =
+      counts && good < static_cast<size_t>(now.replicas_min);
 }
 
 void ServerReplication::NoteLag() {
@@ -155,9 +154,9 @@ void ServerReplication::NoteLag() {
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
   const TimeMs behind_ms = LagMs();
   replication_->feeds().set_behind_ms(behind_ms);
-  dispatcher_.role_limits().lag = {.behind_ms = behind_ms,
-                                   .max_ms = settings().replica_lag_max_ms,
-                                   .cut_off = !up && !settings().serves_stale};
+  dispatcher_.gate().role_limits().lag = {.behind_ms = behind_ms,
+                                          .max_ms = settings().replica_lag_max_ms,
+                                          .cut_off = !up && !settings().serves_stale};
 }
 
 TimeMs ServerReplication::LagMs() const {
@@ -266,7 +265,7 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
     TRY_VOID(standalone_->Promote());
   else
     standalone_->Follow({std::string(host), port});
-  turn_.ResumePaused();  // a replica has nothing for blocked clients
+  turn_.waiters().WakeAll();  // a replica has nothing for blocked clients
   config_.NoteReplicaOf(host, port);
   return {};
 }

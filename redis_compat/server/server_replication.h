@@ -12,7 +12,6 @@
 #include "redis_compat/clients/server_env.h"
 #include "redis_compat/clients/turn.h"
 #include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/job_table.h"
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
@@ -35,7 +34,6 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
     Turn& turn;
     Clients& clients;
     const Accounts& accounts;
-    JobTable& jobs;
     Replication* replication;       // nullptr: the server has no network for that
     const ClusterControl* cluster;  // nullptr: no cluster decides about the role
   };

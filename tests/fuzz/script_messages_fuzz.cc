@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   CHECK(DecodeScriptMessage(again).value() == *message);
 
   ManualClock clock;
-  JobTable jobs([](FunctionRef<bool(const ClientState&)> /*is_due*/) {});
+  JobTable jobs([](await::Job /*job*/) {});
   ScriptExchange node(clock);
   node.set_bytes_max(1024);
   node.Attach(1, jobs,

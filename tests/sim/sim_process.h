@@ -41,7 +41,7 @@ class SimProcess {
   }
   ~SimProcess() {
     machine_.loop.SetTurn({});
-    dispatcher_.Forget(client_);
+    dispatcher_.executor().Forget(client_);
   }
   SimProcess(const SimProcess&) = delete;
   SimProcess& operator=(const SimProcess&) = delete;
@@ -58,11 +58,11 @@ class SimProcess {
       const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
-      if (client_.awaited_log_bytes == 0) continue;
+      if (!outcome.postponed || client_.wait.room()->log_bytes == 0) continue;
       shard.EndTurn();
       machine_.clock.Advance(1);
       machine_.disk.Poll();
-    } while (outcome.waits_for_room && failure.empty());
+    } while (outcome.postponed && failure.empty());
     held_.push_back({outcome.level, outcome.depends_on});
     oracle_.Tap(shard);
     return out;

@@ -50,7 +50,7 @@ class FakePersistenceControl : public PersistenceControl {
   }
 
   PersistenceStatus persisted;
-  JobTable job_table{[](FunctionRef<bool(const ClientState&)> /*is_due*/) {}};
+  JobTable job_table{[](await::Job /*job*/) {}};
   uint64_t jobs = 0;                      // how many were begun
   std::optional<JobOutcome> job_outcome;  // of new jobs; no value: they stay under way
   std::optional<SaveOf> saved;            // what the newest save was asked to write
@@ -193,7 +193,6 @@ class FakeServerControl final : public OptionControl,
   void Unpause() override { pause_mode = PauseMode::kOff; }
   [[nodiscard]] PauseMode paused() const override { return pause_mode; }
 
-  void ResumeWaitingAt(TimeMs until_ms) override { wake_ms = until_ms; }
   [[nodiscard]] TimeMs BusyThresholdMs() const override { return busy_threshold_ms; }
   [[nodiscard]] size_t ScriptMemoryMax() const override { return size_t{64} << 20; }
   [[nodiscard]] bool HasMonitors() const override { return monitors > 0; }
@@ -238,7 +237,6 @@ class FakeServerControl final : public OptionControl,
   bool shutdown_asked = false;
   ShutdownSave shutdown_save = ShutdownSave::kAsConfigured;
   bool shutdown_forced = false;
-  TimeMs wake_ms = 0;
   ServerMetrics counted;
   MemoryMetrics memory;
   int purges = 0;

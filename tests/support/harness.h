@@ -35,7 +35,7 @@ class Harness {
     AddClient();
   }
   ~Harness() {
-    for (ClientState& each : clients_) dispatcher.Leave(each);
+    for (ClientState& each : clients_) dispatcher.executor().Leave(each);
   }
   Harness(const Harness&) = delete;
   Harness& operator=(const Harness&) = delete;

@@ -176,7 +176,7 @@ MANUALS = ("README.md", *(f"client/{each}/README.md" for each in ("node", "php",
 COLUMNS_MAX = 100
 # The list of sources that no linter sees. It may only get shorter.
 UNLINTED = "tests/tidy/unlinted.txt"
-UNLINTED_MAX = 537
+UNLINTED_MAX = 536
 
 # Said in two pieces, so that this file does not break its own rule.
 LEFT_UNDONE = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b")

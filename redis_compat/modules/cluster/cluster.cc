@@ -9,7 +9,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "store/base/hash.h"
@@ -39,7 +39,7 @@ Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx)
   if (client.rights == nullptr) return allowed;
   Accounts& accounts = ctx.server.users.accounts();
   for (const auto& words : kListAll) {
-    const Command* const command = ctx.dispatcher.registry().ResolveOriginal(Args(words));
+    const Command* const command = ctx.executor.registry().ResolveOriginal(Args(words));
     if (command != nullptr && !accounts.Check(*client.rights, *command, Args(words)))
       allowed.push_back(command);
   }

@@ -3,7 +3,6 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/await_job.h"
 
 namespace cloakroom {
@@ -19,10 +18,7 @@ Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
     return reply.Ok();
   }
   TRY(const auto done, AwaitJob(ctx, begin));
-  if (done) return reply.Ok();
-  constexpr TimeMs kLookAgainMs = 20;
-  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
-  return {};
+  return done ? reply.Ok() : Result<void>();
 }
 
 }  // namespace cloakroom

@@ -14,7 +14,7 @@
 #include "redis_compat/command/cluster_health.h"
 #include "redis_compat/command/cluster_names.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
 #include "store/base/format.h"
@@ -244,7 +244,7 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
       {"scattered", Json::array()},
       {"second_shard_refuses", Json::array()},
       {"warnings", Json::array()}};
-  for (const ShardForecast::Row& row : ctx.dispatcher.forecast().OpenRows())
+  for (const ShardForecast::Row& row : ctx.executor.forecast().OpenRows())
     status["second_shard_refuses"].push_back({{"command", row.command},
                                               {"reason", row.reason},
                                               {"calls", row.calls},

@@ -1,6 +1,6 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/long_command.h"
@@ -19,7 +19,7 @@ Result<void> SwapDb(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t db2, ParseInt32(args, 2, "invalid second DB index"));
   TRY_VOID(CheckDatabase(ctx, db));
   TRY_VOID(CheckDatabase(ctx, db2));
-  if (ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kAllDatabases))
+  if (ctx.executor.forecast().Refuses(ctx.command, Obstacle::kAllDatabases))
     return Fail(Code::kUnavailable, "SWAPDB is not allowed in a cluster of several shards");
   if (db != db2) ctx.batch.SwapDb(static_cast<uint32_t>(db), static_cast<uint32_t>(db2));
   return reply.Ok();

@@ -1,7 +1,6 @@
 #include "redis_compat/modules/data/pops.h"
 
 #include "redis_compat/command/blocking.h"
-#include "redis_compat/dispatch/dispatcher.h"
 
 namespace cloakroom {
 
@@ -12,9 +11,9 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
   if ((spec.flags & kBlocking) != 0) {
     TRY(timeout_ms, ParseTimeout(args[TimeoutWordOf(spec, args)]));
   }
-  const bool is_blocked = client.blocking == Blocking::kOnKeys;
+  const bool is_blocked = client.wait.pop_stage() == Wait::Pop::kOnKeys;
   for (const std::string_view word : args.words().subspan(keys.first, keys.count)) {
-    if (is_blocked && client.block.ready_key.value_or(word) != word) continue;
+    if (is_blocked && client.wait.pop().ready_key.value_or(word) != word) continue;
     const KeyRef key = ctx.Ref(word);
     const Entry* const entry = ctx.FindForWrite(key);
     // A key of another type does not end a wait.
@@ -22,18 +21,17 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
     TRY_VOID(CommandContext::Typed(entry, keys.type));
     return PopSource{key, entry};
   }
-  if ((spec.flags & kBlocking) == 0 || client.in_exec || client.in_multi ||
-      client.connection == nullptr)
+  if ((spec.flags & kBlocking) == 0 || client.in_exec || client.connection == nullptr)
     return PopSource{};
   if (!is_blocked) {
-    client.blocking = Blocking::kOnKeys;
-    client.block = {.type = keys.type, .first_key = keys.first, .keys = keys.count};
-    // The turn's time is rounded down, and the wait must not be too short. A client that has
-    // waited for a locked key in between keeps its deadline.
-    if (timeout_ms != 0 && !client.wait_until_ms)
-      client.wait_until_ms = ctx.dispatcher.shard().steady() + timeout_ms + 1;
+    client.wait.pop() = {.stage = Wait::Pop::kOnKeys,
+                         .type = keys.type,
+                         .first_key = keys.first,
+                         .keys = keys.count};
+    // The turn's time is rounded down, and the wait must not be too short.
+    if (timeout_ms != 0) client.wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
   }
-  ctx.waits = true;
+  ctx.Suspend(await::Keys{});
   return PopSource{};
 }
 

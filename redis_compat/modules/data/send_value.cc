@@ -7,8 +7,7 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
-#include "redis_compat/modules/await_job.h"
+#include "redis_compat/dispatch/executor.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
@@ -19,17 +18,17 @@ namespace {
 
 Sent TryAgainSoon(CommandContext& ctx) {
   constexpr TimeMs kPauseMs = 2;
-  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kPauseMs);
+  ctx.RetryAfter(kPauseMs);
   return Sent::kNotDone;
 }
 
 Result<Sent> AwaitSent(CommandContext& ctx) {
-  auto outcome = ctx.dispatcher.rows().leaving().TakeOutcome(ctx.client.id);
+  auto outcome = ctx.executor.rows().leaving().TakeOutcome(ctx.client.id);
   if (!outcome) {
-    ctx.waits = true;
+    ctx.Suspend(await::RemoteCall{ctx.client.id});
     return Sent::kNotDone;
   }
-  ctx.client.awaited_job = 0;
+  ctx.client.wait.End();
   TRY(const LeavingValues::Outcome known, *std::move(outcome));
   if (known == LeavingValues::Outcome::kAgain) return TryAgainSoon(ctx);
   return known == LeavingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
@@ -48,8 +47,8 @@ std::optional<std::string> OpsToSend(const CommandContext& ctx, Args args, const
 }  // namespace
 
 Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
-  if (ctx.client.in_exec || ctx.client.in_multi) return Sent::kHere;
-  if (ctx.client.awaited_job != 0) return AwaitSent(ctx);
+  if (ctx.client.in_exec) return Sent::kHere;
+  if (ctx.client.wait.has_call()) return AwaitSent(ctx);
   const bool is_member = offer.way == ValueOffer::Way::kMember;
   const KeyRef key = ctx.Ref(args[1]);
   const Entry* const source = ctx.FindNoEffects(key);
@@ -63,7 +62,7 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   if (topology == nullptr || topology->shards.size() < 2) {
     // The memory of a value stands for its size, because that is known at once.
     if ((is_member ? args[3].size() : ctx.keys.EntryBytes(*source)) > ValueOffer::kBytesMax)
-      static_cast<void>(ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kLargeValue));
+      static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kLargeValue));
     return Sent::kHere;
   }
   // These hold for two slots of one shard, too: where slots are must not matter to a client.
@@ -75,7 +74,7 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
                 "CROSSSLOT Keys in request don't hash to the same slot, and the value is larger "
                 "than 2 MB");
 
-  ShardRows& rows = ctx.dispatcher.rows();
+  ShardRows& rows = ctx.executor.rows();
   if (rows.context().Serves(slot)) return Sent::kHere;
   LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
   const bool hands_over = cluster->logins() != nullptr && cluster->logins()->winds_down();
@@ -85,7 +84,7 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   offer.key = args[2];
   offer.ops = *std::move(ops);
   rows.leaving().Begin(ctx.client.id, std::move(from), std::move(offer), ctx.random);
-  ctx.client.awaited_job = 1;
+  ctx.client.wait.progress = Wait::Call{ctx.client.id};
   return AwaitSent(ctx);
 }
 

@@ -7,7 +7,7 @@
 
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/long_command.h"
 #include "store/base/hash.h"
@@ -46,7 +46,7 @@ bool StaysInSlot(std::string_view pattern, std::string_view key) {
 /// them.
 Result<void> CheckPattern(const CommandContext& ctx, Args args, size_t i, std::string_view option) {
   if (args[i].find('*') != std::string_view::npos && !StaysInSlot(args[i], args[1]) &&
-      ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kPattern))
+      ctx.executor.forecast().Refuses(ctx.command, Obstacle::kPattern))
     return Fail(
         Code::kInvalid,
         "{} option of SORT denied in Cluster mode when keys formed by the pattern may be in "
@@ -180,7 +180,7 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
 
   if (options.gets.empty()) options.gets.emplace_back("#");
   ElementBuffer stored;
-  const MemoryBudget& budget = ctx.dispatcher.shard().budget();
+  const MemoryBudget& budget = ctx.shard.budget();
   const bool is_limited = budget.limited() && !ctx.client.decides_expiry;  // no Redis is refused
   if (!options.store) reply.Array(count * options.gets.size());
   for (const SortItem& item : std::span(items).subspan(first, count)) {

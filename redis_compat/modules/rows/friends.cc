@@ -2,7 +2,7 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -97,7 +97,7 @@ FriendRow DecidingRow(const CommandContext& ctx, const FriendPair& pair) {
 
 /// Gives a pair `row`, unless that has no value. The reply waits until both rows agree.
 void WritePair(CommandContext& ctx, const FriendPair& pair, const std::optional<FriendRow>& row) {
-  Outbox& outbox = ctx.dispatcher.rows().outbox();
+  Outbox& outbox = ctx.executor.rows().outbox();
   if (row) outbox.PutPair(pair.AtHome(), pair.IsAtHome() ? *row : row->Mirrored(), ctx.batch);
   outbox.Await(pair.AtHome());
 }
@@ -139,7 +139,7 @@ Result<void> FriendRepair(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   if (WindsDown(ctx)) return AwaitRows(ctx);
-  ShardRows& rows = ctx.dispatcher.rows();
+  ShardRows& rows = ctx.executor.rows();
   size_t all = 0;
   size_t cleared = 0;
   for (const FriendState state : kFriendLists) {

@@ -1,5 +1,5 @@
 #include "store/rows/ids.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -48,8 +48,8 @@ Result<void> IdUuid(CommandContext& ctx, Args args, Reply& reply) {
     count = options.count;
     reply.Array(count);
   }
-  UuidMaker& uuids = ctx.dispatcher.rows().uuids();
-  for (; count > 0; --count) reply.Bulk(uuids.Next(ctx.dispatcher.shard().wall(), ctx.random));
+  UuidMaker& uuids = ctx.executor.rows().uuids();
+  for (; count > 0; --count) reply.Bulk(uuids.Next(ctx.shard.wall(), ctx.random));
   return {};
 }
 

@@ -38,11 +38,9 @@ namespace cloakroom {
 /// Checks the namespace in word 1, and the ids in the `ids` words after it.
 [[nodiscard]] Result<void> CheckRowNames(Args args, size_t ids);
 
-/// Has the client wait until the server resumes it. The handler runs again then.
+/// Suspends the command until ShardRows wakes its client.
 inline Result<void> AwaitRows(CommandContext& ctx) {
-  ctx.batch.Clear();
-  ctx.waits = true;
-  return {};
+  return ctx.Suspend(await::RemoteCall{ctx.client.id});
 }
 
 /// Answers a page of a scan over all shards: the next cursor, and about `count` entries of `db`

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "redis_compat/command/secret_words.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -64,7 +64,7 @@ Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptNames));
   const UserRow row = ReadUser(ctx, UserKey(args[1], args[2]));
   if (!row.exists()) return reply.Null();
-  WantedFields(options).Write(args[2], row, ctx.dispatcher.rows().context().ReadAt(), reply);
+  WantedFields(options).Write(args[2], row, ctx.executor.rows().context().ReadAt(), reply);
   return {};
 }
 
@@ -74,7 +74,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
   if (!index) return reply.Null();
   const RowName name{args[1], HolderOf(ctx.keys, *index), index->bytes};
   if (name.user.empty()) return reply.Null();
-  ShardRows& rows = ctx.dispatcher.rows();
+  ShardRows& rows = ctx.executor.rows();
   const RowKey key = UserKey(name.ns, name.user);
   if (rows.context().Serves(key.slot())) {
     const UserRow row = ReadUser(ctx, key);
@@ -82,7 +82,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
     write(name.user, row, rows.context().ReadAt());
     return {};
   }
-  if (ctx.dispatcher.shard().following())
+  if (ctx.shard.following())
     return Fail(Code::kVerbatim, "TRYAGAIN The cluster has just got another shard");
   const RowAnswer* const answer = rows.lookups().Find(ctx.client.id, name);
   if (answer == nullptr) return AwaitRows(ctx);
@@ -130,7 +130,7 @@ tl::unexpected<Error> NoUser() { return Fail(Code::kVerbatim, "NOUSER no such us
 
 /// Whether the client must wait, because another one is claiming values for the user.
 bool IsLocked(const CommandContext& ctx, const RowKey& user) {
-  return !ctx.dispatcher.rows().claims().MayWrite(ctx.client.id, user);
+  return !ctx.executor.rows().claims().MayWrite(ctx.client.id, user);
 }
 
 /// Those of `values` that are not among `others`.
@@ -147,7 +147,7 @@ std::vector<UniqueValue> ValuesBesides(std::vector<UniqueValue> values,
 ///   returns  false: the client must wait
 Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& old,
                          const UserRow& next) {
-  ShardRows& rows = ctx.dispatcher.rows();
+  ShardRows& rows = ctx.executor.rows();
   const RowName name = key.name();
   TRY(const std::vector<UniqueValue> had, old.UniqueValues(name.ns));
   TRY(const std::vector<UniqueValue> has, next.UniqueValues(name.ns));
@@ -200,7 +200,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
-  const bool is_home = ctx.dispatcher.rows().context().Owns(key.slot());
+  const bool is_home = ctx.executor.rows().context().Owns(key.slot());
   const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())
     TRY_VOID(ReplaceUser(ctx, key, old, {}));
@@ -221,7 +221,7 @@ Result<void> UserRepair(CommandContext& ctx, Args args, Reply& reply) {
   if (!row.exists()) return NoUser();
   TRY(const std::vector<UniqueValue> values, row.UniqueValues(args[1]));
   TRY(const bool is_done,
-      ctx.dispatcher.rows().claims().Claim(ctx.client.id, key, values, ctx.batch));
+      ctx.executor.rows().claims().Claim(ctx.client.id, key, values, ctx.batch));
   return is_done ? reply.Ok() : AwaitRows(ctx);
 }
 

@@ -13,7 +13,7 @@
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_words.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
@@ -31,10 +31,10 @@ Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
     return ctx.server.users.Change(changes, ctx.client);
   };
   const auto ended = AwaitJob(ctx, begin);
-  if (ended && *ended) return true;
-  if (!ended && ended.error().code != Code::kVersionConflict) return tl::unexpected(ended.error());
+  if (ended) return ended->has_value();
+  if (ended.error().code != Code::kVersionConflict) return tl::unexpected(ended.error());
   constexpr TimeMs kLookAgainMs = 20;
-  AwaitTime(ctx, ctx.dispatcher.shard().steady() + kLookAgainMs);
+  ctx.RetryAfter(kLookAgainMs);
   return false;
 }
 
@@ -42,7 +42,7 @@ Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
 Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
   const auto plan = [&]() -> Result<AclUsers> {
     TRY_VOID(CheckUserName(args[2]));
-    const RuleContext context{ctx.dispatcher.registry(),
+    const RuleContext context{ctx.executor.registry(),
                               ctx.server.options.Get("acl-pubsub-default") == "allchannels"};
     const AclUser* const old = ctx.server.users.accounts().Find(args[2]);
     AclUser user = old != nullptr ? *old : NewUser(context);
@@ -68,11 +68,11 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
       if (name == kDefaultUser) return Fail(Code::kInvalid, "The 'default' user cannot be removed");
       if (ctx.server.users.accounts().Find(name) != nullptr) changes.emplace(name, nullptr);
     }
-    ctx.client.awaited_count = static_cast<int64_t>(changes.size());
+    ctx.client.wait.Progress<Wait::Job>().count = static_cast<int64_t>(changes.size());
     return changes;
   };
   TRY(const bool done, ChangeUsers(ctx, plan));
-  return done ? reply.Integer(ctx.client.awaited_count) : Result<void>();
+  return done ? reply.Integer(ctx.client.wait.Progress<Wait::Job>().count) : Result<void>();
 }
 
 /// ACL LOAD -> OK. A wrong line changes nothing. As in Redis 7, the clients of all users but the
@@ -171,7 +171,7 @@ Result<void> AclCat(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 3) {
     const std::string_view category = names[0];
     names.clear();
-    for (const auto& command : ctx.dispatcher.registry().commands()) {
+    for (const auto& command : ctx.executor.registry().commands()) {
       if (IsInCategory(*command, category)) names.emplace_back(command->full_name);
       for (const auto& sub : command->subcommands)
         if (IsInCategory(*sub, category)) names.emplace_back(sub->full_name);
@@ -219,7 +219,7 @@ Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
     reply.Pair("object", item.object);
     reply.Pair("username", item.user);
     reply.Bulk("age-seconds");
-    reply.Double(static_cast<double>(ctx.dispatcher.shard().steady() - item.at_ms) / 1000);
+    reply.Double(static_cast<double>(ctx.shard.steady() - item.at_ms) / 1000);
     reply.Pair("client-info", item.client);
   }
   return {};
@@ -231,7 +231,7 @@ Result<void> AclDryRun(CommandContext& ctx, Args args, Reply& reply) {
   const AclUser* const user = accounts.Find(args[2]);
   if (user == nullptr) return Fail(Code::kInvalid, "User '{}' not found", args[2]);
   const Args words(args.From(3));
-  const Command* const command = ctx.dispatcher.registry().Resolve(words);
+  const Command* const command = ctx.executor.registry().Resolve(words);
   if (command == nullptr) return Fail(Code::kInvalid, "Command '{}' not found", words[0]);
   if (!ArityFits(command->spec->arity, words.size()))
     return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command->full_name);

@@ -8,7 +8,6 @@
 #include "redis_compat/command/client_line.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/help_reply.h"
 
 namespace cloakroom {
@@ -50,7 +49,7 @@ Result<void> ClientSetInfo(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> ClientInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   // ForEachClient updates the sizes of the buffers.
   std::string line;
-  const TimeMs steady = ctx.dispatcher.shard().steady();
+  const TimeMs steady = ctx.shard.steady();
   ctx.server.clients.ForEach([&](ClientState& client) {
     if (&client == &ctx.client) line = ClientLine(client, steady);
   });
@@ -72,7 +71,7 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
   } else if (args.size() != 2) {
     return SyntaxError();
   }
-  const TimeMs steady = ctx.dispatcher.shard().steady();
+  const TimeMs steady = ctx.shard.steady();
   std::string lines;
   if (ids.empty()) {
     ctx.server.clients.ForEach([&](ClientState& client) {
@@ -101,7 +100,7 @@ Result<void> ClientPause(CommandContext& ctx, Args args, Reply& reply) {
   constexpr std::string_view kNotAnInteger = "timeout is not an integer or out of range";
   TRY(const int64_t span_ms, args.Integer(2, kNotAnInteger));
   if (span_ms < 0) return Fail(Code::kInvalid, "timeout is negative");
-  const TimeMs steady = ctx.dispatcher.shard().steady();
+  const TimeMs steady = ctx.shard.steady();
   if (span_ms > std::numeric_limits<int64_t>::max() - steady)
     return Fail(Code::kInvalid, "timeout is out of range");
   ctx.server.clients.Pause(mode, steady + span_ms);

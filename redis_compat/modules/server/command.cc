@@ -8,7 +8,7 @@
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_words.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -18,7 +18,7 @@ namespace {
 
 /// COMMAND -> the row of every command.
 Result<void> All(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const auto& commands = ctx.dispatcher.registry().commands();
+  const auto& commands = ctx.executor.registry().commands();
   static_cast<void>(reply.Array(commands.size()));
   for (const auto& command : commands) WriteCommandInfo(*command, reply);
   return {};
@@ -26,7 +26,7 @@ Result<void> All(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// COMMAND COUNT -> the number of commands.
 Result<void> Count(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Integer(static_cast<int64_t>(ctx.dispatcher.registry().commands().size()));
+  return reply.Integer(static_cast<int64_t>(ctx.executor.registry().commands().size()));
 }
 
 /// COMMAND INFO [name ...] -> the row of each command, nil for an unknown one.
@@ -34,7 +34,7 @@ Result<void> InfoOf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 2) return All(ctx, args, reply);
   static_cast<void>(reply.Array(args.size() - 2));
   for (const std::string_view name : args.From(2)) {
-    const Command* command = FindByFullName(ctx.dispatcher.registry(), name);
+    const Command* command = FindByFullName(ctx.executor.registry(), name);
     if (command != nullptr)
       WriteCommandInfo(*command, reply);
     else
@@ -45,7 +45,7 @@ Result<void> InfoOf(CommandContext& ctx, Args args, Reply& reply) {
 
 /// COMMAND DOCS [name ...] -> a map of the commands that exist.
 Result<void> Docs(CommandContext& ctx, Args args, Reply& reply) {
-  const Registry& registry = ctx.dispatcher.registry();
+  const Registry& registry = ctx.executor.registry();
   std::vector<const Command*> commands;
   if (args.size() == 2)
     for (const auto& command : registry.commands()) commands.push_back(command.get());
@@ -98,7 +98,7 @@ Result<void> List(CommandContext& ctx, Args args, Reply& reply) {
     static_cast<void>(reply.Bulk(command.full_name));
     ++count;
   };
-  for (const auto& command : ctx.dispatcher.registry().commands()) {
+  for (const auto& command : ctx.executor.registry().commands()) {
     add(*command);
     for (const auto& sub : command->subcommands) add(*sub);
   }

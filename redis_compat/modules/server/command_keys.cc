@@ -5,7 +5,7 @@
 
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/command.h"
 
 namespace cloakroom {
@@ -28,7 +28,7 @@ bool HasKeys(const Command& command) {
 /// The command that begins at word 2, with the positions of its keys.
 Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   Target target{nullptr, Args(args.From(2)), {}};
-  target.command = ctx.dispatcher.registry().Resolve(target.words);
+  target.command = ctx.executor.registry().Resolve(target.words);
   if (target.command == nullptr) return Fail(Code::kInvalid, "Invalid command specified");
   const CommandSpec& spec = *target.command->spec;
   if (!HasKeys(*target.command)) return Fail(Code::kInvalid, "The command has no key arguments");

@@ -10,7 +10,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
@@ -78,7 +78,7 @@ Result<void> ConfigRewrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// CONFIG RESETSTAT -> OK.
 Result<void> ConfigResetStat(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.dispatcher.ResetStats();
+  ctx.executor.ResetStats();
   ctx.server.process.ResetStats();
   return reply.Ok();
 }

@@ -5,7 +5,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/server/client.h"
@@ -149,7 +149,7 @@ void RedactHello(std::span<std::string> words) {
 /// RESET -> RESET. Afterwards the connection is like a new one.
 Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
-  ctx.dispatcher.Leave(client);
+  ctx.executor.Leave(client);
   client.monitor = false;
   client.db = 0;
   client.protocol = 2;

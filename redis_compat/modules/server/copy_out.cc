@@ -4,7 +4,6 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/copy_state.h"
 
@@ -16,17 +15,14 @@ Result<void> CopyOutStart(CommandContext& ctx, Args args, Reply& reply) {
   const bool replace = args.size() == 4 && args.Is(3, "REPLACE");
   if (args.size() > 4 || (args.size() == 4 && !replace))
     return Fail(Code::kInvalid, "syntax error");
-  uint64_t& job = ctx.client.awaited_job;
+  uint64_t& job = ctx.client.wait.Progress<Wait::CopyOut>().id;
   if (job == 0) {
     TRY(job, ctx.server.copy_out.Begin(args[2], replace));
   }
   const CopyStatus status = ctx.server.copy_out.status();
-  if (status.job == job && status.state == CopyStatus::State::kConnecting) {
-    AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
-    return {};
-  }
+  if (status.job == job && status.state == CopyStatus::State::kConnecting)
+    return ctx.Suspend(await::Event::kCopyChanged);
   const bool failed = status.job == job && status.state == CopyStatus::State::kFailed;
-  job = 0;
   if (failed) return Fail(Code::kUnavailable, "{}: {}", status.target, status.error);
   return reply.Ok();
 }
@@ -35,7 +31,7 @@ Result<void> CopyOutStart(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
   const bool now = args.size() == 3 && args.Is(2, "NOW");
   if (args.size() > 3 || (args.size() == 3 && !now)) return Fail(Code::kInvalid, "syntax error");
-  uint64_t& job = ctx.client.awaited_job;
+  uint64_t& job = ctx.client.wait.Progress<Wait::CopyOut>().id;
   if (job == 0) {
     const CopyStatus before = ctx.server.copy_out.status();
     if (!before.active()) return Fail(Code::kInvalid, "nothing is being copied out");
@@ -43,12 +39,8 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
     ctx.server.copy_out.Stop(now);
   }
   const CopyStatus status = ctx.server.copy_out.status();
-  if (status.job == job && status.active()) {
-    AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
-    return {};
-  }
+  if (status.job == job && status.active()) return ctx.Suspend(await::Event::kCopyChanged);
   const bool lacks = !now && status.job == job && !status.error.empty();
-  job = 0;
   if (lacks)
     return Fail(Code::kUnavailable, "it has ended, but {} lacks what changed last: {}",
                 status.target, status.error);
@@ -62,8 +54,7 @@ Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return Fail(Code::kUnavailable, "nothing is being copied out{}{}",
                 status.error.empty() ? "" : ": ", status.error);
   if (status.state == CopyStatus::State::kFollowing) return reply.Ok();
-  AwaitEvent(ctx, AwaitedEvent::kCopyChanged);
-  return {};
+  return ctx.Suspend(await::Event::kCopyChanged);
 }
 
 /// COPYOUT STATUS -> a map.

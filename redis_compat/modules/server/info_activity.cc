@@ -6,7 +6,7 @@
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/info.h"
 #include "store/rows/row_counts.h"
 
@@ -58,8 +58,8 @@ void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, I
 
 void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   const ServerMetrics& metrics = ctx.server.process.metrics();
-  const CommandMeter::Counters& counters = ctx.dispatcher.meter().counters();
-  const Evictor& evictor = ctx.dispatcher.shard().evictor();
+  const CommandMeter::Counters& counters = ctx.executor.meter().counters();
+  const Evictor& evictor = ctx.shard.evictor();
   const uint64_t expired = ctx.keys.counters().expired_keys - counters.expired_keys_before;
   info.Section("Stats");
   info.Field("total_connections_received", metrics.connections_received);
@@ -97,7 +97,7 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("current_eviction_exceeded_time", evictor.ExceededUs() / 1000);
   info.Field("keyspace_hits", ctx.lookups.hits);
   info.Field("keyspace_misses", ctx.lookups.misses);
-  const PubSub& pubsub = ctx.dispatcher.pubsub();
+  const PubSub& pubsub = ctx.executor.pubsub();
   info.Field("pubsub_channels", pubsub.Count(Topic::kChannel));
   info.Field("pubsub_patterns", pubsub.Count(Topic::kPattern));
   info.Field("pubsubshard_channels", pubsub.Count(Topic::kShard));
@@ -126,20 +126,19 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
 
 void InfoCommandStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Commandstats");
-  for (const auto& command : ctx.dispatcher.registry().commands())
-    WriteCommandStats(*command, info);
+  for (const auto& command : ctx.executor.registry().commands()) WriteCommandStats(*command, info);
 }
 
 void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Errorstats");
-  for (const auto& [word, count] : ctx.dispatcher.meter().counters().errors)
+  for (const auto& [word, count] : ctx.executor.meter().counters().errors)
     info.Field("errorstat_" + word, fmt::format("count={}", count));
 }
 
 void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Cluster");
   info.Field("cluster_enabled", ctx.server.cluster != nullptr ? 1 : 0);
-  for (const ShardForecast::Row& row : ctx.dispatcher.forecast().Rows())
+  for (const ShardForecast::Row& row : ctx.executor.forecast().Rows())
     info.Field(fmt::format("second_shard_refuses_{}_{}", row.command, row.reason),
                fmt::format("calls={},remedy={}", row.calls, row.remedy));
 }

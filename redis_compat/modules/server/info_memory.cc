@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/info.h"
 #include "redis_compat/modules/server/memory_figures.h"
 
@@ -32,7 +32,7 @@ void Usage(const MemoryFigures& figures, InfoText& info) {
 }
 
 /// The memory of scripts. Functions do not exist here, so their fields are 0.
-void Scripts(const Dispatcher::ScriptFigures& scripts, InfoText& info) {
+void Scripts(const Executor::ScriptFigures& scripts, InfoText& info) {
   info.Bytes("used_memory_lua", scripts.lua_bytes);
   info.Field("used_memory_vm_eval", scripts.lua_bytes);
   info.Field("used_memory_scripts_eval", scripts.text_bytes);
@@ -94,7 +94,7 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   const MemoryMetrics& process = figures.process;
   info.Section("Memory");
   Usage(figures, info);
-  Scripts(ctx.dispatcher.script_figures(), info);
+  Scripts(ctx.executor.script_figures(), info);
   info.Bytes("maxmemory", figures.limit);
   info.Field("maxmemory_policy", ctx.server.options.Get("maxmemory-policy").value_or("noeviction"));
   Fragmentation(process, info);
@@ -111,7 +111,7 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("active_defrag_running", 0);
   info.Field("lazyfree_pending_objects", ctx.keys.Detached());
   info.Field("lazyfreed_objects",
-             ctx.keys.counters().freed_detached - ctx.dispatcher.meter().counters().freed_before);
+             ctx.keys.counters().freed_detached - ctx.executor.meter().counters().freed_before);
   Structures(figures, info);
   Packing(figures, info);
 }

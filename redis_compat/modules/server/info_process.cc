@@ -6,7 +6,6 @@
 
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/info.h"
 #include "store/base/main_thread_usage.h"
 
@@ -26,7 +25,7 @@ double Seconds(const timeval& time) {
 }  // namespace
 
 void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
-  const Shard& shard = ctx.dispatcher.shard();
+  const Shard& shard = ctx.shard;
   const TimeMs up_s = (shard.steady() - ctx.server.process.metrics().started_ms) / 1000;
   const std::string hz = ctx.server.options.Get("hz").value_or("10");
   info.Section("Server");

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/server/copy_state.h"
 #include "redis_compat/modules/server/info.h"
 #include "redis_compat/modules/told_role.h"
@@ -62,8 +61,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   // Sentinel never promotes a replica of priority 0. During a full sync the old state is gone, and
   // a promotion would give an empty primary. A delayed replica would refuse the promotion. One that
   // has stopped following a Redis lacks all changes since.
-  const bool unfit =
-      ctx.dispatcher.shard().loading() || status.apply_delay_ms > 0 || status.stopped;
+  const bool unfit = ctx.shard.loading() || status.apply_delay_ms > 0 || status.stopped;
   info.Field("slave_priority",
              unfit ? "0" : ctx.server.options.Get("replica-priority").value_or("100"));
   info.Field("slave_read_only", 1);

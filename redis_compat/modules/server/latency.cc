@@ -13,7 +13,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/command.h"
@@ -27,7 +27,7 @@ namespace {
 using Series = LatencyEvents::Series;
 
 const Series* FindSeries(CommandContext& ctx, std::string_view event) {
-  const auto& all = ctx.dispatcher.meter().latency_events().all();
+  const auto& all = ctx.executor.meter().latency_events().all();
   const auto found = all.find(event);
   return found == all.end() ? nullptr : &found->second;
 }
@@ -35,7 +35,7 @@ const Series* FindSeries(CommandContext& ctx, std::string_view event) {
 /// LATENCY LATEST -> for each event its name, the time and duration of its newest sample, and its
 /// longest duration.
 Result<void> LatencyLatest(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const auto& all = ctx.dispatcher.meter().latency_events().all();
+  const auto& all = ctx.executor.meter().latency_events().all();
   TRY_VOID(reply.Array(all.size()));
   for (const auto& [event, series] : all) {
     TRY_VOID(reply.Array(4));
@@ -62,7 +62,7 @@ Result<void> LatencyHistory(CommandContext& ctx, Args args, Reply& reply) {
 
 /// LATENCY RESET [event ...] -> how many events were forgotten.
 Result<void> LatencyReset(CommandContext& ctx, Args args, Reply& reply) {
-  LatencyEvents& events = ctx.dispatcher.meter().latency_events();
+  LatencyEvents& events = ctx.executor.meter().latency_events();
   size_t count = args.size() == 2 ? events.Reset() : 0;
   for (const std::string_view event : args.From(2)) count += events.Reset(event);
   return reply.Integer(static_cast<int64_t>(count));
@@ -79,7 +79,7 @@ Result<void> LatencyGraph(CommandContext& ctx, Args args, Reply& reply) {
       [](const auto& one, const auto& other) { return one.duration_ms < other.duration_ms; });
   std::string text = fmt::format("{} - high {} ms, low {} ms (all time high {} ms)\n", args[2],
                                  high->duration_ms, low->duration_ms, series->longest_ms);
-  const int64_t now_s = ctx.dispatcher.shard().wall() / 1000;
+  const int64_t now_s = ctx.shard.wall() / 1000;
   for (const LatencyEvents::Sample& sample : series->samples) {
     const int64_t bar = std::max<int64_t>(sample.duration_ms * kBarMax / high->duration_ms, 1);
     AppendFormat(text, "{:>7} s ago {:>7} ms {}\n", now_s - sample.unix_seconds, sample.duration_ms,
@@ -104,7 +104,7 @@ std::string_view AdviceOn(std::string_view event) {
 
 /// LATENCY DOCTOR -> a report for a person.
 Result<void> LatencyDoctor(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  const LatencyEvents& events = ctx.dispatcher.meter().latency_events();
+  const LatencyEvents& events = ctx.executor.meter().latency_events();
   if (events.all().empty())
     return reply.Verbatim(events.enabled()
                               ? "Nothing has taken as long as latency-monitor-threshold.\n"
@@ -136,7 +136,7 @@ std::vector<const Command*> AllCalled(const Registry& registry) {
 /// LATENCY HISTOGRAM [command ...] -> for each command that was called, how many of its calls took
 /// at most 1, 2, 4, ... microseconds.
 Result<void> LatencyHistogram(CommandContext& ctx, Args args, Reply& reply) {
-  const Registry& registry = ctx.dispatcher.registry();
+  const Registry& registry = ctx.executor.registry();
   std::vector<const Command*> called;
   if (args.size() == 2) called = AllCalled(registry);
   for (const std::string_view name : args.From(2))
@@ -144,7 +144,7 @@ Result<void> LatencyHistogram(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(reply.Map(called.size()));
   for (const Command* command : called) {
     std::map<uint64_t, uint64_t> calls_within;
-    for (const auto& step : ctx.dispatcher.meter().latency_histograms().StepsOf(*command))
+    for (const auto& step : ctx.executor.meter().latency_histograms().StepsOf(*command))
       calls_within[std::bit_ceil(static_cast<uint64_t>(step.within_us))] = step.calls;
     TRY_VOID(reply.Bulk(command->full_name));
     TRY_VOID(reply.Map(2));
@@ -202,8 +202,8 @@ void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
   info.Section("Latencystats");
   const std::string option =
       ctx.server.options.Get("latency-tracking-info-percentiles").value_or("");
-  for (const Command* command : AllCalled(ctx.dispatcher.registry())) {
-    const auto steps = ctx.dispatcher.meter().latency_histograms().StepsOf(*command);
+  for (const Command* command : AllCalled(ctx.executor.registry())) {
+    const auto steps = ctx.executor.meter().latency_histograms().StepsOf(*command);
     std::string line;
     ForEachWord(option, [&](std::string_view word) {
       long double percent = 0;

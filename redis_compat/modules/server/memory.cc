@@ -7,7 +7,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/memory_doctor.h"
@@ -105,7 +105,7 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
   map.Bytes("clients.normal", process.clients);
   map.Bytes("cluster.links", 0);
   map.Bytes("aof.buffer", ctx.server.persistence.status().log_buffer_bytes);
-  map.Bytes("lua.caches", ctx.dispatcher.script_figures().text_bytes);
+  map.Bytes("lua.caches", ctx.executor.script_figures().text_bytes);
   map.Bytes("functions.caches", 0);
   for (uint32_t db = 0; db < ctx.keys.databases(); ++db) {
     if (ctx.keys.Size(db) == 0) continue;

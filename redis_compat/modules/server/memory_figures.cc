@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "redis_compat/dispatch/dispatcher.h"
-
 namespace cloakroom {
 
 MemoryFigures MeasureMemory(CommandContext& ctx) {
@@ -17,12 +15,12 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   figures.sessions = sessions.MemoryParts();
   figures.sessions_live = sessions.CountsOf(nullptr, ctx.now).live;
   figures.packing = ctx.keys.compressor().figures();
-  figures.packing_us = ctx.dispatcher.shard().compressing_us();
+  figures.packing_us = ctx.shard.compressing_us();
   figures.tombstones = sessions.TombstoneBytes();
-  const MemoryBudget& budget = ctx.dispatcher.shard().budget();
+  const MemoryBudget& budget = ctx.shard.budget();
   figures.freeing = budget.Used() - budget.Counted();
   figures.limit = budget.limit();
-  figures.replica = ctx.dispatcher.shard().following();
+  figures.replica = ctx.shard.following();
 
   const MemoryMetrics& process = figures.process;
   figures.overhead = process.startup + process.clients + process.shared_buffers + process.log +

@@ -30,10 +30,8 @@ Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
       return Fail(Code::kOutOfRange, "KEEP {}, must be 1 to {}", keep, kKeepMax);
   }
   // An image of the server may be under way. The backup waits for its end instead of failing.
-  if (ctx.client.awaited_job == kNoJob && ctx.server.persistence.IsSaving()) {
-    AwaitEvent(ctx, AwaitedEvent::kSaveEnded);
-    return {};
-  }
+  if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && ctx.server.persistence.IsSaving())
+    return ctx.Suspend(await::Event::kSaveEnded);
   const auto begin = [&] {
     return ctx.server.persistence.BeginBackup(args[1], static_cast<uint32_t>(keep));
   };

@@ -6,7 +6,6 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/await_job.h"
 #include "store/image/recover_until.h"
 
 namespace cloakroom {
@@ -34,27 +33,23 @@ Result<PromotionPoint> ReadPoint(Args args, const ReplicationStatus& status) {
 /// PROMOTE ALL | NONE | UNTIL FLUSH | UNTIL record | UNTIL time -> OK when this server is a
 /// primary. Other clients are served meanwhile.
 Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
-  uint64_t& asked = ctx.client.awaited_job;
+  const bool asked = std::holds_alternative<Wait::Promotion>(ctx.client.wait.progress);
   const ReplicationStatus status = ctx.server.replication.status();
   TRY(const PromotionPoint point, ReadPoint(args, status));
   if (status.failover != FailoverState::kNone)
     return Fail(Code::kInvalid, "PROMOTE not allowed while failing over.");
-  if (!status.is_replica) {
-    const bool was_replica = std::exchange(asked, 0) != 0;
-    return was_replica ? reply.Ok() : Fail(Code::kInvalid, "This server is a primary already");
-  }
+  if (!status.is_replica)
+    return asked ? reply.Ok() : Fail(Code::kInvalid, "This server is a primary already");
   if (status.promoting) {
-    if (asked == 0) return Fail(Code::kInvalid, "This server is becoming a primary already");
-    AwaitEvent(ctx, AwaitedEvent::kPromotionEnded);
-    return {};
+    if (!asked) return Fail(Code::kInvalid, "This server is becoming a primary already");
+    return ctx.Suspend(await::Event::kPromotionEnded);
   }
-  if (std::exchange(asked, 0) != 0)
+  if (asked)
     return Fail(Code::kUnavailable, "This server did not become a primary: its log says why");
   TRY(const bool done, ctx.server.replication.Promote(point));
   if (done) return reply.Ok();
-  asked = 1;
-  AwaitEvent(ctx, AwaitedEvent::kPromotionEnded);
-  return {};
+  ctx.client.wait.progress = Wait::Promotion{};
+  return ctx.Suspend(await::Event::kPromotionEnded);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 
@@ -16,12 +16,12 @@ namespace {
 
 Result<void> SubscribeTo(CommandContext& ctx, Args args, Topic topic) {
   for (const std::string_view name : args.From(1))
-    ctx.dispatcher.pubsub().Subscribe(ctx.client, topic, name);
+    ctx.executor.pubsub().Subscribe(ctx.client, topic, name);
   return {};
 }
 
 Result<void> UnsubscribeFrom(CommandContext& ctx, Args args, Topic topic) {
-  PubSub& pubsub = ctx.dispatcher.pubsub();
+  PubSub& pubsub = ctx.executor.pubsub();
   if (args.size() == 1) pubsub.UnsubscribeAll(ctx.client, topic);
   for (const std::string_view name : args.From(1)) pubsub.Unsubscribe(ctx.client, topic, name);
   return {};
@@ -70,21 +70,20 @@ void PublishElsewhere(CommandContext& ctx, Args args, bool sharded) {
 Result<void> Publish(CommandContext& ctx, Args args, Reply& reply) {
   PublishElsewhere(ctx, args, false);
   return reply.Integer(
-      static_cast<int64_t>(ctx.dispatcher.pubsub().Publish(args[1], args[2], false)));
+      static_cast<int64_t>(ctx.executor.pubsub().Publish(args[1], args[2], false)));
 }
 
 /// SPUBLISH shardchannel message -> the number of receivers.
 Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
   PublishElsewhere(ctx, args, true);
-  return reply.Integer(
-      static_cast<int64_t>(ctx.dispatcher.pubsub().Publish(args[1], args[2], true)));
+  return reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().Publish(args[1], args[2], true)));
 }
 
 Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("PUBSUB", args[1]);
   size_t count = 0;
   const size_t place = reply.DeferArray();
-  ctx.dispatcher.pubsub().ForEach(topic, [&](std::string_view name) {
+  ctx.executor.pubsub().ForEach(topic, [&](std::string_view name) {
     if (args.size() == 3 && !GlobMatch(args[2], name, false)) return;
     if (ctx.client.rights != nullptr && !MayListChannel(*ctx.client.rights, name)) return;
     static_cast<void>(reply.Bulk(name));
@@ -98,8 +97,7 @@ Result<void> CountSubscribers(CommandContext& ctx, Args args, Topic topic, Reply
   TRY_VOID(reply.Array((args.size() - 2) * 2));
   for (const std::string_view name : args.From(2)) {
     TRY_VOID(reply.Bulk(name));
-    TRY_VOID(
-        reply.Integer(static_cast<int64_t>(ctx.dispatcher.pubsub().SubscribersOf(topic, name))));
+    TRY_VOID(reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().SubscribersOf(topic, name))));
   }
   return {};
 }
@@ -126,7 +124,7 @@ Result<void> PubSubShardNumSub(CommandContext& ctx, Args args, Reply& reply) {
 
 /// PUBSUB NUMPAT -> the number of patterns with subscribers.
 Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Integer(static_cast<int64_t>(ctx.dispatcher.pubsub().Count(Topic::kPattern)));
+  return reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().Count(Topic::kPattern)));
 }
 
 Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {

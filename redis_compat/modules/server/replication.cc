@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <optional>
 
+#include "redis_compat/command/blocking.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/await_job.h"
 #include "store/base/host_name.h"
 
 namespace cloakroom {
@@ -16,8 +16,8 @@ namespace {
 using Link = ReplicationStatus::Link;
 
 Result<void> SetPrimary(CommandContext& ctx, std::string_view host, uint16_t port) {
-  return ctx.dispatcher.ChangeRole(ctx.client,
-                                   [&] { return ctx.server.replication.ReplicaOf(host, port); });
+  return ctx.executor.transactions().ChangeRole(
+      ctx.client, [&] { return ctx.server.replication.ReplicaOf(host, port); });
 }
 
 /// REPLICAOF host port | NO ONE -> OK
@@ -94,8 +94,8 @@ Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 2 && args.Is(1, "ABORT")) {
     if (ctx.server.replication.status().failover == FailoverState::kNone)
       return Fail(Code::kInvalid, "No failover in progress.");
-    TRY_VOID(ctx.dispatcher.ChangeRole(ctx.client,
-                                       [&ctx] { return ctx.server.replication.AbortFailover(); }));
+    TRY_VOID(ctx.executor.transactions().ChangeRole(
+        ctx.client, [&ctx] { return ctx.server.replication.AbortFailover(); }));
     return reply.Ok();
   }
   TRY(const FailoverRequest request, ParseFailover(args));
@@ -161,18 +161,13 @@ Result<void> Role(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// Whether the client must wait: the condition `enough` is not met, and its time is not over. A
 /// timeout of 0 ms means no limit. Inside EXEC no command waits.
 bool WaitsOn(CommandContext& ctx, bool enough, int64_t timeout_ms) {
-  if (enough || ctx.client.in_exec) {
-    ctx.client.wait_until_ms.reset();
-    return false;
-  }
-  std::optional<TimeMs>& until = ctx.client.wait_until_ms;
-  const TimeMs steady = ctx.dispatcher.shard().steady();
-  if (!until) until = timeout_ms == 0 ? kNoDeadline : steady + timeout_ms;
-  if (*until != kNoDeadline && steady >= *until) {
-    until.reset();
-    return false;
-  }
-  AwaitTime(ctx, *until);
+  if (enough || ctx.client.in_exec) return false;
+  TimeMs& until_ms = ctx.client.wait.until_ms;
+  if (until_ms == kNoDeadline)
+    until_ms = ctx.shard.steady() +
+               (timeout_ms == 0 ? kTimeoutMaxMs : std::min(timeout_ms, kTimeoutMaxMs));
+  if (ctx.shard.steady() >= until_ms) return false;
+  ctx.Suspend(await::Event::kAcknowledged);
   return true;
 }
 
@@ -199,13 +194,13 @@ bool HasWrites(const CommandContext& ctx) {
     client.written = 0;
     return false;
   }
-  if (client.also_writes_here && !client.waits)
-    client.written = ctx.dispatcher.shard().last_change();
+  if (client.also_writes_here && client.wait.until_ms == kNoDeadline)
+    client.written = ctx.shard.last_change();
   return true;
 }
 
 /// WAIT numreplicas timeout -> how many replicas have applied this client's last write
-Result<void> Wait(CommandContext& ctx, Args args, Reply& reply) {
+Result<void> WaitForReplicas(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(RefuseOnReplica(ctx, "WAIT"));
   TRY(const int64_t wanted, args.Integer(1));
   TRY(const int64_t timeout_ms, Timeout(args, 2));
@@ -225,14 +220,14 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t timeout_ms, Timeout(args, 3));
   if (local_wanted < 0 || local_wanted > 1)
     return Fail(Code::kInvalid, "value is out of range, must be between 0 and 1");
-  Shard& shard = ctx.dispatcher.shard();
+  const Shard& shard = ctx.shard;
   if (local_wanted > 0 && !shard.durability().has_journal())
     return Fail(Code::kInvalid,
                 "WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
   int64_t local = 0;
   int64_t count = 0;
   if (HasWrites(ctx)) {
-    shard.durability().NeedDisk(ctx.client.written);
+    ctx.executor.RequestSync(ctx.client.written);
     local = shard.durability().has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written
                 ? 1
                 : 0;
@@ -312,7 +307,7 @@ void RegisterReplication(Registry& registry) {
        "3.0.0",
        "Waits until replicas have applied what this client wrote",
        "numreplicas timeout",
-       Wait,
+       WaitForReplicas,
        kTipLeast,
        ReplyMerge::kLeast},
       {"waitaof",

@@ -9,7 +9,8 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/shared_scripts.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
@@ -45,7 +46,7 @@ SharedScripts* SharedScriptsOf(const CommandContext& ctx) {
 /// The script with this SHA-1. One that has come from another node is compiled first.
 ///   errors  NOSCRIPT, and those of ScriptEngine::Load
 Result<const Script*> FindScript(CommandContext& ctx, std::string_view sha) {
-  ScriptEngine& engine = ctx.dispatcher.scripts();
+  ScriptEngine& engine = ctx.executor.scripts().engine();
   if (const Script* const script = engine.Find(sha)) [[likely]]
     return script;
   const SharedScripts* const shared = SharedScriptsOf(ctx);
@@ -58,17 +59,17 @@ Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, siz
                        bool reads_only, Reply& reply) {
   if (SharedScripts* const shared = SharedScriptsOf(ctx))
     shared->NoteRun(script.sha, script.text, script.mark);
-  return ctx.dispatcher.RunScript(ctx,
-                                  {.script = script,
-                                   .keys = args.From(kKeysBegin).first(keys),
-                                   .arguments = args.From(kKeysBegin + keys),
-                                   .reads_only = reads_only},
-                                  reply);
+  return ctx.executor.scripts().Run(ctx,
+                                    {.script = script,
+                                     .keys = args.From(kKeysBegin).first(keys),
+                                     .arguments = args.From(kKeysBegin + keys),
+                                     .reads_only = reads_only},
+                                    reply);
 }
 
 Result<void> EvalText(CommandContext& ctx, Args args, bool reads_only, Reply& reply) {
   TRY(const size_t keys, ScriptKeyCount(args));
-  TRY(const Script* const script, ctx.dispatcher.scripts().Load(args[1], false));
+  TRY(const Script* const script, ctx.executor.scripts().engine().Load(args[1], false));
   return RunScript(ctx, args, *script, keys, reads_only, reply);
 }
 
@@ -100,7 +101,7 @@ Result<void> EvalShaReadOnly(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SCRIPT LOAD script -> its SHA-1.
 Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const Script* const script, ctx.dispatcher.scripts().Load(args[2], true));
+  TRY(const Script* const script, ctx.executor.scripts().engine().Load(args[2], true));
   if (SharedScripts* const shared = SharedScriptsOf(ctx)) shared->Share(script->text, true);
   return reply.Bulk(script->sha);
 }
@@ -120,7 +121,7 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3 || (args.size() == 3 && !args.Is(2, "ASYNC") && !args.Is(2, "SYNC")))
     return Fail(Code::kInvalid, "SCRIPT FLUSH only support SYNC|ASYNC option");
   const auto flush = [&ctx]() -> Result<JobId> {
-    ctx.dispatcher.scripts().Flush();
+    ctx.executor.scripts().engine().Flush();
     SharedScripts* const shared = SharedScriptsOf(ctx);
     const JobId job = shared == nullptr ? kNoJob : shared->Flush();
     return ctx.client.in_exec ? kNoJob : job;
@@ -131,7 +132,7 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
 Result<void> ScriptKill(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY_VOID(ctx.dispatcher.KillScript());
+  TRY_VOID(ctx.executor.scripts().Kill());
   return reply.Ok();
 }
 
@@ -220,13 +221,13 @@ bool AwaitsScripts(CommandContext& ctx, std::span<const std::string_view> shas) 
   const auto search = [&]() -> Result<JobId> {
     std::vector<std::string> missing;
     for (const std::string_view sha : shas)
-      if (sha.size() == ScriptEngine::kShaBytes && ctx.dispatcher.scripts().Find(sha) == nullptr &&
-          shared->Find(sha) == nullptr)
+      if (sha.size() == ScriptEngine::kShaBytes &&
+          ctx.executor.scripts().engine().Find(sha) == nullptr && shared->Find(sha) == nullptr)
         missing.emplace_back(sha);
     return missing.empty() ? kNoJob : shared->Search(std::move(missing));
   };
   static_cast<void>(AwaitJob(ctx, search));  // a search that was long ago has ended, too
-  return ctx.waits;
+  return ctx.suspended();
 }
 
 void RegisterScripting(Registry& registry) { registry.Add(kScripting); }

@@ -6,7 +6,8 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 
@@ -16,7 +17,7 @@ namespace {
 /// TIME -> unix seconds, and the microseconds within the second.
 Result<void> Time(CommandContext& ctx, Args /*args*/, Reply& reply) {
   constexpr int64_t kSecondUs = 1'000'000;
-  const int64_t wall_us = ctx.dispatcher.WallUs();
+  const int64_t wall_us = ctx.executor.WallUs();
   static_cast<void>(reply.Array(2));
   static_cast<void>(reply.BulkInteger(wall_us / kSecondUs));
   return reply.BulkInteger(wall_us % kSecondUs);
@@ -35,8 +36,9 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// clients are served until the image is safe. Returns whether the server may stop.
 Result<bool> SaveBehindLog(CommandContext& ctx, bool force) {
   const PersistenceStatus status = ctx.server.persistence.status();
-  if (ctx.client.awaited_job == kNoJob && (status.saving || status.saving_backup)) {
-    AwaitEvent(ctx, AwaitedEvent::kSaveEnded);  // that image lacks the newest changes
+  if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob &&
+      (status.saving || status.saving_backup)) {
+    ctx.Suspend(await::Event::kSaveEnded);  // that image lacks the newest changes
     return false;
   }
   const auto saved =
@@ -71,7 +73,8 @@ Result<void> Shutdown(CommandContext& ctx, Args args, Reply& /*reply*/) {
     return Fail(Code::kInvalid, "syntax error");
   // A server that is stopping executes no commands, so there never is a shutdown to abort.
   if (abort) return Fail(Code::kUnavailable, "No shutdown in progress.");
-  if (ctx.dispatcher.busy() && !no_save) return Fail(Code::kBusy, "");
+  const ScriptRunner* const scripts = ctx.executor.started_scripts();
+  if (scripts != nullptr && scripts->busy() && !no_save) return Fail(Code::kBusy, "");
   if (save && ctx.server.persistence.status().log) {
     TRY(const bool stops, SaveBehindLog(ctx, force));
     if (!stops) return {};

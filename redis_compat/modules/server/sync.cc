@@ -8,7 +8,6 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
 #include "store/cluster/slots/slot_rest.h"
@@ -52,14 +51,15 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
 Result<bool> RestSlots(CommandContext& ctx) {
   constexpr TimeMs kLookAgainMs = 20;
   ClusterControl& cluster = *ctx.server.cluster;
-  const TimeMs steady = ctx.dispatcher.shard().steady();
+  const TimeMs steady = ctx.shard.steady();
   // While the client waits for an image, the value is new each second. That prolongs the rest.
   TRY(const auto rests, AwaitJob(ctx, [&] {
         return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
                                       fmt::format("{} {}", ctx.client.id, steady / 1000));
       }));
-  if (rests && !ctx.server.persistence.IsSaving()) return true;
-  AwaitTime(ctx, steady + kLookAgainMs);
+  if (!rests) return false;
+  if (!ctx.server.persistence.IsSaving()) return true;
+  ctx.RetryAfter(kLookAgainMs);
   return false;
 }
 

@@ -1,12 +1,11 @@
-// MULTI, EXEC, DISCARD, WATCH and UNWATCH. Dispatcher::ExecuteQueue runs the queue as one record.
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH. Executor::ExecuteQueue runs the queue as one record.
 
 #include <string_view>
 #include <vector>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/shared_scripts.h"
-#include "redis_compat/dispatch/dispatcher.h"
-#include "redis_compat/dispatch/room.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/long_command.h"
 #include "redis_compat/modules/server/await_scripts.h"
@@ -36,7 +35,7 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
   if (!client.in_multi) return Fail(Code::kInvalid, "EXEC without MULTI");
   if (client.multi_broken) {
     const bool mixed = client.multi_mixed;
-    ctx.dispatcher.Forget(client);
+    ctx.executor.Forget(client);
     if (!mixed) return Fail(Code::kExecAbort, "");
     return Fail(Code::kExecAbort,
                 "Transaction discarded: it has commands for the primary and others for this node");
@@ -47,19 +46,19 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return {};
   if (AwaitsQueuedScripts(ctx)) return {};
   // Eviction for the queue may remove a watched key.
-  if (!ctx.dispatcher.watches().Broken(client)) TRY_VOID(MakeRoomForQueue(ctx));
-  if (ctx.dispatcher.watches().Broken(client)) {
-    ctx.dispatcher.Forget(client);
+  if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.MakeRoomForQueue(ctx));
+  if (ctx.executor.watches().Broken(client)) {
+    ctx.executor.Forget(client);
     return reply.NullArray();
   }
-  ctx.dispatcher.ExecuteQueue(client, ctx.command, reply);
+  ctx.executor.ExecuteQueue(client, ctx.command, reply);
   return {};
 }
 
 /// DISCARD -> OK. Ends all watches, too.
 Result<void> Discard(CommandContext& ctx, Args /*args*/, Reply& reply) {
   if (!ctx.client.in_multi) return Fail(Code::kInvalid, "DISCARD without MULTI");
-  ctx.dispatcher.Forget(ctx.client);
+  ctx.executor.Forget(ctx.client);
   return reply.Ok();
 }
 
@@ -68,13 +67,13 @@ Result<void> Watch(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.client.in_multi) return Fail(Code::kInvalid, "WATCH inside MULTI is not allowed");
   // EXEC fails already, so more watches change nothing.
   if (!ctx.client.watch_dirty)
-    for (const std::string_view key : args.From(1)) ctx.dispatcher.watches().Watch(ctx.client, key);
+    for (const std::string_view key : args.From(1)) ctx.executor.watches().Watch(ctx.client, key);
   return reply.Ok();
 }
 
 /// UNWATCH -> OK.
 Result<void> Unwatch(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.dispatcher.watches().Unwatch(ctx.client);
+  ctx.executor.watches().Unwatch(ctx.client);
   return reply.Ok();
 }
 

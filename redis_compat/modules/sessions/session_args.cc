@@ -8,7 +8,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "store/cluster/topology/features.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
@@ -390,9 +390,9 @@ Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply)
 }
 
 bool MayWrite(const CommandContext& ctx) {
-  const Shard& shard = ctx.dispatcher.shard();
+  const Shard& shard = ctx.shard;
   return ctx.server.clients.paused() == PauseMode::kOff && shard.durability().CanAccept(0) &&
-         !shard.following() && !ctx.dispatcher.role_limits().lacks_replicas;
+         !shard.following() && !ctx.executor.gate().role_limits().lacks_replicas;
 }
 
 void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
@@ -403,7 +403,7 @@ void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
       ctx.awaited = &policy;
     return;
   }
-  const Shard& shard = ctx.dispatcher.shard();
+  const Shard& shard = ctx.shard;
   if (!shard.durability().has_journal()) return;  // the server has warned about that at its start
   const auto level = static_cast<AckLevel>(static_cast<uint8_t>(policy.ack) - 1);
   ctx.ack = std::max(ctx.ack.value_or(level), level);

@@ -7,7 +7,6 @@
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -22,7 +21,7 @@ namespace {
 /// Whether a command that needs memory must be refused. Inside EXEC it must not, because EXEC has
 /// made room before.
 bool MemoryIsFull(const CommandContext& ctx) {
-  return !ctx.client.in_exec && ctx.dispatcher.shard().evictor().IsStuck();
+  return !ctx.client.in_exec && ctx.shard.evictor().IsStuck();
 }
 
 /// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
@@ -205,7 +204,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
     if (policy.history_ms != 0) TRY_VOID(CheckNodesKnow(ctx, "history needs"));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
-    if (of_log && !ctx.dispatcher.shard().durability().has_journal())
+    if (of_log && !ctx.shard.durability().has_journal())
       return Fail(
           Code::kUnavailable,
           "ack can only be 'server' or 'replicas N' while appendonly is no: there is no log "

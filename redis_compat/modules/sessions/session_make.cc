@@ -1,6 +1,6 @@
 // SESSION.CREATE, ANON, PUT and ROTATE: commands that create sessions, or new tokens.
 
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -24,8 +24,7 @@ Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
 /// The time that AUTHAT gives.
 std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (!options.has(kOptAuthAt)) return std::nullopt;
-  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms,
-                          ctx.dispatcher.shard().largest_wall_offset_ms());
+  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.shard.largest_wall_offset_ms());
 }
 
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
@@ -60,7 +59,7 @@ Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
                          UndeliveredToken undelivered, Reply& reply) {
   if (ctx.awaited != nullptr) [[unlikely]] {
     undelivered.token = KeyOfToken(minted.token);
-    ctx.dispatcher.acks().SetNewToken(undelivered);
+    ctx.executor.acks().SetNewToken(undelivered);
   }
   reply.Map(6);
   reply.Pair("token", minted.token);
@@ -153,13 +152,13 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.auth_at = AuthTimeOf(ctx, options);
   request.grace_ms = options.get(kOptGrace, options.grace_ms);
   request.cap = options.get(kOptMax, options.cap);
-  request.login_key = ctx.dispatcher.login_key();
+  request.login_key = ctx.executor.login_key();
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);
   const ShownToken token = TokenAt(ctx, args, 1, options.ns);
   const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
   if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
-    if (ctx.waits) return {};
+    if (ctx.suspended()) return {};
     if (!*far) return tl::unexpected(far->error());
     return WriteMinted(ctx, **far, undelivered, reply);
   }
@@ -169,7 +168,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   if (!agree) return {};
   others.AddEvicted(*rotated);
   if (ctx.client.in_exec && SlotOf(rotated->token) != token.key.slot())
-    static_cast<void>(ctx.dispatcher.forecast().Refuses(ctx.command, Obstacle::kNested));
+    static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
   return WriteMinted(ctx, *rotated, undelivered, reply);
 }

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/dispatch/dispatcher.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 
 namespace cloakroom {
@@ -25,7 +25,7 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   const AclUser& rights = *ctx.client.rights;
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
-  if (ctx.client.awaited_job != 0 || ctx.dispatcher.shard().following()) return;
+  if (ctx.client.wait.has_call() || ctx.shard.following()) return;
   for (const auto& [ns, counts] : space.CountByName(ctx.now, SIZE_MAX))
     if ((only_ns.empty() || only_ns == ns->name) && MayUseNamespace(rights, ctx.command, ns->name))
       space.NoteReuseElsewhere(*found.elsewhere, ns->name);
@@ -35,7 +35,7 @@ Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
   if (ctx.client.rights == nullptr) return {};
   constexpr std::string_view kWords[] = {"config", "set", "maxmemory", "0"};
   const Args args(kWords);
-  const Command* const command = ctx.dispatcher.registry().ResolveOriginal(args);
+  const Command* const command = ctx.executor.registry().ResolveOriginal(args);
   Accounts& accounts = ctx.server.users.accounts();
   if (command != nullptr && !accounts.Check(*ctx.client.rights, *command, args)) return {};
   accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.user,

@@ -7,8 +7,6 @@
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/dispatcher.h"
-#include "redis_compat/modules/await_job.h"
 #include "store/base/hash.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/types/session_rules.h"
@@ -40,13 +38,6 @@ bool OtherShards::IsScattered(std::string_view ns) const {
   return cluster_->topology()->settings.contains(ScatteredSetting(ns));
 }
 
-/// Has the client wait. Returns false.
-bool OtherShards::Wait() {
-  ctx_.batch.Clear();
-  ctx_.waits = true;
-  return false;
-}
-
 /// `self` is the session that is rotated, if the user has it already.
 Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self) {
@@ -70,7 +61,10 @@ Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
                                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                                       .cap = cap,
                                       .self = self});
-  if (!outcome) return Wait();
+  if (!outcome) {
+    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+    return false;
+  }
   TRY_VOID(*outcome);
   return true;
 }
@@ -89,8 +83,8 @@ Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
 bool OtherShards::Admit(std::string_view ns, std::string_view user, uint16_t slot) {
   if (user.empty() || slot == SlotOf(user) || logins()->Admit(ns) || ctx_.client.in_exec)
     return true;
-  AwaitTime(ctx_, ctx_.dispatcher.shard().steady() + 1);
-  return Wait();
+  ctx_.RetryAfter(1);
+  return false;
 }
 
 Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
@@ -127,7 +121,7 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
 }
 
 void OtherShards::FindEarlierLogin(std::string_view token) {
-  uint64_t& job = ctx_.client.awaited_job;
+  uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   const bool may_go_far = options_.has(kOptUser) || options_.has(kOptTo);
   if (logins() == nullptr || !may_go_far || ctx_.client.in_exec || job != 0) return;
   const std::string_view to = options_.token;
@@ -166,7 +160,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   }
   TRY(const bool agree, AgreeToRotate(token));
   if (!agree) return {};
-  ctx_.client.awaited_job =
+  ctx_.client.wait.Progress<Wait::Call>().id =
       logins()->Start({.token = std::string(token.text),
                        .ns = ns,
                        .user = std::string(options_.user),
@@ -188,13 +182,13 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
   if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.in_exec)
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
-  uint64_t& job = ctx_.client.awaited_job;
+  uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
     const std::string_view place = request.to ? options_.token : options_.user;
     if (!logins()->IsFar(place)) {
       // While the slot is on its way, nobody can say whose it will be.
       if (sessions.IsOpen(SlotOf(place))) return std::nullopt;
-      ctx_.waits = true;
+      ctx_.Suspend(await::Slot{});
       return MintedSession();
     }
     const FoundSession found = FindSession(sessions, token.key, ctx_.now, token.ns);
@@ -202,7 +196,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     // A stray stays where it is.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (logins()->winds_down()) {
-      ctx_.waits = true;
+      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
       return MintedSession();
     }
     if (const Result<void> started = StartFar(token, request, found); !started)
@@ -211,7 +205,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
   }
   std::optional<Result<MintedSession>> outcome = logins()->OutcomeOf(job);
   if (!outcome) {
-    ctx_.waits = true;
+    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return MintedSession();
   }
   job = 0;
@@ -222,7 +216,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
 Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
   if (logins() == nullptr) return 0;
   const SessionSpace& sessions = ctx_.keys.sessions();
-  uint64_t& job = ctx_.client.awaited_job;
+  uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
     std::vector<SessionKey> heirs;
     for (const std::string_view token : tokens)
@@ -234,8 +228,10 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
     job = started;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job);
-  ctx_.waits = !ended;
-  if (!ended) return 0;
+  if (!ended) {
+    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+    return 0;
+  }
   job = 0;
   if (!sessions.IsOpen(SlotOf(tokens.front())))
     return Fail(Code::kVerbatim, "TRYAGAIN The token's slot is on its way to another shard");

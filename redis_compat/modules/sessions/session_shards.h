@@ -26,7 +26,7 @@ class OtherShards {
  public:
   OtherShards(CommandContext& ctx, const SessionOptions& options);
   ~OtherShards() {
-    if (checks_ != nullptr && !ctx_.waits) checks_->End(ctx_.client.id);
+    if (checks_ != nullptr && !ctx_.suspended()) checks_->End(ctx_.client.id);
   }
   OtherShards(const OtherShards&) = delete;
   OtherShards& operator=(const OtherShards&) = delete;
@@ -62,7 +62,6 @@ class OtherShards {
                                    std::optional<SessionHandle> self);
   [[nodiscard]] bool Admit(std::string_view ns, std::string_view user, uint16_t slot);
   [[nodiscard]] bool IsScattered(std::string_view ns) const;
-  [[nodiscard]] bool Wait();
 
   CommandContext& ctx_;
   const SessionOptions& options_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -149,7 +148,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   size_t elsewhere = 0;
   if (ctx.keys.sessions().had_store_forms()) {
     TRY(elsewhere, OtherShards(ctx, options).EndHeirs(args.words().subspan(1, end - 1)));
-    if (ctx.waits) return {};
+    if (ctx.suspended()) return {};
   }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);

@@ -80,13 +80,13 @@ TEST_F(AdminPagesTest, AReplicaIsReadyAsLongAsItMayBeReadFrom) {
   ExpectNotReady("no data yet");
   h.server.replicated.link = ReplicationStatus::Link::kConnected;
   EXPECT_EQ(Get("/readyz").status, 200) << "the primary may have no data either";
-  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
+  h.dispatcher.gate().role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
   ExpectNotReady("900 ms behind its primary, and replica-max-lag is 800");
-  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = true};
+  h.dispatcher.gate().role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = true};
   ExpectNotReady("replica-serve-stale-data is no");
-  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = false};
+  h.dispatcher.gate().role_limits().lag = {.behind_ms = 900, .max_ms = 0, .cut_off = false};
   EXPECT_EQ(Get("/readyz").status, 200);
-  h.dispatcher.role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
+  h.dispatcher.gate().role_limits().lag = {.behind_ms = 900, .max_ms = 800, .cut_off = false};
   h.shard.EndFollowing();  // promoted
   EXPECT_EQ(Get("/readyz").status, 200);
 }

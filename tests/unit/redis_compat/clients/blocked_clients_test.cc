@@ -36,10 +36,12 @@ TEST_F(BlockedClientsTest, TheFirstIsServedBeforeThePushersNextCommand) {
   EXPECT_EQ(second->Take(), Popped('k', 'b'));
 }
 
-// The end of a pause has all blocked clients run their commands again.
 TEST_F(BlockedClientsTest, AClientThatIsAboutToRunAgainKeepsItsPlace) {
   const SimPeerPtr first = Block("BLPOP k 0");
-  EXPECT_EQ(Ask(other, "CLIENT UNPAUSE\r\nRPUSH k a\r\nLLEN k\r\n"), "+OK\r\n:1\r\n:0\r\n");
+  other->Send("RPUSH k a\r\nLLEN k\r\n");
+  server->turn().waiters().WakeAll();
+  network.Pass(1);
+  EXPECT_EQ(other->Take(), ":1\r\n:0\r\n");
   EXPECT_EQ(first->Take(), Popped('k', 'a'));
 }
 

@@ -23,7 +23,7 @@ class ClusterJobsTest : public testing::Test {
 
   ManualClock clock;
   bool ended = false;
-  JobTable table{[this](FunctionRef<bool(const ClientState&)> /*is_due*/) { ended = true; }};
+  JobTable table{[this](await::Job /*job*/) { ended = true; }};
   ClusterJobs jobs{clock, table};
   Topology topology;
   ClusterJobs::Job job{.change = [](Topology& /*next*/) { return true; },

@@ -94,7 +94,7 @@ class ScriptExchangeTest : public testing::Test {
   }
 
   ManualClock clock;
-  JobTable jobs{[](FunctionRef<bool(const ClientState&)> /*is_due*/) {}};
+  JobTable jobs{[](await::Job /*job*/) {}};
   Topology topology;
   std::map<NodeId, std::unique_ptr<ScriptExchange>> nodes;
   std::map<NodeId, std::map<std::string, Compiled>> compiled;

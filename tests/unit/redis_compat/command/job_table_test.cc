@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <array>
 #include <vector>
 
 namespace cloakroom {
@@ -11,34 +10,22 @@ namespace {
 
 using testing::ElementsAre;
 
-/// Three postponed clients. `resumed` has the indexes of those that the table has resumed.
 class JobTableTest : public testing::Test {
  protected:
-  std::array<ClientState, 3> clients;
-  std::vector<size_t> resumed;
-  JobTable table{[this](FunctionRef<bool(const ClientState&)> is_due) {
-    for (size_t i = 0; i < clients.size(); ++i)
-      if (is_due(clients[i])) resumed.push_back(i);
-  }};
+  std::vector<JobId> resumed;
+  JobTable table{[this](await::Job job) { resumed.push_back(job.id); }};
 };
 
 TEST_F(JobTableTest, AClientIsResumedForItsOwnJobOnly) {
-  const JobId first = clients[0].awaited_job = table.Begin();
-  const JobId second = clients[1].awaited_job = table.Begin();
+  const JobId first = table.Begin();
+  const JobId second = table.Begin();
   table.End(second, JobOutcome("text"));
-  EXPECT_THAT(resumed, ElementsAre(1));
+  EXPECT_THAT(resumed, ElementsAre(second));
   EXPECT_FALSE(table.OutcomeOf(first).has_value()) << "it is under way";
   EXPECT_EQ(table.OutcomeOf(second).value().value(), "text");
   table.End(first, Result<void>(Fail(Code::kNoSpace, "full")));
-  EXPECT_THAT(resumed, ElementsAre(1, 0));
+  EXPECT_THAT(resumed, ElementsAre(second, first));
   EXPECT_EQ(table.OutcomeOf(first).value().error().message, "full");
-}
-
-TEST_F(JobTableTest, AnEventResumesOnlyThoseThatWaitForIt) {
-  clients[0].awaited_event = AwaitedEvent::kTimeOrAck;
-  clients[2].awaited_event = AwaitedEvent::kSaveEnded;
-  table.Announce(AwaitedEvent::kSaveEnded);
-  EXPECT_THAT(resumed, ElementsAre(2));
 }
 
 // Nobody asks for the outcome of BGSAVE, so outcomes must not pile up. The removal of a node may

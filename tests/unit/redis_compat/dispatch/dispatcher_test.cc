@@ -99,7 +99,7 @@ TEST_F(DispatcherTest, RepliesDependOnTheNewestRecord) {
   EXPECT_EQ(h.last_outcome.depends_on, 1U);
   EXPECT_EQ(h.Run("look", "k"), "$1\r\nv\r\n");
   EXPECT_EQ(h.last_outcome.depends_on, 1U);
-  EXPECT_EQ(h.dispatcher.lookups().hits, 1U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().hits, 1U);
 }
 
 TEST_F(DispatcherTest, WithoutThePasswordOnlyTheHandshakeRuns) {
@@ -173,7 +173,7 @@ TEST_F(DispatcherTest, MultiQueuesAndExecRunsOneRecord) {
   EXPECT_EQ(h.Records(), 0U);
   std::string out;
   Reply reply(out, 2);
-  h.dispatcher.ExecuteQueue(h.client(), *h.registry.Find("alone"), reply);
+  h.dispatcher.executor().ExecuteQueue(h.client(), *h.registry.Find("alone"), reply);
   reply.Flush();
   EXPECT_EQ(out, "*4\r\n+OK\r\n-ERR no such luck\r\n+OK\r\n$1\r\n3\r\n");
   EXPECT_EQ(h.Records(), 1U) << "one record for all of an EXEC";
@@ -185,7 +185,7 @@ TEST_F(DispatcherTest, WhatIsRefusedWhileQueueingBreaksTheTransaction) {
   h.client().in_multi = true;
   EXPECT_EQ(h.Run("alone"), "-ERR Command not allowed inside a transaction\r\n");
   EXPECT_TRUE(h.client().multi_broken);
-  h.dispatcher.Forget(h.client());
+  h.dispatcher.executor().Forget(h.client());
   h.client().in_multi = true;
   EXPECT_FALSE(h.client().multi_broken);
   static_cast<void>(h.Run("nope"));
@@ -200,11 +200,11 @@ TEST_F(DispatcherTest, StatsAddUpAndReset) {
   EXPECT_EQ(h.dispatcher.meter().counters().error_replies, 1U);
   EXPECT_EQ(h.client().commands, 4U);
   EXPECT_EQ(h.client().last_command, "fail");
-  h.dispatcher.ResetStats();
+  h.dispatcher.executor().ResetStats();
   EXPECT_EQ(h.registry.Find("look")->stats.calls, 0U);
   EXPECT_EQ(h.dispatcher.meter().counters().commands, 0U);
   EXPECT_TRUE(h.dispatcher.meter().counters().errors.empty());
-  EXPECT_EQ(h.dispatcher.lookups().misses, 0U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().misses, 0U);
 }
 
 }  // namespace

@@ -31,7 +31,7 @@ class ShardForecastTest : public testing::Test {
   }
   /// What these commands alone are counted as.
   std::vector<std::string> Counted(const Commands& commands) {
-    h.dispatcher.ResetStats();
+    h.dispatcher.executor().ResetStats();
     for (const std::vector<std::string>& words : commands) static_cast<void>(h.Run(words));
     return Counted(forecast);
   }
@@ -48,7 +48,7 @@ class ShardForecastTest : public testing::Test {
 
   FakeClusterControl cluster;
   Harness h{{RegisterAllModules}};
-  ShardForecast& forecast = h.dispatcher.forecast();
+  ShardForecast& forecast = h.dispatcher.executor().forecast();
   const Commands transaction = {{"MULTI"}, {"SET", "a", "1"}, {"DEL", "b", "c"}, {"EXEC"}};
 };
 

@@ -24,7 +24,7 @@ class KeyEventsFamilyTest : public ::testing::Test {
     SetClasses("EAmn");
   }
   void SetClasses(std::string_view letters) {
-    h.dispatcher.SetEventClasses(*ParseEventClasses(letters));
+    h.dispatcher.executor().key_events().set_classes(*ParseEventClasses(letters));
   }
 
   /// The events since the last call. A message on __keyevent@0__:set gives "0 set k".

@@ -46,7 +46,7 @@ class LogRoomTest : public testing::Test {
   std::string Run(const Words&... words) {
     std::string reply = h.Run(words...);
     waits_ = 0;
-    for (; h.last_outcome.waits_for_room && waits_ < 10; ++waits_) {
+    for (; h.client().wait.room() && waits_ < 10; ++waits_) {
       EXPECT_EQ(reply, "") << "nothing is answered yet";
       Settle();
       reply = h.Run(words...);

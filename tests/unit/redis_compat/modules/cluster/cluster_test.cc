@@ -231,7 +231,7 @@ TEST_F(ClusterFamilyTest, AChangeIsAnsweredWhenItIsDone) {
   Topology& topology = ThreeNodes();
   EXPECT_EQ(h.Run("CLUSTER", "FORGET", three), "");
   EXPECT_TRUE(h.last_outcome.postponed);
-  EXPECT_GT(h.server.wake_ms, h.shard.steady()) << "somebody has to look at the job again";
+  EXPECT_TRUE(std::holds_alternative<await::Job>(h.client().wait.reason));
   topology.voters.pop_back();
   topology.nodes.pop_back();
   topology.shards[0].replicas.pop_back();

@@ -61,9 +61,9 @@ TEST_F(DumpTest, PayloadsAreCounted) {
   Run("RESTORE", "a", "0", hello);
   Run("RESTORE", "b", "0", hello);
   Run("RESTORE", "c", "0", "nonsense");
-  EXPECT_EQ(h.dispatcher.lookups().payloads_read, 2U);
-  h.dispatcher.ResetStats();
-  EXPECT_EQ(h.dispatcher.lookups().payloads_read, 0U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().payloads_read, 2U);
+  h.dispatcher.executor().ResetStats();
+  EXPECT_EQ(h.dispatcher.executor().lookups().payloads_read, 0U);
 }
 
 TEST_F(DumpTest, RestoresWhatItDumps) {

@@ -22,9 +22,9 @@ TEST_F(SortTest, StoreCollectsNoMoreThanTheMemoryLimit) {
   h.Run("SET", "v1", std::string(1'000'000, 'x'));
   for (int i = 0; i < 100; ++i) h.Run("RPUSH", "ones", "1");
   Limit(3'000'000);
-  const uint64_t hits = h.dispatcher.lookups().hits;
+  const uint64_t hits = h.dispatcher.executor().lookups().hits;
   EXPECT_EQ(h.Run("SORT", "ones", "GET", "v*", "STORE", "to"), kOom);
-  EXPECT_LT(h.dispatcher.lookups().hits - hits, 10);
+  EXPECT_LT(h.dispatcher.executor().lookups().hits - hits, 10);
   EXPECT_EQ(h.Run("EXISTS", "to"), ":0\r\n");
 }
 

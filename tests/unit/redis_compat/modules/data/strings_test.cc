@@ -225,13 +225,13 @@ TEST_F(StringsTest, ReadsCountHitsAndMisses) {
   Run("SET", "k", "v");
   Run("APPEND", "k", "w");
   Run("SETNX", "k", "x");
-  EXPECT_EQ(h.dispatcher.lookups().hits, 0U);
-  EXPECT_EQ(h.dispatcher.lookups().misses, 0U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().hits, 0U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().misses, 0U);
   Run("GET", "k");
   Run("GET", "none");
   Run("MGET", "k", "none", "none");
-  EXPECT_EQ(h.dispatcher.lookups().hits, 2U);
-  EXPECT_EQ(h.dispatcher.lookups().misses, 3U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().hits, 2U);
+  EXPECT_EQ(h.dispatcher.executor().lookups().misses, 3U);
 }
 
 }  // namespace

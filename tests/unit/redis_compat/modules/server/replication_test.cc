@@ -56,12 +56,12 @@ TEST_F(ReplicationFamilyTest, AnImpossibleFailoverGetsTheErrorOfRedis) {
 // The time limit of a WAIT that has failed is not that of the next one.
 TEST_F(ReplicationFamilyTest, EachWaitHasItsOwnLimit) {
   EXPECT_EQ(h.Run("WAIT", "1", "0"), "");
-  EXPECT_EQ(h.server.wake_ms, kNoDeadline);
+  EXPECT_GT(h.client().wait.until_ms, h.shard.steady() + INT32_MAX);
   h.server.replicated.is_replica = true;
   EXPECT_EQ(h.Run("WAIT", "1", "0").substr(0, 4), "-ERR");
   h.server.replicated.is_replica = false;
   EXPECT_EQ(h.Run("WAIT", "1", "100"), "");
-  EXPECT_EQ(h.server.wake_ms, h.shard.steady() + 100);
+  EXPECT_EQ(h.client().wait.until_ms, h.shard.steady() + 100);
 }
 
 // An empty host would otherwise end the replication.

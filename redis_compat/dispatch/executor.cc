@@ -1,0 +1,285 @@
+#include "redis_compat/dispatch/executor.h"
+
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/command/command_trace.h"
+#include "redis_compat/command/error_reply.h"
+#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/versions.h"
+#include "redis_compat/dispatch/locked_keys.h"
+#include "redis_compat/dispatch/queue_probe.h"
+#include "redis_compat/dispatch/room.h"
+#include "redis_compat/dispatch/script_runner.h"
+#include "store/base/check.h"
+#include "store/base/clear_buffer.h"
+#include "store/cluster/rows/shard_rows.h"
+
+namespace cloakroom {
+namespace {
+
+/// Replaces all words but the name and, for a script, the number of its keys. For a script that may
+/// know secrets, and for the commands that it calls.
+Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& words) {
+  constexpr size_t kCountAt = 2;
+  constexpr size_t kDigitsMax = 4;
+  words.assign(args.words().begin(), args.words().end());
+  for (size_t i = 1; i < words.size(); ++i) {
+    const bool is_count = is_script && i == kCountAt && words[i].size() <= kDigitsMax;
+    if (!is_count) words[i] = kRedacted;
+  }
+  return Args(words);
+}
+
+void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
+  if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(key)))
+    entry->set_clock(*ctx.restored_clock);
+}
+
+}  // namespace
+
+Executor::Executor(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
+                   Random& random)
+    : registry_(registry),
+      shard_(shard),
+      server_(server),
+      clock_(clock),
+      random_(random),
+      pubsub_(server, shard.keys()),
+      key_events_(pubsub_, shard),
+      rows_(std::make_unique<ShardRows>(clock, shard)),
+      gate_(registry, shard, *rows_, server),
+      transactions_(shard, server, gate_),
+      meter_(clock, server) {
+  rows_->set_notify(std::bind_front(PublishValueEvent, std::ref(key_events_)));
+}
+
+Executor::~Executor() = default;
+
+void Executor::Refuse(ClientState& client, const Command* command, Error error, std::string& out) {
+  const size_t start = out.size();
+  if (client.in_multi) client.multi_broken = true;
+  if (command != nullptr) {
+    ++command->stats.rejected;
+    if ((command->spec->flags & kRunsQueue) != 0) {
+      const bool says_err = error.code == Code::kInvalid;
+      error = Error{Code::kExecAbort, "Transaction discarded because of: " +
+                                          (says_err ? error.message : ErrorLine(error))};
+      Forget(client);
+    }
+  }
+  AppendError(out, error);
+  meter_.CountError(std::string_view(out).substr(start));
+}
+
+/// Has a reply wait until no failover can bring an ended session back, or lose a row. That holds
+/// for a command without effect, too: it may repeat one whose reply was lost.
+void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
+  const uint64_t flags = ctx.command.spec->flags;
+  if ((flags & kWrite) == 0) return;
+  if ((flags & kOfRows) != 0) {
+    acks_.AskFor(AckLevel::kSafe);
+    shard_.HurryToSafe(shard_.last_change());
+    if (DeliveryPtr delivery = rows_->outbox().TakeDelivery())
+      acks_.Await(std::move(delivery), kOtherShardMs, from, to);
+  } else if (!ctx.ack && shard_.replica_acks().commit_index()) {
+    acks_.AskFor(AckLevel::kReplicas);
+    shard_.replica_acks().set_awaited(shard_.last_change());
+  }
+}
+
+void Executor::Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,
+                    const SessionKey* first_token, std::string& out) {
+  const int64_t began_us = StartTiming();
+  const size_t start = out.size();
+  const uint32_t db = client.db;  // MONITOR shows SELECT in the old database
+
+  Reply reply(out, client.protocol, client.output_bytes_max);
+  CommandContext ctx(shard_, batch_, shard_.now(), shard_.wall_offset_ms(), client, random_,
+                     server_, *this, command, lookups_, first_key);
+  ctx.first_token = first_token;
+  ctx.events = key_events_.ListFor(reply);
+  acks_.ForgetToken();
+  const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
+  Result<void> done = command.spec->handler(ctx, args, reply);
+  if (batch_.has_sequences() && done) [[unlikely]]
+    done = gate_.CheckSequences();
+  if (shard_.budget().limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
+    // The log comes first, because evicted entries are lost even if it has no room.
+    if (!FitsLog()) done = MakeRoomInLog(shard_, ctx);
+    if (done) done = MakeRoomInMemory(shard_, ctx, args, reply, start);
+  }
+  if (done && !FitsLog()) [[unlikely]]
+    done = MakeRoomInLog(shard_, ctx);
+  reply.Flush();
+  const bool of_script = scripts_ != nullptr && scripts_->Is(client);
+  if (done && !ctx.suspended() && reply.is_cut()) [[unlikely]] {
+    if (of_script)
+      done = Fail(Code::kOutOfRange, "the reply of '{}' is larger than script-memory-max",
+                  command.full_name);
+    else
+      client.reply_is_cut = true;
+  }
+  if (ctx.suspended()) [[unlikely]] {
+    CHECK(!client.in_exec);
+    batch_.Clear();
+    static_cast<void>(rows_->outbox().TakeDelivery());
+    key_events_.pending().Clear();
+    out.resize(start);
+    StopTiming();
+    if (client.wait.pop_stage() == Wait::Pop::kOnKeys && !was_counted)
+      Observe(client, db, args, command, last_reading_us_ - began_us);
+    return;
+  }
+  if (!done) [[unlikely]] {
+    batch_.Clear();
+    out.resize(start);
+    key_events_.pending().KeepMisses(start);
+    AppendError(out, done.error());
+  } else if (!batch_.empty()) {
+    client.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
+    acks_.NoteChange(ctx.ack);
+    if (ctx.free_at_once) [[unlikely]]
+      shard_.keys().SweepDetached();
+    if (ctx.restored_clock) [[unlikely]]
+      RestoreAccessClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
+  }
+  if (((command.spec->flags & (kEndsSessions | kOfRows)) != 0 || ctx.ends_login) && done)
+      [[unlikely]]
+    AskForSafety(ctx, start, out.size());
+  if (ctx.awaited != nullptr && done) [[unlikely]]
+    acks_.Await(*ctx.awaited, shard_.durability().promised(), start, out.size());
+  // A handler can succeed with an error reply. Its batch is committed then.
+  if (out.size() > start && out[start] == '-') [[unlikely]] {
+    ++command.stats.failed;
+    if ((command.spec->flags & kRunsScripts) == 0 || !scripts_->ReplyWasCounted())
+      meter_.CountError(std::string_view(out).substr(start));
+  }
+  const size_t shift = pubsub_.HasKept() ? pubsub_.Place(out, start) : 0;
+  if (shift != 0) acks_.Shift(start, shift);
+  if (ctx.events != nullptr) [[unlikely]]
+    key_events_.PublishPending(out, shift);
+
+  StopTiming();
+  if (!was_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
+  if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
+    scripts_->EndCall();
+}
+
+void Executor::Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
+                       int64_t duration_us) {
+  if (ShardForecast::Concerns(*command.spec)) meter_.forecast().NoteCommand(client, command, args);
+  meter_.CountCall(command, duration_us);
+  const uint64_t flags = command.spec->flags;
+  const int64_t threshold_us = server_.slow_log.threshold_us();
+  const bool is_slow =
+      threshold_us >= 0 && duration_us >= threshold_us && (flags & kSkipSlowlog) == 0;
+  // Redis shows a script's line although the command is flagged as hidden.
+  const bool hidden = (flags & (kSkipMonitor | kAdmin)) != 0 && (flags & kRunsScripts) == 0;
+  const bool is_shown = server_.clients.HasMonitors() && !hidden;
+  if (!is_slow && !is_shown) [[likely]]
+    return;
+  std::vector<std::string_view> words;
+  const bool runs_script = (flags & kRunsScripts) != 0;
+  const bool by_script = scripts_ != nullptr && scripts_->Is(client);
+  if (runs_script || by_script) {
+    const bool is_secret =
+        scripts_->MayHaveSecrets() || (runs_script && !scripts_->has_succeeded());
+    if (is_secret) args = WithoutArguments(args, runs_script, words);
+  }
+  if (is_slow)
+    server_.slow_log.Add(MakeSlowLogEntry(client, command, args, shard_.wall(), duration_us));
+  if (!is_shown) return;
+  const std::string line = MonitorLine(client, db, command, args, shard_.wall());
+  if (by_script) return scripts_->Monitor(line);
+  server_.clients.FeedMonitors(line);
+  if (runs_script)
+    if (const std::string called = scripts_->TakeMonitored(); !called.empty())
+      server_.clients.FeedMonitors(called);
+}
+
+void Executor::ResetStats() {
+  lookups_ = {};
+  meter_.Reset(shard_.keys().counters());
+  shard_.evictor().ResetCounters();
+  for (const auto& command : registry_.commands()) {
+    command->stats = {};
+    for (const auto& sub : command->subcommands) sub->stats = {};
+  }
+}
+
+uint64_t Executor::UndoLogin(const UndeliveredToken& undelivered) {
+  CHECK(batch_.empty() && !shard_.following());
+  undelivered.verb(std::as_const(shard_).keys().sessions(), undelivered.token, shard_.now(),
+                   batch_);
+  return batch_.empty() ? 0 : shard_.Commit(batch_);
+}
+
+Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const Command& command,
+                                         const KeyRef& first_key, TimeMs ahead_ms) {
+  const CommandSpec& spec = *command.spec;
+  CHECK((spec.flags & kWrite) != 0 && shard_.time_held() && batch_.empty());
+  if (!ArityFits(spec.arity, args.size()))
+    return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command.full_name);
+  LookupCounters uncounted;  // the lookup counters are for our own clients
+  ClearBuffer(dropped_, ScriptHost::kKeptBytesMax);
+  Reply reply(dropped_, client.protocol);
+  CommandContext ctx(shard_, batch_, shard_.newest().time_ms, ahead_ms, client, random_, server_,
+                     *this, command, uncounted, first_key);
+  ctx.events = key_events_.ListFor(reply);
+  Result<void> done = spec.handler(ctx, args, reply);
+  CHECK(!ctx.suspended());
+  meter_.CountCall(command, 0);
+  if (!done) {
+    ++command.stats.failed;
+    batch_.Clear();
+    key_events_.pending().Clear();
+    return done;
+  }
+  if (!batch_.empty()) shard_.Commit(batch_);
+  if (ctx.restored_clock) RestoreAccessClock(ctx, args[static_cast<size_t>(spec.keys.first)]);
+  if (ctx.events != nullptr) key_events_.PublishPending(dropped_, 0);
+  return {};
+}
+
+ScriptRunner& Executor::scripts() {
+  if (scripts_ == nullptr)
+    scripts_ = std::make_unique<ScriptRunner>(
+        ScriptRunner::Parts{registry_, shard_, server_, clock_, pubsub_, gate_, acks_, meter_},
+        [this](ClientState& client, Args args, const Command& command, const KeyRef& first_key,
+               std::string& out) { Call(client, args, command, first_key, nullptr, out); },
+        ScriptEngine::Options{.redis_version = kRedisVersion,
+                              .memory_bytes_max = server_.options.ScriptMemoryMax()});
+  scripts_->engine().set_memory_bytes_max(server_.options.ScriptMemoryMax());
+  return *scripts_;
+}
+
+Executor::ScriptFigures Executor::script_figures() const {
+  if (scripts_ == nullptr) return {};
+  const ScriptEngine& engine = std::as_const(*scripts_).engine();
+  return {engine.memory_bytes(), engine.text_bytes(), engine.size()};
+}
+
+void Executor::ExecuteQueue(ClientState& client, const Command& exec, Reply& reply) {
+  forecast().NoteQueue(client, exec);
+  if (scripts_ != nullptr) scripts_->BeginTransaction();
+  transactions_.Execute(client, reply,
+                        [&](const Command& command, Args args, std::optional<Error> refusal) {
+                          if (refusal)
+                            return Refuse(client, &command, *std::move(refusal), reply.out());
+                          Call(client, args, command, KeyRef{}, nullptr, reply.out());
+                        });
+}
+
+void Executor::Leave(ClientState& client) {
+  Forget(client);
+  pubsub_.Forget(client);
+  rows_->EndCommand(client.id);
+}
+
+Result<void> Executor::MakeRoomForQueue(const CommandContext& ctx) {
+  return cloakroom::MakeRoomForQueue(shard_, ctx);
+}
+
+}  // namespace cloakroom

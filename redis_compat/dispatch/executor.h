@@ -1,0 +1,129 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/command/key_events.h"
+#include "redis_compat/command/pubsub.h"
+#include "redis_compat/dispatch/ack_demand.h"
+#include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/transactions.h"
+
+namespace cloakroom {
+
+class ScriptRunner;
+
+/// Runs handlers, and commits their batches on success. It owns the state that commands share
+/// besides the data. Handlers reach it through their context; it never hands out the shard.
+class Executor {
+ public:
+  Executor(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
+           Random& random);
+  ~Executor();
+
+  /// Runs a handler and appends its reply to `out`. EXEC and scripts call this again for each of
+  /// their commands.
+  void Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,
+            const SessionKey* first_token, std::string& out);
+  /// Answers `error` instead. `command` is nullptr if it is unknown.
+  void Refuse(ClientState& client, const Command* command, Error error, std::string& out);
+  /// Executes a command from the Redis that this shard follows. There is no reply, and none of the
+  /// checks for clients (authentication, role, memory, pause). The shard's time is held meanwhile,
+  /// so that every key that lives at the Redis lives here.
+  ///   command    the command that `args` name; it writes
+  ///   first_key  one of the words with its hash, if that is known
+  ///   ahead_ms   wall clock of the Redis less store time
+  ///   errors     the number of words is wrong, or the handler fails. Then nothing was changed
+  [[nodiscard]] Result<void> ExecuteForPrimary(ClientState& client, Args args,
+                                               const Command& command, const KeyRef& first_key,
+                                               TimeMs ahead_ms);
+  /// Undoes a login whose client gets an error instead of the token. Called between two commands,
+  /// on a shard that takes writes.
+  ///   returns  the number of the record; 0 if there was nothing to undo
+  uint64_t UndoLogin(const UndeliveredToken& undelivered);
+
+  /// See room.h.
+  [[nodiscard]] Result<void> MakeRoomForQueue(const CommandContext& ctx);
+  /// Executes the client's queue as one record, writes the reply of `exec`, and ends MULTI.
+  void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
+  /// Drops a client's watches and its MULTI queue.
+  void Forget(ClientState& client) { transactions_.Forget(client); }
+  /// Drops a client's watches, MULTI queue and subscriptions. Called for RESET, and when the client
+  /// disconnects.
+  void Leave(ClientState& client);
+  /// CONFIG RESETSTAT: resets the meter, the counters of lookups, and those of each command.
+  void ResetStats();
+  /// Asks for a sync of the log up to `record`.
+  void RequestSync(uint64_t record) { shard_.durability().NeedDisk(record); }
+
+  /// Starts Lua on first use.
+  [[nodiscard]] ScriptRunner& scripts();
+  /// nullptr: Lua has not been started.
+  [[nodiscard]] ScriptRunner* started_scripts() const { return scripts_.get(); }
+  struct ScriptFigures {
+    size_t lua_bytes = 0;
+    size_t text_bytes = 0;
+    size_t scripts = 0;
+  };
+  [[nodiscard]] ScriptFigures script_figures() const;
+
+  // One reading of the monotonic clock ends a command and starts the next, unless InterruptTiming
+  // has reported other work in between.
+  int64_t StartTiming() { return std::exchange(chained_, true) ? last_reading_us_ : StopTiming(); }
+  int64_t StopTiming() { return last_reading_us_ = clock_.MonotonicUs(); }
+  void InterruptTiming() { chained_ = false; }
+  [[nodiscard]] int64_t last_reading_us() const { return last_reading_us_; }
+  /// Reads the wall clock. A script may wait for it to advance.
+  [[nodiscard]] int64_t WallUs() const { return clock_.WallUs(); }
+
+  /// The server's secret from which tokens of logins are made. See LoginToken.
+  void set_login_key(std::string key) { login_key_ = std::move(key); }
+  [[nodiscard]] std::string_view login_key() const { return login_key_; }
+  /// What the reply of the current or last command waits for.
+  [[nodiscard]] AckDemand& acks() { return acks_; }
+  [[nodiscard]] const Registry& registry() const { return registry_; }
+  [[nodiscard]] PubSub& pubsub() { return pubsub_; }
+  [[nodiscard]] KeyEvents& key_events() { return key_events_; }
+  [[nodiscard]] ShardRows& rows() { return *rows_; }
+  [[nodiscard]] CommandGate& gate() { return gate_; }
+  [[nodiscard]] Transactions& transactions() { return transactions_; }
+  [[nodiscard]] WatchTable& watches() { return transactions_.watches(); }
+  [[nodiscard]] LookupCounters& lookups() { return lookups_; }
+  [[nodiscard]] CommandMeter& meter() { return meter_; }
+  [[nodiscard]] ShardForecast& forecast() { return meter_.forecast(); }
+
+ private:
+  [[nodiscard]] bool FitsLog() const {
+    return batch_.empty() || shard_.HasLogRoom(batch_.bytes().size());
+  }
+  void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
+  /// Counts a command for INFO, and feeds SLOWLOG and MONITOR.
+  void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
+               int64_t duration_us);
+
+  const Registry& registry_;
+  Shard& shard_;
+  ServerControl& server_;
+  Clock& clock_;
+  Random& random_;
+  PubSub pubsub_;
+  KeyEvents key_events_;
+  WriteBatch batch_;
+  std::unique_ptr<ShardRows> rows_;
+  CommandGate gate_;
+  Transactions transactions_;
+  std::string dropped_;  // the reply to a command of a primary, which gets none
+  LookupCounters lookups_;
+  CommandMeter meter_;
+  int64_t last_reading_us_ = 0;
+  bool chained_ = false;
+  AckDemand acks_;
+  std::string login_key_;
+  std::unique_ptr<ScriptRunner> scripts_;
+};
+
+}  // namespace cloakroom
