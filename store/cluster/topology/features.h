@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 7;
+inline constexpr uint32_t kNodeBuild = 8;
 
 /// Ops, messages and settings that older nodes do not know. The value is the first build that does.
 enum class Feature : uint8_t {
@@ -30,6 +30,8 @@ enum class Feature : uint8_t {
   kClusterSettings = 7,  // also relayed key events and the forecast of refusals
   kSlotRanges = 7,
   kSlotRest = 7,
+  // Version 0.3.0.
+  kSessionTransits = 8,  // shards report sessions that are in transit between them
 };
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {
