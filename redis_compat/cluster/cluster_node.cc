@@ -174,10 +174,8 @@ void ClusterNode::Attach(JobTable& jobs, ShardRows& rows, Events events) {
                    .compiled = events_.compiled_script});
   rows_ = &rows;
   rows.peers().post = std::bind_front(&ClusterMember::Post, member_.get());
-  rows.peers().primary_of = [this](uint32_t slot) {
-    const TopologyShard* const owner = member_->topology()->OwnerOf(slot);
-    return owner == nullptr ? kNoNode : owner->primary;
-  };
+  rows.peers().node = self();
+  rows.peers().topology = [this]() -> const Topology& { return *member_->topology(); };
   LearnSlots();
 }
 
@@ -205,11 +203,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
     slots_are_free_ = true;
     env_.scheduler.RequestTurn();
   });
-  logins_ =
-      std::make_unique<ShardLogins>(env_.clock, env_.random, shard, *member_, *moves_, [this] {
-        slots_are_free_ = true;
-        env_.scheduler.RequestTurn();
-      });
+  logins_ = std::make_unique<ShardLogins>(rows_->rpc(), env_.random, *member_, *moves_);
   moves_->SetBusy([this](const SlotSet& slots) {
     return rows_->leaving().KeepsSlots(slots) || logins_->IsUnderWay(slots);
   });
@@ -291,7 +285,7 @@ void ClusterNode::LearnSlots() {
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
   had_many_ = had_many_ || has_many_;
-  RowPeers& peers = rows_->peers();
+  RpcPeers& peers = rows_->peers();
   peers.own = has_many_ ? &moves_->own() : nullptr;
   peers.held = held_slots();
   shard_->keys().SetOwnSlots(peers.own, peers.held);
@@ -306,7 +300,6 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
-  logins_->OnMessage(message);
   rows_->OnMessage(message);
   env_.scheduler.RequestTurn();
 }

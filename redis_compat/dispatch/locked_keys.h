@@ -19,7 +19,7 @@ namespace cloakroom {
 [[nodiscard]] Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
                                            const Command& command, Args args);
 
-/// See RowContext::notify.
+/// See RpcContext::notify.
 void PublishValueEvent(KeyEvents& events, std::string_view event, uint32_t db,
                        std::string_view key);
 

@@ -91,9 +91,6 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
   if (of_rows && (client.in_multi || dispatcher_.rows().refusal())) [[unlikely]]
     return RunHere(connection, command, false);  // the dispatcher refuses it
-  if (InjectBug(Bug::kClaimSurvivesMove) && is_here() &&
-      dispatcher_.rows().claims().IsClaiming(client.id))
-    return Verdict::kHere;
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))

@@ -226,7 +226,7 @@ void ServerImpl::WireCluster() {
              turn_.waiters().WakeAll();  // a waiting command may concern it
            },
        .topology_changed = [this] { TopologyChanged(); },
-       .slots_released = [this] { turn_.waiters().WakeAll(); },
+       .slots_released = [this] { turn_.waiters().Wake(await::Slot{}); },
        .link_is_up = [this] { forwarding_->LinkIsUp(); },
        .client_accepted =
            [this](StreamPtr channel, std::string_view greeting) {

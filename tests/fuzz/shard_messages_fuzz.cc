@@ -7,7 +7,7 @@
 #include "store/cluster/failover/memory_survey.h"
 #include "store/cluster/logins/login_message.h"
 #include "store/cluster/logins/user_message.h"
-#include "store/cluster/rows/row_message.h"
+#include "store/cluster/rpc/row_message.h"
 #include "store/cluster/slots/slot_message.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_history_op.h"

@@ -78,9 +78,9 @@ Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
 /// Whether this primary is about to hand over, and only finishes the replies that wait for other
 /// shards. The next primary executes the command.
 bool WindsDown(const CommandContext& ctx) {
-  const CrossShardLogins* const logins =
+  CrossShardLogins* const logins =
       ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
-  return logins != nullptr && logins->winds_down();
+  return logins != nullptr && logins->AwaitHandover(ctx.client.id);
 }
 
 Result<FriendPair> PairOf(Args args) {

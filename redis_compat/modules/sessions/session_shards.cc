@@ -195,7 +195,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     if (found.entry == nullptr) return std::nullopt;
     // A stray stays where it is.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
-    if (logins()->winds_down()) {
+    if (logins()->AwaitHandover(ctx_.client.id)) {
       ctx_.Suspend(await::RemoteCall{ctx_.client.id});
       return MintedSession();
     }
@@ -203,7 +203,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
       return tl::unexpected(started.error());
     if (job == 0) return MintedSession();
   }
-  std::optional<Result<MintedSession>> outcome = logins()->OutcomeOf(job);
+  std::optional<Result<MintedSession>> outcome = logins()->OutcomeOf(job, ctx_.client.id);
   if (!outcome) {
     ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return MintedSession();
@@ -227,7 +227,7 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
     if (ctx_.client.in_exec) return 0;
     job = started;
   }
-  const std::optional<Result<size_t>> ended = logins()->EndedBy(job);
+  const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
   if (!ended) {
     ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return 0;

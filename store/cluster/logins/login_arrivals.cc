@@ -1,17 +1,15 @@
 #include "store/cluster/logins/login_arrivals.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
-
 #include <vector>
+
+#include "store/base/inject_bug.h"
 #include "store/types/far_login.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
-
-constexpr size_t kArrivalsMax = 4096;  // the senders ask again
 
 /// The session that a message names, if it is of a namespace that the message allows.
 FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& message, TimeMs now) {
@@ -24,51 +22,26 @@ FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& messa
 
 }  // namespace
 
-void LoginArrivals::OnMessage(const NodeMessage& message) {
-  if (queue_.size() < kArrivalsMax) queue_.push_back({message.from, std::string(message.payload)});
-}
-
-void LoginArrivals::Stop() {
-  queue_.clear();
-  done_.clear();
-}
-
-void LoginArrivals::Step(uint64_t safe) {
-  std::deque<Asked> held;  // their slots are on their way to another shard, perhaps
-  for (; !queue_.empty(); queue_.pop_front()) {
-    Asked& asked = queue_.front();
-    const Result<LoginMessage> message = DecodeLoginMessage(asked.payload);
-    if (!message || !owns_(message->next.slot())) continue;  // the sender learns the next owner
-    if (!serves_(message->next.slot())) {
-      held.push_back(std::move(asked));
-      continue;
-    }
-    const size_t bytes = 2 * asked.payload.size();
-    const bool is_full = shard_.budget().limited() && !shard_.MakeRoom();
-    if (!shard_.durability().CanAccept(bytes) ||
-        shard_.durability().MakeLogRoom(bytes) != LogRoom::kYes)
-      break;
-    batch_.Clear();
-    const std::optional<LoginAnswer> answer = Do(*message, is_full);
-    if (!answer) continue;
-    const uint64_t record = batch_.empty() ? shard_.newest().sequence : shard_.Commit(batch_);
-    shard_.replica_acks().Await(record);
-    done_.push_back({asked.from, record, Encode(*answer)});
-  }
-  queue_.insert(queue_.end(), std::make_move_iterator(held.begin()),
-                std::make_move_iterator(held.end()));
-  for (; !done_.empty() && done_.front().record <= safe; done_.pop_front())
-    answer_(done_.front().from, done_.front().payload);
+bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
+  Result<LoginMessage> message = DecodeLoginMessage(asked.payload);
+  if (!message) return true;
+  if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
+  message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
+  batch_.Clear();
+  const auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
+  if (!answer) return false;
+  shard_.Commit(batch_);
+  rpc_.transport.Send(asked.from, NodeMessageKind::kLoginAnswer, Encode(*answer),
+                      AckLevel::kReplicas);
+  return true;
 }
 
 std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool is_full) {
-  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
-  LoginAnswer answer;
-  answer.epoch = message.epoch;
-  answer.number = message.number;
-  answer.state = LoginAnswer::State::kRefused;
+  const SessionSpace& sessions = rpc_.sessions();
+  LoginAnswer answer{message.epoch, message.number, LoginAnswer::State::kRefused};
   if (message.verb == LoginMessage::Verb::kRefuse) {
-    RefuseArrival(sessions, message.next, shard_.now(), batch_);
+    if (!InjectBug(Bug::kForgetsRefusedLogin))
+      RefuseArrival(sessions, message.next, shard_.now(), batch_);
   } else if (message.verb == LoginMessage::Verb::kReuse) {
     const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
     if (found.entry == nullptr) return answer;
@@ -105,15 +78,15 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
 }
 
 bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
-  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
+  const SessionSpace& sessions = rpc_.sessions();
   answer.state = LoginAnswer::State::kEnded;
   answer.asked = message.next;
   const std::optional<SessionKey> heir = HeirOf(sessions, message.next, shard_.now());
-  if (heir && !owns_(heir->slot())) {
+  if (heir && !rpc_.Owns(heir->slot())) {
     answer.heir = heir;
   } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
              found.entry != nullptr) {
-    if (!serves_(found.key.slot())) return false;
+    if (!rpc_.Serves(found.key.slot())) return false;
     const ShownToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
   }
@@ -121,8 +94,7 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
 }
 
 Result<MintedSession> LoginArrivals::Repeat(const LoginMessage& message) const {
-  const FoundSession found =
-      FindAllowed(std::as_const(shard_).keys().sessions(), message, shard_.now());
+  const FoundSession found = FindAllowed(rpc_.sessions(), message, shard_.now());
   const SessionView& view = found.view;
   if (found.entry == nullptr || found.key != message.to ||
       (found.key != message.next && !found.nonce.Names(found.key)) ||
@@ -143,7 +115,7 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   SessionMergeOp merge;
   std::vector<std::string_view> words;
   if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, words))))
-    return Fail(Code::kUnavailable, "the shards do not understand each other");
+    return Fail(Code::kUnavailable, "malformed message from shard {}", message.from);
   const std::string_view user = described.user.empty() ? message.user : described.user;
   if (!user.empty() && SlotOf(user) != message.next.slot() && !admit_(described.ns))
     return std::nullopt;
@@ -165,8 +137,7 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   else if (message.auth)
     request.auth_at =
         AuthTime(ShiftedTime(message.auth->at, shift), ShiftedTime(message.auth->earliest, shift));
-  return AddArrived(std::as_const(shard_).keys().sessions(), described, request, shard_.now(),
-                    batch_);
+  return AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
 }
 
 }  // namespace cloakroom

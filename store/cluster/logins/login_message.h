@@ -29,18 +29,18 @@ struct LoginMessage {
   Verb verb{};
   ShardId from = kNoShard;
   uint64_t epoch = 0;   // of the primary that sends
-  uint64_t number = 0;  // that of the sender's job
+  uint64_t number = 0;  // that of the sender's call
   SessionKey next;      // the session's token
 
   std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
 
   // kArrive.
   std::string_view user{};
-  TimeMs now = 0;                // the sender's store time, to which the times in `op` belong
-  std::optional<AuthTime> auth;  // by the sender's store time
+  TimeMs now = 0;                  // the sender's store time, to which the times in `op` belong
+  std::optional<AuthTime> auth{};  // by the sender's store time
   /// `auth`, as the client has given it. With it, the time that the message takes does not count.
   std::optional<TimeMs> auth_wall{};
-  std::optional<SessionCap> cap;
+  std::optional<SessionCap> cap{};
   std::string_view op{};  // a SessionPlaceOp, and perhaps a SessionMergeOp that is to follow
 
   // kArrive, with Feature::kSessionStores: see ArrivalRequest. kRepeat has `to` and `user`.

@@ -1,8 +1,5 @@
 #pragma once
 
-#include <cstdint>
-#include <functional>
-
 #include "store/base/slot_set.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/logins/cross_shard_logins.h"
@@ -11,19 +8,15 @@
 #include "store/cluster/logins/user_answers.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/slots/slot_moves.h"
-#include "store/env/clock.h"
 #include "store/env/random.h"
-#include "store/shard/shard.h"
 
 namespace cloakroom {
 
 /// Logins from one shard to another, as the rest of the server sees them.
 class ShardLogins {
  public:
-  /// `settled` is called when a client can get the outcome of its login. All arguments outlive this
-  /// object.
-  ShardLogins(Clock& clock, Random& random, Shard& shard, ClusterMember& member,
-              const SlotMoves& moves, const std::function<void()>& settled);
+  /// All arguments outlive this object.
+  ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member, const SlotMoves& moves);
 
   [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
   /// nullptr: some node has a build that cannot answer.
@@ -34,8 +27,6 @@ class ShardLogins {
   [[nodiscard]] bool Change(Topology& next);
   /// Called when this node ceases to serve.
   void Stop();
-  /// Takes a message of the kinds kLogin and kUser, or an answer to one. Others are ignored.
-  void OnMessage(const NodeMessage& message);
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   returns  whether there is more to do at once
   bool Step();
@@ -44,27 +35,21 @@ class ShardLogins {
     return cross_shard_.IsUnderWay(slots);
   }
   /// Whether nothing is under way.
-  [[nodiscard]] bool idle() const {
-    return cross_shard_.idle() && arrivals_.idle() && checks_.idle() && answers_.idle();
-  }
+  [[nodiscard]] bool idle() const { return cross_shard_.idle() && answers_.idle(); }
 
  private:
-  void Post(NodeId to, NodeMessageKind kind, std::string_view payload);
   [[nodiscard]] bool Admit(std::string_view ns);
-  [[nodiscard]] bool Serves(uint32_t slot) const {
-    return moves_.own()[slot] && !moves_.held()[slot];
-  }
 
+  ShardRpc& rpc_;
   ClusterMember& member_;
   const SlotMoves& moves_;
   ScatteredNamespaces scattered_;
   CrossShardLogins cross_shard_;
   LoginArrivals arrivals_;
-  UserChecks checks_;
-  UserAnswers answers_;
+  UserChecks checks_{rpc_};
+  UserAnswers answers_{rpc_};
   bool all_answer_ = false;
-  SlotSet searched_;    // where cross_shard_ has looked for sessions that wait
-  uint64_t epoch_ = 0;  // in which it did; 0: this node does not serve
+  SlotSet searched_;  // where cross_shard_ has looked for sessions that wait
 };
 
 }  // namespace cloakroom

@@ -7,187 +7,135 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kCheckUs = 5'000'000;  // then a shard that is silent makes the check fail
-constexpr int64_t kCheckAgainUs = 50'000;
 // An outcome holds while the lock surely does. Its evictions are kept for a login that takes long.
 constexpr int64_t kValidUs = UserAnswers::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
 
+/// The name of a client's call to `shard`. kNoShard stands for the call that asks for the lock.
+std::string CheckCallOf(uint64_t client, ShardId shard) {
+  return fmt::format("k{}:{}", client, shard);
+}
+
 }  // namespace
 
-void UserChecks::OnTopologyChanged(uint64_t epoch) {
-  if (epoch != epoch_) Stop();
-  epoch_ = epoch;
-  const uint64_t owners = OwnersNumber(events_.topology());
-  const bool have_moved = std::exchange(owners_, owners) != owners;
-  for (auto& [number, job] : jobs_) {
-    job.sent_us = 0;
-    if (have_moved && job.stage == Stage::kCounts) BeginRound(job, Stage::kCounts);
-  }
+void UserChecks::OnTopologyChanged() {
+  const uint64_t owners = OwnersNumber(rpc_.peers.topology());
+  if (std::exchange(owners_, owners) == owners) return;
+  slots_.clear();
+  for (const SlotRange& range : rpc_.peers.topology().slots) slots_[range.shard] = range.first;
+  for (auto& [client, job] : jobs_)
+    if (!job.waiting.empty()) Count(job);
 }
 
 void UserChecks::Stop() {
-  const bool any = !jobs_.empty();
-  jobs_.clear();
-  by_client_.clear();
-  answers_.clear();
-  epoch_ = 0;
-  if (any) events_.settled();
+  while (!jobs_.empty()) End(*rpc_.woken.insert(jobs_.begin()->first).first);
 }
 
 std::optional<Result<void>> UserChecks::Check(uint64_t client, const Request& request) {
-  const int64_t now_us = clock_.MonotonicUs();
   std::vector<SessionHandle> evicted;
-  if (const auto known = by_client_.find(client); known != by_client_.end()) {
-    const Job& job = jobs_.at(known->second);
+  if (const auto known = jobs_.find(client); known != jobs_.end()) {
+    const Job& job = known->second;
     const bool is_same = job.request == request;
-    if (is_same && job.stage != Stage::kSettled) return std::nullopt;
-    if (is_same && now_us - job.began_us < kValidUs) return job.outcome;
+    if (is_same && (!job.outcome || rpc_.NowUs() - job.settled_us < kValidUs)) return job.outcome;
     evicted = End(client);
     if (!is_same) evicted.clear();
   }
-  by_client_[client] = ++last_;
-  Job& job = jobs_[last_];
-  job.client = client;
-  job.request = request;
-  job.began_us = now_us;
-  job.evicted = std::move(evicted);
+  Lock(jobs_[client] = {client, ++last_, request, rpc_.DeadlineUs(), std::move(evicted)});
   return std::nullopt;
 }
 
 std::vector<SessionHandle> UserChecks::End(uint64_t client) {
-  const auto known = by_client_.find(client);
-  if (known == by_client_.end()) return {};
-  Job& job = jobs_.at(known->second);
-  by_client_.erase(known);
-  job.stage = Stage::kOver;
+  const auto ended = jobs_.extract(client);
+  if (ended.empty()) return {};
+  Job& job = ended.mapped();
+  CancelRound(job);
+  rpc_.calls.Cancel(CheckCallOf(client, kNoShard));
+  if (job.request.cap.max != 0)
+    rpc_.transport.Send(rpc_.PrimaryOf(SlotOf(job.request.user)), NodeMessageKind::kUser,
+                        Encode(MessageOf(job, UserMessage::Verb::kUnlock)), AckLevel::kMemory);
   return std::move(job.evicted);
 }
 
 void UserChecks::Step() {
-  for (const std::string& bytes : std::exchange(answers_, {}))
-    if (const Result<UserAnswer> answer = DecodeUserAnswer(bytes)) Take(*answer);
-  for (auto at = jobs_.begin(); at != jobs_.end();)
-    at = Advance(at->first, at->second) ? std::next(at) : jobs_.erase(at);
+  for (auto next = jobs_.begin(); next != jobs_.end();)
+    if (const Job& job = (next++)->second; job.outcome && rpc_.NowUs() - job.settled_us > kKeptUs)
+      End(job.client);
 }
 
-/// Returns whether the job goes on.
-bool UserChecks::Advance(uint64_t number, Job& job) {
-  const int64_t age_us = clock_.MonotonicUs() - job.began_us;
-  if (job.stage == Stage::kSettled) {
-    if (age_us < kKeptUs) return true;
-    End(job.client);
-  }
-  if (job.stage == Stage::kOver) {
-    if (job.request.cap.max != 0)
-      events_.send(HomeOf(job), Encode(MessageOf(number, job, UserMessage::Verb::kUnlock)));
-    return false;
-  }
-  if (age_us < kCheckUs) {
-    Send(number, job);
-    return true;
-  }
-  Settle(job, Fail(Code::kVerbatim,
-                   "PARTIAL Shard {} has not answered about the user's sessions, so the login was "
-                   "not made",
-                   job.waiting.empty() ? HomeOf(job) : *job.waiting.begin()));
-  return true;
+UserMessage UserChecks::MessageOf(const Job& job, UserMessage::Verb verb) const {
+  return {verb, rpc_.epoch, job.number, 0, job.request.ns, job.request.user};
 }
 
-ShardId UserChecks::HomeOf(const Job& job) const {
-  const TopologyShard* const home = events_.topology().OwnerOf(SlotOf(job.request.user));
-  return home == nullptr ? kNoShard : home->id;
+void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_answer) {
+  const uint32_t slot = shard == kNoShard ? SlotOf(job.request.user) : slots_.at(shard);
+  if (shard != kNoShard) job.waiting.insert(shard);
+  const auto payload = [request = std::move(message)](uint64_t number) mutable {
+    request.round = number;
+    return Encode(request);
+  };
+  const auto on_reply = [this, &job, on_answer](std::string_view reply) {
+    return (this->*on_answer)(job, *DecodeUserAnswer(reply));
+  };
+  const auto on_timeout = [this, &job, slot](bool /*was_sent*/) {
+    const TopologyShard* const owner = rpc_.peers.topology().OwnerOf(slot);
+    if (job.waiting.empty()) job.waiting.insert(owner == nullptr ? kNoShard : owner->id);
+    Settle(job, Fail(Code::kVerbatim,
+                     "PARTIAL Shard {} has not answered about the user's sessions, so the login "
+                     "was not made",
+                     *job.waiting.begin()));
+  };
+  rpc_.calls.Start(CheckCallOf(job.client, shard), {.slot = slot,
+                                                    .kind = NodeMessageKind::kUser,
+                                                    .payload = payload,
+                                                    .on_reply = on_reply,
+                                                    .until_us = job.until_us,
+                                                    .on_timeout = on_timeout,
+                                                    .retry_max_us = UserAnswers::kLockUs / 4});
 }
 
-UserMessage UserChecks::MessageOf(uint64_t number, const Job& job, UserMessage::Verb verb) const {
-  return {.verb = verb,
-          .epoch = epoch_,
-          .number = number,
-          .round = job.round,
-          .ns = job.request.ns,
-          .user = job.request.user};
+void UserChecks::CancelRound(Job& job) {
+  for (const ShardId shard : std::exchange(job.waiting, {}))
+    rpc_.calls.Cancel(CheckCallOf(job.client, shard));
 }
 
-void UserChecks::BeginRound(Job& job, Stage stage) {
-  job.stage = stage;
-  job.sent_us = 0;
-  ++job.round;
-  job.waiting.clear();
-  if (stage == Stage::kEvicts) {
-    for (const Counted& each : job.counted) job.waiting.insert(each.shard);
-    return;
-  }
-  job.asked_wall = ToWall(shard_.now(), shard_.wall_offset_ms());
-  job.owners = owners_;
+void UserChecks::Lock(Job& job) {
+  using Verb = UserMessage::Verb;
+  UserMessage message = MessageOf(job, job.request.cap.max == 0 ? Verb::kCheck : Verb::kLock);
+  message.auth_wall = job.request.auth_wall;
+  Call(job, kNoShard, std::move(message), &UserChecks::OnLocked);
+}
+
+CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
+  if (!answer.revoked.empty())
+    Settle(job, Fail(Code::kRevoked, "{}", answer.revoked));
+  else if (job.request.cap.max == 0)
+    Settle(job, {});
+  else if (job.waiting.empty())
+    Count(job);
+  return job.outcome ? CallStatus::kDone : CallStatus::kPending;  // retries renew the lock
+}
+
+void UserChecks::Count(Job& job) {
+  CancelRound(job);
+  job.asked_wall = rpc_.ReadAt();
   job.count = 0;
   job.counted.clear();
-  for (const SlotRange& range : events_.topology().slots) job.waiting.insert(range.shard);
+  for (const auto& [shard, slot] : slots_)
+    Call(job, shard, MessageOf(job, UserMessage::Verb::kCount), &UserChecks::OnCounted);
 }
 
-void UserChecks::Send(uint64_t number, Job& job) {
-  using Verb = UserMessage::Verb;
-  const int64_t now_us = clock_.MonotonicUs();
-  if (job.sent_us != 0 && now_us - job.sent_us < kCheckAgainUs) return;
-  const bool is_repeated = std::exchange(job.sent_us, now_us) != 0;
-  if (job.stage == Stage::kLocks || is_repeated) {  // to ask again keeps the lock
-    UserMessage lock =
-        MessageOf(number, job, job.request.cap.max == 0 ? Verb::kCheck : Verb::kLock);
-    lock.round = 0;
-    lock.auth_wall = job.request.auth_wall;
-    events_.send(HomeOf(job), Encode(lock));
-  }
-  // The sessions of a shard that has left are elsewhere.
-  const auto has_left = [this](ShardId shard) { return !events_.topology().FindShard(shard); };
-  if (std::any_of(job.waiting.begin(), job.waiting.end(), has_left))
-    return BeginRound(job, Stage::kCounts);
-  for (const ShardId shard : job.waiting) {
-    UserMessage message =
-        MessageOf(number, job, job.stage == Stage::kCounts ? Verb::kCount : Verb::kEvict);
-    for (const Counted& each : job.counted)
-      if (job.stage == Stage::kEvicts && each.shard == shard)
-        message.handles.push_back(each.handle);
-    events_.send(shard, Encode(message));
-  }
-}
-
-void UserChecks::Take(const UserAnswer& answer) {
-  const auto found = jobs_.find(answer.number);
-  if (answer.epoch != epoch_ || found == jobs_.end()) return;
-  Job& job = found->second;
-  if (answer.round != job.round || job.stage == Stage::kSettled || job.stage == Stage::kOver)
-    return;
-  if (job.stage == Stage::kLocks) {
-    if (!answer.revoked.empty()) return Settle(job, Fail(Code::kRevoked, "{}", answer.revoked));
-    return job.request.cap.max == 0 ? Settle(job, {}) : BeginRound(job, Stage::kCounts);
-  }
-  if (!job.waiting.contains(answer.from)) return;
-  if (job.stage == Stage::kCounts) return TakeCount(job, answer);
-  job.waiting.erase(answer.from);
-  // A session that was not found has ended by itself, or has moved.
-  const auto is_missed = [&answer](const Counted& each) {
-    return each.shard == answer.from &&
-           std::none_of(answer.sessions.begin(), answer.sessions.end(),
-                        [&each](const auto& ended) { return ended.handle == each.handle; });
-  };
-  if (std::erase_if(job.counted, is_missed) > 0) job.counts_again = true;
-  if (!job.waiting.empty()) return;
-  for (const Counted& each : job.counted)
-    if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);
-  return job.counts_again ? BeginRound(job, Stage::kCounts) : Settle(job, {});
-}
-
-void UserChecks::TakeCount(Job& job, const UserAnswer& answer) {
+CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   // If two shards disagreed on the owner of a slot, its sessions would count twice, or not at all.
-  if (answer.owners != job.owners) return;
-  job.waiting.erase(answer.from);
+  if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
+    return CallStatus::kRetrySoon;
   job.count += answer.count;
   // The other wall clock is believed as far as the times of question and answer allow.
-  const TimeMs now_wall = std::max(ToWall(shard_.now(), shard_.wall_offset_ms()), job.asked_wall);
-  const TimeMs answered = std::clamp(answer.wall, job.asked_wall, now_wall);
+  const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions)
     if (each.handle != job.request.self)
       job.counted.push_back({answered - each.unseen_ms, each.handle, answer.from});
   if (job.waiting.empty()) Decide(job);
+  return CallStatus::kDone;
 }
 
 /// Called when all shards have counted.
@@ -197,21 +145,41 @@ void UserChecks::Decide(Job& job) {
   if (live <= cap.max) return Settle(job, {});
   if (cap.on_limit == OnLimit::kReject)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
-  std::stable_sort(job.counted.begin(), job.counted.end(),
-                   [](const Counted& a, const Counted& b) { return a.seen_wall < b.seen_wall; });
+  std::ranges::stable_sort(job.counted, {}, &Counted::seen_wall);
   // A shard may have further sessions behind those that it has listed, one of which may be `self`.
   const uint64_t over = live - cap.max;
   job.counted.resize(std::min<uint64_t>({over, job.counted.size(), UserAnswer::kListedMax - 1}));
   job.counts_again = job.counted.size() < over;
   if (job.counted.empty()) return Settle(job, {});  // presets have ended all that were listed
-  BeginRound(job, Stage::kEvicts);
+  for (const auto& [shard, slot] : slots_) {
+    UserMessage message = MessageOf(job, UserMessage::Verb::kEvict);
+    for (const Counted& each : job.counted)
+      if (each.shard == shard) message.handles.push_back(each.handle);
+    if (!message.handles.empty()) Call(job, shard, std::move(message), &UserChecks::OnEvicted);
+  }
+}
+
+CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
+  if (job.waiting.erase(answer.from) == 0) return CallStatus::kRetrySoon;
+  // A session that was not found has ended by itself, or has moved.
+  const auto is_missed = [&answer](const Counted& each) {
+    return each.shard == answer.from &&
+           std::ranges::count(answer.sessions, each.handle, &UserAnswer::Session::handle) == 0;
+  };
+  if (std::erase_if(job.counted, is_missed) > 0) job.counts_again = true;
+  if (!job.waiting.empty()) return CallStatus::kDone;
+  for (const Counted& each : job.counted)
+    if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);
+  job.counts_again ? Count(job) : Settle(job, {});
+  return CallStatus::kDone;
 }
 
 void UserChecks::Settle(Job& job, Result<void> outcome) {
-  job.stage = Stage::kSettled;
-  job.began_us = clock_.MonotonicUs();
+  CancelRound(job);
+  rpc_.calls.Cancel(CheckCallOf(job.client, kNoShard));
+  job.settled_us = rpc_.NowUs();
   job.outcome = std::move(outcome);
-  events_.settled();
+  rpc_.woken.insert(job.client);
 }
 
 }  // namespace cloakroom

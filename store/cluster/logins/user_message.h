@@ -28,7 +28,7 @@ struct UserMessage {
   Verb verb{};
   uint64_t epoch = 0;   // of the primary that asks
   uint64_t number = 0;  // of its job
-  uint64_t round = 0;   // counts the questions of the job
+  uint64_t round = 0;   // of the call
   std::string_view ns{};
   std::string_view user{};
   std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT, as the client has given it

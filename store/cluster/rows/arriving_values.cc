@@ -22,9 +22,10 @@ TimeMs ShiftOfOffer(const ValueOffer& offer, const Shard& shard) {
 
 RowAnswer ArrivingValues::Execute(const RowRequest& request) {
   const RowKey receipt{kReceiptsDb, request.other};
-  if (receipt.Find(context_.keys()) == nullptr) {
+  const bool asks = request.verb == RowRequest::Verb::kHasReceipt;
+  if (receipt.Find(context_.keys()) == nullptr || (asks && InjectBug(Bug::kUnlocksUnasked))) {
     if (request.verb == RowRequest::Verb::kTakeValue) return Take(request.offer, receipt);
-    if (request.verb == RowRequest::Verb::kHasReceipt) return {RowAnswer::Verdict::kLacks};
+    if (asks) return {RowAnswer::Verdict::kLacks};
   } else if (request.verb == RowRequest::Verb::kDropReceipt) {
     WriteBatch batch;
     receipt.Delete(context_.keys(), batch);

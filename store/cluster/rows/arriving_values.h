@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "store/cluster/rows/leaving_values.h"
-#include "store/cluster/rows/row_context.h"
-#include "store/cluster/rows/row_message.h"
+#include "store/cluster/rpc/row_message.h"
+#include "store/cluster/rpc/rpc_context.h"
 #include "store/rows/row_key.h"
 
 namespace cloakroom {
@@ -14,7 +14,7 @@ namespace cloakroom {
 /// until the sender has ended its part. So no value is taken twice, whatever becomes of its key.
 class ArrivingValues {
  public:
-  ArrivingValues(RowContext& context, LeavingValues& leaving)
+  ArrivingValues(RpcContext& context, LeavingValues& leaving)
       : context_(context), leaving_(leaving) {}
 
   /// Executes a request about a value, and commits its change.
@@ -27,7 +27,7 @@ class ArrivingValues {
   [[nodiscard]] RowAnswer Take(const ValueOffer& offer, const RowKey& receipt);
   void Store(const ValueOffer& offer, const RowKey& receipt, bool deletes);
 
-  RowContext& context_;
+  RpcContext& context_;
   LeavingValues& leaving_;
   bool has_news_ = false;
 };

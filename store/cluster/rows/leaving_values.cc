@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "store/base/coding.h"
-#include "store/base/inject_bug.h"
 #include "store/collections/set_value.h"
 #include "store/rows/row_key.h"
 
@@ -115,7 +114,6 @@ void LeavingValues::Call(const Name& name, RowRequest request) {
 
 /// Has the target refuse the value for good, unless it has taken it.
 void LeavingValues::Ask(Sendings::iterator sending) {
-  if (InjectBug(Bug::kUnlocksUnasked)) sending->second.receipt += '?';
   Call(sending->first, {.verb = RowRequest::Verb::kHasReceipt, .other = sending->second.receipt});
 }
 

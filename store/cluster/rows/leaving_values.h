@@ -10,9 +10,8 @@
 
 #include "store/base/result.h"
 #include "store/base/slot_set.h"
-#include "store/cluster/rows/row_calls.h"
-#include "store/cluster/rows/row_context.h"
 #include "store/cluster/rows/value_offer.h"
+#include "store/cluster/rpc/row_calls.h"
 #include "store/env/random.h"
 
 namespace cloakroom {
@@ -22,7 +21,7 @@ namespace cloakroom {
 /// value, or never will. A lock is on a name, in all databases.
 class LeavingValues {
  public:
-  LeavingValues(RowContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
+  LeavingValues(RpcContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
 
   // For commands that may use a locked key.
 
@@ -92,7 +91,7 @@ class LeavingValues {
   void Unlock(Sendings::iterator sending, bool was_taken);
   void DropReceipt(std::string_view note);
 
-  RowContext& context_;
+  RpcContext& context_;
   RowCalls& calls_;
   Sendings sendings_;
   std::map<uint64_t, std::optional<Result<Outcome>>> clients_;

@@ -10,8 +10,7 @@
 #include <utility>
 
 #include "store/cluster/rows/delivery.h"
-#include "store/cluster/rows/row_calls.h"
-#include "store/cluster/rows/row_context.h"
+#include "store/cluster/rpc/row_calls.h"
 #include "store/rows/friendship.h"
 #include "store/rows/row_key.h"
 
@@ -27,7 +26,7 @@ class Outbox {
   /// Whether a command is claiming the index entry `name.rest` for the user.
   using IsClaimed = std::function<bool(const RowName& name)>;
 
-  Outbox(RowContext& context, RowCalls& calls, IsClaimed is_claimed)
+  Outbox(RpcContext& context, RowCalls& calls, IsClaimed is_claimed)
       : context_(context), calls_(calls), is_claimed_(std::move(is_claimed)) {}
 
   [[nodiscard]] static RowKey KeyOf(const FriendPair& pair) {
@@ -75,7 +74,7 @@ class Outbox {
   void TellOfFullShard(const RowKey& key);
   void Settle(const RowKey& key, bool by_own_record);
 
-  RowContext& context_;
+  RpcContext& context_;
   RowCalls& calls_;
   const IsClaimed is_claimed_;
   std::deque<RowKey> noted_;

@@ -9,23 +9,24 @@
 
 namespace cloakroom {
 
-void RowInbox::OnRequests(NodeId from, std::vector<RowRequest> requests) {
-  constexpr size_t kMessagesMax = 4096;  // the senders ask again
-  if (queue_.size() < kMessagesMax) queue_.emplace_back(from, std::move(requests));
+RowInbox::RowInbox(ShardRpc& context, Outbox& outbox, ArrivingValues& arriving)
+    : context_(context), outbox_(outbox), arriving_(arriving) {
+  context.transport.SetHandler(NodeMessageKind::kRowRequests, [this](const auto& message) {
+    if (const auto requests = DecodeRowRequests(message.payload))
+      for (const RowRequest& request : *requests) Answer(message.from, request);
+    return true;
+  });
 }
 
-void RowInbox::Step() {
-  for (const auto& [from, requests] : std::exchange(queue_, {})) {
-    for (const RowRequest& request : requests) {
-      if (!request.only_asks() && !PassesFence(from, request.stamp)) continue;
-      RowAnswer answer = Execute(request);
-      answer.stamp = request.stamp;
-      const bool promises =
-          request.verb != RowRequest::Verb::kLookUp && answer.verdict == RowAnswer::Verdict::kDone;
-      mail_.Send(from, NodeMessageKind::kRowAnswers, Encode(answer),
-                 promises && !InjectBug(Bug::kAnswersBeforeSafe));
-    }
-  }
+void RowInbox::Answer(NodeId from, const RowRequest& request) {
+  if (!request.only_asks() && !PassesFence(from, request.stamp)) return;
+  RowAnswer answer = Execute(request);
+  answer.stamp = request.stamp;
+  const bool promises = request.verb != RowRequest::Verb::kLookUp &&
+                        answer.verdict == RowAnswer::Verdict::kDone &&
+                        !InjectBug(Bug::kAnswersBeforeSafe);
+  context_.transport.Send(from, NodeMessageKind::kRowAnswers, Encode(answer),
+                          promises ? AckLevel::kSafe : AckLevel::kMemory);
 }
 
 bool RowInbox::PassesFence(NodeId from, const RowStamp& stamp) {

@@ -1,17 +1,14 @@
 #include "store/cluster/rows/shard_rows.h"
 
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
 ShardRows::ShardRows(Clock& clock, Shard& shard)
-    : context_{clock, shard},
-      calls_(context_, mail_,
-             [this](const RowRequest& request) { return inbox_.Execute(request); }),
+    : context_{{clock, shard}},
+      calls_(context_, [this](const RowRequest& request) { return inbox_.Execute(request); }),
       outbox_(context_, calls_, [this](const RowName& name) { return claims_.IsClaimed(name); }) {}
 
 void ShardRows::EndCommand(uint64_t client) {
@@ -29,7 +26,7 @@ void ShardRows::OnTopologyChanged(const Topology& newest) {
   if (std::exchange(context_.version, newest.version) == newest.version || !serves_) return;
   claims_.OnTopologyChanged();
   lookups_.OnTopologyChanged();
-  calls_.OnTopologyChanged();
+  context_.calls.OnTopologyChanged();
   outbox_.Rescan();
   leaving_.Rescan();
 }
@@ -40,41 +37,24 @@ void ShardRows::SetServing(bool serves) {
     outbox_.Rescan();
     return leaving_.Rescan();
   }
-  calls_.Clear();
-  mail_.Clear();
-  inbox_.Clear();
+  context_.calls.Clear();
+  context_.transport.Clear();
   outbox_.Stop();
   leaving_.Stop();
   claims_.Clear();
   lookups_.Clear();
 }
 
-void ShardRows::OnMessage(const NodeMessage& message) {
-  if (message.kind == NodeMessageKind::kRowAnswers && serves_) {
-    if (auto answers = DecodeRowAnswers(message.payload)) calls_.OnAnswers(*std::move(answers));
-  } else if (message.kind == NodeMessageKind::kRowRequests && context_.peers.post) {
-    Result<std::vector<RowRequest>> requests = DecodeRowRequests(message.payload);
-    if (!requests) return;
-    if (serves_) return inbox_.OnRequests(message.from, *std::move(requests));
-    std::string answers;  // this node may be about to get its lease
-    for (const RowRequest& request : *requests)
-      answers += Encode(RowAnswer{.verdict = RowAnswer::Verdict::kLater, .stamp = request.stamp});
-    context_.peers.post(message.from, NodeMessageKind::kRowAnswers, answers);
-  }
-}
-
 bool ShardRows::Step(bool may_write) {
   context_.may_write = may_write;
-  const bool is_idle = inbox_.idle() && calls_.idle() && claims_.idle() && outbox_.idle() &&
-                       mail_.idle() && context_.woken.empty();
-  if (is_idle || !serves_) return false;
-  inbox_.Step();
-  calls_.HandOutAnswers();
+  if (context_.transport.idle() && context_.calls.idle() && claims_.idle() && outbox_.idle())
+    return !context_.woken.empty();
+  context_.transport.Dispatch(serves_);
+  if (!serves_) return false;
   claims_.Step();
-  const bool more = outbox_.Step();
-  calls_.MakeRequests();
-  mail_.Flush();
-  return arriving_.TakeNews() || more || calls_.IsDue(0) || !context_.woken.empty();
+  const bool delivers = outbox_.Step();
+  const bool more = context_.Flush();
+  return arriving_.TakeNews() || delivers || more;
 }
 
 }  // namespace cloakroom

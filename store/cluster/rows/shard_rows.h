@@ -7,12 +7,10 @@
 #include "store/cluster/rows/arriving_values.h"
 #include "store/cluster/rows/leaving_values.h"
 #include "store/cluster/rows/outbox.h"
-#include "store/cluster/rows/row_calls.h"
-#include "store/cluster/rows/row_context.h"
 #include "store/cluster/rows/row_inbox.h"
-#include "store/cluster/rows/row_mail.h"
 #include "store/cluster/rows/unique_claims.h"
 #include "store/cluster/rows/user_lookups.h"
+#include "store/cluster/rpc/row_calls.h"
 #include "store/cluster/topology/topology.h"
 #include "store/rows/ids.h"
 
@@ -31,7 +29,7 @@ class ShardRows {
 
   /// Why no command may use rows, if that is so: a node of the cluster does not know them.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  [[nodiscard]] const RowContext& context() const { return context_; }
+  [[nodiscard]] const RpcContext& context() const { return context_; }
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   [[nodiscard]] UniqueClaims& claims() { return claims_; }
   [[nodiscard]] UserLookups& lookups() { return lookups_; }
@@ -42,17 +40,18 @@ class ShardRows {
 
   // For the server.
 
-  [[nodiscard]] RowPeers& peers() { return context_.peers; }
-  /// See RowContext::notify.
-  void set_notify(decltype(RowContext::notify) notify) { context_.notify = std::move(notify); }
+  [[nodiscard]] ShardRpc& rpc() { return context_; }
+  [[nodiscard]] RpcPeers& peers() { return context_.peers; }
+  /// See RpcContext::notify.
+  void set_notify(decltype(RpcContext::notify) notify) { context_.notify = std::move(notify); }
   /// Whether a reply waits for another shard, so that this node should stay the primary.
   [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || leaving_.is_awaited(); }
   /// Called when peers() tell the slots of `newest`.
   void OnTopologyChanged(const Topology& newest);
   /// Says whether this node is a primary that may change the state.
   void SetServing(bool serves);
-  /// Takes a message of the kinds kRowRequests and kRowAnswers. Others are ignored.
-  void OnMessage(const NodeMessage& message);
+  /// See RpcTransport::OnMessage.
+  void OnMessage(const NodeMessage& message) { context_.transport.OnMessage(message); }
 
   /// Does what is due. Called in each turn, between commands.
   ///   may_write  false: clients are paused, and only lookups go on
@@ -60,19 +59,19 @@ class ShardRows {
   bool Step(bool may_write);
   /// Whether something will be due within `span_ms` that no message or disk announces.
   [[nodiscard]] bool IsDue(TimeMs span_ms) const {
-    return !outbox_.idle() || !claims_.idle() || calls_.IsDue(span_ms * 1000);
+    return !outbox_.idle() || !claims_.idle() || !context_.transport.idle() ||
+           context_.calls.IsDue(span_ms * 1000);
   }
   /// The ids of the clients whose commands can go on.
   [[nodiscard]] std::set<uint64_t> TakeWoken() { return std::exchange(context_.woken, {}); }
 
  private:
-  RowContext context_;
-  RowMail mail_{context_};
+  ShardRpc context_;
   RowCalls calls_;
   Outbox outbox_;
   LeavingValues leaving_{context_, calls_};
   ArrivingValues arriving_{context_, leaving_};
-  RowInbox inbox_{context_, mail_, outbox_, arriving_};
+  RowInbox inbox_{context_, outbox_, arriving_};
   UniqueClaims claims_{context_, calls_, outbox_};
   UserLookups lookups_{context_, calls_};
   UuidMaker uuids_;

@@ -55,7 +55,8 @@ Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueV
     const RowName other{name.ns, HolderOf(keys, value.index), value.index.bytes};
     if (other.user.empty() || other.user == name.user) continue;
     const RowKey holder = UserKey(other.ns, other.user);
-    if (!context_.Serves(holder.slot()) || IsClaimed(other)) return false;
+    if (!context_.Serves(holder.slot())) return false;
+    if (IsClaimed(other) && !InjectBug(Bug::kAskerFrees)) return false;
     if (UserRow::At(keys, holder).Has(other.ns, other.rest)) return Taken(value, other.user);
   }
   for (const UniqueValue& value : values) {
@@ -77,13 +78,11 @@ void UniqueClaims::Ask(Lock& lock, RowRequest request, bool pauses_first) {
   auto answered = [this, &lock, request](const RowAnswer& answer) {
     OnAnswer(lock, request, answer);
   };
-  calls_.Begin(
-      ClaimCallOf(lock.user),
-      {.request = std::move(request),
-       .answered = std::move(answered),
-       .home = InjectBug(Bug::kClaimSurvivesMove) ? std::nullopt : std::optional(lock.user.slot()),
-       .until_us = lock.until_us,
-       .pauses_first = pauses_first});
+  calls_.Begin(ClaimCallOf(lock.user), {.request = std::move(request),
+                                        .answered = std::move(answered),
+                                        .home = lock.user.slot(),
+                                        .until_us = lock.until_us,
+                                        .pauses_first = pauses_first});
 }
 
 void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnswer& answer) {
@@ -96,9 +95,6 @@ void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnsw
     case RowAnswer::Verdict::kTaken:
       return Ask(lock, RowRequest::Of(Verb::kLookUp, {name.ns, answer.text, name.rest}));
     case RowAnswer::Verdict::kLacks:  // the holder's home frees the entry
-      if (InjectBug(Bug::kAskerFrees))
-        calls_.Begin("a" + request.other,
-                     {RowRequest::Of(Verb::kRelease, request.name()), [](const RowAnswer&) {}});
       return Ask(lock, RowRequest::Of(Verb::kClaim, name), true);
     case RowAnswer::Verdict::kFull:
       return End(lock, Fail(Code::kNoMemory, ""));

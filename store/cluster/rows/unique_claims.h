@@ -9,8 +9,7 @@
 #include <vector>
 
 #include "store/cluster/rows/outbox.h"
-#include "store/cluster/rows/row_calls.h"
-#include "store/cluster/rows/row_context.h"
+#include "store/cluster/rpc/row_calls.h"
 #include "store/rows/user_row.h"
 
 namespace cloakroom {
@@ -20,7 +19,7 @@ namespace cloakroom {
 /// ids.
 class UniqueClaims {
  public:
-  UniqueClaims(RowContext& context, RowCalls& calls, Outbox& outbox)
+  UniqueClaims(RpcContext& context, RowCalls& calls, Outbox& outbox)
       : context_(context), calls_(calls), outbox_(outbox) {}
 
   /// Whether a command may change a user. If not, it is woken when the lock is free.
@@ -39,7 +38,6 @@ class UniqueClaims {
 
   /// Whether a command has claimed the index entry `name.rest` for the user, or is claiming it.
   [[nodiscard]] bool IsClaimed(const RowName& name) const;
-  [[nodiscard]] bool IsClaiming(uint64_t client) const { return users_.contains(client); }
 
   /// Voids the claims for slots that this shard has lost. Their commands go to the new owner.
   void OnTopologyChanged();
@@ -71,7 +69,7 @@ class UniqueClaims {
   void End(Lock& lock, Result<void> outcome);
   void Unlock(Lock& lock);
 
-  RowContext& context_;
+  RpcContext& context_;
   RowCalls& calls_;
   Outbox& outbox_;
   std::map<std::string, Lock> locks_;         // by the key of the user

@@ -4,8 +4,7 @@
 #include <map>
 #include <optional>
 
-#include "store/cluster/rows/row_calls.h"
-#include "store/cluster/rows/row_context.h"
+#include "store/cluster/rpc/row_calls.h"
 
 namespace cloakroom {
 
@@ -13,7 +12,7 @@ namespace cloakroom {
 /// index.
 class UserLookups {
  public:
-  UserLookups(RowContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
+  UserLookups(RpcContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
 
   /// Asks the home of a user for the row, if that has the value of the index entry `name.rest`.
   ///   returns  kDone, kLacks or kSilent. nullptr: the client is woken, and calls this again
@@ -31,7 +30,7 @@ class UserLookups {
     std::optional<RowAnswer> answer{};
   };
 
-  RowContext& context_;
+  RpcContext& context_;
   RowCalls& calls_;
   std::map<uint64_t, Lookup> lookups_;  // by the id of the client
 };

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "store/cluster/rows/row_message.h"
+#include "store/cluster/rpc/row_message.h"
 #include "store/op/write_batch.h"
 
 namespace cloakroom {

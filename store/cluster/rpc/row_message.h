@@ -6,13 +6,12 @@
 #include <vector>
 
 #include "store/base/result.h"
-#include "store/cluster/rows/value_offer.h"
 #include "store/rows/friendship.h"
 #include "store/rows/row_key.h"
 
 namespace cloakroom {
 
-// What shards say to each other about rows. PROTOCOL.md has the rules and the bytes.
+// Messages about rows and renames. store/cluster/rows/PROTOCOL.md has the rules and the bytes.
 
 /// Names a request among those of its sender.
 struct RowStamp {
@@ -20,6 +19,29 @@ struct RowStamp {
   uint64_t number = 0;   // rises as long as the sender's process runs
 
   friend bool operator==(const RowStamp&, const RowStamp&) = default;
+};
+
+/// A value that RENAME, COPY or SMOVE sends to a key of another shard.
+struct ValueOffer {
+  /// How large `ops` and the two keys may be together: a value of 2 MB, and usual names.
+  static constexpr size_t kBytesMax = 2'010'000;
+
+  enum class Way : uint8_t {
+    kRename = 0,
+    kCopy = 1,
+    kMember = 2,  // the target is a set, and gets one member more
+  };
+  Way way{};
+  bool replaces = false;  // a value at the target gives way
+  bool waits = false;     // it is repeated while the target is locked, instead of being refused
+  uint32_t db = 0;        // of the target
+  std::string key{};      // the target
+  TimeMs now = 0;         // the sender's store time, to which the deadlines in `ops` belong
+  TimeMs wall = 0;        // the sender's wall clock at `now`
+  /// Make the value under any name. kMember: empty if the source lacks the member.
+  std::string ops{};
+
+  friend bool operator==(const ValueOffer&, const ValueOffer&) = default;
 };
 
 struct RowRequest {

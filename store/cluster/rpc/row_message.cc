@@ -1,4 +1,4 @@
-#include "store/cluster/rows/row_message.h"
+#include "store/cluster/rpc/row_message.h"
 
 #include "store/base/coding.h"
 #include "store/op/op_reader.h"
