@@ -31,7 +31,7 @@ dpkg-query -L libc6 | grep -E '/gconv/(gconv-modules|UTF-16.so|CP1252.so|ISO8859
 dpkg-query -L ncurses-base libc-bin | grep -E '/(x/xterm(-256color)?|C.utf8/LC_CTYPE)$' |
   xargs cp -L --parents -t "$root"
 describe ncurses-base
-../redis_compat/install/notices.sh >"$root/usr/share/doc/cloakroom/copyright"
+debian/notices.sh >"$root/usr/share/doc/cloakroom/copyright"
 install -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"  # where OpenSSL looks
 describe ca-certificates

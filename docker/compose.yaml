@@ -101,7 +101,7 @@ services:
     restart: "no"
     image: cloakroom-site
     pull_policy: never
-    build: {context: .., dockerfile: docker/site/Dockerfile}
+    build: {context: .., dockerfile: client/examples/shop/Dockerfile}
     entrypoint: ["python3", "seed.py"]
     command: *nodes
     environment:

@@ -8,7 +8,7 @@
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/command/registry.h"
 #include "store/base/result.h"
-#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/renames/leaving_values.h"
 
 namespace cloakroom {
 

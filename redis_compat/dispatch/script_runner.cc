@@ -9,7 +9,7 @@
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
 #include "store/base/log.h"
-#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/renames/leaving_values.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {

@@ -12,7 +12,7 @@ import sizes
 STATE = ["store/keyspace", "store/collections", "store/sessions", "store/table", "store/op"]
 # What every family of commands uses.
 COMMANDS = ["redis_compat/modules", "redis_compat/acl", "redis_compat/command",
-            "redis_compat/dispatch/dispatcher.h", "redis_compat/dispatch/room.h"]
+            "redis_compat/dispatch/executor.h", "store/cluster/topology/features.h"]
 # Who may include whom. A folder may always include itself and store/base. An entry with a name at
 # its end allows that one file. docs/architecture.md has a picture of this.
 MAY_INCLUDE = {
@@ -50,8 +50,10 @@ MAY_INCLUDE = {
     "store/cluster/logins": [*STATE, "store/types", "store/shard", "store/cluster/slots",
                              "store/cluster/rpc", "store/cluster/failover",
                              "store/cluster/topology", "store/env"],
+    "store/cluster/renames": [*STATE, "store/rows", "store/cluster/rpc", "store/env",
+                              "store/cluster/slots/take_state_op.h"],
     "store/cluster/rows": [*STATE, "store/rows", "store/shard", "store/cluster/topology",
-                           "store/cluster/slots/take_state_op.h", "store/cluster/rpc", "store/env"],
+                           "store/cluster/renames", "store/cluster/rpc", "store/env"],
     "store/merge": [*STATE, "store/cluster/slots", "store/cluster/topology", "store/persistence",
                     "store/image", "store/rdb", "store/wal", "store/types", "store/env"],
     "redis_compat/resp": [],
@@ -61,10 +63,12 @@ MAY_INCLUDE = {
                              "store/replication/replication_status.h",
                              "store/cluster/topology/topology.h", "store/env/network.h"],
     "redis_compat/dispatch": [*STATE, "redis_compat/command", "redis_compat/script",
+                              "store/cluster/renames", "store/cluster/topology/features.h",
                               "store/cluster/rows", "store/shard/shard.h", "store/env/clock.h"],
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
-    "redis_compat/modules": ["redis_compat/command", "redis_compat/dispatch/dispatcher.h"],
+    "redis_compat/modules": ["redis_compat/command"],
     "redis_compat/modules/data": [*COMMANDS, *STATE, "store/types", "store/rdb",
+                                  "store/cluster/renames",
                                   "store/cluster/rows", "store/cluster/logins"],
     "redis_compat/modules/sessions": [*COMMANDS, *STATE, "store/types", "store/cluster/logins",
                                       "store/rows/ids.h"],
@@ -74,6 +78,7 @@ MAY_INCLUDE = {
     "redis_compat/modules/server": [*COMMANDS, *STATE, "redis_compat/modules/data",
                                     "redis_compat/modules/sessions", "redis_compat/script",
                                     "store/image", "store/shard", "store/rows",
+                                    "redis_compat/dispatch/script_runner.h",
                                     "store/cluster/slots/slot_rest.h"],
     "redis_compat/migrate": ["redis_compat/command", "redis_compat/dispatch", "redis_compat/resp",
                              "store/image", "store/rdb", "store/keyspace", "store/op", "store/env",

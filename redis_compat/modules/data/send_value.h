@@ -5,7 +5,7 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/context.h"
 #include "store/base/result.h"
-#include "store/cluster/rows/value_offer.h"
+#include "store/cluster/renames/value_offer.h"
 
 namespace cloakroom {
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <map>
 
-#include "store/cluster/rows/arriving_values.h"
+#include "store/cluster/renames/arriving_values.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/cluster/rpc/row_message.h"

@@ -4,8 +4,8 @@
 #include <optional>
 #include <set>
 
-#include "store/cluster/rows/arriving_values.h"
-#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/renames/arriving_values.h"
+#include "store/cluster/renames/leaving_values.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rows/row_inbox.h"
 #include "store/cluster/rows/unique_claims.h"

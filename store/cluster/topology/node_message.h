@@ -52,7 +52,7 @@ enum class NodeMessageKind : uint8_t {
   kUserAnswer = 22,
   // How much memory a node uses: see store/cluster/failover/memory_survey.h.
   kMemory = 28,
-  // Rows that concern several shards: see store/cluster/rows/row_message.h.
+  // Rows that concern several shards: see store/cluster/rpc/row_message.h.
   kRowRequests = 29,
   kRowAnswers = 30,
   // The texts of scripts: see redis_compat/cluster/script_message.h.

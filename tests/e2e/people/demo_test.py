@@ -27,7 +27,7 @@ class DemoTest(unittest.TestCase):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
         taken = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         self.demo = self.enterContext(subprocess.Popen(
-            [sys.executable, "-B", servers.ROOT / "docker/demo.py",
+            [sys.executable, "-B", servers.ROOT / "client/examples/shop/demo.py",
              *(f"--{name}-port={taken}" for name in ("site", "console", "store"))],
             stdout=subprocess.PIPE, text=True, env={**os.environ, "TMPDIR": self.folder}))
         self.addCleanup(self.demo.terminate)

@@ -16,7 +16,7 @@ import redis
 
 import servers
 
-SITE = servers.ROOT / "docker/site"
+SITE = servers.ROOT / "client/examples/shop"
 sys.path += [str(SITE), str(servers.ROOT / "client/python")]
 
 import shop  # noqa: E402

@@ -11,7 +11,7 @@ import socket
 import sys
 
 # In the repository, the package `cloakroom` needs no installation.
-sys.path.append(str(pathlib.Path(__file__).resolve().parent / "../../client/python"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parent / "../../python"))
 try:
     import cloakroom
     import redis

@@ -1,4 +1,4 @@
-#include "store/cluster/rows/arriving_values.h"
+#include "store/cluster/renames/arriving_values.h"
 
 #include <cstdlib>
 #include <optional>

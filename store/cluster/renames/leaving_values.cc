@@ -1,4 +1,4 @@
-#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/renames/leaving_values.h"
 
 #include <algorithm>
 #include <array>

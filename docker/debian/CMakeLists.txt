@@ -9,8 +9,8 @@ foreach(program cloakroom-server cloakroom-cli)
 endforeach()
 # The pages keep their folders, so that the links between them work.
 set(patterns docs/*.md store/*.md redis_compat/*.md client/*.md bench/*.md docs/*.svg tests/*.md
-    docker/*.md docker/*.yml docker/*.yaml docker/*.json docker/Dockerfile docker/site/*.py
-    docker/site/*.html docker/site/*.css docker/site/*.svg docs/*.png
+    docker/*.md docker/*.yml docker/*.yaml docker/*.json docker/Dockerfile client/examples/shop/*.py
+    client/examples/shop/*.html client/examples/shop/*.css client/examples/shop/*.svg docs/*.png
     docker/chart/*.tpl docker/chart/*.txt)
 list(TRANSFORM patterns PREPEND ${PROJECT_SOURCE_DIR}/)
 file(GLOB_RECURSE pages RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS ${patterns})

@@ -10,7 +10,7 @@
 
 #include "store/base/result.h"
 #include "store/base/slot_set.h"
-#include "store/cluster/rows/value_offer.h"
+#include "store/cluster/renames/value_offer.h"
 #include "store/cluster/rpc/row_calls.h"
 #include "store/env/random.h"
 

@@ -4,7 +4,7 @@ RUN apt-get update \
   && apt-get install -y --no-install-recommends python3-redis python3-flask python3-flaskext.wtf \
     python3-argon2 python3-waitress python3-ua-parser \
   && rm -rf /var/lib/apt/lists/*
-COPY docker/site /site
+COPY client/examples/shop /site
 COPY client/python/cloakroom /site/cloakroom
 WORKDIR /site
 USER nobody

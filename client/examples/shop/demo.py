@@ -15,7 +15,8 @@ import sys
 
 import redis
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+SHOP = pathlib.Path(__file__).resolve().parent
 CLI = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build/release"), "cloakroom-cli")
 HOST = "127.0.0.1"
 NODES = 6
@@ -98,10 +99,10 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                  for name in ("STORE", "SHOP", "SUPPORT", "SITE")}
     redis.Redis(HOST, ports[0]).execute_command("ACL", "SETUSER", "default",
                                                 f">{passwords['STORE_PASSWORD']}")
-    subprocess.run([sys.executable, "-B", ROOT / "docker/site/seed.py", *nodes], check=True,
+    subprocess.run([sys.executable, "-B", SHOP / "seed.py", *nodes], check=True,
                    env={**os.environ, **passwords, "PYTHONPATH": str(ROOT / "client/python")},
                    start_new_session=True)
-    site = programs.start("the site", URL, sys.executable, "-B", ROOT / "docker/site/site.py",
+    site = programs.start("the site", URL, sys.executable, "-B", SHOP / "site.py",
                           "--port", options.site_port if is_free(options.site_port) else 0, *nodes,
                           STORE_USER="shop", STORE_PASSWORD=passwords["SHOP_PASSWORD"])
     listen = f"{HOST}:{options.console_port if is_free(options.console_port) else 0}"

@@ -1,4 +1,4 @@
-#include "store/cluster/rows/value_offer.h"
+#include "store/cluster/renames/value_offer.h"
 
 #include "store/collections/collection_type.h"
 #include "store/collections/element_buffer.h"

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "store/cluster/rows/leaving_values.h"
+#include "store/cluster/renames/leaving_values.h"
 #include "store/cluster/rpc/row_message.h"
 #include "store/cluster/rpc/rpc_context.h"
 #include "store/rows/row_key.h"
