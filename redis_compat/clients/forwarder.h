@@ -24,7 +24,8 @@ class Forwarder {
   /// no reply must come before its own. Otherwise Take decides.
   [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
                                    const KeyRef& first_key) const {
-    constexpr uint64_t kSpecial = kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly;
+    constexpr uint64_t kSpecial =
+        kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly | kDeliversLater;
     const ClientState& client = connection.client;
     const uint32_t slot = first_key.position.slot;
     return held_ != nullptr && !misroutes_ && (spec.flags & kSpecial) == 0 &&

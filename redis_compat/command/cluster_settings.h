@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -30,5 +31,18 @@ inline constexpr ClusterSwitch kRoleMaster{"ROLE", "cluster-role", "master", "tr
 inline constexpr ClusterSwitch kMultiSplit{"MULTI", "cluster-multi", "split", "refuse"};
 /// At `cluster-client-port`, a node reports only the key events of its own shard.
 inline constexpr ClusterSwitch kEventsOwn{"EVENTS", "cluster-events", "own", "all"};
+
+/// See Topology::settings.
+using TopologySettings = std::map<std::string, std::string>;
+
+/// Whether `ns` may have sessions outside the slots of their users. Empty: whether any namespace
+/// may.
+[[nodiscard]] inline bool IsScattered(const TopologySettings& settings, std::string_view ns) {
+  if (settings.empty()) return false;
+  const std::string name = std::string(kScatteredSetting) += ns;
+  const auto first = settings.lower_bound(name);
+  return first != settings.end() &&
+         (ns.empty() ? first->first.starts_with(name) : first->first == name);
+}
 
 }  // namespace cloakroom

@@ -16,6 +16,8 @@
 namespace cloakroom {
 
 struct CommandContext;
+struct Footprint;
+struct FootprintContext;
 struct RowKey;
 
 /// Executes one command: reads the keyspace, fills ctx.batch and writes the reply. If it fails,
@@ -93,7 +95,9 @@ enum CommandFlag : uint64_t {
   // Its two keys may be in two slots, outside of transactions and scripts. It belongs to the shard
   // of the first, which sends the value on.
   kSendsValue = 1ULL << 57,
-  kCallsByHash = 1ULL << 58,  // word 1 is the SHA-1 of a script; goes with kRunsScripts
+  kCallsByHash = 1ULL << 58,     // word 1 is the SHA-1 of a script; goes with kRunsScripts
+  kDeliversLater = 1ULL << 59,   // its change reaches other shards while its reply is held
+  kCountsSessions = 1ULL << 60,  // all shards together must see each session exactly once
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
@@ -188,6 +192,14 @@ struct CommandSpec {
   /// keys. The handler has just filled the batch, and has succeeded if `done`. nullptr: no more
   /// than the handler has written.
   void (*possible_ops)(CommandContext& ctx, Args args, bool done) = nullptr;
+  /// Which commands of other slots it must keep its order with in a pipeline. nullptr: none.
+  Footprint (*footprint)(Args args, const FootprintContext& context) = nullptr;
+
+  [[nodiscard]] constexpr CommandSpec With(decltype(footprint) its_footprint) const {
+    CommandSpec row = *this;
+    row.footprint = its_footprint;
+    return row;
+  }
 };
 
 /// The row of a command that only has subcommands.

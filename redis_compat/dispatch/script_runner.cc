@@ -5,9 +5,11 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
+#include "redis_compat/dispatch/footprint_set.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/renames/leaving_values.h"
 #include "store/sessions/session_space.h"
@@ -18,13 +20,6 @@ namespace {
 constexpr int64_t kBusySliceUs = 5000;       // how long a slow script runs between two pauses
 constexpr int64_t kClusterSliceUs = 20'000;  // the same in a cluster, for one that is not slow yet
 constexpr size_t kRecordCopies = 2;          // the open record, and the log's
-
-/// Whether the text of a script, or one of its words, names a SESSION.* command.
-bool NamesSessions(std::string_view text) {
-  constexpr std::string_view kName = "session.";
-  const auto same = [](char a, char b) { return (a | 0x20) == b || a == b; };
-  return std::search(text.begin(), text.end(), kName.begin(), kName.end(), same) != text.end();
-}
 
 size_t DataBytes(const Keyspace& keys) {
   constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
@@ -273,7 +268,11 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
 std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spec) {
   const Keyspace& keys = std::as_const(parts_.shard).keys();
   const bool has_many = !keys.sessions().OwnsAll();
-  if ((spec.flags & (kAsksAllShards | kHasCursor)) != 0 && (spec.flags & kPubsub) == 0 &&
+  const bool is_scattered = has_many && (spec.flags & kOfUserAnywhere) != 0 &&
+                            IsScattered(parts_.server.cluster->topology()->settings, spec, args) &&
+                            !InjectBug(Bug::kScriptLeavesShardOut);
+  if (((spec.flags & (kAsksAllShards | kHasCursor)) != 0 || is_scattered) &&
+      (spec.flags & kPubsub) == 0 &&
       !(caller_->cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
     if (has_many)
       return Error{Code::kVerbatim,

@@ -50,6 +50,13 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key) {
           slot};
 }
 
+bool IsScattered(const TopologySettings& settings, const CommandSpec& spec, Args words) {
+  if ((spec.flags & kOfUserAnywhere) == 0 || words.size() < 2) return false;
+  return IsScattered(settings, words[1]) ||
+         ((spec.flags & kOfHistory) != 0 &&
+          settings.contains(std::string(kScatteredHistorySetting) += words[1]));
+}
+
 bool SplitsTransactions(const Topology* topology) {
   return kMultiSplit.IsOn(topology) && AllSupport(*topology, Feature::kClusterSettings);
 }

@@ -59,6 +59,10 @@ struct KeyPlace {
 ///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
 [[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key);
 
+/// Whether the command is about one user whose sessions or history may be in any shard.
+[[nodiscard]] bool IsScattered(const TopologySettings& settings, const CommandSpec& spec,
+                               Args words);
+
 /// Whether the shards execute their parts of a transaction: CLUSTER SET MULTI SPLIT has said so,
 /// and each node would take a part. `topology` may be nullptr.
 [[nodiscard]] bool SplitsTransactions(const Topology* topology);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/inject_bug.h"
+
 namespace cloakroom {
 
 PrimaryChannel* ClientRoute::Find(ShardId shard) const {
@@ -21,6 +23,19 @@ PrimaryChannel* ClientRoute::watching() const {
   for (const auto& channel : channels_)
     if (channel->watches()) return channel.get();
   return nullptr;
+}
+
+bool ClientRoute::MayOverlap(const Footprint& footprint) const {
+  return moves_ == context_.router.moves() &&
+         (!in_flight_.ConflictsWith(footprint) || InjectBug(Bug::kPipelineOvertakes));
+}
+
+void ClientRoute::NoteRequest(const Footprint& footprint) {
+  if (order_.idle()) {
+    in_flight_ = {};
+    moves_ = context_.router.moves();
+  }
+  in_flight_.Add(footprint);
 }
 
 bool ClientRoute::BeforeWait(bool is_here) {

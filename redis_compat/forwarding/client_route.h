@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "redis_compat/clients/connection.h"
+#include "redis_compat/dispatch/footprint_set.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/primary_channel.h"
 #include "redis_compat/forwarding/reply_order.h"
@@ -30,9 +31,11 @@ class ClientRoute {
   [[nodiscard]] PrimaryChannel* watching() const;
   [[nodiscard]] ReplyOrder& order() { return order_; }
 
-  /// Notes SlotRouter::moves when a request is sent.
-  void NoteMoves(uint64_t moves) { moves_ = moves; }
-  [[nodiscard]] uint64_t moves() const { return moves_; }
+  /// Whether a request may be sent while earlier ones are in flight. It must not conflict with
+  /// them, nor overtake one that is following its slot to another shard.
+  [[nodiscard]] bool MayOverlap(const Footprint& footprint) const;
+  /// Called before a request is added to a channel.
+  void NoteRequest(const Footprint& footprint);
   /// Notes that the client writes, to whichever shard.
   void NoteWrite() { has_written_ = true; }
   /// Called before WAIT. Has those who will answer it know what the client has lost. If it has
@@ -50,7 +53,8 @@ class ClientRoute {
   Connection& connection_;
   ReplyOrder order_;
   std::vector<std::unique_ptr<PrimaryChannel>> channels_;
-  uint64_t moves_ = 0;
+  FootprintSet in_flight_;    // all requests since the route was last idle
+  uint64_t moves_ = 0;        // SlotRouter::moves at that time
   bool has_written_ = false;  // since the last WAIT
 };
 

@@ -207,7 +207,8 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 /// the reads: a key that this node shows may have changed there before it was watched.
 bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec) const {
   if ((spec.flags & kReadonly) == 0) return false;
-  if ((spec.flags & kAsksHome) != 0 && router_.has_many()) return false;
+  // A replica may not have heard yet that a namespace is scattered.
+  if ((spec.flags & (kAsksHome | kOfUserAnywhere)) != 0 && router_.has_many()) return false;
   if (!connection.client.reads_here && !settings_.replica_reads) return false;
   if (!control_.cluster->has_fresh_copy()) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
@@ -288,17 +289,17 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     if (shard == kNoShard) shard = router_.home();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec))
       return RunHere(connection, &command, false);
-    // A later request must not overtake one that goes after a slot that has moved, or one that
-    // brings the text of its script.
-    if (!is_idle && (route->moves() != router_.moves() ||
-                     MayLackScript(control_.cluster->scripts(), spec, words)))
-      return AwaitReplies(connection);
-    if (is_idle && is_here() && shard == router_.own()) {
+    // A request is in flight until its reply only if it takes a channel, even to this node.
+    if (is_idle && is_here() && shard == router_.own() && (spec.flags & kDeliversLater) == 0) {
       if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
       connection.client.queues_for_primary = false;
       return Verdict::kHere;
     }
-    routes_.Of(connection).NoteMoves(router_.moves());
+    const Footprint footprint = FootprintOf(spec, words, footprint_context());
+    if (!is_idle &&
+        (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, words)))
+      return AwaitReplies(connection);
+    routes_.Of(connection).NoteRequest(footprint);
     return ForwardTo(connection, shard, command, words, to, bytes);
   }
   if (to.ObstacleFor(false) != Obstacle::kNone)
@@ -379,8 +380,14 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
   return waits ? Verdict::kPaused : Verdict::kHere;
 }
 
+FootprintContext Forwarding::footprint_context() const {
+  const bool has_policies = is_here() && router_.HasSlots(router_.own());
+  return {router_.settings(), has_policies ? &dispatcher_.shard().keys().sessions() : nullptr,
+          control_.cluster->scripts()};
+}
+
 TransactionPlan Forwarding::PlanOf(const Connection& connection) const {
-  return {connection.client, router_, settings_.databases,
+  return {connection.client, router_, footprint_context(), settings_.databases,
           [&](const CommandSpec& spec) { return ReadsHere(connection, spec); }};
 }
 
@@ -410,7 +417,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   ClientRoute& route = routes_.Of(connection);
   if (!route.order().idle() || !route.order().Admit(/*alone=*/plan.db() >= 0))
     return AwaitReplies(connection);
-  route.NoteMoves(router_.moves());
+  route.NoteRequest(plan.footprint());
   const bool silent = Count(client, command);
   if (way == Way::kSplit)
     routes_.gatherer().AskByShards(route, client, settings_.databases, silent);

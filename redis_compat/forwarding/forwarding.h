@@ -78,6 +78,7 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec) const;
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
+  [[nodiscard]] FootprintContext footprint_context() const;
   [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;
   [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
   /// Whether this node has begun the command's job. It ends here, whoever owns the slot meanwhile.

@@ -34,7 +34,6 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 }  // namespace
 
 void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
-  route.NoteMoves(router_.moves());
   route.order().Gather(std::make_unique<Gathering>(command.spec->merge, 0, silent));
   std::string bytes;
   for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
@@ -65,7 +64,6 @@ bool Gatherer::IsThere(ShardId shard) {
 }
 
 void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent) {
-  route.NoteMoves(router_.moves());
   auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
@@ -136,7 +134,6 @@ bool Gatherer::SendRound(ClientRoute& route, bool silent) {
   const std::vector<SplitTransaction::Part> parts =
       route.order().split()->NextRound([this](ShardId shard) { return SeemsDead(shard); });
   if (parts.empty()) return false;
-  route.NoteMoves(router_.moves());
   route.order().Gather(std::make_unique<Gathering>(ReplyMerge::kByType, 0, silent));
   for (const SplitTransaction::Part& part : parts) {
     const size_t number = route.order().gathering()->Expect(part.shard);

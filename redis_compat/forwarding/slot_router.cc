@@ -19,14 +19,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   for (const SlotRange& range : newest.slots) with_slots_.insert(range.shard);
   keyless_ = HasSlots(home()) || with_slots_.empty() ? home() : *with_slots_.begin();
   splits_ = SplitsTransactions(&newest);
-  scattered_.clear();
-  scattered_history_.clear();
-  for (const auto& [name, value] : newest.settings) {
-    if (name.starts_with(kScatteredSetting))
-      scattered_.insert(name.substr(kScatteredSetting.size()));
-    if (name.starts_with(kScatteredHistorySetting))
-      scattered_history_.insert(name.substr(kScatteredHistorySetting.size()));
-  }
+  settings_ = newest.settings;
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
   if (owners_number_ == before && friend_slots_ == newest.friend_slots) return false;
   ++moves_;
@@ -37,10 +30,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
 }
 
 KeyPlace SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const {
-  const bool anywhere = (spec.flags & kOfUserAnywhere) != 0 && !scattered_.empty();
-  if (anywhere && words.size() > 1 && scattered_.contains(words[1])) return {Route::Kind::kAll, 0};
-  if ((spec.flags & kOfHistory) != 0 && words.size() > 1 && scattered_history_.contains(words[1]))
-    return {Route::Kind::kAll, 0};
+  if (IsScattered(settings_, spec, words)) return {Route::Kind::kAll, 0};
   return PlaceOf(spec, words, first_key);
 }
 

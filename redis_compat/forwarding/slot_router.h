@@ -4,7 +4,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <set>
 #include <string>
 #include <vector>
@@ -52,6 +51,7 @@ class SlotRouter {
   [[nodiscard]] uint64_t moves() const { return moves_; }
   /// See SplitsTransactions.
   [[nodiscard]] bool splits() const { return splits_; }
+  [[nodiscard]] const TopologySettings& settings() const { return settings_; }
 
   using Route = KeyPlace;
   /// As PlaceOf, but it knows which namespaces have sessions in all shards.
@@ -76,8 +76,7 @@ class SlotRouter {
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
   bool splits_ = false;
-  std::set<std::string, std::less<>> scattered_;          // namespaces: see kScatteredSetting
-  std::set<std::string, std::less<>> scattered_history_;  // see kScatteredHistorySetting
+  TopologySettings settings_;
 };
 
 }  // namespace cloakroom

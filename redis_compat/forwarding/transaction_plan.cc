@@ -1,5 +1,7 @@
 #include "redis_compat/forwarding/transaction_plan.h"
 
+#include <set>
+
 namespace cloakroom {
 
 std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words, uint32_t databases) {
@@ -10,15 +12,23 @@ std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words, uint32_t
 }
 
 TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& router,
-                                 uint32_t databases,
+                                 const FootprintContext& context, uint32_t databases,
                                  FunctionRef<bool(const CommandSpec&)> reads_here)
     : client_(client), router_(router) {
+  std::set<std::string_view> scattered;  // by earlier commands of the queue
   client.queue.ForEach([&](const Command& command, Args words) {
     const CommandSpec& spec = *command.spec;
     if (NeedsPrimary(spec)) {
       if (router.has_many() || !reads_here(spec)) needs_primary_ = true;
       if (!IsRepeatable(spec)) repeatable_ = false;
-      slots_.Add(command, words, router.Find(spec, words, {}));
+      KeyPlace place = router.Find(spec, words, {});
+      if ((spec.flags & kOfUserAnywhere) != 0 &&
+          (scattered.contains("") || scattered.contains(words[1])))
+        place.kind = KeyPlace::Kind::kAll;
+      slots_.Add(command, words, place);
+      const Footprint its = FootprintOf(spec, words, context);
+      if (its.scatters) scattered.insert(*its.scatters);
+      if (its.kinds != 0) uses_sessions_ = true;
     } else if ((spec.flags & kNoScript) != 0) {
       is_mixed_ = true;  // it changes the connection, or administers the node
     } else if (const std::optional<uint32_t> db = SelectedDb(spec, words, databases)) {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "redis_compat/command/client_state.h"
+#include "redis_compat/dispatch/footprint_set.h"
 #include "redis_compat/dispatch/slot_rule.h"
 #include "redis_compat/forwarding/slot_router.h"
 #include "store/base/function_ref.h"
@@ -33,7 +34,8 @@ class TransactionPlan {
   };
 
   /// `reads_here` tells whether this node may answer a command although it is no primary.
-  TransactionPlan(const ClientState& client, const SlotRouter& router, uint32_t databases,
+  TransactionPlan(const ClientState& client, const SlotRouter& router,
+                  const FootprintContext& context, uint32_t databases,
                   FunctionRef<bool(const CommandSpec&)> reads_here);
 
   /// Decides for a client of `port`.
@@ -52,12 +54,16 @@ class TransactionPlan {
   [[nodiscard]] bool repeatable() const { return repeatable_; }
   /// The database that it selects last; -1: none.
   [[nodiscard]] int32_t db() const { return db_; }
+  [[nodiscard]] Footprint footprint() const {
+    return {.conflicts = uses_sessions_ ? uint16_t{Footprint::kSessions} : uint16_t{0}};
+  }
 
  private:
   const ClientState& client_;
   const SlotRouter& router_;
   QueueSlots slots_;
   bool needs_primary_ = false;
+  bool uses_sessions_ = false;
   bool is_mixed_ = false;
   bool repeatable_ = true;
   int32_t db_ = -1;

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
@@ -169,31 +170,44 @@ RowKey FriendsAtHomeOf(Args args) {
 }
 
 constexpr uint64_t kReadsFriends = kReadonly | kNeverMoved;
-constexpr uint64_t kWritesFriends = kWrite | kNeverMoved;
+constexpr uint64_t kWritesFriends = kWrite | kNeverMoved | kDeliversLater;
+
+// Writes of one pair have the same home, and those of different pairs are independent.
+constexpr auto kOfPair = FixedFootprint<Footprint::kFriendWrites>;
+constexpr auto kOfLists = FixedFootprint<Footprint::kFriendReads, Footprint::kFriendWrites>;
+constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint::kFriendWrites>;
 
 constexpr CommandSpec kFriends[] = {
     RowCommand("friend.add", -4, kWritesFriends | kDenyOom | kFast, "friend", 2, FriendsAtHomeOf,
                "Makes two users friends, or has one ask the other",
-               "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd),
+               "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
+        .With(kOfPair),
     RowCommand("friend.remove", 4, kWritesFriends | kFast, "friend", 2, FriendsAtHomeOf,
-               "Ends a friendship or a request", "ns user other", FriendRemove),
+               "Ends a friendship or a request", "ns user other", FriendRemove)
+        .With(kOfPair),
     RowCommand("friend.check", -4, kReadsFriends | kFast, "friend", 2, FriendsOf,
-               "Tells what a user is to others", "ns user other [other ...]", FriendCheck),
+               "Tells what a user is to others", "ns user other [other ...]", FriendCheck)
+        .With(kOfLists),
     RowCommand("friend.list", -3, kReadsFriends, "friend", 2, FriendsOf,
                "Lists a user's friends or requests, newest first",
                "ns user [STATE <FRIENDS | SENT | RECEIVED>] [CURSOR cursor] [COUNT count]",
-               FriendList),
+               FriendList)
+        .With(kOfLists),
     RowCommand("friend.count", 3, kReadsFriends | kFast, "friend", 2, FriendsOf,
-               "Counts a user's friends and requests", "ns user", FriendCount),
+               "Counts a user's friends and requests", "ns user", FriendCount)
+        .With(kOfLists),
     RowCommand("friend.clear", 3, kWritesFriends, "friend", 2, FriendsOf,
                "Ends up to 1000 friendships and requests of a user, and counts the rest", "ns user",
-               FriendClear),
+               FriendClear)
+        .With(kOfAllPairs),
     RowCommand("friend.scan", -2, kReadsFriends | kHasCursor | kFriendSlots, "friend dangerous", 0,
                nullptr, "Lists the users who have friends or requests, some at each call",
-               "ns [CURSOR cursor] [COUNT count]", FriendScan),
+               "ns [CURSOR cursor] [COUNT count]", FriendScan)
+        .With(kOfLists),
     RowCommand("friend.repair", 4, kWritesFriends | kMayGrow, "friend dangerous", 2,
                FriendsAtHomeOf, "Makes the second row of a pair equal to that of its home",
-               "ns user other", FriendRepair),
+               "ns user other", FriendRepair)
+        .With(kOfPair),
 };
 
 }  // namespace

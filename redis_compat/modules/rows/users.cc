@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
@@ -235,6 +236,30 @@ RowKey IndexEntryOf(Args args) {
   return IndexKey(args[1], args[2], args[3]).value_or(std::nullopt).value_or(UserOf(args));
 }
 
+Footprint UserLookupFootprint(Args args, const FootprintContext& /*context*/) {
+  Footprint footprint{.kinds = Footprint::kLookups};
+  footprint.AddName(IndexEntryOf(args).bytes);
+  return footprint;
+}
+
+Footprint UserCreateFootprint(Args args, const FootprintContext& /*context*/) {
+  Footprint footprint{.kinds = Footprint::kClaims, .remote = true};
+  for (size_t i = 5; i + 1 < args.size(); i += 2) {
+    if (!IsUniqueField(args[i])) continue;
+    if (const auto index = IndexKey(args[1], args[i], args[i + 1]).value_or(std::nullopt))
+      footprint.AddName(index->bytes);
+  }
+  return footprint;
+}
+
+// The conflicts of a command that releases or claims unique values which it does not name.
+constexpr uint16_t kAnyValue = Footprint::kClaims | Footprint::kLookups;
+
+Footprint UserSetFootprint(Args args, const FootprintContext& /*context*/) {
+  if (std::ranges::none_of(args.From(3), IsUniqueField)) return {.conflicts = Footprint::kLookups};
+  return {.kinds = Footprint::kClaims, .conflicts = kAnyValue};
+}
+
 /// Hides all words but the first `kShown`. The options begin at word `kOptions`.
 template <size_t kShown, size_t kOptions>
 void RedactUser(std::span<std::string> words) {
@@ -254,35 +279,39 @@ constexpr CommandSpec UserDeleteCommand() {
       RowCommand("user.delete", 3, kWrite | kFast | kOfUserAnywhere | kOfHistory, "user", 2, UserOf,
                  "Deletes a user, and ends all of the user's sessions", "ns user-id", UserDelete);
   spec.merge = ReplyMerge::kSumOfAttempts;
-  return spec;
+  return spec.With(FixedFootprint<Footprint::kLists, kAnyValue>);
 }
 
 constexpr CommandSpec kUsers[] = {
     WithSecrets(RowCommand("user.create", -5, kWrite | kDenyOom | kFast, "user", 2, UserOf,
                            "Creates a user", "ns user-id FIELDS n field value [field value ...]",
-                           UserCreate)),
+                           UserCreate)
+                    .With(UserCreateFootprint)),
     RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user",
                "ns user-id [FIELDS n field [field ...]]", UserGet),
     WithSecrets(RowCommand("user.find", -4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
                            IndexEntryOf, "Reads the user who has a unique value",
-                           "ns field value [FIELDS n field [field ...]]", UserFind),
+                           "ns field value [FIELDS n field [field ...]]", UserFind)
+                    .With(UserLookupFootprint),
                 RedactUser<3, 4>),
     WithSecrets(
         RowCommand("user.id", 4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
-                   IndexEntryOf, "Finds a user, and shows no fields", "ns field value", UserIdOf),
+                   IndexEntryOf, "Finds a user, and shows no fields", "ns field value", UserIdOf)
+            .With(UserLookupFootprint),
         RedactUser<3, 4>),
     WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
                            "Deletes and sets fields of a user",
                            "ns user-id [IFVER version] [DEL n field [field ...]] "
                            "[FIELDS n field value [field value ...]]",
-                           UserSet)),
+                           UserSet)
+                    .With(UserSetFootprint)),
     UserDeleteCommand(),
     RowCommand("user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
                "Lists the users of a namespace, some at each call",
                "ns [CURSOR cursor] [COUNT count] [FIELDS n field [field ...]]", UserScan),
     RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
-               "Writes the index entries of a user's unique values again", "ns user-id",
-               UserRepair),
+               "Writes the index entries of a user's unique values again", "ns user-id", UserRepair)
+        .With(FixedFootprint<Footprint::kClaims, kAnyValue>),
 };
 
 }  // namespace

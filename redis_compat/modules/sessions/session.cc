@@ -37,6 +37,8 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.merge = merge;
   row.redact = RedactSession;
   if (keys.first != 0) row.flags |= kSessionKeys | kNeverMoved;
+  if ((flags & (kOfUserAnywhere | kHasCursor)) != 0)
+    row.footprint = FixedFootprint<Footprint::kLists>;
   return row;
 }
 
@@ -45,7 +47,7 @@ constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags,
                                std::string_view summary, std::string_view syntax, Handler handler) {
   CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler);
   row.token_key = KeyOfToken;
-  return row;
+  return row.With(FixedFootprint<Footprint::kTokens>);
 }
 
 bool FindDestroyed(Args args, std::vector<size_t>& keys) {
@@ -60,7 +62,7 @@ constexpr CommandSpec DestroyRow() {
                              kTokens, "Logs out: ends the sessions of these tokens",
                              "token [token ...] [NS ns]", SessionDestroy);
   row.find_keys = FindDestroyed;
-  return row;
+  return row.With(SessionDestroyFootprint);
 }
 
 /// For the commands that concern all sessions of a namespace. No login needs them.
@@ -83,7 +85,8 @@ constexpr CommandSpec kSession[] = {
                "ns user [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
                "[MAX n <EVICT | REJECT>] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
-               SessionCreate),
+               SessionCreate)
+        .With(SessionCreateFootprint),
     SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys,
                "Creates a session for a visitor who is not logged in",
                "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
@@ -94,7 +97,8 @@ constexpr CommandSpec kSession[] = {
              "ns token user [NX | XX] [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
              "[IFVER version] [META n name value [name value ...]] "
              "[FIELDS n field value [field value ...]]",
-             SessionPut),
+             SessionPut)
+        .With(SessionPutFootprint),
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
              "[MAXAUTHAGE seconds | BRIEF] [NS ns]",
@@ -118,7 +122,8 @@ constexpr CommandSpec kSession[] = {
         "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [NS ns]",
-        SessionRotate),
+        SessionRotate)
+        .With(SessionRotateFootprint),
     DestroyRow(),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
                "Lists a user's sessions, last seen first, without their tokens",

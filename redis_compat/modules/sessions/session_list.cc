@@ -6,6 +6,7 @@
 
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
@@ -39,12 +40,7 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
 bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return false;
-  if (!ctx.keys.sessions().Owns(0)) return false;
-  const auto& settings = cluster->topology()->settings;
-  const std::string name = std::string(kScatteredSetting) += ns;
-  const auto first = settings.lower_bound(name);
-  return first != settings.end() &&
-         (ns.empty() ? first->first.starts_with(name) : first->first == name);
+  return ctx.keys.sessions().Owns(0) && IsScattered(cluster->topology()->settings, ns);
 }
 
 /// Writes a session of a list. The token is never shown.

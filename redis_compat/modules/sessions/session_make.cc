@@ -79,9 +79,7 @@ Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
 Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3,
-                          kOptIdle | kOptAbs | kOptAuthAt | kOptMax | kOptMeta | kOptFields));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kCreateOptions));
   OtherShards others(ctx, options);
   TRY(MintedSession minted,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
@@ -135,11 +133,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.ROTATE token [options] -> the same fields as SESSION.CREATE.
 Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 2,
-                          kOptUser | kOptReauth | kOptAuthAt | kOptGrace | kOptMax | kOptNs |
-                              kOptTo | kOptIfVer | kOptIdle | kOptAbs | kOptDel | kOptMeta |
-                              kOptFields));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kRotateOptions));
   RotateRequest request;
   if (options.has(kOptTo)) {
     TRY_VOID(CheckOwnToken("TO", options.token));

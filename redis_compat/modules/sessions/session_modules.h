@@ -2,7 +2,9 @@
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/context.h"
+#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -10,6 +12,10 @@ namespace cloakroom {
 /// The handlers of SESSION.*; session.cc has their table.
 
 // session_make.cc: commands that create sessions or tokens
+inline constexpr uint64_t kCreateOptions =
+    kOptIdle | kOptAbs | kOptAuthAt | kOptMax | kOptMeta | kOptFields;
+inline constexpr uint64_t kRotateOptions =
+    kCreateOptions | kOptUser | kOptReauth | kOptGrace | kOptNs | kOptTo | kOptIfVer | kOptDel;
 Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply);
@@ -34,5 +40,11 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
 // session_ended.cc: commands on the history
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
+
+// session_footprints.cc: see CommandSpec::footprint
+Footprint SessionCreateFootprint(Args args, const FootprintContext& context);
+Footprint SessionPutFootprint(Args args, const FootprintContext& context);
+Footprint SessionRotateFootprint(Args args, const FootprintContext& context);
+Footprint SessionDestroyFootprint(Args args, const FootprintContext& context);
 
 }  // namespace cloakroom

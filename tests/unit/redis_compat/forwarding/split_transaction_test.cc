@@ -55,7 +55,8 @@ class SplitTransactionTest : public testing::Test {
     split = std::make_unique<SplitTransaction>(client.queue, 0, 16, router);
   }
   TransactionPlan::Decision Decide(ShardId watching = kNoShard) const {
-    return TransactionPlan(client, router, 16, [](const CommandSpec&) { return false; })
+    return TransactionPlan(client, router, {router.settings()}, 16,
+                           [](const CommandSpec&) { return false; })
         .Decide(watching, false);
   }
 
