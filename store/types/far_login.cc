@@ -1,9 +1,9 @@
 #include "store/types/far_login.h"
 
 #include <algorithm>
+#include <set>
 #include <vector>
 
-#include <set>
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/types/logout_quota.h"
@@ -23,6 +23,11 @@ constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // a command has reached all sha
 SessionKey InSlot(SessionKey key, uint16_t slot) {
   StoreInt(key.bytes.data(), slot);
   return key;
+}
+
+SessionKey ReceiptOf(SessionKey ticket) {
+  ticket.bytes.back() = static_cast<char>(~ticket.bytes.back());
+  return ticket;
 }
 
 /// The token that the session has had before its present one.
@@ -128,11 +133,12 @@ void EndLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeMs
   SessionSpace::Placed session;
   const bool said = space.PlaceOf(leaving.parked, now, ~SlotSet(), session);
   if (!said || session.op.form != Form::kSession) return;
+  const TimeMs tombstone_ms = space.PolicyOf(space.FindNamespace(session.op.ns)).tombstone_ms;
   for (const PlacedToken& token : session.op.tokens) {
     SessionPlaceOp op;
     op.key = token.key;
     op.form = Form::kSpent;
-    op.until = now + std::max(session.op.idle_ms, token.nonce.ends_ms());
+    op.until = now + std::max(session.op.idle_ms + tombstone_ms, token.nonce.ends_ms());
     op.spent = token;
     op.spent.key = leaving.next;
     Add(batch, op);
@@ -151,6 +157,11 @@ void UndoLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeM
   session.op.key = leaving.before;
   Add(batch, SessionPlaceOp{.key = leaving.parked});
   Add(batch, session.op);
+}
+
+AckLevel CrossShardLevel(const SessionSpace& space, std::string_view ns, bool moves_user) {
+  const bool syncs = moves_user || space.PolicyOf(space.FindNamespace(ns)).ack == PolicyAck::kDisk;
+  return syncs ? AckLevel::kSafe : AckLevel::kReplicas;
 }
 
 bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session, TimeMs now) {
@@ -173,7 +184,8 @@ Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
     minted.abs = found.view.abs();
     return minted;
   }
-  if (found.state != SessionSpace::TokenState::kUnknown) return NoSession();
+  if (found.state != SessionSpace::TokenState::kUnknown || HasReceipt(space, described.key, now))
+    return NoSession();
   const Namespace* const ns = space.FindNamespace(described.ns);
   const SessionPolicy& policy = space.PolicyOf(ns);
   PlacedToken ticket{.key = described.key, .nonce = {}, .grace_until = 0, .rotated_at = now};
@@ -213,7 +225,26 @@ Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   minted.deadline = std::min(now + op.idle_ms, minted.abs);
   Add(batch, op);
   if (merges) Add(batch, merge);
+  if (request.to) {
+    // The other shard could revive a user's session for as long as its parked copy lives.
+    const TimeMs parked_ms = described.user.empty() ? 0 : described.idle_ms;
+    Add(batch, SessionPlaceOp{.key = ReceiptOf(described.key),
+                              .form = Form::kEnded,
+                              .until = now + parked_ms + kRefusedMs});
+  }
   return minted;
+}
+
+bool HasReceipt(const SessionSpace& space, const SessionKey& ticket, TimeMs now) {
+  return space.Find(ReceiptOf(ticket), now).state == SessionSpace::TokenState::kEnded;
+}
+
+bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs now) {
+  const SessionSpace::Found found = space.Find(ticket, now);
+  return HasReceipt(space, ticket, now) &&
+         (found.entry == nullptr || !found.nonce.Names(found.key) || found.view.logged_out != 0 ||
+          SessionTable::LastUse(*found.entry, found.view, now) >
+              space.SpentAt(ticket, now)->rotated_at);
 }
 
 void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now,
@@ -222,6 +253,7 @@ void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now
   if (found.entry != nullptr && found.nonce.chosen()) {
     // Only the ticket is refused from now on. The chosen token may be tried again.
     Add(batch, SessionPlaceOp{.key = found.key, .until = now + kRefusedMs});
+    Add(batch, SessionPlaceOp{.key = ReceiptOf(next)});
   } else if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
     const TimeMs tombstone_ms = space.PolicyOf(&space.NamespaceOf(found.view)).tombstone_ms;
     Add(batch,

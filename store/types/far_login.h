@@ -7,6 +7,7 @@
 
 #include "store/base/result.h"
 #include "store/env/random.h"
+#include "store/op/ack_level.h"
 #include "store/op/write_batch.h"
 #include "store/sessions/session_space.h"
 #include "store/types/session.h"
@@ -22,7 +23,8 @@ namespace cloakroom {
 // A session whose new token a client has chosen goes the same way, with or without a user. That
 // token may be in use, and may be tried again. So the shards do not speak of it but of a ticket, a
 // random key in its slot. The session arrives under the chosen token, with the ticket as a spent
-// one.
+// one. A receipt, which is a tombstone at a key derived from the ticket, outlives that session. So
+// a session that has ended under its new token is not mistaken for one that never arrived.
 
 /// A session that waits, and the keys it has had and will have.
 struct LeavingSession {
@@ -56,6 +58,12 @@ void EndLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeMs
 void UndoLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeMs now,
                  WriteBatch& batch);
 
+/// How durable a change to a session must be before another shard acts on it.
+///   moves_user  the session of a user changes shards. It may be of any age, so a power loss in one
+///               of the two shards must neither lose nor duplicate it
+[[nodiscard]] AckLevel CrossShardLevel(const SessionSpace& space, std::string_view ns,
+                                       bool moves_user);
+
 /// What the other shard is told besides the session.
 struct ArrivalRequest {
   std::string_view user;  // empty: the session keeps its own, or stays a visitor's
@@ -77,6 +85,10 @@ struct ArrivalRequest {
                                                const SessionPlaceOp& described,
                                                const ArrivalRequest& request, TimeMs now,
                                                WriteBatch& batch);
+/// Whether a session has arrived with this ticket, and was not refused afterwards.
+[[nodiscard]] bool HasReceipt(const SessionSpace& space, const SessionKey& ticket, TimeMs now);
+/// Whether that session was used, renewed or ended since. Undoing its arrival would lose that.
+[[nodiscard]] bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs now);
 /// Ends a session that has arrived, or refuses its token in case it arrives late.
 void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now,
                    WriteBatch& batch);

@@ -5,6 +5,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
+#include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
@@ -21,9 +22,21 @@ std::string LoginCallOf(uint64_t job) { return 'l' + std::to_string(job); }
 
 }  // namespace
 
+CrossShardLogins::CrossShardLogins(ShardRpc& rpc, Random& random, Events events)
+    : rpc_(rpc), random_(random), events_(std::move(events)) {
+  rpc.transport.SetHandler(NodeMessageKind::kLoginAnswer, [&rpc](const auto& message) {
+    // An earlier process of this node may have used the number of a call, but not in this epoch.
+    const Result<LoginAnswer> answer = DecodeLoginAnswer(message.payload);
+    if (answer && answer->epoch == rpc.epoch)
+      rpc.calls.OnReply(NodeMessageKind::kLogin, answer->number, message.payload);
+    return true;
+  });
+}
+
 void CrossShardLogins::Begin(const SlotSet& slots) {
   unsearched_ |= slots;
   cursor_ = 0;
+  transits_.NoteAll();
 }
 
 void CrossShardLogins::Stop() {
@@ -78,7 +91,9 @@ CrossShardLogins::Job& CrossShardLogins::AddJob(Stage stage, Request request) {
 }
 
 uint64_t CrossShardLogins::Start(Request request) {
-  return AddJob(Stage::kNew, std::move(request)).number;
+  Job& job = AddJob(Stage::kNew, std::move(request));
+  job.owner = rpc_.sessions().Find(KeyOfToken(job.request.token), shard_.now()).view.user;
+  return job.number;
 }
 
 uint64_t CrossShardLogins::Repeat(Request request, const SessionKey& next) {
@@ -191,7 +206,9 @@ bool CrossShardLogins::Step() {
          [&job](const LoginAnswer& /*answer*/) { job.stage = Stage::kOver; });
   }
   for (auto& [number, job] : jobs_)
-    if (job.stage == Stage::kNew && rpc_.Serves(job.slot()) && rpc_.MayLog()) Park(job);
+    if (job.stage == Stage::kNew && rpc_.Serves(job.slot()) && rpc_.MayLog() &&
+        !transits_.IsDelayed(job.request.ns, job.user()))
+      Park(job);
   if (!jobs_.empty() || !ended_.empty()) PutAway();
   return cursor_.has_value();
 }
@@ -223,7 +240,7 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
       {.slot = message.next.slot(),
        .kind = NodeMessageKind::kLogin,
        .payload = payload,
-       .send_after = waits ? AckLevel::kReplicas : AckLevel::kMemory,
+       .send_after = waits ? LevelOf(job) : AckLevel::kMemory,
        .on_reply = on_reply,
        .home = job.stage == Stage::kAsks ? std::nullopt : std::optional(job.slot()),
        .until_us = job.stage == Stage::kRefuses ? std::nullopt : std::optional(job.until_us),
@@ -244,6 +261,15 @@ void CrossShardLogins::Park(Job& job) {
   const ShownToken token = job.request.token;
   if (Result<void> fits = CheckSize(token.key, job.request.merge.size()); !fits)
     return Finish(job, tl::unexpected(std::move(fits).error()));
+  // A command may have changed the session's user, or revoked the login, since the job began.
+  const SessionSpace& sessions = rpc_.sessions();
+  if (const auto found = sessions.Find(token.key, shard_.now());
+      found.entry != nullptr && found.view.user != job.owner)
+    return Finish(job, TryAgain("the session's user has changed"));
+  const Result<TimeMs> checked = CheckAuthAt(sessions, sessions.FindNamespace(job.request.ns),
+                                             job.user(), job.request.auth_at, 0, shard_.now());
+  if (!checked && !InjectBug(Bug::kLoginOutlivesRevocation))
+    return Finish(job, tl::unexpected(checked.error()));
   ShownToken shown(token.text, token.key);
   shown.ns = job.request.ns;
   RotateRequest request;
@@ -261,7 +287,7 @@ void CrossShardLogins::Park(Job& job) {
   }
   request.login_key = job.request.login_key;
   Result<LeavingSession> leaving =
-      BeginLeaving(rpc_.sessions(), shown, request, shard_.now(), random_, job.new_token, batch_);
+      BeginLeaving(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
   shard_.Commit(batch_);
   if (!leaving) return Finish(job, tl::unexpected(std::move(leaving).error()));
   job.leaving = *leaving;
@@ -302,53 +328,93 @@ MintedSession CrossShardLogins::MintedOf(const LoginAnswer& answer,
 }
 
 void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
-  if (answer.refusal) {
-    Settle(job, tl::unexpected(*answer.refusal));
-    return Undo(job);
-  }
   if (answer.state == LoginAnswer::State::kMade)
-    EndLeaving(rpc_.sessions(), job.leaving, shard_.now(), batch_);
-  if (batch_.empty()) {
-    Settle(job, Fail(Code::kNoSession, "the session has ended"));
-    return Refuse(job);
-  }
+    return Complete(job, MintedOf(answer, job.new_token));
+  // NOSESSION may answer a retry, after the session has arrived and ended.
+  if (!answer.refusal || answer.refusal->code == Code::kNoSession) return Refuse(job);
+  Settle(job, tl::unexpected(*answer.refusal));
+  Undo(job);
+}
+
+/// Removes the parked session, because the other shard has taken it for good.
+void CrossShardLogins::Complete(Job& job, const Result<MintedSession>& outcome) {
+  DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
+  EndLeaving(rpc_.sessions(), job.leaving, shard_.now(), batch_);
+  if (batch_.empty()) return Refuse(job);  // it has ended here
   shard_.Commit(batch_);
+  transits_.Note(job.request.ns, job.user());
   job.stage = Stage::kEnding;
-  const MintedSession minted = MintedOf(answer, job.new_token);
-  rpc_.transport.After(AckLevel::kReplicas, [this, number = job.number, minted] {
-    if (const auto found = jobs_.find(number); found != jobs_.end()) Finish(found->second, minted);
+  rpc_.transport.After(LevelOf(job), [this, number = job.number, outcome] {
+    if (const auto found = jobs_.find(number); found != jobs_.end()) Finish(found->second, outcome);
   });
 }
 
-/// Has the other shard refuse the session for good, and then undoes the login.
+/// Has the other shard refuse the session for good, and then undoes the login. If the session lives
+/// here, that shard may instead declare its arrival final.
 void CrossShardLogins::Refuse(Job& job) {
+  using Verb = LoginMessage::Verb;
+  Settle(job, Fail(Code::kNoSession, "the session has ended"));
   job.stage = Stage::kRefuses;
-  Call(job, {.verb = LoginMessage::Verb::kRefuse, .next = job.leaving.next},
-       [this, &job](const LoginAnswer& /*answer*/) { Undo(job); });
+  const bool may_stay = rpc_.sessions().FindLive(job.leaving.parked, shard_.now()) != nullptr &&
+                        AllSupport(rpc_.peers.topology(), Feature::kSessionTransits);
+  Call(job, {.verb = may_stay ? Verb::kWithdraw : Verb::kRefuse, .next = job.leaving.next},
+       [this, &job](const LoginAnswer& answer) {
+         answer.state == LoginAnswer::State::kFinal ? Complete(job, NoSession()) : Undo(job);
+       });
 }
 
 /// Makes the old token valid again.
 void CrossShardLogins::Undo(Job& job) {
+  DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
+  transits_.Note(job.request.ns, job.user());
   UndoLeaving(rpc_.sessions(), job.leaving, shard_.now(), batch_);
   shard_.replica_acks().Await(shard_.Commit(batch_));
   job.stage = Stage::kOver;
 }
 
-/// Looks for sessions that wait, and whose jobs are lost. Only the node that has begun a job can
-/// compute the new token, so these sessions stay here.
-void CrossShardLogins::Search() {
+bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user) {
   const SessionSpace& sessions = rpc_.sessions();
-  cursor_ = sessions.ScanSlots(unsearched_, *cursor_, [&](const SessionKey& key) {
-    const SessionSpace::Found found = sessions.Find(key, shard_.now());
-    if (found.entry == nullptr || found.key != key || !sessions.Owns(key.slot())) return;
-    const auto is_its = [&key](const auto& each) {
-      return each.second.stage != Stage::kOver && each.second.leaving.parked == key;
-    };
-    if (!IsLeaving(sessions, found, shard_.now()) || std::ranges::any_of(jobs_, is_its)) return;
-    Job& job = AddJob(Stage::kRefuses, {});
-    job.leaving = LeavingOf(sessions, found, shard_.now());
-    Refuse(job);
+  if (const Namespace* const found =
+          cursor_ && !user.empty() ? sessions.FindNamespace(ns) : nullptr)
+    for (const auto& each :
+         sessions.users().Oldest(*found, user, shard_.now(), nullptr, UINT32_MAX))
+      IsParked(each.key);
+  return std::ranges::any_of(jobs_, [&](const auto& each) {
+    const Job& job = each.second;
+    return job.is_parked() && (ns.empty() || job.request.ns == ns) &&
+           (user.empty() || job.user() == user);
   });
+}
+
+bool CrossShardLogins::IsAboutToLogIn(std::string_view ns, std::string_view user) const {
+  return std::ranges::any_of(jobs_, [&](const auto& each) {
+    const Job& job = each.second;
+    return job.stage == Stage::kNew && job.owner.empty() && job.request.ns == ns &&
+           job.user() == user;
+  });
+}
+
+// Only the node that has begun a job can compute the new token, so a lost job is withdrawn.
+bool CrossShardLogins::IsParked(const SessionKey& token) {
+  const SessionSpace& sessions = rpc_.sessions();
+  const SessionSpace::Found found = sessions.Find(token, shard_.now());
+  if (!cloakroom::IsLeaving(sessions, found, shard_.now()) || !rpc_.Owns(found.key.slot()))
+    return false;
+  const auto is_its = [&found](const auto& each) {
+    return each.second.is_parked() && each.second.leaving.parked == found.key;
+  };
+  if (!cursor_ || std::ranges::any_of(jobs_, is_its)) return true;
+  Job& job = AddJob(Stage::kRefuses, {.ns = sessions.NamespaceOf(found.view).name});
+  job.owner = found.view.user;
+  job.leaving = LeavingOf(sessions, found, shard_.now());
+  Refuse(job);
+  return true;
+}
+
+/// Looks for parked sessions whose jobs are lost.
+void CrossShardLogins::Search() {
+  cursor_ = rpc_.sessions().ScanSlots(unsearched_, *cursor_,
+                                      [this](const SessionKey& key) { IsParked(key); });
   if (cursor_ != 0) return;
   cursor_.reset();
   unsearched_.reset();

@@ -14,6 +14,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/slot_set.h"
 #include "store/cluster/logins/login_message.h"
+#include "store/cluster/logins/session_transits.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/env/random.h"
 #include "store/types/far_login.h"
@@ -48,8 +49,7 @@ class CrossShardLogins {
     std::function<bool(std::string_view ns)> admit;
   };
 
-  CrossShardLogins(ShardRpc& rpc, Random& random, Events events)
-      : rpc_(rpc), random_(random), events_(std::move(events)) {}
+  CrossShardLogins(ShardRpc& rpc, Random& random, Events events);
 
   /// This node has become the primary, or the shard has got slots. Jobs of other nodes
   /// may have been left, so this looks for their sessions in `slots`.
@@ -94,6 +94,17 @@ class CrossShardLogins {
   ///   errors  those of RotateSession
   [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number, uint64_t client);
 
+  // Sessions in transit. Empty names match all, as in SessionTransits.
+
+  [[nodiscard]] SessionTransits& transits() { return transits_; }
+  /// Whether a session is parked here that the user has or is logging in with. Another shard may
+  /// have it too, so whatever counts or ends sessions must wait.
+  [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user);
+  /// Whether a token leads to a parked session. Starts to resolve one that another node has left.
+  bool IsParked(const SessionKey& token);
+  /// Whether a visitor's login has passed the user's cap, and is not parked yet.
+  [[nodiscard]] bool IsAboutToLogIn(std::string_view ns, std::string_view user) const;
+
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   returns  whether there is more to do at once
   bool Step();
@@ -117,11 +128,16 @@ class CrossShardLogins {
     Stage stage = Stage::kNew;
     Request request;
     int64_t until_us = 0;
+    std::string owner{};  // the session's user before the job; empty for a visitor
     std::string new_token{};
     LeavingSession leaving{};
     std::set<uint64_t> waiters{};  // clients
     std::optional<Result<MintedSession>> outcome{};
 
+    [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
+    [[nodiscard]] bool is_parked() const {
+      return stage == Stage::kArrives || stage == Stage::kRefuses;
+    }
     /// The slot that the session leaves.
     [[nodiscard]] uint32_t slot() const {
       return stage == Stage::kNew ? SlotOf(request.token) : leaving.parked.slot();
@@ -145,7 +161,11 @@ class CrossShardLogins {
   void Park(Job& job);
   [[nodiscard]] std::string EncodeArrival(const Job& job, LoginMessage message) const;
   void OnArrived(Job& job, const LoginAnswer& answer);
+  void Complete(Job& job, const Result<MintedSession>& outcome);
   void Refuse(Job& job);
+  [[nodiscard]] AckLevel LevelOf(const Job& job) const {
+    return CrossShardLevel(rpc_.sessions(), job.request.ns, !job.owner.empty());
+  }
   [[nodiscard]] MintedSession MintedOf(const LoginAnswer& answer, const std::string& token) const;
   void Settle(Job& job, Result<MintedSession> outcome);
   void Finish(Job& job, Result<MintedSession> outcome);
@@ -156,6 +176,7 @@ class CrossShardLogins {
   Shard& shard_ = rpc_.shard;
   Random& random_;
   const Events events_;
+  SessionTransits transits_{rpc_.clock};
   std::map<uint64_t, Job> jobs_;  // under way
   std::map<uint64_t, Ended> ended_;
   std::unordered_map<std::string, uint64_t> succeeded_;  // their numbers, by name

@@ -22,29 +22,39 @@ FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& messa
 
 }  // namespace
 
+LoginArrivals::LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins) : rpc_(rpc), logins_(logins) {
+  rpc.transport.SetHandler(NodeMessageKind::kLogin, [this](const auto& message) {
+    return rpc_.epoch != 0 && Handle(message);
+  });
+}
+
 bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   Result<LoginMessage> message = DecodeLoginMessage(asked.payload);
   if (!message) return true;
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
   batch_.Clear();
+  level_ = message->verb == LoginMessage::Verb::kReuse ? AckLevel::kReplicas : AckLevel::kSafe;
   const auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
   if (!answer) return false;
   shard_.Commit(batch_);
-  rpc_.transport.Send(asked.from, NodeMessageKind::kLoginAnswer, Encode(*answer),
-                      AckLevel::kReplicas);
+  rpc_.transport.Send(asked.from, NodeMessageKind::kLoginAnswer, Encode(*answer), level_);
   return true;
 }
 
 std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool is_full) {
   const SessionSpace& sessions = rpc_.sessions();
   LoginAnswer answer{message.epoch, message.number, LoginAnswer::State::kRefused};
-  if (message.verb == LoginMessage::Verb::kRefuse) {
+  const bool withdraws = message.verb == LoginMessage::Verb::kWithdraw;
+  if (withdraws && IsArrivalFinal(sessions, message.next, shard_.now())) {
+    answer.state = LoginAnswer::State::kFinal;
+  } else if (withdraws || message.verb == LoginMessage::Verb::kRefuse) {
     if (!InjectBug(Bug::kForgetsRefusedLogin))
       RefuseArrival(sessions, message.next, shard_.now(), batch_);
   } else if (message.verb == LoginMessage::Verb::kReuse) {
     const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
     if (found.entry == nullptr) return answer;
+    if (rpc_.Owns(found.key.slot()) && !rpc_.Serves(found.key.slot())) return std::nullopt;
     const Namespace& ns = sessions.NamespaceOf(found.view);
     sessions.CountReuse(ns);
     if (sessions.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
@@ -53,7 +63,8 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
     if (!End(message, answer)) return std::nullopt;
   } else {
     const bool arrives = message.verb == LoginMessage::Verb::kArrive;
-    const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr;
+    const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr &&
+                        !HasReceipt(sessions, message.next, shard_.now());
     Result<MintedSession> made = Fail(Code::kNoMemory, "");
     if (!arrives) {
       made = Repeat(message);
@@ -86,7 +97,7 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
     answer.heir = heir;
   } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
              found.entry != nullptr) {
-    if (!rpc_.Serves(found.key.slot())) return false;
+    if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
     const ShownToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
   }
@@ -117,8 +128,10 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, words))))
     return Fail(Code::kUnavailable, "malformed message from shard {}", message.from);
   const std::string_view user = described.user.empty() ? message.user : described.user;
-  if (!user.empty() && SlotOf(user) != message.next.slot() && !admit_(described.ns))
+  if (!user.empty() && SlotOf(user) != message.next.slot() && !logins_.Admit(described.ns))
     return std::nullopt;
+  level_ = CrossShardLevel(rpc_.sessions(), described.ns, !described.user.empty());
+  logins_.transits().Note(described.ns, user);
   const TimeMs shift = shard_.now() - message.now;
   ShiftTimes(described, shift);
   described.tokens = {};

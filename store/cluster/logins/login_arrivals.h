@@ -1,10 +1,8 @@
 #pragma once
 
-#include <functional>
 #include <optional>
-#include <string_view>
-#include <utility>
 
+#include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/login_message.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/op/session_place_op.h"
@@ -14,15 +12,10 @@ namespace cloakroom {
 /// Takes the sessions of visitors who have logged in at another shard as users of this one.
 class LoginArrivals {
  public:
-  using Admit = std::function<bool(std::string_view ns)>;
-
-  ///   admit  see ScatteredNamespaces::Admit
-  LoginArrivals(ShardRpc& rpc, Admit admit) : rpc_(rpc), admit_(std::move(admit)) {}
-
-  /// The RpcTransport::Handler for messages of the kind kLogin.
-  [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
+  LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins);
 
  private:
+  [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
   [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
   /// No value: the session cannot be taken yet.
   [[nodiscard]] std::optional<Result<MintedSession>> Arrive(const LoginMessage& message);
@@ -32,8 +25,10 @@ class LoginArrivals {
 
   ShardRpc& rpc_;
   Shard& shard_ = rpc_.shard;
-  const Admit admit_;
+  CrossShardLogins& logins_;
+  // The changes for the current message, and the level that its answer waits for.
   WriteBatch batch_;
+  AckLevel level_{};
 };
 
 }  // namespace cloakroom

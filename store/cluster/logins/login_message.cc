@@ -79,6 +79,7 @@ std::string Encode(const LoginAnswer& answer) {
   std::string out(1, static_cast<char>(answer.state));
   AppendVarint(out, answer.epoch);
   AppendVarint(out, answer.number);
+  if (answer.state == LoginAnswer::State::kFinal) return out;
   if (answer.state == LoginAnswer::State::kRefused) {
     AppendVarint(out, answer.refusal ? NumberOf(answer.refusal->code) : 0);
     if (answer.refusal) AppendSized(out, answer.refusal->message);
@@ -106,7 +107,7 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   message.epoch = in.Varint();
   message.number = in.Varint();
   const std::string_view next = in.Bytes(SessionKey::kBytes);
-  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 5)
+  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 6)
     return Fail(Code::kDamaged, "a malformed message about a login");
   message.verb = static_cast<LoginMessage::Verb>(verb[0]);
   message.from = static_cast<ShardId>(from);
@@ -171,6 +172,8 @@ Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes) {
     answer.asked = ReadKey(in);
     answer.has_ended = in.Varint() != 0;
     if (in.left() > 0) answer.heir = ReadKey(in);
+  } else if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kFinal)) {
+    answer.state = LoginAnswer::State::kFinal;
   } else {
     in.Fail();
   }

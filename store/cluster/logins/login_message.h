@@ -25,6 +25,8 @@ struct LoginMessage {
     // With Feature::kSessionStores.
     kEnd = 4,     // a DESTROY has named a token whose heir is `next`: see HeirOf
     kRepeat = 5,  // tell of the session, if `next` has been rotated to `to`
+    // With Feature::kSessionTransits.
+    kWithdraw = 6,  // kRefuse, unless IsArrivalFinal
   };
   Verb verb{};
   ShardId from = kNoShard;
@@ -59,6 +61,7 @@ struct LoginAnswer {
     kMade = 1,     // the session is there, and no failover can lose it
     kRefused = 2,  // it is not there, and will never be
     kEnded = 3,    // the answer to kEnd
+    kFinal = 4,    // kWithdraw has come too late
   };
   uint64_t epoch = 0;   // as in LoginMessage
   uint64_t number = 0;  // as in LoginMessage

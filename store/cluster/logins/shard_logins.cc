@@ -15,28 +15,7 @@ ShardLogins::ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member,
       scattered_(rpc.clock, rpc.shard),
       cross_shard_(rpc, random,
                    {.wound_down = [this] { member_.Consider(); },
-                    .admit = [this](std::string_view ns) { return Admit(ns); }}),
-      arrivals_(rpc, [this](std::string_view ns) { return Admit(ns); }) {
-  rpc.transport.SetHandler(NodeMessageKind::kLogin, [this](const auto& message) {
-    return rpc_.epoch != 0 && arrivals_.Handle(message);
-  });
-  rpc.transport.SetHandler(NodeMessageKind::kUser, [this](const auto& message) {
-    return rpc_.epoch != 0 && answers_.Handle(message);
-  });
-  // An earlier process of this node may have used the number of a call, but not in this epoch.
-  rpc.transport.SetHandler(NodeMessageKind::kLoginAnswer, [&rpc](const auto& message) {
-    const Result<LoginAnswer> answer = DecodeLoginAnswer(message.payload);
-    if (answer && answer->epoch == rpc.epoch)
-      rpc.calls.OnReply(NodeMessageKind::kLogin, answer->number, message.payload);
-    return true;
-  });
-  rpc.transport.SetHandler(NodeMessageKind::kUserAnswer, [&rpc](const auto& message) {
-    const Result<UserAnswer> answer = DecodeUserAnswer(message.payload);
-    if (answer && answer->epoch == rpc.epoch)
-      rpc.calls.OnReply(NodeMessageKind::kUser, answer->round, message.payload);
-    return true;
-  });
-}
+                    .admit = [this](std::string_view ns) { return Admit(ns); }}) {}
 
 void ShardLogins::OnTopologyChanged() {
   const Topology* const newest = member_.topology();

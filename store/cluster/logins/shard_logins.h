@@ -45,9 +45,9 @@ class ShardLogins {
   const SlotMoves& moves_;
   ScatteredNamespaces scattered_;
   CrossShardLogins cross_shard_;
-  LoginArrivals arrivals_;
+  LoginArrivals arrivals_{rpc_, cross_shard_};
   UserChecks checks_{rpc_};
-  UserAnswers answers_{rpc_};
+  UserAnswers answers_{rpc_, cross_shard_, checks_};
   bool all_answer_ = false;
   SlotSet searched_;  // where cross_shard_ has looked for sessions that wait
 };

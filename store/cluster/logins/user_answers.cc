@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/inject_bug.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
@@ -13,6 +14,13 @@ constexpr int64_t kBetweenUs = 2000;
 
 }  // namespace
 
+UserAnswers::UserAnswers(ShardRpc& rpc, CrossShardLogins& logins, UserChecks& checks)
+    : rpc_(rpc), logins_(logins), checks_(checks) {
+  rpc.transport.SetHandler(NodeMessageKind::kUser, [this](const auto& message) {
+    return rpc_.epoch != 0 && Handle(message);
+  });
+}
+
 void UserAnswers::Step() {
   for (auto at = locks_.begin(); at != locks_.end();)
     at = StepLock(at->second) ? std::next(at) : locks_.erase(at);
@@ -23,11 +31,10 @@ bool UserAnswers::Handle(const RpcTransport::Message& asked) {
   const Result<UserMessage> message = DecodeUserMessage(asked.payload);
   if (!message) return true;
   if (message->verb == Verb::kEvict) return Evict(asked.from, *message);
-  if (message->verb == Verb::kCount)
-    Reply(asked.from, Count(*message));
-  else if (!rpc_.Owns(SlotOf(message->user)))
-    return false;  // one of the two nodes has an outdated topology
-  else if (message->verb == Verb::kCheck)
+  if (message->verb == Verb::kCount) return Count(asked.from, *message);
+  // A held slot may already have a new owner, with revocations that this shard lacks.
+  if (!rpc_.Serves(SlotOf(message->user))) return false;
+  if (message->verb == Verb::kCheck)
     Reply(asked.from, Check(*message));
   else
     TakeForLock(asked, *message);
@@ -40,7 +47,7 @@ void UserAnswers::Reply(NodeId to, const UserAnswer& answer, AckLevel level) {
 
 void UserAnswers::TakeForLock(const RpcTransport::Message& asked, const UserMessage& message) {
   Lock& lock = locks_[{std::string(message.ns), std::string(message.user)}];
-  const std::pair job(message.epoch, message.number);
+  const std::tuple job(asked.from, message.epoch, message.number);
   const auto known = std::ranges::find(lock.logins, job, &Login::job);
   if (message.verb == UserMessage::Verb::kUnlock) {
     if (known == lock.logins.end()) return;
@@ -56,7 +63,8 @@ void UserAnswers::TakeForLock(const RpcTransport::Message& asked, const UserMess
 /// Tells the first login that it has the lock. Returns whether the lock is still needed.
 bool UserAnswers::StepLock(Lock& lock) {
   const int64_t now_us = rpc_.NowUs();
-  while (!lock.logins.empty() && now_us - lock.logins.front().asked.received_us > kLockUs)
+  while (!lock.logins.empty() &&
+         now_us - lock.logins.front().asked.received_us > UserChecks::kLockUs)
     lock.logins.pop_front();
   if (now_us < lock.free_from_us) return true;
   if (lock.logins.empty()) return false;
@@ -72,7 +80,7 @@ UserAnswer UserAnswers::AnswerTo(const UserMessage& message) const {
 
 UserAnswer UserAnswers::Check(const UserMessage& message) const {
   UserAnswer answer = AnswerTo(message);
-  if (!message.auth_wall) return answer;
+  if (!message.auth_wall || InjectBug(Bug::kLoginOutlivesRevocation)) return answer;
   const SessionSpace& sessions = rpc_.sessions();
   const Result<TimeMs> checked =
       CheckAuthAt(sessions, sessions.FindNamespace(message.ns), message.user,
@@ -83,27 +91,46 @@ UserAnswer UserAnswers::Check(const UserMessage& message) const {
   return answer;
 }
 
-UserAnswer UserAnswers::Count(const UserMessage& message) const {
+/// Whether a session of the user is leaving. Further ones then wait until the message is handled.
+bool UserAnswers::AwaitsDeparture(const UserMessage& message) {
+  constexpr TimeMs kDelayMs = 10;
+  if (!logins_.IsLeaving(message.ns, message.user) || InjectBug(Bug::kCapMissesSession))
+    return false;
+  logins_.transits().DelayDepartures(message.ns, message.user, kDelayMs);
+  return true;
+}
+
+/// Counts the sessions and replies. Returns false if that is not possible now.
+bool UserAnswers::Count(NodeId from, const UserMessage& message) {
+  if (AwaitsDeparture(message) || logins_.IsAboutToLogIn(message.ns, message.user)) return false;
+  if (!InjectBug(Bug::kCapMissesSession)) checks_.RestartRivals(from, message);
   UserAnswer answer = AnswerTo(message);
-  const SessionSpace& sessions = rpc_.sessions();
-  const Namespace* const ns = sessions.FindNamespace(message.ns);
-  if (ns == nullptr) return answer;
-  const TimeMs now = shard_.now();
-  answer.count = sessions.users().Count(*ns, message.user, now);
-  for (const UserSession& each :
-       sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
-    // A newer preset may have cut its lifetimes.
-    if (FindSession(sessions, each.key, now).state == SessionSpace::TokenState::kEnded)
-      --answer.count;
-    else
-      answer.sessions.push_back({each.handle, std::max<TimeMs>(now - each.seen, 0)});
+  if (message.delay_ms && !InjectBug(Bug::kCapMissesSession)) {
+    SessionTransits& transits = logins_.transits();
+    transits.DelayDepartures(message.ns, message.user, *message.delay_ms);
+    answer.quiet_us = static_cast<uint32_t>(
+        std::min<int64_t>(transits.QuietUs(message.ns, message.user), UINT32_MAX));
   }
-  return answer;
+  const SessionSpace& sessions = rpc_.sessions();
+  if (const Namespace* const ns = sessions.FindNamespace(message.ns)) {
+    const TimeMs now = shard_.now();
+    answer.count = sessions.users().Count(*ns, message.user, now);
+    for (const UserSession& each :
+         sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
+      // A newer preset may have cut its lifetimes.
+      if (FindSession(sessions, each.key, now).state == SessionSpace::TokenState::kEnded)
+        --answer.count;
+      else
+        answer.sessions.push_back({each.handle, std::max<TimeMs>(now - each.seen, 0)});
+    }
+  }
+  Reply(from, answer);
+  return true;
 }
 
 /// Ends the sessions and replies. Returns false if that is not possible now.
 bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
-  if (!rpc_.MayLog(kEndBytes * message.handles.size())) return false;
+  if (!rpc_.MayLog(kEndBytes * message.handles.size()) || AwaitsDeparture(message)) return false;
   UserAnswer answer = AnswerTo(message);
   const SessionSpace& sessions = rpc_.sessions();
   const Namespace* const ns = sessions.FindNamespace(message.ns);
@@ -117,7 +144,7 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
     answer.sessions.push_back({handle, 0});
   }
   shard_.Commit(batch);
-  Reply(from, answer, AckLevel::kReplicas);
+  Reply(from, answer, CrossShardLevel(sessions, message.ns, false));
   return true;
 }
 

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 
-#include "store/cluster/logins/user_answers.h"
+#include "store/cluster/logins/session_transits.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
 // An outcome holds while the lock surely does. Its evictions are kept for a login that takes long.
-constexpr int64_t kValidUs = UserAnswers::kLockUs / 2;
+constexpr int64_t kValidUs = UserChecks::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
 
 /// The name of a client's call to `shard`. kNoShard stands for the call that asks for the lock.
@@ -17,6 +18,16 @@ std::string CheckCallOf(uint64_t client, ShardId shard) {
 }
 
 }  // namespace
+
+UserChecks::UserChecks(ShardRpc& rpc) : rpc_(rpc) {
+  rpc.transport.SetHandler(NodeMessageKind::kUserAnswer, [&rpc](const auto& message) {
+    // An earlier process of this node may have used the number of a call, but not in this epoch.
+    const Result<UserAnswer> answer = DecodeUserAnswer(message.payload);
+    if (answer && answer->epoch == rpc.epoch)
+      rpc.calls.OnReply(NodeMessageKind::kUser, answer->round, message.payload);
+    return true;
+  });
+}
 
 void UserChecks::OnTopologyChanged() {
   const uint64_t owners = OwnersNumber(rpc_.peers.topology());
@@ -36,7 +47,8 @@ std::optional<Result<void>> UserChecks::Check(uint64_t client, const Request& re
   if (const auto known = jobs_.find(client); known != jobs_.end()) {
     const Job& job = known->second;
     const bool is_same = job.request == request;
-    if (is_same && (!job.outcome || rpc_.NowUs() - job.settled_us < kValidUs)) return job.outcome;
+    const bool is_valid = !job.is_outdated && rpc_.NowUs() - job.settled_us < kValidUs;
+    if (is_same && (!job.outcome || is_valid)) return job.outcome;
     evicted = End(client);
     if (!is_same) evicted.clear();
   }
@@ -54,6 +66,18 @@ std::vector<SessionHandle> UserChecks::End(uint64_t client) {
     rpc_.transport.Send(rpc_.PrimaryOf(SlotOf(job.request.user)), NodeMessageKind::kUser,
                         Encode(MessageOf(job, UserMessage::Verb::kUnlock)), AckLevel::kMemory);
   return std::move(job.evicted);
+}
+
+void UserChecks::RestartRivals(NodeId from, const UserMessage& count) {
+  for (auto& [client, job] : jobs_) {
+    if (job.request.user != count.user || job.request.ns != count.ns || job.request.cap.max == 0 ||
+        (from == rpc_.peers.node && job.number == count.number))
+      continue;
+    job.is_outdated = job.outcome && *job.outcome;
+    if (job.waiting.empty()) continue;
+    CancelRound(job);
+    Lock(job);
+  }
 }
 
 void UserChecks::Step() {
@@ -90,7 +114,7 @@ void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_
                                                     .on_reply = on_reply,
                                                     .until_us = job.until_us,
                                                     .on_timeout = on_timeout,
-                                                    .retry_max_us = UserAnswers::kLockUs / 4});
+                                                    .retry_max_us = kLockUs / 4});
 }
 
 void UserChecks::CancelRound(Job& job) {
@@ -115,13 +139,17 @@ CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
   return job.outcome ? CallStatus::kDone : CallStatus::kPending;  // retries renew the lock
 }
 
-void UserChecks::Count(Job& job) {
+void UserChecks::Count(Job& job, TimeMs delay_ms) {
   CancelRound(job);
   job.asked_wall = rpc_.ReadAt();
+  job.asked_us = rpc_.NowUs();
+  job.counts_again = false;
   job.count = 0;
   job.counted.clear();
-  for (const auto& [shard, slot] : slots_)
-    Call(job, shard, MessageOf(job, UserMessage::Verb::kCount), &UserChecks::OnCounted);
+  UserMessage message = MessageOf(job, UserMessage::Verb::kCount);
+  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
+    message.delay_ms = static_cast<uint16_t>(delay_ms);
+  for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
 }
 
 CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
@@ -134,12 +162,17 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   for (const UserAnswer::Session& each : answer.sessions)
     if (each.handle != job.request.self)
       job.counted.push_back({answered - each.unseen_ms, each.handle, answer.from});
-  if (job.waiting.empty()) Decide(job);
+  const int64_t round_us = rpc_.NowUs() - job.asked_us;
+  if (answer.quiet_us && SessionTransits::MayHaveOverlapped(*answer.quiet_us, round_us))
+    job.counts_again = true;
+  if (job.waiting.empty())
+    job.counts_again ? Count(job, SessionTransits::DelayAfter(round_us)) : Decide(job);
   return CallStatus::kDone;
 }
 
 /// Called when all shards have counted.
 void UserChecks::Decide(Job& job) {
+  DCHECK(job.waiting.empty() && !job.outcome && job.request.cap.max != 0);
   const SessionCap& cap = job.request.cap;
   const uint64_t live = job.count + (job.request.self ? 0 : 1);
   if (live <= cap.max) return Settle(job, {});

@@ -17,6 +17,9 @@ namespace cloakroom {
 /// that count for the cap. It ends the sessions that the cap evicts, so that the login then fits.
 class UserChecks {
  public:
+  /// How long a login keeps the lock, or its place in the queue, without asking again.
+  static constexpr int64_t kLockUs = 1'000'000;
+
   struct Request {
     std::string ns;
     std::string user;
@@ -27,14 +30,14 @@ class UserChecks {
     friend bool operator==(const Request&, const Request&) = default;
   };
 
-  explicit UserChecks(ShardRpc& rpc) : rpc_(rpc) {}
+  explicit UserChecks(ShardRpc& rpc);
 
   void OnTopologyChanged();
   /// This node is not the primary any more.
   void Stop();
 
-  /// Begins the check of a client's login, or looks how it has ended. After a success no other
-  /// login of the user is counted until End is called.
+  /// Begins the check of a client's login, or looks how it has ended. After a success the caller
+  /// makes or starts the login in the same command.
   ///   returns  no value: the check is under way, and wakes the client when it ends
   ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard has not answered
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
@@ -42,6 +45,9 @@ class UserChecks {
   ///   returns  the handles of the sessions that it has ended, least recently seen first
   std::vector<SessionHandle> End(uint64_t client);
 
+  /// Called when this shard answers a `count`. Other logins of that user that have begun to count
+  /// here start over: they have lost the lock, and that answer does not include them.
+  void RestartRivals(NodeId from, const UserMessage& count);
   /// Ends the checks whose clients have not come back for their outcomes.
   void Step();
 
@@ -60,11 +66,13 @@ class UserChecks {
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // whose answers are missing
     TimeMs asked_wall = 0;
+    int64_t asked_us = 0;
     uint64_t count = 0;
     std::vector<Counted> counted{};  // when evicting: the victims
     bool counts_again = false;       // after this round
     std::optional<Result<void>> outcome{};
     int64_t settled_us = 0;
+    bool is_outdated = false;  // another login has counted since it was settled
   };
   using OnAnswer = CallStatus (UserChecks::*)(Job& job, const UserAnswer& answer);
 
@@ -73,7 +81,7 @@ class UserChecks {
   void CancelRound(Job& job);
   void Lock(Job& job);
   CallStatus OnLocked(Job& job, const UserAnswer& answer);
-  void Count(Job& job);
+  void Count(Job& job, TimeMs delay_ms = 0);
   CallStatus OnCounted(Job& job, const UserAnswer& answer);
   void Decide(Job& job);
   CallStatus OnEvicted(Job& job, const UserAnswer& answer);

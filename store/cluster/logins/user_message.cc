@@ -15,6 +15,7 @@ std::string Encode(const UserMessage& message) {
   AppendVarint(out, message.auth_wall ? 1 : 0);
   if (message.auth_wall) AppendVarint(out, static_cast<uint64_t>(*message.auth_wall));
   AppendHandles(out, message.handles);
+  if (message.delay_ms) AppendInt(out, *message.delay_ms);
   return out;
 }
 
@@ -29,6 +30,7 @@ std::string Encode(const UserAnswer& answer) {
     out += session.handle.view();
     AppendVarint(out, static_cast<uint64_t>(session.unseen_ms));
   }
+  if (answer.quiet_us) AppendInt(out, *answer.quiet_us);
   return out;
 }
 
@@ -44,6 +46,7 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   message.user = in.Sized();
   if (in.Varint() != 0) message.auth_wall = ReadTime(in);
   message.handles = ReadHandles(in);
+  if (in.left() > 0) message.delay_ms = in.Int<uint16_t>();
   if (!in.ok() || in.left() > 0 || message.user.empty())
     return Fail(Code::kDamaged, "a malformed message about a user");
   return message;
@@ -65,6 +68,7 @@ Result<UserAnswer> DecodeUserAnswer(std::string_view bytes) {
     const SessionHandle handle = ReadHandle(in);
     answer.sessions.push_back({handle, ReadTime(in)});
   }
+  if (in.left() > 0) answer.quiet_us = in.Int<uint32_t>();
   if (!in.ok() || in.left() > 0) return Fail(Code::kDamaged, "a malformed answer about a user");
   return answer;
 }

@@ -33,6 +33,8 @@ struct UserMessage {
   std::string_view user{};
   std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT, as the client has given it
   std::vector<SessionHandle> handles{};  // kEvict
+  /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
+  std::optional<uint16_t> delay_ms{};
 };
 
 struct UserAnswer {
@@ -52,6 +54,8 @@ struct UserAnswer {
   uint64_t count = 0;     // kCount
   /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
   std::vector<Session> sessions{};
+  /// For a message with `delay_ms`: see SessionTransits::QuietUs.
+  std::optional<uint32_t> quiet_us{};
 };
 
 [[nodiscard]] std::string Encode(const UserMessage& message);

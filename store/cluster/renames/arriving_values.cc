@@ -73,6 +73,7 @@ RowAnswer ArrivingValues::Take(const ValueOffer& offer, const RowKey& receipt) {
 void ArrivingValues::Store(const ValueOffer& offer, const RowKey& receipt, bool deletes) {
   Shard& shard = context_.shard;
   const Keyspace& keys = context_.keys();
+  DCHECK(context_.Serves(receipt.slot()) && receipt.Find(keys) == nullptr);
   SlotSet slot;
   slot.set(receipt.slot());
   WriteBatch batch;

@@ -78,6 +78,7 @@ bool LeavingValues::MayBegin(const Source& source) {
 }
 
 void LeavingValues::Begin(uint64_t client, Source source, ValueOffer offer, Random& random) {
+  DCHECK(context_.Serves(SlotOf(source.key)));
   std::string id(1, kReceiptMark);
   for (int half = 0; half < 2; ++half) AppendVarint(id, random.Draw());
   Sending sending{offer.way, source.db, std::move(source.member),
@@ -169,6 +170,7 @@ void LeavingValues::Unlock(Sendings::iterator sending, bool was_taken) {
   const auto& [slot, name] = ended.key();
   const Sending& its = ended.mapped();
   const Keyspace& keys = context_.keys();
+  DCHECK(context_.Serves(slot));
   const KeyRef key = keys.Ref(name);
   // The source may have expired, or have been flushed or evicted.
   const Entry* const source = was_taken ? keys.Find(its.db, key, context_.shard.now()) : nullptr;

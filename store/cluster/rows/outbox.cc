@@ -20,6 +20,7 @@ std::string DeliveryCallOf(const RowKey& key) {
 
 void Outbox::PutPair(const FriendPair& pair, const FriendRow& row, WriteBatch& batch) {
   const Keyspace& keys = context_.keys();
+  DCHECK(context_.Serves(pair.slot()));
   PutFriendRow(keys, pair, row, batch);
   RowKey key = KeyOf(pair);
   if (!context_.Serves(pair.Mirrored().slot())) {
@@ -197,6 +198,7 @@ bool Outbox::Deliver(const RowKey& key) {
 }
 
 void Outbox::Erase(const RowKey& key) {
+  DCHECK(context_.Serves(key.slot()));
   WriteBatch batch;
   key.Delete(context_.keys(), batch);
   context_.shard.Commit(batch);

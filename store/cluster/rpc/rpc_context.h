@@ -5,6 +5,7 @@
 #include <set>
 #include <string_view>
 
+#include "store/base/inject_bug.h"
 #include "store/base/slot_set.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/env/clock.h"
@@ -57,7 +58,7 @@ struct RpcContext {
   /// The gate for writes outside commands: whether a record with `value_bytes` may be logged.
   [[nodiscard]] bool MayLog(uint64_t value_bytes = 0) const {
     const uint64_t bytes = value_bytes + (32 << 10);
-    return may_write && shard.durability().CanAccept(bytes) &&
+    return (may_write || InjectBug(Bug::kLogsWhilePaused)) && shard.durability().CanAccept(bytes) &&
            (shard.HasLogRoom(bytes) || shard.durability().MakeLogRoom(bytes) == LogRoom::kYes);
   }
   /// Hurries all changes so far towards `level`. Returns the record for Shard::HasReached.

@@ -1,0 +1,187 @@
+#include <set>
+#include <string>
+
+#include "store/cluster/logins/login_arrivals.h"
+#include "store/cluster/logins/user_answers.h"
+#include "store/types/session_rules.h"
+#include "tests/unit/store/cluster/rpc/rpc_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+/// The user ana belongs to shard b. Her session is in shard a, and may be renewed into b.
+class SessionTransitsTest : public TwoPrimariesTest {
+ protected:
+  struct Parts {
+    Parts(Primary& primary, Random& its_random)
+        : logins(primary.rpc, its_random, {[] {}, [](std::string_view /*ns*/) { return true; }}),
+          arrivals(primary.rpc, logins),
+          checks(primary.rpc),
+          answers(primary.rpc, logins, checks) {
+      checks.OnTopologyChanged();
+      answers.OnTopologyChanged();
+      primary.step = [this] {
+        answers.Step();
+        logins.Step();
+      };
+    }
+    CrossShardLogins logins;
+    LoginArrivals arrivals;
+    UserChecks checks;
+    UserAnswers answers;
+  };
+
+  void SetUp() override { Put(a, old_id, "ana"); }
+
+  std::string IdIn(const Primary& primary) {
+    return MintToken(primary.own[0] ? 0 : kSlotCount - 1, random);
+  }
+  void Put(Primary& at, const std::string& id, std::string_view user) {
+    SessionRequest request;
+    request.ns = "web";
+    request.user = user;
+    ASSERT_TRUE(PutSession(at.rpc.sessions(), id, request, {}, at.shard.now(), random, batch));
+    at.shard.Commit(batch);
+  }
+  static bool Lives(const Primary& at, const std::string& id) {
+    return at.rpc.sessions().FindLive(KeyOfToken(id), at.shard.now()) != nullptr;
+  }
+  void DestroyNewId() {
+    const ShownToken token(new_id);
+    ASSERT_EQ(DestroySessions(b.rpc.sessions(), {&token, 1}, b.shard.now(), batch), 1U);
+    b.shard.Commit(batch);
+  }
+  uint64_t Renew() {
+    return at_a.logins.Start({.token = old_id, .ns = "web", .to = new_id, .is_login = false});
+  }
+  /// Leaves the session in both shards.
+  void RenewHalfway() {
+    lost = NodeMessageKind::kLoginAnswer;
+    Renew();
+    RunFor(5);
+    lost.reset();
+    ASSERT_TRUE(Lives(b, new_id));
+  }
+  /// Shard a forgets its jobs, and comes back when ordinary tombstones have expired.
+  void FailOver() {
+    at_a.logins.Stop();
+    clock.Advance(20 * kMinuteMs);
+    ++a.rpc.epoch;
+    at_a.logins.Begin(a.own);
+    EXPECT_TRUE(at_a.logins.IsLeaving("web", "ana"));
+    RunFor(10);
+    EXPECT_FALSE(at_a.logins.IsLeaving("", ""));
+  }
+  static std::string Check(Parts& at, uint32_t max) {
+    const auto outcome =
+        at.checks.Check(1, {.ns = "web", .user = "ana", .cap = {max, OnLimit::kReject}});
+    if (!outcome) return "waits";
+    return *outcome ? "fits" : "limit " + outcome->error().message;
+  }
+  std::string AwaitCheck(Parts& at, uint32_t max) {
+    while (Check(at, max) == "waits") RunFor(1);
+    return Check(at, max);
+  }
+
+  Parts at_a{a, random};
+  Parts at_b{b, random};
+  const std::string old_id = IdIn(a);
+  const std::string new_id = IdIn(b);
+  WriteBatch batch;
+};
+
+TEST_F(SessionTransitsTest, ALoginObeysPausesAndWakesItsOwnClients) {
+  a.rpc.may_write = b.rpc.may_write = false;
+  const uint64_t job = Renew();
+  for (const uint64_t client : {7U, 9U}) EXPECT_FALSE(at_a.logins.OutcomeOf(job, client));
+  RunFor(10);
+  EXPECT_TRUE(Lives(a, old_id));
+  a.rpc.may_write = true;
+  RunFor(10);
+  EXPECT_FALSE(Lives(b, new_id));
+  b.rpc.may_write = true;
+  RunFor(10);
+  EXPECT_TRUE(Lives(b, new_id));
+  EXPECT_EQ(a.rpc.woken, (std::set<uint64_t>{7, 9}));
+}
+
+TEST_F(SessionTransitsTest, AnUnusedArrivalIsUndone) {
+  RenewHalfway();
+  FailOver();
+  EXPECT_TRUE(Lives(a, old_id));
+  EXPECT_FALSE(Lives(b, new_id));
+}
+
+TEST_F(SessionTransitsTest, AUsedArrivalStays) {
+  RenewHalfway();
+  ASSERT_TRUE(IncrementSession(b.rpc.sessions(), new_id, "cart", 1, b.shard.now(), batch));
+  b.shard.Commit(batch);
+  FailOver();
+  EXPECT_FALSE(Lives(a, old_id));
+  EXPECT_TRUE(Lives(b, new_id));
+}
+
+TEST_F(SessionTransitsTest, AFailoverDoesNotUndoALogout) {
+  RenewHalfway();
+  DestroyNewId();
+  FailOver();
+  EXPECT_FALSE(Lives(a, old_id));
+}
+
+TEST_F(SessionTransitsTest, ARetryDoesNotUndoALogout) {
+  RenewHalfway();
+  DestroyNewId();
+  RunFor(1000);
+  EXPECT_TRUE(at_a.logins.idle());
+  EXPECT_FALSE(Lives(a, old_id));
+  EXPECT_FALSE(Lives(b, new_id));
+}
+
+TEST_F(SessionTransitsTest, ACapDoesNotCountASessionTwice) {
+  RenewHalfway();
+  EXPECT_EQ(AwaitCheck(at_b, 2), "fits");
+}
+
+// Shard b counts before the session arrives, and shard a after it has left.
+TEST_F(SessionTransitsTest, ACapDoesNotMissASession) {
+  lost = NodeMessageKind::kUser;
+  EXPECT_EQ(Check(at_b, 1), "waits");
+  RunFor(10);
+  Renew();
+  RunFor(10);
+  lost.reset();
+  EXPECT_EQ(AwaitCheck(at_b, 1), "limit 1");
+}
+
+TEST_F(SessionTransitsTest, ACapHoldsWhenItsLockIsLost) {
+  ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
+  at_b.answers.Stop();
+  ASSERT_EQ(AwaitCheck(at_b, 2), "fits");
+  Put(b, new_id, "ana");
+  EXPECT_EQ(AwaitCheck(at_a, 2), "limit 2");
+}
+
+TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
+  const std::string visitor = IdIn(a);
+  Put(a, visitor, "");
+  ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
+  a.rpc.may_write = false;
+  ASSERT_NE(at_a.logins.Start({.token = visitor, .ns = "web", .user = "ana", .to = new_id}), 0U);
+  EXPECT_EQ(Check(at_b, 2), "waits");
+  RunFor(1200);
+  a.rpc.may_write = true;
+  EXPECT_EQ(AwaitCheck(at_b, 2), "limit 2");
+}
+
+// The next owner of the user's slot may have revoked the login already.
+TEST_F(SessionTransitsTest, AHeldSlotChecksNoLogin) {
+  b.held.set(SlotOf("ana"));
+  EXPECT_EQ(Check(at_a, 0), "waits");
+  RunFor(10);
+  EXPECT_EQ(Check(at_a, 0), "waits");
+  b.held.reset();
+  EXPECT_EQ(AwaitCheck(at_a, 0), "fits");
+}
+
+}  // namespace
+}  // namespace cloakroom
