@@ -151,6 +151,8 @@ class ClusterMember {
   [[nodiscard]] bool RenewsLease() const {
     return led_epoch_ != 0 && leaving_ == Leaving::kNo && lease_->IsRenewable(shard_);
   }
+  /// See Lease::KnowsNewestTopology. Only a primary can tell.
+  [[nodiscard]] bool KnowsNewestTopology() const { return lease_->KnowsNewestTopology(); }
   /// Whether this process is the primary, with or without a lease at this moment.
   [[nodiscard]] bool leads() const { return led_epoch_ != 0; }
   /// Up to which record all replicas in step have confirmed everything. An answer that promises a

@@ -53,6 +53,8 @@ bool Lease::IsRenewable(ShardId shard) const {
   return held->second.until_us != 0 && clock_.BootUs() < until_us;
 }
 
+bool Lease::KnowsNewestTopology() const { return clock_.BootUs() < current_until_us_; }
+
 void Lease::Stretch(TimeMs busy_ms) {
   // The lease must hold for kHoldMs after the command, so that it can be renewed in time.
   const TimeMs hold_ms = busy_ms + kHoldMs;
@@ -64,7 +66,7 @@ void Lease::Ask(TimeMs grant_ms) {
   if (shards_.empty() || voters_.empty()) return;
   timer_->StartRound(kAskMs);
   // Somebody may have died while replacing the topology.
-  if (refused_version_ > version_) events_.refresh();
+  if (needed_version_ > version_) events_.refresh();
   const int64_t now_us = clock_.BootUs();
   // Former voters may have granted a lease that still holds, and may not be among the present ones.
   const int64_t list_from_us = list_since_us_ + LeaseVoter::kGrantMs * 1000;
@@ -106,9 +108,14 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     const auto found = shards_.find(entry.id);
     if (found == shards_.end() || found->second.epoch != entry.epoch) continue;
     if (!entry.yes) {
-      refused_version_ = std::max(refused_version_, answer.version);
+      needed_version_ = std::max(needed_version_, answer.version);
       continue;
     }
+    if (answer.version <= version_ && !HasNode(round.current, voter))
+      round.current.push_back(voter);
+    if (IsQuorum(round.current, round.voters))
+      current_until_us_ = std::max(current_until_us_, round.began_us + kCurrentMs * 1000);
+    if (!KnowsNewestTopology()) needed_version_ = std::max(needed_version_, answer.version);
     std::vector<NodeId>& granted = round.granted[entry.id];
     if (!HasNode(granted, voter)) granted.push_back(voter);
     if (!IsQuorum(granted, round.voters)) continue;

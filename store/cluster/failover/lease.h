@@ -27,6 +27,8 @@ class Lease {
   static constexpr TimeMs kHoldMs = 330;
   /// How long after its end a lease may be renewed as if it had not ended.
   static constexpr TimeMs kRenewMs = 500;
+  /// See KnowsNewestTopology.
+  static constexpr TimeMs kCurrentMs = 1000;
 
   struct Events {
     /// Sends a message to a voter. The voter may be this node.
@@ -60,6 +62,10 @@ class Lease {
   /// Whether the lease has ended, and the voters may renew it nevertheless.
   [[nodiscard]] bool IsRenewable(ShardId shard) const;
 
+  /// Whether this process knows every topology that was chosen more than kCurrentMs ago. A quorum
+  /// has then granted a lease since, and none of its voters had heard of a newer topology.
+  [[nodiscard]] bool KnowsNewestTopology() const;
+
   /// Takes a kGranted.
   void Answered(NodeId voter, const ShardMessage& answer);
 
@@ -76,6 +82,7 @@ class Lease {
     TimeMs hold_ms = 0;
     std::vector<NodeId> voters{};
     std::map<ShardId, std::vector<NodeId>> granted{};
+    std::vector<NodeId> current{};  // voters that have granted, and know no newer topology
   };
 
   void Ask(TimeMs grant_ms);
@@ -95,7 +102,8 @@ class Lease {
 
   uint64_t round_ = 0;
   std::array<Round, 4> rounds_;   // a distant voter may answer after the next question
-  uint64_t refused_version_ = 0;  // the newest version for whose sake a voter has refused
+  uint64_t needed_version_ = 0;   // the newest version that a voter knows and this node must fetch
+  int64_t current_until_us_ = 0;  // see KnowsNewestTopology
 };
 
 }  // namespace cloakroom
