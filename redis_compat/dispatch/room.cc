@@ -15,6 +15,15 @@ namespace {
 
 constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
 
+/// Whether MULTI may queue a command while memory is full. As in Redis, most commands are refused,
+/// because the queue takes memory. A transaction that deletes or logs out is not.
+bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
+  constexpr size_t kQueueBytesMax = size_t{4} << 20;
+  constexpr uint64_t kMayDelete = kWrite | kRunsScripts | kSessionKeys;
+  return ((spec.flags & kMayDelete) != 0 || queue.AnyHas(kMayDelete)) &&
+         queue.memory_bytes() < kQueueBytesMax;
+}
+
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogRoom room = shard.durability().MakeLogRoom(bytes);
   if (room == LogRoom::kYes || (room == LogRoom::kLater && client.is_script)) return {};
@@ -56,9 +65,10 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
 bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState& client,
                    const CommandSpec& spec) {
   if (client.queues_for_primary || client.is_blocked()) return false;
-  const bool grows = (spec.flags & kDenyOom) != 0 ||
-                     ((spec.flags & kRunsQueue) != 0 && client.queue.AnyHas(kDenyOom)) ||
-                     (client.in_multi && (spec.flags & kEndsQueue) == 0);
+  const bool grows =
+      (spec.flags & kDenyOom) != 0 ||
+      ((spec.flags & kRunsQueue) != 0 && client.queue.AnyHas(kDenyOom)) ||
+      (client.in_multi && (spec.flags & kEndsQueue) == 0 && !QueuesWhileFull(client.queue, spec));
   return grows && server.clients.paused() == PauseMode::kOff && !shard.MakeRoom();
 }
 

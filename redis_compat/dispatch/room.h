@@ -10,8 +10,8 @@ namespace cloakroom {
 // then it is suspended for await::Room, has had no effect, and runs again in a later turn.
 
 /// Whether a command is refused while memory is over its limit, because nothing can be evicted.
-/// That concerns commands that may grow. Inside MULTI it concerns all that would be queued, because
-/// a queue takes memory, too.
+/// That concerns commands that may grow. Inside MULTI it also concerns others, because a queue
+/// takes memory, but not deletes and logouts.
 [[nodiscard]] bool RefusesMemory(Shard& shard, const ServerControl& server,
                                  const ClientState& client, const CommandSpec& spec);
 

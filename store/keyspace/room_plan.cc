@@ -5,12 +5,15 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/collections/element_table.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/packed.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/key_positions.h"
+#include "store/op/op_databases.h"
 #include "store/op/session_op.h"
+#include "store/sessions/session_draft.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -22,6 +25,7 @@ constexpr size_t kTimerBytes = 8;     // in the expiry wheel
 constexpr size_t kTableBytes = 4096;  // an empty collection
 constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
 constexpr size_t kMergeBytes = 64;
+constexpr size_t kLogoutBytes = 256;  // what a logout may add at the limit, such as a flash message
 
 /// How much malloc allocates for `bytes`. It has four sizes between a power of two and the next.
 size_t Allocated(size_t bytes) {
@@ -43,25 +47,37 @@ size_t EntryRoom(size_t key_bytes, size_t value_bytes) {
   return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
 }
 
-/// How much more memory the session of an op takes when the op expands it.
-template <typename SessionOp, typename... Buffers>
-size_t RoomToExpand(const SessionSpace& sessions, const Op& op, Buffers&... buffers) {
-  SessionOp decoded;
-  CHECK(Decode(op, decoded, buffers...));
-  return sessions.SavedBytes(decoded.key);
+/// Whether the merge of a logout adds so little that it needs no room. That happens once for each
+/// login, and a full shard takes no logins.
+bool FitsLogout(const SessionSpace& sessions, const SessionMergeOp& merge) {
+  const Entry& entry = *sessions.At(merge.key);
+  const SessionView session = sessions.View(entry);
+  const uint64_t bytes_max = sessions.BytesOf(entry) + kLogoutBytes;
+  SessionDraft draft;
+  draft.Load(session, *sessions.NamespaceOf(session).names);
+  draft.SetItems(merge);
+  return !session.anonymous() && draft.CountedBytes() <= bytes_max;
 }
 
-size_t RoomForSession(const SessionSpace& sessions, const Op& op) {
+size_t RoomForSession(const SessionSpace& sessions, const Op& op, bool follows_logout) {
   std::vector<std::string_view> words;
   const size_t whole = Allocated(op.payload.size() + kSessionBytes);
-  if (op.kind == kOpSessionPut) return whole + RoomToExpand<SessionPutOp>(sessions, op, words);
-  if (op.kind == kOpSessionRotate) return whole + RoomToExpand<SessionRotateOp>(sessions, op);
+  if (SessionPutOp put; op.kind == kOpSessionPut) {
+    CHECK(Decode(op, put, words));
+    const Entry* const old = sessions.FindLive(put.key, put.seen);
+    const bool only_times =
+        old != nullptr && !put.has_meta && !put.has_fields && sessions.View(*old).user == put.user;
+    return only_times ? 0 : whole + sessions.SavedBytes(put.key);
+  }
+  if (op.kind == kOpSessionRotate)
+    return whole + sessions.SavedBytes(SessionKey::FromBytes(op.key));
   if (op.kind == kOpSessionPolicy) return whole;
   // Ends, marks, slides and deletions of fields free as much as they take.
   if (op.kind != kOpSessionMerge) return 0;
   SessionMergeOp merge;
   CHECK(Decode(op, merge, words));
   if (merge.meta.empty() && merge.fields.empty()) return 0;
+  if (follows_logout && FitsLogout(sessions, merge)) return 0;
   return op.payload.size() + kMergeBytes + sessions.SavedBytes(merge.key);
 }
 
@@ -149,6 +165,8 @@ void RoomPlan::AddString(const Op& op, const KeyRef& key) {
   Planned& at = Of(op.db, key);
   at.value += std::exchange(at.saved, 0);
   size_t size = op.payload.size();
+  // Deleting fields of a user rewrites the row, and releases unique values through the outbox.
+  if (op.db == kUserOutboxDb || (op.db == kUsersDb && size < at.value)) return;
   if (op.kind == OpKind::kAppendString)
     size += std::max<size_t>(op.offset, at.value);
   else if (op.kind == OpKind::kWriteString)
@@ -254,11 +272,13 @@ void RoomPlan::Add(std::string_view ops, std::span<const Position> positions) {
   using Effect = CollectionOp::Effect;
   KeyPositions known(keys_.hash_seed(), positions);
   OpReader reader(ops);
+  bool follows_logout = false;
   for (Op op; reader.Next(op);) {
     const std::optional<CollectionOp> edit = CollectionOpOf(op.kind);
     if (op.ForSessions()) {
       known.Skip();
-      bytes_ += RoomForSession(keys_.sessions(), op);
+      bytes_ += RoomForSession(keys_.sessions(), op, follows_logout);
+      follows_logout = op.kind == kOpSessionLogout;
     } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
       const KeyRef key = known.Of(op.key);
       AddMove(op, key, known.Of(op.key2));

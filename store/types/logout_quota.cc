@@ -42,16 +42,23 @@ bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now)
 }
 
 bool SharesRevocation(const SessionSpace& space, const Namespace& ns, std::string_view user,
-                      TimeMs now) {
-  return space.PolicyOf(&ns).quota.any() &&
-         space.users().RevocationBytes(ns) / kTombstoneBytes >= TombstonesMax(space, ns) &&
-         space.users().RevokedAt(ns, user, now) == 0;
+                      bool memory_is_full, TimeMs now) {
+  const uint64_t marks = space.users().RevocationBytes(ns) / kTombstoneBytes;
+  if (marks < kTombstonesLeast || space.users().RevokedAt(ns, user, now) != 0) return false;
+  return memory_is_full || (space.PolicyOf(&ns).quota.any() && marks >= TombstonesMax(space, ns));
 }
 
 std::string SharedRevocationName(std::string_view user) {
   SessionKey of_slot{};
   StoreInt(of_slot.bytes.data(), SlotOf(user));
   return NameInSlot(of_slot);
+}
+
+TimeMs LastRevocation(const SessionSpace& space, const Namespace& ns, std::string_view user,
+                      TimeMs now) {
+  if (space.users().RevocationBytes(ns) == 0) return 0;
+  return std::max(space.users().RevokedAt(ns, user, now),
+                  space.users().RevokedAt(ns, SharedRevocationName(user), now));
 }
 
 }  // namespace cloakroom

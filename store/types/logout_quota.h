@@ -26,10 +26,14 @@ namespace cloakroom {
 [[nodiscard]] bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now);
 
 /// Whether a revocation of `user` must be remembered under SharedRevocationName, because the
-/// namespace has no room for the user's own name.
+/// quota or the memory has no room for the user's own name.
 [[nodiscard]] bool SharesRevocation(const SessionSpace& space, const Namespace& ns,
-                                    std::string_view user, TimeMs now);
+                                    std::string_view user, bool memory_is_full, TimeMs now);
 /// A name in the slot of `user`, which stands for all users of that slot.
 [[nodiscard]] std::string SharedRevocationName(std::string_view user);
+
+/// The later of the user's own revocation time and the shared one of the user's slot. 0: neither.
+[[nodiscard]] TimeMs LastRevocation(const SessionSpace& space, const Namespace& ns,
+                                    std::string_view user, TimeMs now);
 
 }  // namespace cloakroom

@@ -92,10 +92,10 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
-    TimeMs revoked = space.users().RevokedAt(*ns, user, now);
     // A shared revocation may be that of another user. So it refuses only new logins.
-    if (space.users().RevocationBytes(*ns) != 0 && (otherwise == now || given->at > otherwise))
-      revoked = std::max(revoked, space.users().RevokedAt(*ns, SharedRevocationName(user), now));
+    TimeMs revoked = otherwise == now || given->at > otherwise
+                         ? LastRevocation(space, *ns, user, now)
+                         : space.users().RevokedAt(*ns, user, now);
     if (revoked != 0 && given->earliest <= revoked)
       return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
                   revoked - given->earliest);

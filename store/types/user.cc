@@ -66,7 +66,8 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
 }
 
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
-                  const NamedSession& except, TimeMs now, WriteBatch& batch, std::string_view by) {
+                  const NamedSession& except, TimeMs now, WriteBatch& batch, std::string_view by,
+                  bool memory_is_full) {
   const Namespace* const found = space.FindNamespace(ns);
   size_t ended = found == nullptr ? 0 : space.users().Count(*found, user, now);
   if (except.live) --ended;
@@ -79,7 +80,8 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   op.until = now + policy.abs_ms;
   op.tombstone_until = now + policy.tombstone_ms;
   op.by = LoggedAccount(policy, by);
-  if (found != nullptr && SharesRevocation(space, *found, user, now)) [[unlikely]] {
+  if (found != nullptr && SharesRevocation(space, *found, user, memory_is_full && ended == 0, now))
+      [[unlikely]] {
     const std::string shared = SharedRevocationName(user);
     SessionMarkUserOp of_slot = op;
     of_slot.user = shared;
@@ -89,13 +91,6 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   }
   Add(batch, op);
   return ended;
-}
-
-bool IsKnownUser(const SessionSpace& space, std::string_view ns, std::string_view user,
-                 TimeMs now) {
-  const Namespace* const found = space.FindNamespace(ns);
-  return found != nullptr && (space.users().Count(*found, user, now) > 0 ||
-                              space.users().RevokedAt(*found, user, now) != 0);
 }
 
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,

@@ -45,13 +45,10 @@ struct NamedSession {
 /// Ends all sessions of a user, except `except`, by one mark. O(1), however many they are. Until
 /// the namespace's abs has passed, no login can use an authentication from before this. Returns how
 /// many sessions ended.
+///   memory_is_full  a revocation that frees no session may share its mark: see SharesRevocation
 size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_view user,
                   const NamedSession& except, TimeMs now, WriteBatch& batch,
-                  std::string_view by = {});
-
-/// Whether the user has live sessions, or a mark that RevokeUser would only renew.
-[[nodiscard]] bool IsKnownUser(const SessionSpace& space, std::string_view ns,
-                               std::string_view user, TimeMs now);
+                  std::string_view by = {}, bool memory_is_full = false);
 
 /// Ends the sessions of a user that `handles` name, except `except`. Returns how many ended.
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,

@@ -206,9 +206,11 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   if (old.exists())
     TRY_VOID(ReplaceUser(ctx, key, old, {}));
   else
-    TRY_VOID(CheckRoomToRevoke(ctx, args[1], args[2]));
+    TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
   WaitAsPolicySays(ctx, args[1]);
-  RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch);
+  // A deleted row makes room for the mark.
+  const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
+  RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
   return reply.Integer(old.exists() ? 1 : 0);
 }

@@ -142,10 +142,9 @@ void RedactSession(std::span<std::string> words);
 /// Does so for the options of a command. Only those in `shown` are taken for options with words.
 void RedactOptions(std::span<std::string> words, uint64_t shown);
 
-/// Checks that there is memory for the mark that ends all sessions of a user. A known user needs
-/// none, but users can have any number of names.
-[[nodiscard]] Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns,
-                                             std::string_view user);
+/// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a full
+/// shard takes only a limited number of them.
+[[nodiscard]] Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns);
 
 /// Returns an error. If the command has ended the session of a reused token, replies with the error
 /// instead, so that the batch is committed.

@@ -11,6 +11,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
 #include "store/types/policy.h"
 #include "store/types/token.h"
@@ -62,11 +63,16 @@ void WriteListed(const CommandContext& ctx, const SessionView& session, const Se
 
 }  // namespace
 
-Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns,
-                               std::string_view user) {
-  if (MemoryIsFull(ctx) && !IsKnownUser(ctx.keys.sessions(), ns, user, ctx.now))
-    return Fail(Code::kNoMemory, "");
-  return {};
+Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns) {
+  constexpr size_t kNamespacesMax = 1024;
+  if (!MemoryIsFull(ctx)) return {};
+  const SessionSpace& space = ctx.keys.sessions();
+  const bool exists = space.FindNamespace(ns) != nullptr ||
+                      (!space.OwnsAll() && ctx.server.cluster->topology()->settings.contains(
+                                               std::string(kScatteredSetting) += ns));
+  if ((exists || space.NamespaceCount() < kNamespacesMax) && !InjectBug(Bug::kDeleteNeedsMemory))
+    return {};
+  return Fail(Code::kNoMemory, "");
 }
 
 /// SESSION.LIST ns user [CURSOR c] [COUNT n] [CURRENT token] -> cursor, sessions.
@@ -146,16 +152,16 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "ALL or HANDLE is needed");
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
-  if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1], args[2]));
+  if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
   NamedSession except;
   if (options.has(kOptExcept))
     except = FindNamedSession(space, args[1], args[2], options.token, true, ctx.now, ctx.batch);
   WaitAsPolicySays(ctx, args[1]);
-  const size_t ended =
-      options.has(kOptAll)
-          ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch, ctx.client.user)
-          : RevokeHandles(space, args[1], args[2], options.handles, except, ctx.now, ctx.batch,
-                          ctx.client.user);
+  const size_t ended = options.has(kOptAll)
+                           ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
+                                        ctx.client.user, ctx.shard.evictor().IsStuck())
+                           : RevokeHandles(space, args[1], args[2], options.handles, except,
+                                           ctx.now, ctx.batch, ctx.client.user);
   return reply.Integer(static_cast<int64_t>(ended));
 }
 

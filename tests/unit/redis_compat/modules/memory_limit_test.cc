@@ -89,23 +89,49 @@ TEST_F(MemoryLimitTest, ACommandWhoseSourceIsEvictedRunsAgain) {
   EXPECT_EQ(h.Run("EXISTS", "sum", "source"), ":0\r\n");
 }
 
-// Sessions can be ended even if memory is full. But a revocation for a user without sessions stores
-// a new mark, and there can be any number of such users.
-TEST_F(MemoryLimitTest, RevokingUsersWithoutSessionsNeedsMemory) {
-  for (const char* user : {"ann", "ben"}) h.Run("SESSION.CREATE", "web", user);
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ben", "ALL"), ":1\r\n");
+// A revocation for a user without sessions frees nothing, and there can be any number of users.
+TEST_F(MemoryLimitTest, RevocationsAreRememberedInBoundedMemory) {
+  const auto user = [](int number) {
+    return "{slot}" + std::string(1000, 'u') + std::to_string(number);
+  };
+  const auto revoke = [&](int first, int end) {
+    for (int i = first; i < end; ++i)
+      ASSERT_EQ(h.Run("SESSION.REVOKE", "web", user(i), "ALL"), ":0\r\n");
+    while (!h.shard.Sweep(1000)) continue;
+  };
+  const std::string checked = std::to_string(h.shard.wall());
   Fill(100);
   Limit(-1000);
-  const uint64_t records = h.Records();
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "nobody", "ALL"), kOom);
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "none", "ann", "ALL"), kOom);
-  EXPECT_EQ(h.Records(), records);
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ann", "ALL"), ":1\r\n");
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ann", "ALL"), ":0\r\n") << "its mark is renewed";
-  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ben", "ALL"), ":0\r\n");
-  EXPECT_EQ(h.Run("SESSION.REVOKEALL", "none"), ":0\r\n");
+  revoke(0, 1000);
+  const size_t bytes = h.shard.Measure().Counted();
+  revoke(1000, 2000);
+  EXPECT_LT(h.shard.Measure().Counted(), bytes + 50'000);
   Unlimit();
+  for (const int i : {0, 999, 1999})
+    EXPECT_TRUE(h.Run("SESSION.CREATE", "web", user(i), "AUTHAT", checked).starts_with("-REVOKED"));
+  EXPECT_EQ(h.Run("SESSION.CREATE", "web", "ann", "AUTHAT", checked).front(), '*');
+}
+
+TEST_F(MemoryLimitTest, RevocationsCreateALimitedNumberOfNamespaces) {
+  h.Run("SESSION.CREATE", "web", "ann");
+  Limit(-100);
+  for (int i = 0; i < 1024; ++i) h.Run("SESSION.REVOKE", std::to_string(i), "ann", "ALL");
+  EXPECT_EQ(h.Run("SESSION.REVOKE", "none", "ann", "ALL"), kOom);
   EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "nobody", "ALL"), ":0\r\n");
+  EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ann", "ALL"), ":1\r\n");
+  EXPECT_EQ(h.Run("SESSION.REVOKEALL", "none"), ":0\r\n");
+}
+
+TEST_F(MemoryLimitTest, ALogoutMayLeaveAShortMessage) {
+  const std::string id(22, 'i');
+  h.Run("SESSION.PUT", "web", id, "ann", "FIELDS", "1", "role", "cook");
+  Fill(100);
+  Limit(-1000);
+  EXPECT_EQ(h.Run("SESSION.SET", id, "DEL", "1", "role", "IDLE", "60"), ":2\r\n");
+  EXPECT_EQ(h.Run("SESSION.SET", id, "LOGOUT", "FIELDS", "1", "a", std::string(999, '!')), kOom);
+  EXPECT_EQ(h.Run("SESSION.SET", id, "LOGOUT", "FIELDS", "1", "a", "bye"), ":3\r\n");
+  EXPECT_EQ(h.Run("SESSION.SET", id, "IFVER", "3", "LOGOUT", "FIELDS", "1", "b", "bye"), kOom)
+      << "otherwise a visitor could grow without limit";
 }
 
 // A command that needs more memory each time it runs. It must never be let through.

@@ -17,7 +17,7 @@ constexpr size_t kValue = 600'000;
 class MemoryTransactionTest : public MemoryLimitTest {};
 
 // As in Redis: EXEC is refused whole when something in its queue may grow, and while memory is over
-// its limit nothing is queued at all.
+// its limit not even a read is queued.
 TEST_F(MemoryTransactionTest, TransactionsAreRefusedWhole) {
   Fill(10);
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
@@ -36,6 +36,28 @@ TEST_F(MemoryTransactionTest, TransactionsAreRefusedWhole) {
   h.Run("GET", "key1");
   Limit(-1);
   EXPECT_EQ(h.Run("EXEC").substr(0, 4), "*1\r\n") << "reading alone needs no memory";
+}
+
+TEST_F(MemoryTransactionTest, DeletesAndLogoutsAreQueuedWhileMemoryIsFull) {
+  const std::string id(22, 'i');
+  h.Run("SESSION.PUT", "web", id, "ann");
+  Fill(100);
+  Limit(-5000);
+  h.Run("MULTI");
+  h.Run("DEL", "key1");
+  h.Run("EXISTS", "key1");
+  h.Run("SESSION.SET", id, "LOGOUT");
+  h.Run("SESSION.DESTROY", id);
+  h.Run("SESSION.REVOKE", "web", "nobody", "ALL");
+  EXPECT_EQ(h.Run("EXEC"), "*5\r\n:1\r\n:0\r\n:2\r\n:1\r\n:0\r\n");
+
+  h.Run("MULTI");
+  EXPECT_EQ(h.Run("DEL", "key2"), "+QUEUED\r\n");
+  EXPECT_EQ(h.Run("SET", "key2", "v"), kOom);
+  h.Run("DISCARD");
+  h.Run("MULTI");
+  EXPECT_EQ(h.Run("DEL", std::string(size_t{4} << 20, 'k')), "+QUEUED\r\n");
+  EXPECT_EQ(h.Run("DEL", "key3"), kOom) << "the queue is bounded";
 }
 
 // If a command was not queued for lack of memory, EXEC answers as in Redis. It names the lack of
