@@ -167,7 +167,7 @@ AckLevel CrossShardLevel(const SessionSpace& space, std::string_view ns, bool mo
 bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session, TimeMs now) {
   const Namespace* const ns = space.FindNamespace(session.ns);
   if (ns == nullptr) return false;
-  const TimeMs at = std::max(space.users().RevokedAt(*ns, session.user, now),
+  const TimeMs at = std::max(LastRevocation(space, *ns, session.user, now),
                              space.users().RevokedAt(*ns, kEveryUser, now));
   return at >= std::max(session.abs_start, now - kRevokingMs);
 }
