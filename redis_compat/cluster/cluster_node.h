@@ -149,6 +149,9 @@ class ClusterNode final : public ClusterControl {
     return member_->has_cluster() || !seeds_.empty();
   }
   [[nodiscard]] bool serves() const override { return member_->Serves(); }
+  [[nodiscard]] bool knows_newest_topology() const override {
+    return member_->KnowsNewestTopology();
+  }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;

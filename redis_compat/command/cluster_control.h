@@ -77,6 +77,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool expects_topology() const { return false; }
   /// Whether this node may execute commands on the data now: it is the primary, by a valid lease.
   [[nodiscard]] virtual bool serves() const = 0;
+  /// For a primary: see Lease::KnowsNewestTopology. No event announces a change.
+  [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
   /// Whether this node's copy is that of a moment ago, so that clients may read it here.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
   /// The slots that are on their way to another shard, so that nobody may use them now. nullptr:
