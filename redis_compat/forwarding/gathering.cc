@@ -1,36 +1,26 @@
 #include "redis_compat/forwarding/gathering.h"
 
 #include <algorithm>
-#include <charconv>
+#include <functional>
 #include <set>
 #include <utility>
 
-#include <functional>
-#include "redis_compat/resp/reply_scanner.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
 
-/// The number in the first line of a reply.
-int64_t NumberOf(std::string_view reply) {
-  int64_t number = 0;
-  std::from_chars(reply.data() + 1, reply.data() + reply.size(), number);
-  return number;
-}
-
-/// The value of `name` in a map, as it came.
-std::string_view ValueOf(std::string_view map, std::string_view name) {
-  const std::vector<std::string_view> items = ElementsOf(map);
+/// The value of `name` in a map. Nested maps are not searched, because they hold client data.
+ReplyToken ValueOf(std::string_view map, std::string_view name) {
+  const std::vector<std::string_view> items = EncodedElements(map);
   for (size_t i = 0; i + 1 < items.size(); i += 2)
-    if (items[i].ends_with(fmt::format("\n{}\r\n", name))) return items[i + 1];
-  return ":0\r\n";
+    if (FirstToken(items[i]).text == name) return FirstToken(items[i + 1]);
+  return {};
 }
 
 // A cursor behind which no session is.
 constexpr std::string_view kNothingMore = "0-0";
-
-bool IsNull(std::string_view reply) { return reply.front() == '_' || reply.starts_with("$-1"); }
 
 std::string ArrayOf(const std::vector<std::string_view>& elements) {
   std::string reply;
@@ -40,20 +30,6 @@ std::string ArrayOf(const std::vector<std::string_view>& elements) {
 }
 
 }  // namespace
-
-std::vector<std::string_view> ElementsOf(std::string_view reply) {
-  std::vector<std::string_view> elements;
-  int64_t count = NumberOf(reply);
-  if (reply.front() == '%') count *= 2;
-  reply.remove_prefix(std::min(reply.find('\n') + 1, reply.size()));
-  for (; count > 0 && !reply.empty(); --count) {
-    const size_t size = ReplyScanner().Next(reply).consumed;
-    if (size == 0) break;
-    elements.push_back(reply.substr(0, size));
-    reply.remove_prefix(size);
-  }
-  return elements;
-}
 
 size_t Gathering::Expect(uint32_t shard, std::vector<size_t> keys) {
   Part& part = parts_.emplace_back();
@@ -69,7 +45,7 @@ void Gathering::Continue(const Gathering& last) {
   if (merge_ != ReplyMerge::kSumOfAttempts) return;
   before_ = last.before_;
   for (const Part* const part : last.Answers())
-    if (part->reply.front() == ':') before_ += NumberOf(part->reply);
+    if (part->reply.front() == ':') before_ += FirstToken(part->reply).number;
 }
 
 size_t Gathering::ExpectOwners() {
@@ -102,22 +78,18 @@ bool Gathering::needs_another() const {
 /// is another one.
 std::string Gathering::PolicyDifference() const {
   if (merge_ != ReplyMerge::kSamePolicy) return {};
-  const auto text = [](std::string_view element) {
-    element.remove_prefix(element.front() == ':' ? 1 : element.find('\n') + 1);
-    return element.substr(0, element.size() - 2);
-  };
   const std::vector<const Part*> answers = Answers();
   for (const Part* const part : answers) {
-    const std::vector<std::string_view> first = ElementsOf(answers.front()->reply);
-    const std::vector<std::string_view> its = ElementsOf(part->reply);
+    const std::vector<std::string_view> first = EncodedElements(answers.front()->reply);
+    const std::vector<std::string_view> its = EncodedElements(part->reply);
     for (size_t i = 1; i < std::min(first.size(), its.size()); i += 2) {
       if (first[i] == its[i]) continue;
       std::string error;
       AppendFormat(error,
                    "-PARTIAL {} is {} in shard {} and {} in shard {}, because a change has not "
                    "reached all shards: SET it again\r\n",
-                   text(first[i - 1]), text(first[i]), answers.front()->shard, text(its[i]),
-                   part->shard);
+                   FirstToken(first[i - 1]).text, FirstToken(first[i]).text, answers.front()->shard,
+                   FirstToken(its[i]).text, part->shard);
       return error;
     }
   }
@@ -166,7 +138,7 @@ std::string Gathering::Reply() const {
   // Of several answers any one will do, if it is one.
   for (size_t i = 0; i < answers.size(); ++i) {
     const std::string& reply = answers[(i + draw_) % answers.size()]->reply;
-    if (!IsNull(reply)) return reply;
+    if (FirstToken(reply).kind != ReplyKind::kNil) return reply;
   }
   return first;
 }
@@ -187,7 +159,8 @@ std::string Gathering::Errors() const {
 std::string Gathering::Sum(bool least) const {
   int64_t sum = least ? INT64_MAX : before_;
   for (const Part* const part : Answers())
-    sum = least ? std::min(sum, NumberOf(part->reply)) : sum + NumberOf(part->reply);
+    sum = least ? std::min(sum, FirstToken(part->reply).number)
+                : sum + FirstToken(part->reply).number;
   std::string reply;
   AppendFormat(reply, ":{}\r\n", sum);
   return reply;
@@ -196,13 +169,9 @@ std::string Gathering::Sum(bool least) const {
 std::string Gathering::Join(bool sorted_once) const {
   std::vector<std::string_view> all;
   for (const Part* const part : Answers())
-    for (const std::string_view element : ElementsOf(part->reply)) all.push_back(element);
+    for (const std::string_view element : EncodedElements(part->reply)) all.push_back(element);
   if (sorted_once) {
-    const auto text = [](std::string_view element) {
-      return element.substr(element.find('\n') + 1);
-    };
-    std::sort(all.begin(), all.end(),
-              [&](std::string_view a, std::string_view b) { return text(a) < text(b); });
+    std::ranges::sort(all, {}, [](std::string_view element) { return FirstToken(element).text; });
     all.erase(std::unique(all.begin(), all.end()), all.end());
   }
   return ArrayOf(all);
@@ -212,7 +181,7 @@ std::string Gathering::Join(bool sorted_once) const {
 std::string Gathering::InOrder() const {
   std::vector<std::string_view> all;
   for (const Part& part : parts_) {
-    const std::vector<std::string_view> elements = ElementsOf(part.reply);
+    const std::vector<std::string_view> elements = EncodedElements(part.reply);
     for (size_t i = 0; i < part.keys.size() && i < elements.size(); ++i) {
       if (all.size() <= part.keys[i]) all.resize(part.keys[i] + 1);
       all[part.keys[i]] = elements[i];
@@ -248,11 +217,10 @@ std::string Gathering::Newest() const {
   std::vector<Listed> all;
   std::string cursor;
   for (const Part* const part : Answers()) {
-    const std::vector<std::string_view> page = ElementsOf(part->reply);
-    for (const std::string_view session : ElementsOf(page.back()))
-      all.push_back({NumberOf(ValueOf(session, "seen")), session});
-    std::string_view its = page.front().substr(page.front().find('\n') + 1);
-    its.remove_suffix(2);
+    const std::vector<std::string_view> page = EncodedElements(part->reply);
+    for (const std::string_view session : EncodedElements(page.back()))
+      all.push_back({ValueOf(session, "seen").number, session});
+    const std::string_view its = FirstToken(page.front()).text;
     if (its == "0") continue;
     if (!cursor.empty()) cursor += ',';
     AppendFormat(cursor, "{}:{}", part->shard, its);
@@ -273,10 +241,10 @@ std::string Gathering::NewestEnded() const {
   std::vector<std::string_view> all;
   std::set<std::string_view> handles;
   for (const Part* const part : Answers())
-    for (const std::string_view session : ElementsOf(part->reply))
-      if (handles.insert(ValueOf(session, "handle")).second) all.push_back(session);
+    for (const std::string_view session : EncodedElements(part->reply))
+      if (handles.insert(ValueOf(session, "handle").text).second) all.push_back(session);
   std::ranges::stable_sort(all, std::greater(), [](std::string_view session) {
-    return NumberOf(ValueOf(session, "ended"));
+    return ValueOf(session, "ended").number;
   });
   constexpr size_t kListedMax = 20;  // as many as one shard keeps
   all.resize(std::min(all.size(), kListedMax));
@@ -288,9 +256,11 @@ std::string Gathering::Pairs() const {
   const std::vector<const Part*> answers = Answers();
   std::vector<std::vector<std::string_view>> replies;
   replies.reserve(answers.size());
-  for (const Part* const part : answers) replies.push_back(ElementsOf(part->reply));
+  for (const Part* const part : answers) replies.push_back(EncodedElements(part->reply));
   const std::string& first = answers.front()->reply;
-  std::string reply = first.substr(0, first.find('\n') + 1);
+  std::string_view elements = first;
+  static_cast<void>(TakeReplyToken(elements));
+  std::string reply = first.substr(0, first.size() - elements.size());
   const bool least = merge_ == ReplyMerge::kEachLeast;  // what not all shards have does not count
   for (size_t i = 0; i < replies.front().size(); ++i) {
     if (replies.front()[i].front() != ':') {
@@ -299,7 +269,7 @@ std::string Gathering::Pairs() const {
     }
     int64_t sum = least ? INT64_MAX : 0;
     for (const std::vector<std::string_view>& each : replies) {
-      const int64_t number = i < each.size() ? NumberOf(each[i]) : 0;
+      const int64_t number = i < each.size() ? FirstToken(each[i]).number : 0;
       sum = least ? std::min(sum, number) : sum + number;
     }
     AppendFormat(reply, ":{}\r\n", sum);

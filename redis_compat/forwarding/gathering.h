@@ -12,9 +12,6 @@
 
 namespace cloakroom {
 
-/// The elements of an array or map, as they came.
-[[nodiscard]] std::vector<std::string_view> ElementsOf(std::string_view reply);
-
 /// Collects the replies that shards give to one command, and makes one reply of them.
 class Gathering {
  public:

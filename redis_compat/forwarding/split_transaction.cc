@@ -10,6 +10,7 @@
 #include "redis_compat/dispatch/slot_rule.h"
 #include "redis_compat/forwarding/transaction_plan.h"
 #include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
@@ -20,17 +21,15 @@ namespace {
 /// beginning of `replies`. Returns the first error among them without its sign, if there is one.
 std::string_view SkipQueued(std::string_view& replies) {
   std::string_view error;
-  while (replies.starts_with('+') || replies.starts_with('-')) {
-    const size_t size = replies.find('\n') + 1;
-    if (size == replies.size()) break;
-    if (error.empty() && replies.front() == '-') error = replies.substr(1, size - 1);
-    replies.remove_prefix(size);
+  for (std::string_view rest = replies;; replies = rest) {
+    const ReplyToken token = TakeReplyToken(rest);
+    if (rest.empty() || (token.kind != ReplyKind::kStatus && !token.is_error())) return error;
+    if (error.empty() && token.is_error()) error = token.text;
   }
-  return error;
 }
 
 std::string Discarded(std::string_view line) {
-  return fmt::format("-EXECABORT Transaction discarded because of: {}", line);
+  return fmt::format("-EXECABORT Transaction discarded because of: {}\r\n", line);
 }
 
 }  // namespace
@@ -72,7 +71,7 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   const bool has_effect = any_executed_ || any_uncertain_;
   // This node has heard of the second shard only now.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
-    failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction) + "\r\n");
+    failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction));
   if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
   Divide();
   round_ = Group();
@@ -165,8 +164,7 @@ void SplitTransaction::EndRound(const Gathering& replies) {
 void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
   for (const size_t at : sent.pieces) pending_[at].is_answered = true;
   const std::string_view refusal = SkipQueued(reply);
-  std::vector<std::string_view> elements;
-  if (reply.starts_with('*')) elements = ElementsOf(reply);
+  const std::vector<std::string_view> elements = EncodedElements(reply);
   if (elements.size() != sent.commands) {
     if (!reply.starts_with('-'))
       reply = "-UNCERTAIN The reply of a primary is no transaction's\r\n";
