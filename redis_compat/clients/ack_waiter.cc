@@ -12,7 +12,7 @@
 namespace cloakroom {
 
 AckWaiter::AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& scheduler,
-                     const ServerControl& control, const ReplyWriter& replies)
+                     const ServerControl& control, ReplyWriter& replies)
     : dispatcher_(dispatcher),
       meter_(meter),
       scheduler_(scheduler),
@@ -32,6 +32,7 @@ void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
     connection.output.HoldForReplicas({each.from, each.to, each.replicas, epoch, sequence,
                                        each.timeout_ms, until_us, each.undelivered, "", 0,
                                        each.delivery});
+    if (each.delivery && each.delivery->poll) ++connection.client.polled_replies;
   }
   waits_ = true;
 }
@@ -50,9 +51,11 @@ void AckWaiter::CheckAcks() {
   for (size_t i = 0; i < replies_.flushing().size(); ++i) {
     Connection& connection = *replies_.flushing()[i];
     if (!connection.output.awaits_replicas()) continue;
-    const bool waits = connection.output.CheckAcks([this](ReplicaHold& hold) {
+    const bool waits = connection.output.CheckAcks([&](ReplicaHold& hold) {
       std::optional<std::string> error = hold.delivery ? CheckDelivery(hold) : Check(hold);
-      if (error && !error->empty()) dispatcher_.meter().CountError(*error);
+      if (error && error->starts_with('-')) dispatcher_.meter().CountError(*error);
+      if (error && hold.delivery && hold.delivery->poll && --connection.client.polled_replies == 0)
+        replies_.Answered(connection, true);
       return error;
     });
     waits_ = waits_ || waits;
@@ -115,6 +118,13 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
 /// Decides about a reply that waits for other shards.
 std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
   const Delivery& delivery = *hold.delivery;
+  if (delivery.poll) {
+    if (std::optional<std::string> reply = delivery.poll()) return reply;
+    if (meter_.since_us() >= hold.until_us)
+      return "-UNCERTAIN The command was executed, but other shards have not confirmed it\r\n";
+    WakeAt(meter_.since_us() + 1);
+    return std::nullopt;
+  }
   if (delivery.pairs_left == 0 && dispatcher_.shard().HasReached(AckLevel::kSafe, delivery.record))
     return "";
   if (delivery.met_full_shard)

@@ -21,7 +21,7 @@ namespace cloakroom {
 class AckWaiter {
  public:
   AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& scheduler,
-            const ServerControl& control, const ReplyWriter& replies);
+            const ServerControl& control, ReplyWriter& replies);
   AckWaiter(const AckWaiter&) = delete;
   AckWaiter& operator=(const AckWaiter&) = delete;
 
@@ -61,7 +61,7 @@ class AckWaiter {
   const LoopMeter& meter_;
   Scheduler& scheduler_;
   const ServerControl& control_;
-  const ReplyWriter& replies_;
+  ReplyWriter& replies_;
   bool waits_ = false;
   bool stopped_ = false;
   std::vector<ReplicaHold> orphaned_;  // replies with tokens, to clients that have disconnected

@@ -10,7 +10,9 @@ bool ReplicaHolds::CheckAcks(Verdict verdict) {
     ReplicaHold& hold = waiting_[checked];
     std::optional<std::string> error = verdict(hold);
     if (!error) break;
-    if (!error->empty()) failed_.push_back({hold.from, hold.to, std::move(*error)});
+    if (error->empty()) continue;
+    if (!failed_.empty() && failed_.back().from == hold.from) failed_.pop_back();  // held twice
+    failed_.push_back({hold.from, hold.to, std::move(*error)});
   }
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(checked));
   return !waiting_.empty();

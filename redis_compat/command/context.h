@@ -76,6 +76,8 @@ struct CommandContext {
   const SessionPolicy* awaited = nullptr;
   /// Set by a handler whose row has no kEndsSessions, if this call is to wait as those do.
   bool ends_login = false;
+  /// Set, with ends_login, by a handler that has called AckDemand::SetPolled.
+  bool is_polled = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;
   /// Where the command's key events are collected, or nullptr if nobody listens.

@@ -59,6 +59,13 @@ class AckDemand {
   void Await(DeliveryPtr delivery, TimeMs timeout_ms, size_t from, size_t to) {
     awaited_.push_back({from, to, 0, timeout_ms, {}, std::move(delivery)});
   }
+  /// Called by a handler that cannot be suspended, and whose reply must wait for Delivery::poll.
+  void SetPolled(DeliveryPtr delivery) { polled_ = std::move(delivery); }
+  /// Makes the reply that this handler has just written wait.
+  void AwaitPolled(AckLevel usual, TimeMs timeout_ms, size_t from, size_t to) {
+    asked_ = asked_.value_or(usual);
+    Await(std::move(polled_), timeout_ms, from, to);
+  }
   /// Called when `bytes` were inserted into the output at `at`.
   void Shift(size_t at, size_t bytes);
   /// Joins all waiting replies but the first `before` into one, because a script's reply waits for
@@ -74,6 +81,7 @@ class AckDemand {
   bool unasked_ = false;          // whether a change was made for which no policy asks anything
   std::vector<Awaited> awaited_;  // if there are any, asked_ is set
   UndeliveredToken undelivered_;  // the new token in the handler's reply
+  DeliveryPtr polled_;
 };
 
 }  // namespace cloakroom

@@ -87,6 +87,7 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
     acks_.AskFor(AckLevel::kReplicas);
     shard_.replica_acks().set_awaited(shard_.last_change());
   }
+  if (ctx.is_polled) acks_.AwaitPolled(shard_.durability().promised(), kOtherShardMs, from, to);
 }
 
 void Executor::Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,

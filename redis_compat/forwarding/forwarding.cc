@@ -10,6 +10,7 @@
 #include "redis_compat/dispatch/redirection.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
@@ -86,6 +87,8 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     dispatcher_.gate().SetMisroute({});
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded) [[unlikely]]
     return AwaitReplies(connection);
+  if (client.polled_replies != 0) [[unlikely]]
+    return Verdict::kWait;
   if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
@@ -352,11 +355,17 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return error.empty() ? TakeBoundSlots(client, plan.slots()) : Misroute(std::move(error));
   }
   if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
-  const SlotRouter::Route to = router_.Find(spec, words, first_key);
-  // A node that asks all shards first asks each for the owners. This one has asked only here.
-  const bool misses_shards = to.kind == Kind::kAll && (spec.flags & kOfUserAnywhere) != 0 &&
-                             client.takes_write_marks && client.last_command != "cluster|owners";
-  if (misses_shards) return Misroute(std::string(Gathering::kAskAll));
+  SlotRouter::Route to = router_.Find(spec, words, first_key);
+  if ((spec.flags & kOfUserAnywhere) != 0 && client.takes_write_marks) {
+    // A node that asks all shards first asks each for the owners. A suspended command runs twice.
+    if (client.last_command != command->full_name)
+      client.is_gathered = client.last_command == "cluster|owners";
+    // The two nodes may disagree on whether the namespace is scattered.
+    if (to.kind == Kind::kAll && !client.is_gathered)
+      return Misroute(std::string(Gathering::kAskAll));
+    if (client.is_gathered && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
+      to.kind = Kind::kAll;
+  }
   if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
   if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;

@@ -10,11 +10,26 @@
 #include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/cluster/logins/session_transits.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
+constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
+
+/// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
+std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args words,
+                            TimeMs delay_ms) {
+  std::string bytes;
+  if ((spec.flags & (kOfUserAnywhere | kCountsSessions)) != 0 &&
+      AllSupport(topology, Feature::kSessionTransits))
+    AppendCommand(bytes, {"CLUSTER", "TRANSITS", words.size() > 1 ? words[1] : "",
+                          words.size() > 2 ? words[2] : "", std::to_string(delay_ms)});
+  return bytes;
+}
 
 /// Tells the cluster the scripts of a queue if that calls an unknown one by its hash. The part with
 /// the text and the part with the hash may run at the same time.
@@ -34,6 +49,7 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 }  // namespace
 
 void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
+  DCHECK(route.order().idle());
   route.order().Gather(std::make_unique<Gathering>(command.spec->merge, 0, silent));
   std::string bytes;
   for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
@@ -63,17 +79,21 @@ bool Gatherer::IsThere(ShardId shard) {
   });
 }
 
-void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent) {
+void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
+                      TimeMs delay_ms) {
   auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
-  gathering->until_us = clock_.MonotonicUs() + kPrimaryWaitMs * 1000;
+  gathering->began_us = clock_.MonotonicUs();
+  gathering->until_us = gathering->began_us + kPrimaryWaitMs * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
   const bool repeatable = IsRepeatable(*command.spec);
   // This node must agree, too: it leaves out the shards that it believes to have no slots.
   if (of_data)
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
+  const std::string transits =
+      TransitsRequest(*control_.cluster->topology(), *command.spec, words, delay_ms);
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
     // A shard without slots may have been drained, so that its nodes can be stopped.
@@ -93,21 +113,43 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
     // To flush or to revoke twice does no harm.
     ask(bytes, all.Expect(shard), repeatable || of_data);
-    if (of_data) ask(kOwners, all.ExpectOwners(), true);
+    if (!of_data) continue;
+    ask(kOwners, all.ExpectOwners(), true);
+    // A primary takes whatever follows CLUSTER OWNERS for a part of a gathering.
+    if (transits.empty())
+      ask(kNoOp, all.ExpectIgnored(), true);
+    else
+      ask(transits, all.ExpectTransits(), true);
   }
 }
 
-/// Sends a command to all shards again, if they did not agree on who owns which slot. Returns
-/// whether it does.
-bool Gatherer::AskAgain(ClientRoute& route, const Gathering& last) {
-  if (last.words.empty() || !last.needs_another() || clock_.MonotonicUs() >= last.until_us)
-    return false;
+/// Returns the client's reply, or sends the command again because slots or sessions have moved.
+std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gathering& last) {
+  constexpr int kTransitAttempts = 8;  // however long they take
+  if (last.words.empty()) return last.Reply();
   const std::vector<std::string_view> words(last.words.begin(), last.words.end());
   const Command* const command = registry_.Resolve(Args(words));
   CHECK(command != nullptr);
-  AskAll(route, *command, Args(words), last.silent());
+  const int64_t now_us = clock_.MonotonicUs();
+  const int64_t round_us = now_us - last.began_us;
+  const bool is_late = now_us >= last.until_us;
+  TimeMs delay_ms = 0;
+  if (last.needs_another()) {
+    if (is_late) return last.Reply();
+  } else {
+    if (!last.OverlapsTransit(round_us) || InjectBug(Bug::kMissesSessionInTransit))
+      return last.Reply();
+    if (last.attempts() >= kTransitAttempts) {
+      // Statistics are not worth delaying logins any longer.
+      if ((command->spec->flags & (kWrite | kOfUserAnywhere)) == 0) return last.Reply();
+      if (is_late) return "-PARTIAL Sessions keep moving between shards: repeat the command\r\n";
+    }
+    // The first round may have been slow only because a shard was paused.
+    delay_ms = SessionTransits::DelayAfter(last.attempts() == 1 ? 0 : round_us);
+  }
+  AskAll(route, *command, Args(words), last.silent(), delay_ms);
   route.order().gathering()->Continue(last);
-  return true;
+  return std::nullopt;
 }
 
 /// Whether a shard has no primary, or one that has missed its last messages.
@@ -122,6 +164,7 @@ bool Gatherer::SeemsDead(ShardId shard) const {
 
 void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
                            bool silent) {
+  DCHECK(route.order().idle());
   ShareScripts(control_.cluster->scripts(), client.queue);
   route.order().SetSplit(
       std::make_unique<SplitTransaction>(std::move(client.queue), client.db, databases, router_));
@@ -147,7 +190,7 @@ bool Gatherer::SendRound(ClientRoute& route, bool silent) {
 
 std::optional<std::string> Gatherer::Conclude(ClientRoute& route, const Gathering& last) {
   SplitTransaction* const split = route.order().split();
-  if (split == nullptr) return AskAgain(route, last) ? std::nullopt : std::optional(last.Reply());
+  if (split == nullptr) return ReplyOrRepeat(route, last);
   split->EndRound(last);
   if (SendRound(route, last.silent())) return std::nullopt;
   std::string reply = split->Reply();

@@ -28,7 +28,9 @@ class Gatherer {
   /// Sends each slot the part of a command that concerns its keys.
   void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
   /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
-  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent);
+  ///   delay_ms  for how long the shards then keep the sessions that it concerns from leaving
+  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
+              TimeMs delay_ms = 0);
   /// Takes the client's queue, and sends each shard its part.
   void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases, bool silent);
   /// See ChannelContext::conclude.
@@ -37,7 +39,7 @@ class Gatherer {
  private:
   [[nodiscard]] bool IsThere(ShardId shard);
   [[nodiscard]] bool SeemsDead(ShardId shard) const;
-  [[nodiscard]] bool AskAgain(ClientRoute& route, const Gathering& last);
+  [[nodiscard]] std::optional<std::string> ReplyOrRepeat(ClientRoute& route, const Gathering& last);
   [[nodiscard]] bool SendRound(ClientRoute& route, bool silent);
 
   Clock& clock_;

@@ -7,6 +7,7 @@
 
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
+#include "store/cluster/logins/session_transits.h"
 
 namespace cloakroom {
 namespace {
@@ -45,18 +46,26 @@ void Gathering::Continue(const Gathering& last) {
   if (merge_ != ReplyMerge::kSumOfAttempts) return;
   before_ = last.before_;
   for (const Part* const part : last.Answers())
-    if (part->reply.front() == ':') before_ += FirstToken(part->reply).number;
+    if (!Fails(part)) before_ = before_.value_or(0) + FirstToken(part->reply).number;
 }
 
-size_t Gathering::ExpectOwners() {
-  parts_.emplace_back().of_owners = true;
+size_t Gathering::ExpectAs(Part::Role role) {
+  parts_.emplace_back().role = role;
   return parts_.size() - 1;
+}
+
+bool Gathering::OverlapsTransit(int64_t round_us) const {
+  const auto overlaps = [round_us](const Part& part) {  // an error counts as a transit just now
+    return part.role == Part::kTransits &&
+           SessionTransits::MayHaveOverlapped(FirstToken(part.reply).number, round_us);
+  };
+  return std::ranges::any_of(parts_, overlaps) && std::ranges::none_of(Answers(), Fails);
 }
 
 bool Gathering::agrees() const {
   const std::string* first = nullptr;
   for (const Part& part : parts_) {
-    if (!part.of_owners) continue;
+    if (part.role != Part::kOwners) continue;
     // A shard that is gone has given its slots away, perhaps after the others had answered.
     if (part.dropped) return false;
     if (first != nullptr && part.reply != *first) return false;
@@ -99,7 +108,7 @@ std::string Gathering::PolicyDifference() const {
 std::vector<const Gathering::Part*> Gathering::Answers() const {
   std::vector<const Part*> answers;
   for (const Part& part : parts_)
-    if (!part.of_owners && !part.dropped) answers.push_back(&part);
+    if (part.role == Part::kAnswer && !part.dropped) answers.push_back(&part);
   return answers;
 }
 
@@ -113,9 +122,7 @@ void Gathering::Drop(size_t part) {
 std::string Gathering::Reply() const {
   const std::vector<const Part*> answers = Answers();
   if (answers.empty()) return "-CLUSTERDOWN No shard has answered\r\n";
-  const bool fails = std::any_of(answers.begin(), answers.end(),
-                                 [](const Part* part) { return part->reply.front() == '-'; });
-  if (fails) return Errors();
+  if (std::ranges::any_of(answers, Fails)) return Errors();
   if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
   const std::string& first = answers.front()->reply;
   if (merge_ == ReplyMerge::kByKeys) return InOrder();
@@ -145,19 +152,21 @@ std::string Gathering::Reply() const {
 
 std::string Gathering::Errors() const {
   const std::vector<const Part*> answers = Answers();
-  const auto fails = [](const Part* part) { return part->reply.front() == '-'; };
-  const Part& failed = **std::find_if(answers.begin(), answers.end(), fails);
-  if (std::all_of(answers.begin(), answers.end(), fails)) return failed.reply;
+  const Part& failed = **std::ranges::find_if(answers, Fails);
+  const auto has_effect = [](const Part* part) {
+    return !Fails(part) || part->reply.starts_with("-PARTIAL");
+  };
+  if (!before_ && std::ranges::none_of(answers, has_effect)) return failed.reply;
   // SCRIPT KILL finds its script in one shard.
   if (merge_ == ReplyMerge::kAnySuccess)
     for (const Part* const part : answers)
-      if (!fails(part)) return part->reply;
+      if (!Fails(part)) return part->reply;
   return "-PARTIAL Some shards have answered, but shard " + std::to_string(failed.shard) +
          " has said: " + failed.reply.substr(1);
 }
 
 std::string Gathering::Sum(bool least) const {
-  int64_t sum = least ? INT64_MAX : before_;
+  int64_t sum = least ? INT64_MAX : before_.value_or(0);
   for (const Part* const part : Answers())
     sum = least ? std::min(sum, FirstToken(part->reply).number)
                 : sum + FirstToken(part->reply).number;
@@ -208,7 +217,7 @@ std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, ReplyMerge mer
   return its;
 }
 
-/// A user's sessions, last seen first.
+/// A user's sessions, last seen first. One in transit may be listed by two shards.
 std::string Gathering::Newest() const {
   struct Listed {
     int64_t seen;
@@ -229,7 +238,10 @@ std::string Gathering::Newest() const {
                    [](const Listed& a, const Listed& b) { return a.seen > b.seen; });
   std::vector<std::string_view> sessions;
   sessions.reserve(all.size());
-  for (const Listed& listed : all) sessions.push_back(listed.session);
+  std::set<std::string_view> handles;
+  for (const Listed& listed : all)
+    if (handles.insert(ValueOf(listed.session, "handle").text).second)
+      sessions.push_back(listed.session);
   if (cursor.empty()) cursor = "0";
   std::string reply;
   AppendFormat(reply, "*2\r\n${}\r\n{}\r\n", cursor.size(), cursor);

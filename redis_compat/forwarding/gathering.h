@@ -36,9 +36,16 @@ class Gathering {
                                                               Args words);
   int64_t until_us = 0;  // for how long it is sent again
   /// Adds a reply that tells what a shard knows of the owners. It is no part of the client's reply.
-  [[nodiscard]] size_t ExpectOwners();
+  [[nodiscard]] size_t ExpectOwners() { return ExpectAs(Part::kOwners); }
   /// Whether all of them were the same.
   [[nodiscard]] bool agrees() const;
+  /// Adds the reply to CLUSTER TRANSITS, which is no part of the client's reply either.
+  [[nodiscard]] size_t ExpectTransits() { return ExpectAs(Part::kTransits); }
+  [[nodiscard]] size_t ExpectIgnored() { return ExpectAs(Part::kIgnored); }
+  int64_t began_us = 0;
+  /// Whether all shards have succeeded, but a session may have changed shards within `round_us`.
+  [[nodiscard]] bool OverlapsTransit(int64_t round_us) const;
+  [[nodiscard]] int attempts() const { return attempts_; }
   /// Whether the shards may give a better answer if they are asked again.
   [[nodiscard]] bool needs_another() const;
 
@@ -79,9 +86,11 @@ class Gathering {
     uint32_t shard = 0;
     std::vector<size_t> keys;
     std::string reply;
-    bool of_owners = false;
+    enum Role : uint8_t { kAnswer, kOwners, kTransits, kIgnored } role = kAnswer;
     bool dropped = false;
   };
+  [[nodiscard]] size_t ExpectAs(Part::Role role);
+  [[nodiscard]] static bool Fails(const Part* part) { return part->reply.front() == '-'; }
   [[nodiscard]] std::vector<const Part*> Answers() const;
   [[nodiscard]] std::string Sum(bool least) const;
   [[nodiscard]] std::string Join(bool sorted_once) const;
@@ -99,7 +108,8 @@ class Gathering {
   size_t ended_ = 0;
   size_t received_bytes_ = 0;
   int attempts_ = 1;
-  int64_t before_ = 0;  // what earlier attempts have counted
+  std::optional<int64_t>
+      before_;  // what earlier attempts have counted; no value: they had no effect
 };
 
 }  // namespace cloakroom

@@ -9,6 +9,7 @@
 #include "redis_compat/acl/user.h"
 #include "redis_compat/command/blocking.h"
 #include "redis_compat/migrate/command_text.h"
+#include "store/base/check.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -42,6 +43,7 @@ void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Re
 void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args words,
                                      ForwardedRequests::Request request) {
   ClientState& client = connection_.client;
+  DCHECK(order_.idle());
   const size_t timeout_word = TimeoutWordOf(spec, words);
   Result<TimeMs> timeout_ms = ParseTimeout(words[timeout_word]);  // the primary refuses a wrong one
   if (client.wait.until_ms != kNoDeadline)
@@ -74,6 +76,7 @@ void PrimaryChannel::Unblock() {
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
+  DCHECK(order_.idle());
   if (differs()) TellChanges();
   const MultiQueue& queue = connection_.client.queue;
   std::string& out = requests_.Writer(context_.turn.replies().pool());
@@ -187,7 +190,9 @@ bool PrimaryChannel::Reroute() {
     (goes ? context_.channel_to(connection_, owner) : *this).Forward(bytes, request);
   });
   AnswerLost();
-  if (idle()) Report();  // the last part may have been dropped
+  if (!idle()) return true;
+  waits_since_us_ = 0;
+  Report();  // the last part may have been dropped
   return !idle();
 }
 
@@ -202,7 +207,6 @@ void PrimaryChannel::Flush() {
 bool PrimaryChannel::Reopen() {
   if (!Reroute()) {
     waiting_ = false;
-    waits_since_us_ = 0;
     return true;
   }
   if (!Open()) return false;

@@ -13,6 +13,7 @@
 #include "redis_compat/forwarding/forwarded_requests.h"
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/split_transaction.h"
+#include "store/base/check.h"
 
 namespace cloakroom {
 
@@ -35,7 +36,10 @@ class ReplyOrder {
   // Several replies for one request.
 
   /// The next requests with parts belong to `gathering`.
-  void Gather(std::unique_ptr<Gathering> gathering) { gathering_ = std::move(gathering); }
+  void Gather(std::unique_ptr<Gathering> gathering) {
+    DCHECK(gathering_ == nullptr);
+    gathering_ = std::move(gathering);
+  }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
   /// The next gatherings are the rounds of `split`. nullptr: they are not.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }

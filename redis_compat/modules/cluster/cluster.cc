@@ -216,6 +216,9 @@ const CommandSpec kClusterSubcommands[] = {
         InCluster<ClusterSlots>, kTipVaries),
     Row("status", 2, kLoading | kStale, "7.0.0",
         "Tells the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
+    Row("transits", 5, kStale | kNoScript | kNoMulti | kSkipMonitor, "7.0.0",
+        "Tells another node when sessions last entered or left this shard.", "ns user milliseconds",
+        InCluster<ClusterTransits>),
 };
 
 const CommandSpec kCluster[] = {

@@ -26,6 +26,8 @@ Result<void> ClusterEpochs(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER OWNERS -> a text that names the owners of all slots. Nodes that know the same owners
 /// answer the same.
 Result<void> ClusterOwners(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER TRANSITS ns user milliseconds -> SessionTransits::QuietUs. Delays departures that long.
+Result<void> ClusterTransits(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER LINKS -> a map for each connection to another node.
 Result<void> ClusterLinks(CommandContext& ctx, Args args, Reply& reply);
 

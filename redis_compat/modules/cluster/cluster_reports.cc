@@ -13,6 +13,7 @@
 #include "redis_compat/modules/told_role.h"
 #include "store/base/format.h"
 #include "store/base/hash.h"
+#include "store/cluster/logins/cross_shard_logins.h"
 
 namespace cloakroom {
 namespace {
@@ -225,6 +226,16 @@ Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> ClusterOwners(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const Topology* const known = ctx.server.cluster->topology();
   return reply.Bulk(known == nullptr ? "" : fmt::format("{:016x}", OwnersNumber(*known)));
+}
+
+Result<void> ClusterTransits(CommandContext& ctx, Args args, Reply& reply) {
+  TimeMs delay_ms = 0;
+  if (!ctx.client.is_forwarded || !ParseInteger(args[4], delay_ms) || delay_ms < 0)
+    return Fail(Code::kInvalid, "CLUSTER TRANSITS is internal to the nodes of a cluster");
+  CrossShardLogins* const logins = ctx.server.cluster->logins();
+  if (logins == nullptr) return reply.Integer(INT64_MAX);
+  logins->transits().DelayDepartures(args[2], args[3], delay_ms);
+  return reply.Integer(logins->transits().QuietUs(args[2], args[3]));
 }
 
 Result<void> ClusterLinks(CommandContext& ctx, Args /*args*/, Reply& reply) {

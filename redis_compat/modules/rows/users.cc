@@ -8,6 +8,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/rows/unique_value.h"
 #include "store/rows/user_row.h"
@@ -201,6 +202,8 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
+  TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
+  if (ctx.suspended()) return {};
   const bool is_home = ctx.executor.rows().context().Owns(key.slot());
   const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())
@@ -212,7 +215,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
-  return reply.Integer(old.exists() ? 1 : 0);
+  return ReplyEnded(old.exists() ? 1 : 0, is_complete, reply);
 }
 
 /// USER.REPAIR ns id -> OK.

@@ -7,6 +7,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/coding.h"
 #include "store/sessions/ended_sessions.h"
 
@@ -55,6 +56,8 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
+  TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  if (ctx.suspended()) return {};
   const std::vector<std::string> records =
       EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
   reply.Array(records.size());

@@ -11,9 +11,12 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
+#include "store/types/far_login.h"
 #include "store/types/policy.h"
+#include "store/types/session_rules.h"
 #include "store/types/token.h"
 #include "store/types/user.h"
 
@@ -42,6 +45,20 @@ bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return false;
   return ctx.keys.sessions().Owns(0) && IsScattered(cluster->topology()->settings, ns);
+}
+
+/// As FindNamedSession. A session that is leaving the shard is still named by its last token.
+NamedSession FindNamed(const CommandContext& ctx, std::string_view ns, std::string_view user,
+                       std::string_view token, bool may_write) {
+  const SessionSpace& space = ctx.keys.sessions();
+  NamedSession named = FindNamedSession(space, ns, user, token, may_write, ctx.now, ctx.batch);
+  if (named.live) return named;
+  const SessionKey key = KeyOfToken(token);
+  const FoundSession found = FindSession(space, key, ctx.now, ns);
+  if (space.Owns(key.slot()) && IsLeaving(space, found, ctx.now) && found.view.user == user &&
+      LeavingOf(space, found, ctx.now).before == key)
+    named.live = found.key;
+  return named;
 }
 
 /// Writes a session of a list. The token is never shown.
@@ -81,11 +98,12 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckUser(args[2]));
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 3, kOptCursor | kOptCount | kOptCurrent));
+  TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession current;
   if (options.has(kOptCurrent))
-    current =
-        FindNamedSession(space, args[1], args[2], options.token, MayWrite(ctx), ctx.now, ctx.batch);
+    current = FindNamed(ctx, args[1], args[2], options.token, MayWrite(ctx));
   TRY(SessionPage page,
       ListSessions(space, args[1], args[2], options.cursor, options.count, ctx.now));
   if (current.ended)
@@ -150,28 +168,31 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
       ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept));
   if (!options.has(kOptAll) && !options.has(kOptHandle))
     return Fail(Code::kInvalid, "ALL or HANDLE is needed");
+  TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
+  if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
   if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
   NamedSession except;
-  if (options.has(kOptExcept))
-    except = FindNamedSession(space, args[1], args[2], options.token, true, ctx.now, ctx.batch);
+  if (options.has(kOptExcept)) except = FindNamed(ctx, args[1], args[2], options.token, true);
   WaitAsPolicySays(ctx, args[1]);
   const size_t ended = options.has(kOptAll)
                            ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
                                         ctx.client.user, ctx.shard.evictor().IsStuck())
                            : RevokeHandles(space, args[1], args[2], options.handles, except,
                                            ctx.now, ctx.batch, ctx.client.user);
-  return reply.Integer(static_cast<int64_t>(ended));
+  return ReplyEnded(ended, is_complete, reply);
 }
 
 /// SESSION.REVOKEALL ns -> how many ended.
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
+  TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
+  if (ctx.suspended()) return {};
   WaitAsPolicySays(ctx, args[1]);
   const uint64_t ended =
       RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.user);
-  return reply.Integer(static_cast<int64_t>(ended));
+  return ReplyEnded(ended, is_complete, reply);
 }
 
 /// SESSION.POLICY ns [SET name value ...] -> the policy.
@@ -252,6 +273,8 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckNamespace(args[1]));
     ns = space.FindNamespace(args[1]);
   }
+  TRY_VOID(AwaitDepartures(ctx, args.size() == 2 ? args[1] : "", ""));
+  if (ctx.suspended()) return {};
   if (args.size() == 1 || ns != nullptr) {
     counts = space.OwnCountsOf(ns, ctx.now);
     counters = space.CountersOf(ns);

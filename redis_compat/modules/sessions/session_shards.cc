@@ -1,20 +1,30 @@
 #include "redis_compat/modules/sessions/session_shards.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/hash.h"
+#include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
 
-std::string ScatteredSetting(std::string_view ns) { return std::string(kScatteredSetting) += ns; }
+/// Holds the reply to a command of a transaction or script: see Delivery::poll.
+void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
+  ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
+  ctx.ends_login = ctx.is_polled = true;
+}
 
 bool IsLive(const SessionSpace::Found& found) {
   return found.state == SessionSpace::TokenState::kLive;
@@ -25,7 +35,7 @@ bool IsLive(const SessionSpace::Found& found) {
 OtherShards::OtherShards(CommandContext& ctx, const SessionOptions& options)
     : ctx_(ctx),
       options_(options),
-      cluster_(ctx.server.cluster),
+      cluster_(ctx.client.in_multi ? nullptr : ctx.server.cluster),
       checks_(cluster_ == nullptr ? nullptr : cluster_->user_checks()) {}
 
 /// nullptr: there is no other shard.
@@ -33,22 +43,41 @@ CrossShardLogins* OtherShards::logins() const {
   return cluster_ == nullptr ? nullptr : cluster_->logins();
 }
 
-/// Whether the namespace has sessions in other slots than those of their users.
-bool OtherShards::IsScattered(std::string_view ns) const {
-  return cluster_->topology()->settings.contains(ScatteredSetting(ns));
+/// Agrees that `user` gets a session.
+///   self      the session that is rotated, if the user has it already
+///   is_stray  it will be outside the user's slot. No client may learn of it before all primaries
+///             know that the namespace is scattered
+Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
+                                std::optional<SessionHandle> self, bool is_stray) {
+  const bool is_admitted = !is_stray || logins()->Admit(ns);
+  if (!is_admitted && !ctx_.client.in_exec) {
+    ctx_.RetryAfter(1);
+    return false;
+  }
+  TRY(const bool agree, CheckUserElsewhere(ns, user, self, is_stray));
+  if (!is_admitted && !InjectBug(Bug::kMissesFirstStray))
+    HoldReply(ctx_, [cluster = cluster_, name = std::string(ns)]() -> std::optional<std::string> {
+      if (cluster->serves() && cluster->logins()->Admit(name)) return "";
+      return std::nullopt;
+    });
+  return agree;
 }
 
-/// `self` is the session that is rotated, if the user has it already.
-Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
-                                std::optional<SessionHandle> self) {
+/// Has other shards check the cap and AUTHAT, unless this one can do so alone.
+Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
+                                             std::optional<SessionHandle> self, bool is_stray) {
   if (checks_ == nullptr) return true;
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionPolicy& policy = sessions.PolicyOf(sessions.FindNamespace(ns));
   SessionCap cap = self ? SessionCap() : SessionCap{policy.max, policy.on_limit};
   if (options_.has(kOptMax)) cap = options_.cap;
-  if (cap.max != 0 && !IsScattered(ns)) cap = {};  // one shard has all sessions of the user
+  if (cap.max != 0 && !is_stray && !IsScattered(cluster_->topology()->settings, ns)) {
+    TRY_VOID(AwaitCurrentTopology(ctx_, ns));
+    if (ctx_.suspended()) return false;
+    cap = {};  // one shard has all sessions of the user
+  }
   // Only the user's shard is sure to know of a REVOKE ALL.
-  const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.Owns(SlotOf(user));
+  const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
   if (cap.max == 0 && (!may_be_revoked || goes_far_)) return true;
   if (ctx_.client.in_exec)
     return Fail(Code::kVerbatim,
@@ -74,17 +103,7 @@ Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
   if (logins() == nullptr || user.empty()) return true;
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) return true;
-  if (!Admit(ns, user, token.key.slot())) return false;
-  return Agree(ns, user, std::nullopt);
-}
-
-/// Whether a session of `user` may be in `slot`. If that is not the user's, all nodes must know
-/// first that the namespace is scattered, and the client waits. A transaction cannot wait.
-bool OtherShards::Admit(std::string_view ns, std::string_view user, uint16_t slot) {
-  if (user.empty() || slot == SlotOf(user) || logins()->Admit(ns) || ctx_.client.in_exec)
-    return true;
-  ctx_.RetryAfter(1);
-  return false;
+  return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));
 }
 
 Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
@@ -94,9 +113,9 @@ Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
   if (!IsLive(found)) return true;  // the command repeats an earlier one, or will be refused
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user = found.view.anonymous() ? options_.user : found.view.user;
-  if (options_.has(kOptTo) && !Admit(ns, user, SlotOf(options_.token))) return false;
-  if (!found.view.anonymous()) return Agree(ns, user, found.view.handle());
-  return user.empty() ? true : Agree(ns, user, std::nullopt);
+  if (user.empty()) return true;
+  return Agree(ns, user, found.view.anonymous() ? std::nullopt : std::optional(found.view.handle()),
+               options_.has(kOptTo) && SlotOf(options_.token) != SlotOf(user));
 }
 
 void OtherShards::AddEvicted(MintedSession& minted) {
@@ -153,7 +172,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   const std::string_view user = request.user.value_or(found.view.user);
   goes_far_ = !request.to || request.to->key.slot() == SlotOf(user);
   // Nothing may be evicted for a login that cannot succeed.
-  if (IsLive(found) && (IsScattered(ns) || request.to)) {
+  if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
     TRY_VOID(CheckRotation(found, request));
     TRY_VOID(MergeOf(sessions, found, changes));
     TRY_VOID(logins()->CheckSize(found.key, merge.bytes().size()));
@@ -223,9 +242,12 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
       if (const std::optional<SessionKey> heir = HeirOf(sessions, KeyOfToken(token), ctx_.now))
         if (!sessions.IsOpen(heir->slot())) heirs.push_back(*heir);
     if (heirs.empty()) return 0;
-    const uint64_t started = logins()->End(std::move(heirs), AllowedNamespaces());
+    if (ctx_.client.is_script)
+      return Fail(Code::kVerbatim,
+                  "CROSSSLOT The session has moved to another shard, so a script cannot end it by "
+                  "its old id");
+    (ctx_.client.in_exec ? heirs_job_ : job) = logins()->End(std::move(heirs), AllowedNamespaces());
     if (ctx_.client.in_exec) return 0;
-    job = started;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
   if (!ended) {
@@ -236,6 +258,19 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
   if (!sessions.IsOpen(SlotOf(tokens.front())))
     return Fail(Code::kVerbatim, "TRYAGAIN The token's slot is on its way to another shard");
   return *ended;
+}
+
+void OtherShards::HoldForHeirs(size_t count) {
+  if (heirs_job_ == 0) return;
+  HoldReply(ctx_,
+            [cluster = cluster_, job = heirs_job_, client = ctx_.client.id,
+             count]() -> std::optional<std::string> {
+              const std::optional<Result<size_t>> ended = cluster->logins()->EndedBy(job, client);
+              if (!ended) return std::nullopt;
+              if (!*ended)
+                return "-UNCERTAIN The shard of the session's new id has not answered\r\n";
+              return fmt::format(":{}\r\n", count + **ended);
+            });
 }
 
 }  // namespace cloakroom

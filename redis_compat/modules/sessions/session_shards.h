@@ -32,7 +32,7 @@ class OtherShards {
   OtherShards& operator=(const OtherShards&) = delete;
 
   [[nodiscard]] Result<bool> AgreeToCreate(std::string_view ns, std::string_view user) {
-    return checks_ == nullptr ? true : Agree(ns, user, std::nullopt);
+    return checks_ == nullptr ? true : Agree(ns, user, std::nullopt, false);
   }
   [[nodiscard]] Result<bool> AgreeToPut(std::string_view ns, const ShownToken& token,
                                         std::string_view user);
@@ -49,9 +49,11 @@ class OtherShards {
                                                               const RotateRequest& request);
 
   /// Ends the sessions that have gone from `tokens` to other shards: see HeirOf. The client waits
-  /// for it, except in a transaction.
+  /// for it. A transaction goes on, and HoldForHeirs corrects its reply. A script gets CROSSSLOT.
   ///   returns  how many have ended
   [[nodiscard]] Result<size_t> EndHeirs(WordSpan tokens);
+  /// In a transaction, holds the reply until those sessions have ended, and adds them to `count`.
+  void HoldForHeirs(size_t count);
 
  private:
   [[nodiscard]] CrossShardLogins* logins() const;
@@ -59,14 +61,15 @@ class OtherShards {
   [[nodiscard]] Result<void> StartFar(const ShownToken& token, const RotateRequest& request,
                                       const SessionSpace::Found& found);
   [[nodiscard]] Result<bool> Agree(std::string_view ns, std::string_view user,
-                                   std::optional<SessionHandle> self);
-  [[nodiscard]] bool Admit(std::string_view ns, std::string_view user, uint16_t slot);
-  [[nodiscard]] bool IsScattered(std::string_view ns) const;
+                                   std::optional<SessionHandle> self, bool is_stray);
+  [[nodiscard]] Result<bool> CheckUserElsewhere(std::string_view ns, std::string_view user,
+                                                std::optional<SessionHandle> self, bool is_stray);
 
   CommandContext& ctx_;
   const SessionOptions& options_;
-  ClusterControl* const cluster_;  // nullptr: there is no cluster
+  ClusterControl* const cluster_;  // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;       // nullptr: no other shard can be asked
+  uint64_t heirs_job_ = 0;         // that EndHeirs has begun in a transaction
   bool goes_far_ = false;          // the user's shard will get the session, and check AUTHAT then
 };
 

@@ -6,6 +6,7 @@
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/types/session.h"
 #include "store/types/token.h"
 
@@ -146,8 +147,13 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const size_t end = DestroyedEnd(args);
   TRY(const SessionOptions& options, ParseSessionOptions(args, end, kOptNs));
   size_t elsewhere = 0;
+  bool is_complete = true;
+  std::optional<OtherShards> others;
   if (ctx.keys.sessions().had_store_forms()) {
-    TRY(elsewhere, OtherShards(ctx, options).EndHeirs(args.words().subspan(1, end - 1)));
+    const WordSpan words = args.words().subspan(1, end - 1);
+    TRY(is_complete, AwaitDepartures(ctx, words));
+    if (ctx.suspended()) return {};
+    TRY(elsewhere, others.emplace(ctx, options).EndHeirs(words));
     if (ctx.suspended()) return {};
   }
   std::vector<ShownToken> tokens;
@@ -160,7 +166,8 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   else
     for (const ShownToken& token : tokens) WaitAsPolicySays(ctx, token);
   const size_t lived = DestroySessions(ctx.keys.sessions(), tokens, ctx.now, ctx.batch);
-  return reply.Integer(static_cast<int64_t>(lived + elsewhere));
+  if (others) others->HoldForHeirs(lived);
+  return ReplyEnded(lived + elsewhere, is_complete, reply);
 }
 
 }  // namespace cloakroom

@@ -2,7 +2,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 
 namespace cloakroom {
 
@@ -15,6 +18,9 @@ struct Delivery {
   bool asks_homes = false;
   /// Whether another shard has refused a row for lack of memory.
   bool met_full_shard = false;
+  /// If set, this decides instead, for a command of a transaction or script. It returns no value to
+  /// keep waiting, an empty string to release the reply, or another reply to replace it.
+  std::function<std::optional<std::string>()> poll{};
 };
 
 using DeliveryPtr = std::shared_ptr<Delivery>;

@@ -1,10 +1,12 @@
 """Commands whose effects span shards: pipelines keep their order, and no reply omits a shard."""
 
+import concurrent.futures
 import itertools
 import typing
 import unittest
 
 from clusters import ShardsCase
+from holdings import named
 from resp import ReplyError, decode, encode
 
 RELAY = "return redis.call(unpack(ARGV))"
@@ -13,6 +15,7 @@ RELAY = "return redis.call(unpack(ARGV))"
 class LogoutsTest(ShardsCase):
     def test_two_shards(self) -> None:
         self.nodes = self.grow(2, 0)
+        self.nodes[0].manage("rebalance", "--stop")
         self.numbers = itertools.count()
         self.ranges = self.nodes[0].call("CLUSTER", "SLOTS")
         checks = [name for name in dir(self) if name.startswith("check_")]
@@ -77,6 +80,64 @@ class LogoutsTest(ShardsCase):
                                 f"SESSION.REVOKE {ns} {user} ALL", "EXEC", f"SESSION.GET {stray}")
         self.assertIn("CROSSSLOT", str(replies[3]))
         self.assertIsNone(replies[4])
+
+    def check_first_stray_of_a_transaction_or_script_is_revoked(self, ns: str) -> None:
+        user, first, second = self.id_at(0), self.id_at(1), self.id_at(1)
+        self.assertEqual(self.pipeline("MULTI", f"SESSION.PUT {ns} {first} {user}", "EXEC",
+                                       f"SESSION.REVOKE {ns} {user} ALL")[3], 1)
+        sha = self.client.call("SCRIPT", "LOAD", RELAY).decode()
+        self.assertEqual(self.pipeline(
+            f"EVALSHA {sha} 1 {second} SESSION.PUT {ns}-lua {second} {user}",
+            f"SESSION.REVOKE {ns}-lua {user} ALL")[1], 1)
+
+    def check_first_stray_of_a_transaction_cannot_skip_the_cap(self, ns: str) -> None:
+        user, stray = self.id_at(0), self.id_at(1)
+        replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1", f"SESSION.CREATE {ns} {user}",
+                                "MULTI", f"SESSION.PUT {ns} {stray} {user}", "EXEC")
+        self.assertIn("CROSSSLOT", str(replies[4]))
+
+    def check_old_id_in_a_transaction_or_script(self, ns: str) -> None:
+        old, new = self.id_at(0), self.id_at(1)
+        self.pipeline(f"SESSION.PUT {ns} {old} ana", f"SESSION.ROTATE {old} TO {new}")
+        with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
+            self.client.call("EVAL", RELAY, 1, old, "SESSION.DESTROY", old)
+        replies = self.pipeline("MULTI", f"SESSION.DESTROY {old}", "PING", "EXEC",
+                                f"SESSION.GET {new}")
+        self.assertEqual(replies[3:], [[1, b"PONG"], None])
+
+    def check_sizing_a_transaction_moves_no_session(self, ns: str) -> None:
+        old, new = self.id_at(0), self.id_at(1)
+        self.nodes[0].call("CONFIG", "SET", "maxmemory", "1000gb")
+        replies = self.pipeline(f"SESSION.PUT {ns} {old} ana", "MULTI",
+                                f"SESSION.ROTATE {old} TO {new}", "EXEC", f"SESSION.INCR {old} n 1")
+        self.assertIn("CROSSSLOT", str(replies[3]))
+        self.assertEqual(replies[4], 1)
+
+    def check_device_that_keeps_renewing_exists_once(self, ns: str) -> None:
+        tags = [self.id_at(0), self.id_at(1)]
+
+        def renew(old: str) -> None:
+            device = self.connect(self.nodes[0])
+            for hop in itertools.count():
+                new = f"{{{tags[hop % 2]}}}{next(self.numbers)}"
+                reply = device.raw("SESSION.ROTATE", old, "TO", new)
+                if not reply.startswith(b"-"):
+                    old = new
+                elif not reply.startswith(b"-TRYAGAIN"):
+                    return
+
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        self.addCleanup(pool.shutdown, wait=False)
+        for form in ("REVOKE {} ana HANDLE 1 {}", "REVOKE {} ana ALL", "REVOKEALL {}"):
+            first = self.id_at(1)
+            self.client.call("SESSION.PUT", ns, first, "ana")
+            handle = named(self.client.call("SESSION.GET", first))[b"handle"].decode()
+            renewing = pool.submit(renew, first)
+            for _ in range(30):
+                self.assertEqual(len(self.client.call("SESSION.LIST", ns, "ana")[1]), 1)
+            self.assertEqual(self.pipeline("SESSION." + form.format(ns, handle)), [1])
+            self.assertEqual(self.client.call("SESSION.LIST", ns, "ana")[1], [])
+            renewing.result()
 
 
 if __name__ == "__main__":

@@ -36,7 +36,8 @@ std::string Gathered(std::string_view command, const std::vector<std::string>& r
 }
 
 std::string Listed(int64_t seen) {
-  return "*4\r\n$6\r\nhandle\r\n$1\r\nx\r\n$4\r\nseen\r\n:" + std::to_string(seen) + "\r\n";
+  return "*4\r\n$6\r\nhandle\r\n$2\r\n" + std::to_string(seen) +
+         "\r\n$4\r\nseen\r\n:" + std::to_string(seen) + "\r\n";
 }
 
 TEST(GatheringTest, NumbersAddUp) {
@@ -122,6 +123,26 @@ TEST(GatheringTest, SessionsComeLastSeenFirst) {
       Gathered("session.list", {"*2\r\n$1\r\n0\r\n*2\r\n" + Listed(50) + Listed(10),
                                 "*2\r\n$1\r\n0\r\n*1\r\n" + Listed(30)});
   EXPECT_EQ(both, "*2\r\n$1\r\n0\r\n*3\r\n" + Listed(50) + Listed(30) + Listed(10));
+}
+
+TEST(GatheringTest, ASessionInTwoShardsIsListedOnce) {
+  const std::string page = "*2\r\n$1\r\n0\r\n*1\r\n" + Listed(30);
+  EXPECT_EQ(Gathered("session.list", {page, page}), page);
+}
+
+TEST(GatheringTest, ARevocationThatOverlapsATransitAddsUpItsRounds) {
+  Gathering first(MergeOf("session.revoke"), 0, false);
+  first.Settle(first.Expect(0), ":2\r\n");
+  first.Settle(first.ExpectTransits(), ":500\r\n");
+  EXPECT_FALSE(first.OverlapsTransit(300));
+  EXPECT_TRUE(first.OverlapsTransit(500));
+  for (const auto& [reply, merged] :
+       {std::pair(":1\r\n", ":3"), std::pair("-CLUSTERDOWN\r\n", "-PARTIAL")}) {
+    Gathering second(MergeOf("session.revoke"), 0, false);
+    second.Continue(first);
+    second.Settle(second.Expect(0), reply);
+    EXPECT_TRUE(second.Reply().starts_with(merged)) << second.Reply();
+  }
 }
 
 TEST(GatheringTest, ACursorHasAPartForEachShard) {

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+
+#include "redis_compat/command/context.h"
+#include "store/base/result.h"
+
+namespace cloakroom {
+
+// What a command waits for so that it misses no session of another shard. Each function Await...
+// may suspend the command, so the handler checks CommandContext::suspended next. A transaction or
+// script cannot be suspended, and gets TRYAGAIN instead.
+
+/// Waits until this primary can rely on its topology to tell whether `ns` is scattered.
+[[nodiscard]] Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns);
+
+/// Waits until no session of `user` is leaving this shard. Empty names match all. For a user, it
+/// includes AwaitCurrentTopology.
+///   returns  false if the wait has timed out, so that another shard may have a copy
+[[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns,
+                                           std::string_view user);
+/// The same for the sessions of `tokens`.
+[[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
+
+/// Replies with the count of a command that has ended sessions, or with PARTIAL if AwaitDepartures
+/// has timed out. The batch is committed in both cases.
+Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);
+
+}  // namespace cloakroom
