@@ -110,7 +110,12 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     };
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
     bytes.clear();
-    AppendCommand(bytes, Gathering::WordsFor(shard, command.spec->merge, words));
+    if (command.spec->merge == ReplyMerge::kNewestSessions) {
+      const std::vector<std::string> its = Gathering::ListWordsFor(shard, words);
+      AppendCommand(bytes, std::vector<std::string_view>(its.begin(), its.end()));
+    } else {
+      AppendCommand(bytes, words.words());
+    }
     // To flush or to revoke twice does no harm.
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (!of_data) continue;

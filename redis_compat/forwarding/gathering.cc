@@ -201,13 +201,15 @@ std::string Gathering::InOrder() const {
 
 // The cursor of a list of several shards has "shard:cursor" for each that has more, with commas
 // between them.
-std::vector<std::string_view> Gathering::WordsFor(uint32_t shard, ReplyMerge merge, Args words) {
-  std::vector<std::string_view> its(words.words().begin(), words.words().end());
-  for (size_t i = 3; i + 1 < its.size() && merge == ReplyMerge::kNewestSessions; i += 2) {
+std::vector<std::string> Gathering::ListWordsFor(uint32_t shard, Args words) {
+  std::vector<std::string> its(words.words().begin(), words.words().end());
+  for (size_t i = 3; i + 1 < its.size(); i += 2) {
     if (!words.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
     const std::string name = std::to_string(shard) + ":";
-    std::string_view rest = its[i + 1];
+    std::string_view rest = words[i + 1];
     its[i + 1] = kNothingMore;
+    // By the suffix, a shard that had no more sessions notices that slots have moved.
+    its[i + 1] += rest.substr(std::min(rest.rfind('@'), rest.size()));
     while (!rest.empty()) {
       const std::string_view part = rest.substr(0, rest.find(','));
       if (part.starts_with(name)) its[i + 1] = part.substr(name.size());

@@ -31,9 +31,8 @@ class Gathering {
   /// The command as the client has sent it, if it goes to all shards. They must agree on who owns
   /// which slot while they execute it. Otherwise a slot that moves could be left out.
   std::vector<std::string> words{};
-  /// The words for one shard. They differ if a list goes on: its cursor has a part for each shard.
-  [[nodiscard]] static std::vector<std::string_view> WordsFor(uint32_t shard, ReplyMerge merge,
-                                                              Args words);
+  /// The words of SESSION.LIST for one shard. Its cursor has a part for each shard.
+  [[nodiscard]] static std::vector<std::string> ListWordsFor(uint32_t shard, Args words);
   int64_t until_us = 0;  // for how long it is sent again
   /// Adds a reply that tells what a shard knows of the owners. It is no part of the client's reply.
   [[nodiscard]] size_t ExpectOwners() { return ExpectAs(Part::kOwners); }

@@ -47,6 +47,25 @@ bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
   return ctx.keys.sessions().Owns(0) && IsScattered(cluster->topology()->settings, ns);
 }
 
+/// The suffix of a cursor of LIST, which tells where the user's sessions are. A position in a list
+/// has no meaning in another shard. Empty: there is no other shard, or a node does not know
+/// suffixes.
+std::string CursorSuffix(const CommandContext& ctx, std::string_view ns, std::string_view user) {
+  if (ctx.server.cluster == nullptr || ctx.keys.sessions().OwnsAll()) return {};
+  const Topology& topology = *ctx.server.cluster->topology();
+  if (!AllSupport(topology, Feature::kSessionTransits)) return {};
+  const TopologyShard* const home = topology.OwnerOf(SlotOf(user));
+  const bool is_scattered = home == nullptr || IsScattered(topology.settings, ns);
+  return fmt::format("@{:x}", is_scattered ? OwnersNumber(topology) : home->id);
+}
+
+/// Removes the suffix of a cursor. If the sessions have moved since, the list starts over.
+std::string_view PositionOf(const CommandContext& ctx, Args args, std::string_view cursor) {
+  const size_t at = cursor.find('@');
+  if (at == std::string_view::npos) return cursor;
+  return cursor.substr(at) == CursorSuffix(ctx, args[1], args[2]) ? cursor.substr(0, at) : "0";
+}
+
 /// As FindNamedSession. A session that is leaving the shard is still named by its last token.
 NamedSession FindNamed(const CommandContext& ctx, std::string_view ns, std::string_view user,
                        std::string_view token, bool may_write) {
@@ -104,10 +123,11 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   NamedSession current;
   if (options.has(kOptCurrent))
     current = FindNamed(ctx, args[1], args[2], options.token, MayWrite(ctx));
-  TRY(SessionPage page,
-      ListSessions(space, args[1], args[2], options.cursor, options.count, ctx.now));
+  TRY(SessionPage page, ListSessions(space, args[1], args[2], PositionOf(ctx, args, options.cursor),
+                                     options.count, ctx.now));
   if (current.ended)
     std::erase_if(page.sessions, [&](const auto& each) { return each.key == *current.ended; });
+  if (page.cursor != "0") page.cursor += CursorSuffix(ctx, args[1], args[2]);
   reply.Array(2);
   reply.Bulk(page.cursor);
   reply.Array(page.sessions.size());

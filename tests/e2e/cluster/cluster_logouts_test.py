@@ -5,7 +5,7 @@ import itertools
 import typing
 import unittest
 
-from clusters import ShardsCase
+from clusters import ShardsCase, shard_of
 from holdings import named
 from resp import ReplyError, decode, encode
 
@@ -23,6 +23,18 @@ class LogoutsTest(ShardsCase):
             with self.subTest(name, via=via):
                 self.client = self.connect(self.nodes[via])
                 getattr(self, name)(f"{name}-{via}")
+
+    def test_pages_omit_no_session_when_slots_move(self) -> None:
+        nodes = self.grow(2, 0)
+        client = self.connect(nodes[0])
+        for number in range(12):
+            client.call("SESSION.PUT", "web", f"application-made-id-{number:06}", "ana")
+        cursor, sessions = client.call("SESSION.LIST", "web", "ana", "COUNT", 2)
+        nodes[0].manage("drain", shard_of(nodes[1]))
+        while cursor != b"0":
+            cursor, page = client.call("SESSION.LIST", "web", "ana", "COUNT", 2, "CURSOR", cursor)
+            sessions += page
+        self.assertEqual(len({named(session)[b"handle"] for session in sessions}), 12)
 
     def id_at(self, node: int) -> str:
         """An unused id whose slot that node serves."""

@@ -157,9 +157,11 @@ TEST(GatheringTest, ACursorHasAPartForEachShard) {
   EXPECT_EQ(gathering.Reply(), "*2\r\n$12\r\n0:40-7,2:9-1\r\n*2\r\n" + Listed(50) + Listed(45));
   const std::vector<std::string_view> words = {"session.list", "web",         "ana", "COUNT", "5",
                                                "cursor",       "0:40-7,2:9-1"};
-  EXPECT_EQ(Gathering::WordsFor(0, MergeOf("session.list"), Args(words)).back(), "40-7");
-  EXPECT_EQ(Gathering::WordsFor(1, MergeOf("session.list"), Args(words)).back(), "0-0");
-  EXPECT_EQ(Gathering::WordsFor(2, MergeOf("session.list"), Args(words)).back(), "9-1");
+  EXPECT_EQ(Gathering::ListWordsFor(0, Args(words)).back(), "40-7");
+  EXPECT_EQ(Gathering::ListWordsFor(1, Args(words)).back(), "0-0");
+  EXPECT_EQ(Gathering::ListWordsFor(2, Args(words)).back(), "9-1");
+  const std::string_view suffixed[] = {"session.list", "web", "ana", "cursor", "0:40-7@f3"};
+  EXPECT_EQ(Gathering::ListWordsFor(1, Args(suffixed)).back(), "0-0@f3");
 }
 
 }  // namespace
