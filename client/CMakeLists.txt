@@ -57,7 +57,7 @@ add_library(cloakroom_tables STATIC ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
 target_compile_options(cloakroom_tables PRIVATE ${cold}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
-target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_store ${CSV})
+target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server ${CSV})
 
 # Values as people read them.
 file(GLOB words CONFIGURE_DEPENDS cli/words/*.cc)

@@ -1,6 +1,7 @@
 #include "client/link.h"
 
 #include <poll.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -17,6 +18,12 @@
 namespace cloakroom {
 namespace {
 
+constexpr size_t kPartBytes = size_t{16} << 10;  // a record of TLS
+
+const char* SocketError() {
+  return errno == EAGAIN ? "the server has not answered in time" : std::strerror(errno);
+}
+
 timeval ToTimeval(std::chrono::milliseconds span) {
   return {.tv_sec = span.count() / 1000, .tv_usec = span.count() % 1000 * 1000};
 }
@@ -31,10 +38,13 @@ Result<void> CallChecked(Link& link, const std::vector<std::string>& words) {
 
 }  // namespace
 
-Result<Link> Link::Open(const Endpoint& endpoint) {
+std::string Endpoint::Address() const {
+  return socket.empty() ? fmt::format("{}:{}", host, port) : socket;
+}
+
+Result<Link> Link::Connect(const Endpoint& endpoint) {
   const bool by_path = !endpoint.socket.empty();
-  const std::string where =
-      by_path ? endpoint.socket : fmt::format("{}:{}", endpoint.host, endpoint.port);
+  const std::string where = endpoint.Address();
   const timeval timeout = ToTimeval(endpoint.timeout);
   const bool bounded = endpoint.timeout.count() > 0;
   redisContext* context = nullptr;
@@ -50,18 +60,23 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
   if (context->err != 0)
     return Fail(Code::kUnavailable, "cannot connect to {}: {}", where, context->errstr);
   if (bounded) redisSetTimeout(context, timeout);
+  if (bounded) link.timeout_ms_ = static_cast<int>(endpoint.timeout.count());
   if (endpoint.tls && !by_path) {
     auto tls = TlsSocket::Open(context->fd, endpoint.host, *endpoint.tls);
     if (!tls) return Fail(tls.error().code, "cannot connect to {}: {}", where, tls.error().message);
     link.tls_.reset(tls->release());
   }
+  return link;
+}
 
+Result<Link> Link::Open(const Endpoint& endpoint) {
+  TRY(Link link, Connect(endpoint));
   if (!endpoint.password.empty() || !endpoint.user.empty()) {
     std::vector<std::string> words = {"AUTH"};
     if (!endpoint.user.empty()) words.push_back(endpoint.user);
     words.push_back(endpoint.password);
     if (const auto done = CallChecked(link, words); !done)
-      return Fail(done.error().code, "{}: {}", where, done.error().message);
+      return Fail(done.error().code, "{}: {}", endpoint.Address(), done.error().message);
   }
   if (endpoint.database != 0)
     TRY_VOID(CallChecked(link, {"SELECT", std::to_string(endpoint.database)}));
@@ -76,21 +91,28 @@ Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
 }
 
 Result<void> Link::Send(std::span<const std::string> words) {
-  if (tls_ != nullptr) return SendOverTls(words);
-  if (context_->err != 0) return Fail(Code::kUnavailable, "connection lost: {}", context_->errstr);
-  std::vector<const char*> starts;
-  std::vector<size_t> sizes;
-  starts.reserve(words.size());
-  sizes.reserve(words.size());
-  for (const std::string& word : words) {
-    starts.push_back(word.data());
-    sizes.push_back(word.size());
+  std::string request = fmt::format("*{}\r\n", words.size());
+  for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  return Write(request);
+}
+
+Result<void> Link::Transmit(std::string_view bytes, bool receives) {
+  if (lost_) return tl::unexpected(*lost_);
+  while (!bytes.empty()) {
+    pollfd file{.fd = socket(), .events = POLLIN | POLLOUT, .revents = 0};
+    if (receives && poll(&file, 1, timeout_ms_) == 0) return Lose("the server does not read");
+    if (file.revents == POLLIN) {
+      TRY_VOID(Receive());
+    } else if (tls_ != nullptr) {
+      const std::string_view part = bytes.substr(0, kPartBytes);
+      if (const Result<void> sent = tls_->Write(part); !sent) return Lose(sent.error().message);
+      bytes.remove_prefix(part.size());
+    } else {
+      const ssize_t size = send(file.fd, bytes.data(), bytes.size(), receives ? MSG_DONTWAIT : 0);
+      if (size < 0 && errno != EINTR && !(receives && errno == EAGAIN)) return Lose(SocketError());
+      if (size > 0) bytes.remove_prefix(static_cast<size_t>(size));
+    }
   }
-  redisAppendCommandArgv(context_.get(), static_cast<int>(words.size()), starts.data(),
-                         sizes.data());
-  for (int is_sent = 0; is_sent == 0;)
-    if (redisBufferWrite(context_.get(), &is_sent) != REDIS_OK)
-      return Fail(Code::kUnavailable, "connection lost: {}", context_->errstr);
   return {};
 }
 
@@ -100,62 +122,41 @@ bool Link::HasReply(std::chrono::milliseconds patience) const {
 }
 
 Result<ReplyPtr> Link::Next() {
-  if (tls_ != nullptr) return NextOverTls();
+  if (lost_) return tl::unexpected(*lost_);
   void* reply = nullptr;
-  if (redisGetReply(context_.get(), &reply) != REDIS_OK) {
-    if (context_->err == REDIS_ERR_IO && errno == EAGAIN)
-      return Fail(Code::kUnavailable, "connection lost: the server has not answered in time");
-    const bool is_other = context_->err == REDIS_ERR_PROTOCOL;
-    return Fail(Code::kUnavailable, "{}: {}",
-                is_other ? "the port is not one for clients" : "connection lost", context_->errstr);
+  while (redisReaderGetReply(context_->reader, &reply) == REDIS_OK) {
+    if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
+    TRY_VOID(Receive());
   }
-  return ReplyPtr(static_cast<redisReply*>(reply));
+  return Lose(context_->reader->errstr, "the port is not one for clients");
+}
+
+Result<void> Link::Receive() {
+  std::array<char, kPartBytes> part;
+  TRY(const size_t size_bytes, Read(part));
+  if (redisReaderFeed(context_->reader, part.data(), size_bytes) == REDIS_OK) return {};
+  return Lose(context_->reader->errstr);
 }
 
 Result<size_t> Link::Read(std::span<char> out) {
   if (tls_ != nullptr) {
     const Result<size_t> size_bytes = tls_->Read(out);
-    return size_bytes ? size_bytes : LoseTls("connection lost: " + size_bytes.error().message);
+    return size_bytes ? size_bytes : Lose(size_bytes.error().message);
   }
   ssize_t size_bytes = 0;
   do {
     size_bytes = read(socket(), out.data(), out.size());
   } while (size_bytes < 0 && errno == EINTR);
   if (size_bytes > 0) return static_cast<size_t>(size_bytes);
-  return Fail(Code::kUnavailable, "connection lost: {}",
-              size_bytes == 0   ? "Server closed the connection"
-              : errno == EAGAIN ? "the server has not answered in time"
-                                : std::strerror(errno));
+  return Lose(size_bytes == 0 ? "Server closed the connection" : SocketError());
 }
 
 void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
 
 /// A reply that comes late must not be taken for that of the next command.
-tl::unexpected<Error> Link::LoseTls(const std::string& reason) {
-  if (tls_lost_.empty()) tls_lost_ = reason;
-  return Fail(Code::kUnavailable, "{}", tls_lost_);
-}
-
-Result<void> Link::SendOverTls(std::span<const std::string> words) {
-  if (!tls_lost_.empty()) return LoseTls("");
-  std::string request = fmt::format("*{}\r\n", words.size());
-  for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
-  const Result<void> sent = tls_->Write(request);
-  if (!sent) return LoseTls("connection lost: " + sent.error().message);
-  return {};
-}
-
-Result<ReplyPtr> Link::NextOverTls() {
-  if (!tls_lost_.empty()) return LoseTls("");
-  redisReader* const reader = context_->reader;
-  std::array<char, 16 << 10> part;
-  void* reply = nullptr;
-  while (redisReaderGetReply(reader, &reply) == REDIS_OK) {
-    if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
-    TRY(const size_t size_bytes, Read(part));
-    if (redisReaderFeed(reader, part.data(), size_bytes) != REDIS_OK) break;
-  }
-  return LoseTls(fmt::format("the port is not one for clients: {}", reader->errstr));
+tl::unexpected<Error> Link::Lose(std::string_view reason, const char* what) {
+  if (!lost_) lost_ = Fail(Code::kUnavailable, "{}: {}", what, reason).value();
+  return tl::unexpected(*lost_);
 }
 
 }  // namespace cloakroom

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "store/base/result_type.h"
 
@@ -45,6 +46,9 @@ struct Endpoint {
   int database = 0;
   std::chrono::milliseconds timeout{5000};  // for connecting, and for each reply; 0: no limit
   std::optional<TlsOptions> tls{};          // nothing: in the clear, as a unix socket always is
+
+  /// "host:port", or the path of the socket.
+  [[nodiscard]] std::string Address() const;
 };
 
 struct FreeReply {
@@ -61,6 +65,8 @@ class Link {
   ///           kInvalid      a file of TLS cannot be used; the message names it
   ///           kVerbatim     the server has refused AUTH or SELECT; the message is its error line
   [[nodiscard]] static Result<Link> Open(const Endpoint& endpoint);
+  /// Connects and shakes hands for TLS, but sends no command. Fails as Open does.
+  [[nodiscard]] static Result<Link> Connect(const Endpoint& endpoint);
 
   /// Uses a connected socket.
   [[nodiscard]] static Link OnSocket(int fd);
@@ -71,6 +77,14 @@ class Link {
 
   /// The first half of Call. Next returns the reply.
   [[nodiscard]] Result<void> Send(std::span<const std::string> words);
+  /// Sends bytes as they are.
+  [[nodiscard]] Result<void> Write(std::string_view bytes) { return Transmit(bytes, false); }
+  /// Sends any number of encoded commands. Buffers replies for Next meanwhile, because a server
+  /// stops reading from a client that does not read. With TLS, the link must have received a reply
+  /// before.
+  [[nodiscard]] Result<void> Pipeline(std::string_view commands) {
+    return Transmit(commands, true);
+  }
   /// Waits up to `patience` for the reply to what Send has sent. True: it begins to arrive, or the
   /// connection has ended.
   [[nodiscard]] bool HasReply(std::chrono::milliseconds patience) const;
@@ -83,6 +97,8 @@ class Link {
   [[nodiscard]] Result<size_t> Read(std::span<char> out);
   /// The descriptor, to poll it or to shut it down.
   [[nodiscard]] int socket() const { return context_->fd; }
+  /// Whether Next has failed because the peer does not speak RESP.
+  [[nodiscard]] bool has_protocol_error() const { return context_->reader->err != 0; }
 
  private:
   struct FreeContext {
@@ -92,13 +108,15 @@ class Link {
     void operator()(TlsSocket* tls) const;
   };
   explicit Link(redisContext* context) : context_(context) {}
-  [[nodiscard]] Result<void> SendOverTls(std::span<const std::string> words);
-  [[nodiscard]] Result<ReplyPtr> NextOverTls();
-  [[nodiscard]] tl::unexpected<Error> LoseTls(const std::string& reason);
+  [[nodiscard]] Result<void> Transmit(std::string_view bytes, bool receives);
+  [[nodiscard]] Result<void> Receive();
+  [[nodiscard]] tl::unexpected<Error> Lose(std::string_view reason,
+                                           const char* what = "connection lost");
 
   std::unique_ptr<redisContext, FreeContext> context_;
-  std::unique_ptr<TlsSocket, FreeTls> tls_;  // nullptr: hiredis reads and writes the socket
-  std::string tls_lost_;                     // why `tls_` is broken; empty: it is not
+  std::unique_ptr<TlsSocket, FreeTls> tls_;  // nullptr: in the clear
+  int timeout_ms_ = -1;                      // for poll
+  std::optional<Error> lost_;                // why the link is broken
 };
 
 }  // namespace cloakroom

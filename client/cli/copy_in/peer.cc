@@ -41,8 +41,8 @@ void Peer::Select(uint32_t db) {
 
 Result<void> Peer::Flush() {
   if (queued_.empty()) return {};
-  if (link_ == nullptr) {
-    auto opened = tables::BatchLink::Open(endpoint_);
+  if (!link_) {
+    auto opened = tables::OpenForPipelining(endpoint_);
     if (!opened) {
       Reset();
       failed_ = true;
@@ -51,7 +51,7 @@ Result<void> Peer::Flush() {
     link_ = *std::move(opened);
   }
   unsent_ = 0;
-  const Result<void> sent = link_->Send(std::exchange(queued_, {}));
+  const Result<void> sent = link_->Pipeline(std::exchange(queued_, {}));
   return sent ? sent : Lose(sent.error());
 }
 
@@ -110,9 +110,10 @@ void Peer::Reset() {
 }
 
 tl::unexpected<Error> Peer::Lose(const Error& error) {
+  const Code code = link_->has_protocol_error() ? Code::kInvalid : error.code;
   Reset();
   failed_ = broken_ = true;
-  return Fail(error.code, "{}: {}", name(), error.message);
+  return Fail(code, "{}: {}", name(), error.message);
 }
 
 tl::unexpected<Error> Peer::Refusal(const redisReply& reply) {
@@ -128,11 +129,6 @@ Result<TimeMs> Peer::Time() {
   if (parts.size() != 2) return Fail(Code::kInvalid, "{} answers TIME with no time", name());
   return static_cast<TimeMs>(LeadingNumber(TextIn(*parts[0])) * 1000 +
                              LeadingNumber(TextIn(*parts[1])) / 1000);
-}
-
-std::string Peer::name() const {
-  return endpoint_.socket.empty() ? fmt::format("{}:{}", endpoint_.host, endpoint_.port)
-                                  : endpoint_.socket;
 }
 
 std::string_view InfoField(std::string_view info, std::string_view name) {

@@ -2,12 +2,12 @@
 
 #include <cstdint>
 #include <deque>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "client/cli/table/batch_link.h"
+#include "client/cli/table/requests.h"
 #include "client/link.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
@@ -49,7 +49,7 @@ class Peer {
   [[nodiscard]] Result<TimeMs> Time();
 
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
-  [[nodiscard]] std::string name() const;
+  [[nodiscard]] std::string name() const { return endpoint_.Address(); }
   /// Whether the server has ever failed, or answered with an error.
   [[nodiscard]] bool failed() const { return failed_; }
   /// Whether a connection has ended while commands were under way, since the last call.
@@ -61,7 +61,7 @@ class Peer {
   void Reset();
 
   Endpoint endpoint_;
-  std::unique_ptr<tables::BatchLink> link_;
+  std::optional<Link> link_;
   std::string queued_;
   std::deque<bool> owed_;  // for each command without a reply, whether it is quiet
   size_t unsent_ = 0;      // how many of them are in `queued_`

@@ -62,8 +62,8 @@ Result<void> Pipeline::Finish() {
 
 Result<void> Pipeline::SendBatch(Lane& lane) {
   if (const TimeMs pause = lane.not_before - Now(); pause > 0) UvClock::Sleep(pause);
-  if (lane.link == nullptr) {
-    Result<std::unique_ptr<BatchLink>> link = BatchLink::Open(target_.endpoint);
+  if (!lane.link) {
+    Result<Link> link = OpenForPipelining(target_.endpoint);
     if (!link && (!has_connected_ || link.error().code != Code::kUnavailable))
       return tl::unexpected(link.error());
     if (!link) return NoteFailure(lane, lane.waiting.front(), link.error().message);
@@ -80,7 +80,7 @@ Result<void> Pipeline::SendBatch(Lane& lane) {
     lane.waiting.pop_front();
   }
   lane.waiting_bytes -= batch.bytes;
-  const Result<void> sent = lane.link->Send(requests_);
+  const Result<void> sent = lane.link->Pipeline(requests_);
   return sent ? sent : Lose(lane, 0, sent.error());
 }
 
@@ -103,7 +103,7 @@ Result<void> Pipeline::ReceiveBatch(Lane& lane) {
 }
 
 Result<void> Pipeline::Lose(Lane& lane, size_t done, const Error& error) {
-  if (error.code != Code::kUnavailable) return tl::unexpected(error);
+  if (lane.link->has_protocol_error()) return Fail(Code::kInvalid, "{}", error.message);
   lane.link.reset();
   std::deque<Job> later = std::exchange(lane.waiting, {});
   lane.waiting_bytes = 0;

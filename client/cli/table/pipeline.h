@@ -3,12 +3,12 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "client/cli/table/batch_link.h"
+#include "client/cli/table/requests.h"
 #include "store/base/time.h"
 #include "store/uv/uv_clock.h"
 
@@ -58,7 +58,7 @@ class Pipeline {
     size_t bytes = 0;
   };
   struct Lane {
-    std::unique_ptr<BatchLink> link;  // nullptr: it is not connected, and nothing is sent
+    std::optional<Link> link;  // empty: it is not connected, and nothing is sent
     std::deque<Batch> sent;
     std::deque<Job> waiting;
     size_t waiting_bytes = 0;

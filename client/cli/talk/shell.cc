@@ -162,10 +162,9 @@ class Shell {
 
   [[nodiscard]] std::string PromptText() const {
     const Endpoint& at = server_.endpoint();
-    return PrintableText(fmt::format(
-        "{}{}{}> ", at.socket.empty() ? fmt::format("{}:{}", at.host, at.port) : at.socket,
-        at.database != 0 ? fmt::format("[{}]", at.database) : "",
-        server_.in_transaction() ? "(TX)" : ""));
+    return PrintableText(fmt::format("{}{}{}> ", at.Address(),
+                                     at.database != 0 ? fmt::format("[{}]", at.database) : "",
+                                     server_.in_transaction() ? "(TX)" : ""));
   }
 
   /// Asks once for each login, on a connection of its own: this one may be in a transaction.

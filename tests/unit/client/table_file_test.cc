@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <string>
 
-#include "client/cli/table/batch_link.h"
 #include "client/cli/table/key_groups.h"
+#include "client/cli/table/requests.h"
 
 namespace cloakroom::tables {
 namespace {
