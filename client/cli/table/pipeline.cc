@@ -90,6 +90,7 @@ Result<void> Pipeline::ReceiveBatch(Lane& lane) {
     const Result<ReplyPtr> reply = lane.link->Next();
     if (!reply) return Lose(lane, i, reply.error());
     if (PassesByItself(**reply)) {
+      jobs[i].is_retry = true;
       TRY_VOID(NoteFailure(lane, jobs[i], TextIn(**reply)));
     } else {
       jobs[i].failing_since = 0;
@@ -108,8 +109,10 @@ Result<void> Pipeline::Lose(Lane& lane, size_t done, const Error& error) {
   std::deque<Job> later = std::exchange(lane.waiting, {});
   lane.waiting_bytes = 0;
   for (Batch& batch : std::exchange(lane.sent, {}))
-    for (Job& job : std::span(batch.jobs).subspan(std::exchange(done, 0)))
+    for (Job& job : std::span(batch.jobs).subspan(std::exchange(done, 0))) {
+      job.is_retry = true;
       Queue(lane, std::move(job));
+    }
   for (Job& job : later) Queue(lane, std::move(job));
   return NoteFailure(lane, lane.waiting.front(), error.message);
 }

@@ -30,6 +30,7 @@ struct Job {
   std::string text{};
   std::string memo{};
   TimeMs failing_since = 0;  // 0: the last attempt has not failed
+  bool is_retry = false;     // an earlier attempt has failed, and may have been executed
 };
 
 /// Sends commands over several connections without waiting for replies, because each write waits
