@@ -8,8 +8,8 @@ import multiprocessing.connection
 import random
 import time
 
+from redis_cluster import SLOTS, owners
 from resp import Connection, encode
-from shard_sites import SLOTS, owners
 
 VALUE = b"v" * 150
 REDIRECTS_MAX = 5

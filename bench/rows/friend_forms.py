@@ -9,7 +9,8 @@ from aware_load import slot_of
 from made_up_tables import NS, Friendship
 from redis_tools import pipe
 from resp import Connection
-from shard_sites import Shards, owners
+from redis_cluster import owners
+from shard_sites import Shards
 
 Friends = list[tuple[int, int]]  # since and user, newest first
 

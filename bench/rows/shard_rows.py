@@ -2,11 +2,12 @@
 
 import time
 
-from peers import OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import LOG, OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import aware_load
 from context import Context
+from redis_cluster import RedisCluster
 from row import Goal, Row
-from shard_sites import RedisCluster, Shards
+from shard_sites import Shards
 from turns import Figures
 
 KEYS = 300_000
@@ -18,7 +19,7 @@ def run_join(context: Context) -> tuple[dict, dict]:
 
     def measure(peer: Peer) -> Figures:
         site: Shards | RedisCluster = (Shards(3, 1) if peer.name == OURS
-                                       else RedisCluster(peer.binary, 3, 1))
+                                       else RedisCluster(peer.binary, 3, 1, LOG))
         try:
             aware_load.fill(site.aware_port(), keys)
             site.prepare()

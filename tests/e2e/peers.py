@@ -12,7 +12,7 @@ import typing
 
 import servers
 from holdings import value_of
-from resp import Connection, ReplyError, encode
+from resp import Connection, ReplyError, send_all
 
 DATABASES = (0, 3)
 FAR_MS = 4102444800000
@@ -42,12 +42,6 @@ def start(program: pathlib.Path, *arguments: str) -> servers.Server:
     return servers.Server([str(program), "--port", str(port), "--bind", "127.0.0.1", "--save", "",
                            "--repl-diskless-sync-delay", "0", "--hz", "100", *arguments],
                           port, folder, True)
-
-
-def send_all(client: Connection, commands: list[Command]) -> list[typing.Any]:
-    """Sends the commands in one pipeline. Errors are among the replies."""
-    client.send_bytes(b"".join(map(encode, commands)))
-    return [client.read() for _ in commands]
 
 
 def contents(client: Connection) -> Contents:

@@ -147,3 +147,9 @@ def _decode(raw, at):
             items.append(item)
         return items, at
     raise ValueError(f"not a RESP type: {kind!r}")
+
+
+def send_all(client, commands):
+    """Sends the commands in one pipeline. Errors are among the replies."""
+    client.send_bytes(b"".join(map(encode, commands)))
+    return [client.read() for _ in commands]

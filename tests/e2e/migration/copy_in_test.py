@@ -16,7 +16,7 @@ from certificates import TlsCase
 from clusters import ShardsCase, nodes_of
 from holdings import call_all
 from migration import follow_test
-from migration.redis_cluster import MODEL, RedisCluster, call, everything, field, slot_of
+from redis_cluster import MODEL, RedisCluster, call, everything, field, slot_of
 from on_disk import kill, wait_for
 
 LEDGER_DB = 15
@@ -123,7 +123,7 @@ class FromClusterTest(ShardsCase):
         nodes = self.grow(4, 1)
         self.begin(program)
         source = self.source
-        replica = source.add_replica(source.primaries[0])
+        replica, = source.add_replicas(source.primaries[:1])
         client = self.connect(nodes[3])
         call_all(client, [("SET", f"{{{tag}}}of the target", 1) for tag in TAGS])
         own = everything(client)

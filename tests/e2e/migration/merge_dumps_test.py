@@ -8,7 +8,7 @@ import unittest
 
 import peers
 import servers
-from migration.redis_cluster import MODEL, RedisCluster, call, everything
+from redis_cluster import MODEL, RedisCluster, call, everything
 from on_disk import info, tool, wait_for
 
 
@@ -46,7 +46,7 @@ class MergeDumpsTest(unittest.TestCase):
                 self.merge_cluster(source)
 
     def merge_cluster(self, source):
-        replica = source.add_replica(source.primaries[0])
+        replica, = source.add_replicas(source.primaries[:1])
         for i in range(60):
             for command in [("SET", f"s{i}", i, "EX", 3600), ("HSET", f"h{i}", "a", i),
                             ("SADD", f"t{i}", i), ("RPUSH", f"l{i}", i), ("ZADD", f"z{i}", i, "a")]:
