@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "redis_compat/clients/client_greeting.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -97,7 +98,7 @@ bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
 }
 
 void ReplyWriter::CloseUnanswered() {
-  if (HoldsLease()) return;
+  if (HoldsLease() || InjectBug(Bug::kServesLate)) return;
   for (Connection* const connection : flushing_) {
     if (connection->leased && connection->PendingBytes() > 0) {
       // The other node answers the client.
@@ -168,7 +169,7 @@ void ReplyWriter::EndTurn() {
 }
 
 void ReplyWriter::Flush(Connection& connection) {
-  if (connection.leased && !answers_) [[unlikely]]
+  if (connection.leased && !answers_ && !InjectBug(Bug::kServesLate)) [[unlikely]]
     return;
   const size_t sent_bytes = connection.output.Flush(
       connection.stream(), pool_,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 
 namespace cloakroom {
 namespace {
@@ -111,7 +112,7 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
   record_location_ = {index_, begins};
   header = frame.header;
   ++expected_;
-  if (frame.header.sequence < from_) return false;
+  if (frame.header.sequence < from_ && !InjectBug(Bug::kReplaysTailTwice)) return false;
   next_ = expected_;
   return true;
 }

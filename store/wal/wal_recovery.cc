@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
 #include "store/wal/wal_reader.h"
@@ -90,7 +89,6 @@ uint64_t BytesFrom(const std::vector<WalSegment>& segments, WalReader::Location 
 
 WalRecovery::WalRecovery(Disk& disk, std::string directory, WalReader reader)
     : disk_(&disk), directory_(std::move(directory)), reader_(std::move(reader)) {
-  from_ = reader_.next();
   if (!reader_.segments().empty())
     size_bytes_ = BytesFrom(reader_.segments(), {reader_.location().segment, 0});
 }
@@ -106,12 +104,6 @@ Result<bool> WalRecovery::Step(uint64_t bytes, Visit visit) {
   for (uint64_t done = 0; done < bytes;) {
     TRY(const bool more, reader_.Next(header, ops));
     end_.newest = reader_.newest();
-    if (!more && InjectBug(Bug::kReplaysTailTwice) && end_.records > 0 && !again_) {
-      again_ = true;
-      const uint64_t first = reader_.segments().back().first;
-      TRY(reader_, WalReader::Open(*disk_, directory_, std::max(from_, first)));
-      continue;
-    }
     end_.reaches = reader_.end() - 1;
     if (!more) return false;
     if (!visit(header, ops)) {

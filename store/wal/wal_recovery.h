@@ -54,11 +54,9 @@ class WalRecovery {
   std::string directory_;
   WalReader reader_;
   WalEnd end_;
-  uint64_t from_ = 0;
   uint64_t read_bytes_ = 0;
   uint64_t size_bytes_ = 0;
   std::optional<WalReader::Location> cut_;
-  bool again_ = false;  // for Bug::kReplaysTailTwice: the tail is being replayed again
 };
 
 /// Recovers a whole log in one call: makes the directory, then calls Open, Step and Finish.

@@ -16,14 +16,6 @@ constexpr uint64_t kStepBytesMax = uint64_t{32} << 20;
 // reuse the same memory. Fresh pages cost three times as much.
 constexpr uint64_t kForgetBytes = uint64_t{4} << 20;
 
-/// Syncs `file`. With Bug::kSkipsSync it only pretends to.
-void SyncFile(DiskFile& file, DiskFile::Done done) {
-  if (InjectBug(Bug::kSkipsSync))
-    file.Read(0, 0, [done = std::move(done)](const Result<std::string>& /*bytes*/) { done({}); });
-  else
-    file.Sync(std::move(done));
-}
-
 }  // namespace
 
 /// A segment that is being made.
@@ -149,7 +141,7 @@ void WalWriter::Adopt() {
   older_bytes_ += offset_;
   const WalHeader& header = making_->header;
   segments_.push_back({making_->path, header.first, 0, header.newest_time});
-  names_unsynced_ = true;
+  names_unsynced_ = !InjectBug(Bug::kSkipsDirectorySync);
   offset_ = kWalHeaderBytes;
   forgotten_ = 0;
   allocated_ = can_reserve_ ? making_->end : offset_;
@@ -192,13 +184,9 @@ void WalWriter::Sync(Done done) {
     if (run->result && run->names) names_unsynced_ = false;
     run->done(std::move(run->result));
   };
-  SyncFile(*newest_, ended);
-  if (run->older) SyncFile(*older_, ended);
-  if (!run->names) return;
-  if (InjectBug(Bug::kSkipsDirectorySync))
-    newest_->Read(0, 0, [ended](const Result<std::string>& /*bytes*/) { ended({}); });
-  else
-    disk_.SyncDirectory(options_.directory, WhileAlive(ended));
+  newest_->Sync(ended);
+  if (run->older) older_->Sync(ended);
+  if (run->names) disk_.SyncDirectory(options_.directory, WhileAlive(ended));
 }
 
 /// Notes that the newest segment is durable up to `end`.

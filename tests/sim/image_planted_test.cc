@@ -3,41 +3,28 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
-#include <cstdio>
 
-#include "store/base/inject_bug.h"
 #include "tests/sim/image_simulation.h"
+#include "tests/sim/plant_search.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kSeedsMax = 1000;
+using ImagePlantedTest = PlantSearch;
 
-void ExpectFound(Bug bug, const char* name) {
-  injected_bug = bug;
-  for (uint64_t seed = 1; seed <= kSeedsMax; ++seed) {
-    const ImageRun run = SimulateImage(seed);
-    if (run.problem.empty()) continue;
-    std::printf("%s: found by seed %llu: %s\n", name, static_cast<unsigned long long>(seed),
-                run.problem.c_str());
-    injected_bug = Bug::kNone;
-    return;
-  }
-  injected_bug = Bug::kNone;
-  FAIL() << "not found in " << kSeedsMax << " seeds";
+TEST_P(ImagePlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateImage(seed).problem; });
 }
 
-TEST(ImagePlantedTest, APreImageThatIsMissedIsFound) {
-  ExpectFound(Bug::kMissesPreImage, "PreImageMissed");
-}
-
-TEST(ImagePlantedTest, FieldsThatExpireBeforeTheirTurnAreMissed) {
-  ExpectFound(Bug::kMissesExpiringFields, "ExpiringFieldsMissed");
-}
+INSTANTIATE_TEST_SUITE_P(
+    Each, ImagePlantedTest,
+    testing::Values(std::pair(Bug::kMissesPreImage, "MissesPreImage"),
+                    std::pair(Bug::kMissesExpiringFields, "MissesExpiringFields")),
+    [](const auto& param_info) { return std::string(param_info.param.second); });
 
 // The simulation must find nothing without an injected bug. Otherwise any other fault of the
 // library would pass for the injected bug.
-TEST(ImagePlantedTest, NothingIsFoundWhereNothingIsPlanted) {
+TEST(ImageNotPlantedTest, NothingIsFoundWhereNothingIsPlanted) {
   for (uint64_t seed = 1; seed <= 30; ++seed) EXPECT_EQ(SimulateImage(seed).problem, "") << seed;
 }
 

@@ -32,20 +32,26 @@ class PlantSearch : public testing::TestWithParam<std::pair<Bug, const char*>> {
   ~PlantSearch() override { munmap(progress_, sizeof(Progress)); }
 
   /// Plants the bug, and calls `simulate` with one seed after the other until it returns a problem.
-  /// Prints that seed. A broken invariant, which stops the process, counts as well.
+  /// Prints that seed. A failed CHECK or DCHECK, which stops the process, counts as well.
   void ExpectFound(std::string (*simulate)(uint64_t seed)) {
     EXPECT_EXIT(Search(simulate), HasFound, "")
         << GetParam().second << " was not found in " << kSeedsMax << " seeds";
     if (HasFailure()) return;
-    const std::string found = problem();
+    if (problem() == kAborted) {
+      ASSERT_EXIT((simulate(progress_->seed), std::_Exit(0)), testing::ExitedWithCode(0), "")
+          << "seed " << progress_->seed << " breaks an invariant without the bug too";
+    }
     std::printf("%s: found by seed %llu: %s\n", GetParam().second,
-                static_cast<unsigned long long>(progress_->seed),
-                found.empty() ? "an invariant is broken" : found.c_str());
+                static_cast<unsigned long long>(progress_->seed), problem().c_str());
   }
-  /// The problem that the search has found. Empty if a broken invariant has stopped it.
-  [[nodiscard]] std::string problem() const { return progress_->problem.data(); }
+  /// The problem that the search has found.
+  [[nodiscard]] std::string problem() const {
+    return progress_->problem[0] != '\0' ? progress_->problem.data() : kAborted;
+  }
 
  private:
+  static constexpr const char* kAborted = "an invariant is broken";
+
   /// The search runs in a process of its own, and reports through shared memory.
   struct Progress {
     uint64_t seed = 0;

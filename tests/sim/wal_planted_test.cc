@@ -3,33 +3,19 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
-#include <cstdio>
 #include <string>
 #include <utility>
 
-#include "store/base/inject_bug.h"
+#include "tests/sim/plant_search.h"
 #include "tests/sim/wal_simulation.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kSeedsMax = 1000;
-
-class WalPlantedTest : public testing::TestWithParam<std::pair<Bug, const char*>> {
- protected:
-  ~WalPlantedTest() override { injected_bug = Bug::kNone; }
-};
+using WalPlantedTest = PlantSearch;
 
 TEST_P(WalPlantedTest, IsFound) {
-  injected_bug = GetParam().first;
-  for (uint64_t seed = 0; seed < kSeedsMax; ++seed) {
-    const std::string problem = SimulateWal(seed).problem;
-    if (problem.empty()) continue;
-    std::printf("%s: found by seed %llu: %s\n", GetParam().second,
-                static_cast<unsigned long long>(seed), problem.c_str());
-    return;
-  }
-  FAIL() << GetParam().second << " was not found in " << kSeedsMax << " seeds";
+  ExpectFound([](uint64_t seed) { return SimulateWal(seed).problem; });
 }
 
 INSTANTIATE_TEST_SUITE_P(

@@ -20,7 +20,6 @@ TEST_P(ShardPlantedTest, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(Each, ShardPlantedTest,
                          testing::Values(std::pair(Bug::kGrantsTwice, "GrantsTwice"),
-                                         std::pair(Bug::kServesLate, "ServesLate"),
                                          std::pair(Bug::kCountsLostLog, "CountsLostLog"),
                                          std::pair(Bug::kAppointsStruckOut, "AppointsStruckOut"),
                                          std::pair(Bug::kServesAfterRestart, "ServesAfterRestart")),

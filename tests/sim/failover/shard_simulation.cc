@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "store/base/inject_bug.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "tests/sim/failover/shard_node.h"
 #include "tests/sim/sim_cables.h"
@@ -275,8 +274,7 @@ class ShardSimulator : public SimRun {
   /// One turn of a server.
   void Serve(size_t i) {
     ShardNode& node = *nodes_[i];
-    const bool serves = node.member->Serves() || (InjectBug(Bug::kServesLate) && node.leads);
-    if (!serves) return;
+    if (!node.member->Serves()) return;
     if (node.epoch > served_epoch_) {
       Trace("node {} serves in epoch {}, at record {}", i, node.epoch, node.newest().sequence);
       served_epoch_ = node.epoch;
