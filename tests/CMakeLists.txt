@@ -49,6 +49,7 @@ endfunction()
 #   sim      uses the simulations
 #   seeded   has random tests, which try more seeds in `./dev test all`
 #   planted  needs a server in which it can plant bugs
+#   threads  runs under ThreadSanitizer
 add_custom_target(unit_tests)
 add_custom_target(planted_tests)
 function(cloakroom_test name part labels)
@@ -134,12 +135,17 @@ cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE server_simulations)
 
 if(CLOAKROOM_PLANTED)
-  foreach(part wal image store topology shard replication)
+  add_dependencies(planted_tests cluster_sim_test)  # this build has DCHECKs
+  set_property(TEST cluster_sim_test APPEND PROPERTY LABELS planted)
+  foreach(part wal image store topology shard lease replication)
     cloakroom_test(${part}_planted_test store "sim;planted" sim/${part}_planted_test.cc)
   endforeach()
   cloakroom_test(cluster_planted_test store "sim;planted" sim/cluster/planted_test.cc)
   cloakroom_test(rules_planted_test store planted sim/rules_planted_test.cc
                  unit/store/cluster/failover/*.cc unit/store/types/*_login_test.cc)
+endif()
+if(CLOAKROOM_SANITIZE STREQUAL thread)  # saves compiling the rest of store_test
+  cloakroom_test(uv_test store threads unit/store/uv/*.cc)
 endif()
 if(CLOAKROOM_FUZZ)
   add_subdirectory(fuzz)
@@ -173,6 +179,7 @@ foreach(script ${scripts})
 endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
+set_property(TEST e2e_stalled_disk APPEND PROPERTY LABELS threads)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 
 # The session stores. Those with the label `frameworks` run in `./dev stores-test`, which picks the
@@ -235,6 +242,7 @@ target_link_libraries(follow_tool PRIVATE cloakroom_malloc)
 # What tests preload into a server: a wall clock that they set, and disks that fail or stall.
 foreach(stand_in clock_step lost_writes stalled_disk)
   add_library(${stand_in} MODULE e2e/${stand_in}.cc)
+  target_compile_options(${stand_in} PRIVATE -fno-sanitize=thread)
   set_target_properties(${stand_in} PROPERTIES
                         PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 endforeach()

@@ -12,17 +12,21 @@
 #include <array>
 #include <cstdio>
 
+// glibc's clone. ThreadSanitizer intercepts the usual name, and takes the child for a fork.
+extern "C" int RawClone(int (*run)(void*), void* stack, int flags, void* data,
+                        ...) __asm__("__clone");
+
 namespace {
 
 /// No signal interrupts a wait for the disk. Nor does it interrupt that for a child of CLONE_VFORK.
 void LockUninterruptibly(int fd) {
   const auto lock = [](void* gate) {
-    dup2(*static_cast<int*>(gate), 0);
+    syscall(SYS_dup3, *static_cast<int*>(gate), 0, 0);
     closefrom(1);  // the child must not keep the server's sockets and locks
     return flock(0, LOCK_SH);
   };
   alignas(16) std::array<char, size_t{32} << 10> stack{};
-  waitpid(clone(lock, stack.end(), CLONE_VM | CLONE_VFORK, &fd), nullptr, __WALL);
+  waitpid(RawClone(lock, stack.end(), CLONE_VM | CLONE_VFORK, &fd), nullptr, __WALL);
 }
 
 void Pass(const char* gate) {

@@ -95,11 +95,12 @@ class DevTest(unittest.TestCase):
 
 
 class CiTest(unittest.TestCase):
-    def summary(self, *scripts):
-        """The last line of .ci/run, if its five other steps pass and ctest runs these scripts."""
+    def summary(self, *scripts, expected="tests/t.* all always any reason"):
+        """The last line of .ci/run, if its seven other steps pass and ctest runs these scripts."""
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             shutil.copytree(ROOT / ".ci", folder / ".ci")
+            (folder / ".ci/expected_skips").write_text(expected)
             (folder / "CTestTestfile.cmake").write_text("".join(
                 f"add_test(t{at} sh -c [=[{script}]=])\n"
                 f"set_tests_properties(t{at} PROPERTIES SKIP_RETURN_CODE 77 LABELS any)\n"
@@ -113,15 +114,25 @@ class CiTest(unittest.TestCase):
 
     def test_each_outcome_has_its_count(self):
         self.assertEqual(self.summary("true", "false", "exit 77"),
-                         (1, "6 passed, 1 failed, 1 skipped"))
-        self.assertEqual(self.summary(), (0, "6 passed, 0 failed, 0 skipped"))
+                         (1, "8 passed, 1 failed, 1 skipped"))
+        self.assertEqual(self.summary(), (0, "8 passed, 0 failed, 0 skipped"))
+
+    def test_a_skip_fails_unless_a_rule_covers_it(self):
+        two = r"echo 'Ran 3 tests in 1s\nOK (skipped=2)'"
+        for script, rule, status in (
+                (two, "tests/t0 2 always", 0), (two, "tests/t0 1 always", 1),
+                (two, "tests/t 2 always", 1), (two, "stores/t0 2 always", 1),
+                (two, "tests/t0 2 never", 1), ("exit 77", "tests/t0 2 always", 1),
+                ("exit 77", "tests/t0 all always", 0)):
+            with self.subTest(script=script, rule=rule):
+                self.assertEqual(self.summary(script, expected=f"{rule} why")[0], status)
 
     def test_skipped_cases_count_in_the_words_of_each_runner(self):
         for printed in ("Ran 3 tests in 1s\n\nOK (skipped={})", "# tests 3\n# skipped {}",
                         "[==========] 3 tests from 1 suite ran.\n[  SKIPPED ] {} tests, listed",
                         "3 runs, 9 assertions, 0 failures, 0 errors, {} skips"):
             scripts = [f"echo {printed.format(count)!r}" for count in (2, 3)]
-            self.assertEqual(self.summary(*scripts, "true"), (0, "7 passed, 0 failed, 5 skipped"))
+            self.assertEqual(self.summary(*scripts, "true"), (0, "9 passed, 0 failed, 5 skipped"))
 
 
 if __name__ == "__main__":
