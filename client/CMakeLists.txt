@@ -9,7 +9,7 @@ if(NOT TARGET tl::expected)
   find_package(tl-expected REQUIRED)
 endif()
 add_library(cloakroom_client STATIC
-            link.cc row_client.cc session_client.cc session_reply.cc tls_socket.cc)
+            link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
 # The session and row clients have names that the store has too, so cloakroom-cli must not link them.
 set_source_files_properties(link.cc tls_socket.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_library(cloakroom::client ALIAS cloakroom_client)

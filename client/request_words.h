@@ -27,6 +27,13 @@ void Append(Words& words, const Parts&... parts) {
   (append(parts), ...);
 }
 
+template <typename... Parts>
+Words WordsOf(const Parts&... parts) {
+  Words words;
+  Append(words, parts...);
+  return words;
+}
+
 template <typename T>
 void AppendNumber(Words& words, const char* option, const std::optional<T>& number) {
   if (number) Append(words, option, *number);

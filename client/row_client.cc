@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "client/reply_parsers.h"
 #include "client/request_words.h"
-#include "client/session_reply.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -13,52 +13,9 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kRelationNames = {"none", "friends", "sent", "received"};
 
-template <typename... Parts>
-Words WordsOf(const Parts&... parts) {
-  Words words;
-  Append(words, parts...);
-  return words;
-}
-
-template <typename T>
-using Parser = Result<void> (*)(const redisReply& reply, T& out);
-
-/// Sends a command, and parses its reply.
-template <typename T>
-Result<T> CallFor(Link& link, const Words& words, Parser<T> parse) {
-  TRY(const ReplyPtr reply, CallForValue(link, words));
-  T out{};
-  TRY_VOID(parse(*reply, out));
-  return out;
-}
-
 Result<void> CallForOk(Link& link, const Words& words) {
   TRY_VOID(CallFor<std::string>(link, words, ReadText));
   return {};
-}
-
-template <typename T, Parser<T> kParse>
-Result<void> ReadNullable(const redisReply& reply, std::optional<T>& out) {
-  if (reply.type == REDIS_REPLY_NIL) return {};
-  return kParse(reply, out.emplace());
-}
-
-template <typename T, Parser<T> kParse>
-Result<void> ReadArray(const redisReply& reply, std::vector<T>& out) {
-  if (reply.type != REDIS_REPLY_ARRAY)
-    return Fail(Code::kVerbatim, "the server's reply has no array where one should be");
-  for (size_t i = 0; i < reply.elements; ++i)
-    TRY_VOID(kParse(*reply.element[i], out.emplace_back()));
-  return {};
-}
-
-template <typename First, typename Second>
-Result<void> ReadTwo(const redisReply& reply, Parser<First> parse_first, First& first,
-                     Parser<Second> parse_second, Second& second) {
-  if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 2)
-    return Fail(Code::kVerbatim, "the server's reply has no pair where one should be");
-  TRY_VOID(parse_first(*reply.element[0], first));
-  return parse_second(*reply.element[1], second);
 }
 
 Result<void> ReadIdRange(const redisReply& reply, IdRange& out) {

@@ -204,10 +204,6 @@ class SessionClient {
   [[nodiscard]] Result<std::vector<EndedSession>> Ended(std::string_view ns, std::string_view user);
 
  private:
-  [[nodiscard]] Result<ReplyPtr> Call(const std::vector<std::string>& words);
-  [[nodiscard]] Result<int64_t> CallForInteger(const std::vector<std::string>& words);
-  [[nodiscard]] Result<MintedSession> CallForToken(const std::vector<std::string>& words);
-
   Link link_;
 };
 
