@@ -68,6 +68,7 @@ Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueV
 }
 
 void UniqueClaims::ClaimNext(Lock& lock) {
+  DCHECK(context_.Owns(lock.user.slot()));  // the next owner does not know of the lock
   if (lock.asked == lock.values.size()) return End(lock, {});
   const RowName name = lock.NameOf(lock.asked++);
   outbox_.Note(RowKey::Of(kUserOutboxDb, name));
@@ -78,11 +79,13 @@ void UniqueClaims::Ask(Lock& lock, RowRequest request, bool pauses_first) {
   auto answered = [this, &lock, request](const RowAnswer& answer) {
     OnAnswer(lock, request, answer);
   };
-  calls_.Begin(ClaimCallOf(lock.user), {.request = std::move(request),
-                                        .answered = std::move(answered),
-                                        .home = lock.user.slot(),
-                                        .until_us = lock.until_us,
-                                        .pauses_first = pauses_first});
+  calls_.Begin(
+      ClaimCallOf(lock.user),
+      {.request = std::move(request),
+       .answered = std::move(answered),
+       .home = InjectBug(Bug::kClaimSurvivesMove) ? std::nullopt : std::optional(lock.user.slot()),
+       .until_us = lock.until_us,
+       .pauses_first = pauses_first});
 }
 
 void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnswer& answer) {
