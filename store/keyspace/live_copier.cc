@@ -56,8 +56,6 @@ void LiveCopier::WalkAll() {
   }
   walks_.push_back({.of = Walk::Of::kRevocations});
   walks_.push_back({.of = Walk::Of::kHistory});  // has the sessions that were freed meanwhile
-  for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
-    if ((*options_.slots)[slot]) total_ += keys_.EntriesIn(slot);
 }
 
 void LiveCopier::WalkAgain(const Walk& walk) {
@@ -86,9 +84,7 @@ void LiveCopier::Scan(TimeMs now) {
   } else if (walk.of == Walk::Of::kHistory) {
     walk.cursor = sessions.history().Scan(walk.cursor, [&](std::string_view record) {
       const SessionKey key = ViewEnded(record).key;
-      if (!(*slots)[key.slot()]) return;
-      note({.kind = PartKind::kSession, .key = key.view()});
-      ++total_;
+      if ((*slots)[key.slot()]) note({.kind = PartKind::kSession, .key = key.view()});
     });
   } else {
     walk.cursor =
@@ -103,7 +99,7 @@ bool LiveCopier::TakeFound(std::string& name) {
   if (found_.empty()) return false;
   name = std::move(found_.back());
   found_.pop_back();
-  if (StatePart::Of(name).kind != PartKind::kRevoked) ++taken_;
+  ++taken_;
   return true;
 }
 

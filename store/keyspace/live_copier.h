@@ -71,7 +71,8 @@ class LiveCopier {
 
   /// How many changes and large values wait.
   [[nodiscard]] size_t waiting() const { return changes_.size() + large_.size(); }
-  /// How many keys and sessions were taken since WalkAll, and how many there were then.
+  /// How many keys and sessions were taken since WalkAll, and how many there were then. Only for a
+  /// copy without `slots`.
   [[nodiscard]] uint64_t taken() const { return taken_; }
   [[nodiscard]] uint64_t total() const { return total_; }
 

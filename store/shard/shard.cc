@@ -36,13 +36,6 @@ uint64_t DrawSecret(Random& random) {
   return secret;
 }
 
-/// For Bug::kKeepsMarkOutOfLog only.
-bool LosesRevocation(std::string_view ops) {
-  if (!InjectBug(Bug::kKeepsMarkOutOfLog) || ops.empty()) return false;
-  const auto kind = static_cast<OpKind>(ops.front());
-  return kind == kOpSessionMarkUser || kind == kOpSessionMarkNamespace;
-}
-
 }  // namespace
 
 Shard::Shard(Clock& clock, Random& random, const Options& options)
@@ -76,8 +69,7 @@ RecordHeader Shard::NextHeader() const {
 
 inline void Shard::Write(const RecordHeader& header, std::string_view ops) {
   log_.Append(header, ops);
-  if (GroupCommit* const journal = durability_.journal())
-    journal->Append(header, LosesRevocation(ops) ? std::string_view() : ops);
+  if (GroupCommit* const journal = durability_.journal()) journal->Append(header, ops);
   if (!ops.empty()) last_change_ = header.sequence;
 }
 

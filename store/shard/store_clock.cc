@@ -38,11 +38,9 @@ StoreClock::StoreClock(Clock& clock)
 void StoreClock::Read(TimeMs newest) {
   const int64_t boot_us = clock_.BootUs();
   wall_ = clock_.WallMs();
-  // For Bug::kFollowsWallClock only.
-  if (InjectBug(Bug::kFollowsWallClock))
-    boot_offset_us_ = std::max(boot_offset_us_, wall_ * 1000 - boot_us);
   steady_ = (boot_us + steady_boot_offset_us_) / 1000;
-  const TimeMs read = std::max((boot_us + boot_offset_us_) / 1000, newest);
+  const TimeMs read = std::max(
+      InjectBug(Bug::kFollowsWallClock) ? wall_ : (boot_us + boot_offset_us_) / 1000, newest);
   if (read >= now_ || now_ - read > kStandStillMs) now_ = read;
   const TimeMs ahead_ms = wall_ - now_;
   const bool own_is_off = std::abs(ahead_ms - ahead_ms_) > kOffMaxMs;

@@ -20,7 +20,6 @@ constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due t
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
 
-/// The entry of a shard, or nullptr.
 }  // namespace
 
 void ClusterMember::Tick() {

@@ -89,8 +89,8 @@ std::optional<uint64_t> ReplicasInStep::CommitIndex() {
   for (const NodeId node : awaited) {
     const auto replica = replicas_.find(node);
     const uint64_t confirmed = replica == replicas_.end() ? 0 : replica->second.confirmed;
-    if (InjectBug(Bug::kOneReplicaSuffices) && confirmed == newest_) return newest_;
     all = std::min(all, confirmed);
+    if (InjectBug(Bug::kOneReplicaSuffices)) break;
   }
   promised_ = std::max(promised_, all);
   return all;

@@ -57,8 +57,7 @@ void SlotMoves::OnTopologyChanged() {
   // Another primary may have left anything.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
   if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
-  sweeper_.Spare(own_);
-  if (export_ && InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Add(export_->slots());
+  if (!InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Spare(own_);
 }
 
 void SlotMoves::UpdateOrigin() {
@@ -115,12 +114,6 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
     if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
     export_->Commit();
-    if (InjectBug(Bug::kTakesSecondTarget))
-      transfer.to = plan_
-                        .Next(
-                            next, own->id, [](uint32_t) { return 1; }, 1)
-                        .value_or(transfer)
-                        .to;
     AssignSlots(next, transfer.slots, transfer.to);
     transfer.to = kNoShard;
     transfer.slots.clear();
@@ -289,14 +282,6 @@ bool SlotMoves::StepExport(int64_t slice_us) {
   }
   if (export_->is_safe() && !export_->committed()) member_.Consider();
   return more;
-}
-
-SlotMoves::Progress SlotMoves::progress() const {
-  if (!export_) return {};
-  return {.to = to_,
-          .said = export_->sender().sent(),
-          .total = export_->sender().total(),
-          .is_full = export_->is_full()};
 }
 
 }  // namespace cloakroom

@@ -60,14 +60,6 @@ class SlotMoves {
   /// Those of them that clients must not use now.
   [[nodiscard]] const SlotSet& held() const { return held_; }
 
-  /// The transfer that is under way.
-  struct Progress {
-    ShardId to = kNoShard;  // kNoShard: none
-    uint64_t said = 0;      // entries
-    uint64_t total = 0;
-    bool is_full = false;  // the other shard has no room
-  };
-  [[nodiscard]] Progress progress() const;
   /// Whether a transfer to or from this node is under way, or the sweep after one.
   [[nodiscard]] bool any_under_way() const {
     return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_;

@@ -37,9 +37,6 @@ class SlotSender {
   void Finish() { SetFinishing(true); }
   /// Called after Finish if clients go on using the slots. It takes those deadlines back.
   void Resume() { SetFinishing(false); }
-  /// How many entries were sent, and how many there were at first.
-  [[nodiscard]] uint64_t sent() const { return copier_.taken(); }
-  [[nodiscard]] uint64_t total() const { return copier_.total(); }
 
  private:
   void SetFinishing(bool finishing);

@@ -83,26 +83,21 @@ void Proposer::Promised(NodeId from, const RegisterMessage& message) {
 void Proposer::Decide() {
   if (found_ == nullptr) return;
   const Topology& found = found_->topology;
-  if (newest_ && found.version <= newest_->topology.version) {
+  if (newest_ &&
+      (found.version <= newest_->topology.version || InjectBug(Bug::kBuildsOnUnfinished))) {
     // A quorum of its voters has accepted the newest document. So any quorum tells of it.
     Ask(newest_->topology, newest_->topology.voters);
-    if (!found_->Is(*newest_)) return;
+    if (!found_->Is(*newest_) && !InjectBug(Bug::kBuildsOnUnfinished)) return;
     if (!IsQuorum(answered_, newest_->topology.voters)) return;
-    if (next_ && next_->topology.version == found.version + 1) return Propose(next_);
+    if (next_ && next_->topology.version == newest_->topology.version + 1) return Propose(next_);
     Finish();
     return events_.idle(true);
   }
-  if (InjectBug(Bug::kCountsOwnVoters) && newest_) {
-    if (IsQuorum(answered_, newest_->topology.voters)) Propose(found_);
-    return;
-  }
   Ask(found, found.voters);
   Ask(found, found.voters_before);
-  if (!IsQuorum(answered_, found.voters) || !IsQuorum(answered_, found.voters_before)) return;
-  if (InjectBug(Bug::kBuildsOnUnfinished) && next_) {
-    auto next = SuccessorOf(found, next_->topology, next_->topology.author);
-    if (next) return Propose(*next);
-  }
+  const bool has_quorums =
+      IsQuorum(answered_, found.voters) && IsQuorum(answered_, found.voters_before);
+  if (!has_quorums && !InjectBug(Bug::kCountsOwnVoters)) return;
   // Somebody has proposed this document, and it may be chosen already. Whoever proposed another one
   // in its place would undo it.
   Propose(found_);
