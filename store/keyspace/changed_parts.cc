@@ -9,6 +9,7 @@
 #include "store/collections/value_types.h"
 #include "store/op/session_history_op.h"
 #include "store/op/session_place_op.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -184,8 +185,14 @@ void ChangedParts::NoteSession(const Op& op) {
   if (op.kind == kOpSessionPut || op.kind == kOpSessionSlide || op.kind == kOpSessionMerge ||
       op.kind == kOpSessionPlace || op.kind == kOpSessionLogout)
     return Add(part);
-  if (slots_ != nullptr && op.kind == kOpSessionPolicy)
+  if (SessionPolicyOp next; slots_ != nullptr && op.kind == kOpSessionPolicy) {
+    CHECK(Decode(op, next));
+    // These two decide what remains of every session that expires or has ended, also in the copy.
+    const SessionPolicy& old = keys_.sessions().PolicyOf(keys_.sessions().FindNamespace(next.ns));
+    if (old.tombstone_ms != next.policy.tombstone_ms || old.history_ms != next.policy.history_ms)
+      overrun_ = true;
     return Add({.kind = StatePart::Kind::kPolicy, .key = op.key});
+  }
   if (slots_ != nullptr && op.kind == kOpSessionMarkUser) {
     SessionMarkUserOp mark;
     CHECK(Decode(op, mark));
@@ -199,12 +206,24 @@ void ChangedParts::NoteSession(const Op& op) {
   Add(part);
   SessionRotateOp rotate;
   CHECK(Decode(op, rotate));
+  if (slots_ != nullptr && Concerns(part)) {
+    // The copy under the old token may expire before it is replaced, and leave a false record.
+    const SessionSpace& sessions = keys_.sessions();
+    const SessionView old = sessions.View(*sessions.At(rotate.key));
+    const Namespace& ns = sessions.NamespaceOf(old);
+    if (!old.anonymous() && sessions.PolicyOf(&ns).history_ms != 0)
+      Add({.kind = Kind::kHistory, .key = old.user, .element = ns.name});
+  }
   part.key = rotate.next.view();
   Add(part);
 }
 
 void ChangedParts::SessionEnded(const SessionKey& key) {
   Add({.kind = Kind::kSession, .key = key.view()});
+}
+
+void ChangedParts::TokenChanged(const SessionKey& key) {
+  if (slots_ != nullptr) Add({.kind = Kind::kSession, .key = key.view()});
 }
 
 }  // namespace cloakroom

@@ -27,7 +27,7 @@ struct StatePart {
     kSession,      // `key` is a SessionKey
     kRevoked,      // when the sessions of the user `key` in the namespace `element` were revoked
     kPolicy,       // the policy of the namespace `key`
-    kHistory,      // the history of the user `key` in the namespace `element`, which was erased
+    kHistory,      // the history of the user `key` in the namespace `element`
   };
   Kind kind = Kind::kKey;
   uint32_t db = 0;
@@ -78,12 +78,13 @@ class ChangedParts final : public ChangeObserver {
   /// Whether there is anything to send.
   [[nodiscard]] bool any() const { return size() > 0 || !flushed.empty() || !replaced.empty(); }
 
-  /// Whether more has changed than fits. The copy must then be made anew, after Clear.
+  /// Whether the list lacks changes. The copy must then be made anew, after Clear.
   [[nodiscard]] bool overrun() const { return overrun_; }
   void Clear();
 
   void WillApply(const Op& op) override;
   void SessionEnded(const SessionKey& key) override;
+  void TokenChanged(const SessionKey& key) override;
 
  private:
   using Names = std::unordered_set<std::string, KeyedHash, std::equal_to<>>;

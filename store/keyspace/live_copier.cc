@@ -68,28 +68,27 @@ void LiveCopier::Scan(TimeMs now) {
   Walk& walk = walks_.front();
   const SlotSet* const slots = options_.slots;
   const SessionSpace& sessions = keys_.sessions();
-  const auto note = [this](const StatePart& part) { found_.push_back(part.Name()); };
-  const auto note_key = [&](const Entry& entry) { note({.db = walk.db, .key = entry.key()}); };
+  const auto note_key = [&](const Entry& entry) { AddFound({.db = walk.db, .key = entry.key()}); };
   if (walk.of == Walk::Of::kKeys) {
     walk.cursor = slots == nullptr ? keys_.Scan(walk.db, walk.cursor, now, note_key)
                                    : keys_.ScanSlots(walk.db, *slots, walk.cursor, now, note_key);
   } else if (slots == nullptr) {
     walk.cursor = sessions.Scan(walk.cursor, now, [&](const Entry&, const SessionView& session) {
-      note({.kind = PartKind::kSession, .key = session.key});
+      AddFound({.kind = PartKind::kSession, .key = session.key});
     });
   } else if (walk.of == Walk::Of::kSessions) {
     walk.cursor = sessions.ScanSlots(*slots, walk.cursor, [&](const SessionKey& key) {
-      note({.kind = PartKind::kSession, .key = key.view()});
+      AddFound({.kind = PartKind::kSession, .key = key.view()});
     });
   } else if (walk.of == Walk::Of::kHistory) {
     walk.cursor = sessions.history().Scan(walk.cursor, [&](std::string_view record) {
       const SessionKey key = ViewEnded(record).key;
-      if ((*slots)[key.slot()]) note({.kind = PartKind::kSession, .key = key.view()});
+      if ((*slots)[key.slot()]) AddFound({.kind = PartKind::kSession, .key = key.view()});
     });
   } else {
     walk.cursor =
         sessions.users().ScanRevoked(*slots, walk.cursor, now, [&](const UserRevokedOp& revoked) {
-          note({.kind = PartKind::kRevoked, .key = revoked.user, .element = revoked.ns});
+          AddFound({.kind = PartKind::kRevoked, .key = revoked.user, .element = revoked.ns});
         });
   }
   if (walk.cursor == 0) walks_.pop_front();

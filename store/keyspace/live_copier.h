@@ -50,6 +50,8 @@ class LiveCopier {
   void WalkAll();
   /// Scans a table from its beginning, after all others.
   void WalkAgain(const Walk& walk);
+  /// Has TakeFound return `part` before the walk goes on.
+  void AddFound(const StatePart& part) { found_.push_back(part.Name()); }
   /// Whether names are still to be found or taken.
   [[nodiscard]] bool walking() const { return !walks_.empty() || !found_.empty(); }
   /// Finds the next few names, or none. Precondition: walking(), and TakeFound has returned false.

@@ -18,6 +18,9 @@ class ChangeObserver {
   /// A session was destroyed, revoked or evicted. If one revocation has ended many sessions, they
   /// are reported over time: see SessionSpace::IsFreeingRevoked.
   virtual void SessionEnded(const SessionKey& key) = 0;
+  /// The entry of a token changes along with its session, in any way, also by expiry. The token may
+  /// be in another slot than the session, and no op need name it.
+  virtual void TokenChanged(const SessionKey& /*key*/) {}
 };
 
 /// Hands on what it gets to several observers.
@@ -32,6 +35,9 @@ class ChangeObservers final : public ChangeObserver {
   }
   void SessionEnded(const SessionKey& key) override {
     for (ChangeObserver* const observer : observers_) observer->SessionEnded(key);
+  }
+  void TokenChanged(const SessionKey& key) override {
+    for (ChangeObserver* const observer : observers_) observer->TokenChanged(key);
   }
 
  private:

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "store/base/check.h"
 #include "store/base/format.h"
 #include "store/table/access_clock.h"
 
@@ -103,7 +104,9 @@ void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) con
   }
   found = session;
   found.nonce = spent.nonce;
-  found.old_token = now < spent.grace_until && session.state == TokenState::kLive;
+  // A later login or logout could not end the grace of a token that the session does not list.
+  found.old_token = now < spent.grace_until && session.state == TokenState::kLive &&
+                    spent.rotated_at >= session.view.login_changed_at();
   if (!found.old_token) found.state = TokenState::kSpent;
 }
 
@@ -240,7 +243,6 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
       if (entry->value_size() > 0) out.op.spent = PlacedTokenOf(spent.session, spent);
       return true;
     }
-    if (slots[spent.session.slot()]) return false;
     session = At(spent.session);
   }
   const SessionView view = View(*session);
@@ -249,8 +251,9 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
     out.op.form = Form::kEnded;
     out.op.until = ending->tombstone_until;
   } else if (session != entry) {
+    if (slots[spent.session.slot()]) return false;
     out.op.form = Form::kSpent;
-    out.op.until = std::max(now + view.idle_ms, spent.grace_until);
+    out.op.until = std::max(OrphanDeadline(view, now), spent.grace_until);
     out.op.spent = PlacedTokenOf(spent.session, spent);
   } else {
     out.op.form = Form::kSession;

@@ -194,9 +194,15 @@ class SessionTable {
     std::vector<std::string> values;
   };
   /// Says what is at `key`, for a shard that gets all of `slots`.
-  ///   returns  false: nothing needs to be said, because a session in these slots lists the token
+  ///   returns  false: a live session in these slots lists the token
   [[nodiscard]] bool PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slots,
                              Placed& out) const;
+
+  /// Until when a spent token is kept that a slot move separates from its session. Its shard does
+  /// not learn when the session ends.
+  [[nodiscard]] TimeMs OrphanDeadline(const SessionView& session, TimeMs now) const {
+    return now + session.idle_ms + PolicyOf(&NamespaceOf(session)).tombstone_ms;
+  }
 
   /// Estimates the memory of the tombstones of ended sessions. O(1).
   [[nodiscard]] size_t TombstoneBytes() const;

@@ -92,6 +92,8 @@ struct SessionView {
   [[nodiscard]] SeenSerial order() const { return {seen, serial}; }
   [[nodiscard]] bool anonymous() const { return user.empty(); }
   [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
+  /// The time of the last login, password check or logout.
+  [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
   /// When the session ends by its lifetimes and `seen`.
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
   /// False: no field is deleted.

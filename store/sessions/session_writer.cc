@@ -6,6 +6,7 @@
 
 #include <utility>
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 #include "store/sessions/ended_sessions.h"
 #include "store/sessions/spent_token.h"
 #include "store/table/compressed_values.h"
@@ -146,6 +147,11 @@ void SessionWriter::Remember(const SessionView& session, const SessionEnding& en
     sessions_.history().Add(*std::move(record));
 }
 
+void SessionWriter::ReportTokens(std::string_view keys) const {
+  for (; changes_ != nullptr && !keys.empty(); keys.remove_prefix(SessionKey::kBytes))
+    changes_->TokenChanged(SessionKey::FromBytes(keys));
+}
+
 void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {
   const SessionKey session_key = SessionKey::FromBytes(key.bytes);  // `key` may be in the entry
   sessions_.table().WillChange(session_key.ref());
@@ -153,6 +159,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   Report(session, ChangeOf(ending.reason));
   if (changes_ != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
     changes_->SessionEnded(session_key);
+  if (!InjectBug(Bug::kMoveForgetsEarlierIds)) ReportTokens(session.spent);
   Namespace& ns = sessions_.namespaces().At(session.ns);
   if (sessions_.PolicyOf(&ns).history_ms != 0) [[unlikely]]
     Remember(session, ending, now);
@@ -185,6 +192,7 @@ void SessionWriter::Renumber(const SessionKey& key) {
 // Ops
 
 void SessionWriter::ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change) {
+  ReportTokens(keys);
   for (; !keys.empty(); keys.remove_prefix(SessionKey::kBytes)) {
     Entry* const entry = sessions_.table().Find(SessionKey::FromBytes(keys).ref());
     CHECK(entry != nullptr);
@@ -321,6 +329,7 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
     CHECK(entry != nullptr);
     const TimeMs until = SpentToken::Read(*entry).rotated_at + op.tombstone_ms;
     sessions_.EndSpentLater(oldest, until);
+    ReportTokens(oldest.view());
     if (sessions_.PolicyOf(&ns).quota.any())
       ns.quota_notes.TombstonesOf(op.user.empty()).Add(1, until, header.time_ms);
     draft_.spent.erase(0, SessionKey::kBytes);
@@ -412,6 +421,7 @@ void SessionWriter::Place(TimeMs time, const SessionPlaceOp& op) {
 }
 
 void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
+  ReportTokens(key.view());
   Entry* entry = sessions_.table().Find(key.ref());
   if (entry == nullptr) return;
   if (entry->type() == ValueType::kTombstone) {
@@ -431,6 +441,7 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
   const SessionView session = sessions_.View(*entry);
   Namespace& ns = sessions_.namespaces().At(session.ns);
   Withdraw(key, *entry, session);
+  ReportTokens(session.spent);
   std::vector<SessionKey> spent;
   spent.reserve(session.spent_count());
   for (size_t i = 0; i < session.spent_count(); ++i) spent.push_back(session.spent_key(i));
@@ -452,7 +463,7 @@ void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& sessi
 }
 
 // A session that has been rotated several times since it was sent may come under a token that this
-// shard has never heard of.
+// shard has never heard of. A twin may also be the unswept copy of a session that has left.
 void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
   if (op.user.empty()) return;
   const Namespace& ns = sessions_.namespaces().Make(op.ns);
@@ -463,7 +474,8 @@ void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
   users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
     if (session.handle() == op.handle) twins.push_back(SessionKey::FromBytes(session.key));
   });
-  for (const SessionKey& twin : twins) Vacate(twin, time, 0);
+  for (const SessionKey& twin : twins)
+    Vacate(twin, time, sessions_.OrphanDeadline(sessions_.View(*sessions_.At(twin)), time));
 }
 
 void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {

@@ -91,6 +91,9 @@ class SessionWriter {
     observer_->SessionChanged(sessions_.NamespaceOf(session).name, session.handle(), change);
   }
 
+  /// Reports a change of tokens to the change observer. `keys` holds their SessionKeys.
+  void ReportTokens(std::string_view keys) const;
+
   SessionTable& sessions_;
   UserSessions& users_;
   QuotaLedger& quotas_;

@@ -188,7 +188,8 @@ struct RotateRequest {
                                                   Random& random, WriteBatch& batch);
 
 /// Where a DESTROY of `token` is to end a session, if a rotation to a chosen token has replaced it
-/// a short while ago, and no login has followed. The key may be in another shard, and spent there.
+/// a short while ago, and no login has followed, or if it is in its grace. The key may be in
+/// another shard, and spent there.
 [[nodiscard]] std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token,
                                                TimeMs now);
 

@@ -134,6 +134,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
   if (exists ? condition.only_new : condition.only_existing) return PutSessionResult{};
   if (exists && space.NamespaceOf(found.view).name != request.ns)
     return Fail(Code::kUserMismatch, "the session belongs to another namespace");
+  if (found.old_token) TRY_VOID(CheckSlotIsOpen(space, token.key, found));
   if (exists) TRY_VOID(CheckVersion(found.view, condition.version));
   if (!exists && condition.version.value_or(0) != 0) return NoSession();
 

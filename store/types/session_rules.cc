@@ -63,6 +63,25 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
   Add(batch, op);
 }
 
+Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
+                             const SessionSpace::Found& found) {
+  const uint16_t slot = found.key.slot();
+  if (slot == token.slot() || space.IsOpen(slot)) return {};
+  if (!space.Owns(slot)) return NoSession();
+  return Fail(Code::kVerbatim, "TRYAGAIN The session is on its way to another shard");
+}
+
+bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
+               std::string_view only_ns) {
+  if (!space.IsOpen(found.key.slot())) {
+    space.NoteReuseElsewhere(found.key, only_ns);
+    return false;
+  }
+  const Namespace& ns = space.NamespaceOf(found.view);
+  space.CountReuse(ns);
+  return space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke;
+}
+
 FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may_write, TimeMs now,
                     WriteBatch& batch, std::string_view only_ns) {
   const FoundSession found = FindSession(space, token, now, only_ns);
@@ -75,8 +94,9 @@ FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may
       IsLeaving(space, found, now))
     return found;
   const Namespace& ns = space.NamespaceOf(found.view);
-  space.CountReuse(ns);
-  if (may_write && space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
+  if (!may_write)
+    space.CountReuse(ns);
+  else if (NoteReuse(space, found, only_ns))
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
   return found;
 }

@@ -38,6 +38,16 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
                                   bool may_write, TimeMs now, WriteBatch& batch,
                                   std::string_view only_ns = {});
 
+/// Checks that `token`, which is in its grace, may use its session. The two may be in different
+/// slots, and what is here may be a copy of a session that is moving.
+[[nodiscard]] Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
+                                           const SessionSpace::Found& found);
+
+/// Counts the use of a spent token, or leaves that to the owner of a session that is moving.
+///   returns  whether the caller must end the session
+[[nodiscard]] bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
+                             std::string_view only_ns);
+
 /// Adds the end of the live session `key` to `batch`. `by` is the account that revokes it.
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});

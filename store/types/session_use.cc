@@ -157,12 +157,8 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& t
       return Fail(Code::kVerbatim, "TRYAGAIN The session is getting its user in another shard");
     return NoSession();
   }
-  // A token in its grace may be in another slot than its session, and the slots move apart.
-  if (const uint16_t slot = opened.found.key.slot();
-      opened.found.old_token && slot != token.key.slot() && !space.IsOpen(slot)) [[unlikely]] {
-    if (!space.Owns(slot)) return NoSession();
-    return Fail(Code::kVerbatim, "TRYAGAIN The session is on its way to another shard");
-  }
+  if (opened.found.old_token) [[unlikely]]
+    TRY_VOID(CheckSlotIsOpen(space, token.key, opened.found));
   opened.seen = opened.found.view.seen;
   opened.deadline =
       opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
@@ -235,7 +231,9 @@ std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& to
   for (size_t steps = 0; steps < 2 * SpentToken::kMax; ++steps) {
     const std::optional<SpentToken> spent = space.SpentAt(heir.value_or(token), now);
     if (!spent) return heir;
-    if (spent->nonce.ends_ms() == 0 || now >= spent->rotated_at + spent->nonce.ends_ms()) break;
+    const bool may_end =
+        spent->nonce.ends_ms() != 0 && now < spent->rotated_at + spent->nonce.ends_ms();
+    if (!may_end && now >= spent->grace_until) break;
     heir = spent->session;
     if (!space.Owns(heir->slot())) return heir;
   }
@@ -260,8 +258,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
                       (found.state == TokenState::kSpent && heir == found.key);
     const bool spent = !live && found.state == TokenState::kSpent;
     const Namespace& ns = space.NamespaceOf(found.view);
-    if (spent) space.CountReuse(ns);
-    if (spent && space.PolicyOf(&ns).on_reuse != OnReuse::kRevoke) continue;
+    if (spent && !NoteReuse(space, found, token.ns)) continue;
     if (tokens.size() > 1 && !ended.insert(found.key).second) continue;
     if (!live && !spent) {
       AddCut(space, found, now, batch);

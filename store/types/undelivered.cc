@@ -45,8 +45,11 @@ void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Fo
 }
 
 bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
-  return found.state == SessionSpace::TokenState::kSpent &&
-         space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now) != 0;
+  if (found.state != SessionSpace::TokenState::kSpent) return false;
+  const TimeMs noted =
+      space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now);
+  // A slot move never erases a mark, so a note that was forgotten during one may still be here.
+  return noted != 0 && noted >= found.view.login_changed_at();
 }
 
 }  // namespace cloakroom

@@ -70,7 +70,7 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
                   bool memory_is_full) {
   const Namespace* const found = space.FindNamespace(ns);
   size_t ended = found == nullptr ? 0 : space.users().Count(*found, user, now);
-  if (except.live) --ended;
+  if (except.live && space.Owns(except.live->slot())) --ended;
   const SessionPolicy& policy = space.PolicyOf(found);
   SessionMarkUserOp op;
   op.ns = ns;

@@ -77,6 +77,15 @@ void OpSink::PutSession(const SessionKey& key) {
   if (!keys_.sessions().PlaceOf(key, now_, slots_, placed_)) return;
   if (placed_.op.form == SessionPlaceOp::Form::kEnded && InjectBug(Bug::kLeavesTombstones)) return;
   Add(out_, placed_.op);
+  if (placed_.op.form != SessionPlaceOp::Form::kEnded) return;
+  // The spent tokens of an ended session are not reported as changes until it is freed.
+  const Entry& entry = *keys_.sessions().table().Find(key.ref());
+  if (entry.type() != ValueType::kSession) return;
+  const SessionView session = keys_.sessions().View(entry);
+  for (size_t i = 0; i < session.spent_count(); ++i) {
+    placed_.op.key = session.spent_key(i);
+    if (slots_[placed_.op.key.slot()]) Add(out_, placed_.op);
+  }
 }
 
 }  // namespace cloakroom

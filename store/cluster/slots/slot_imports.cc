@@ -256,10 +256,10 @@ void SlotImports::WillApply(const Op& op) {
   if (op.kind == OpKind::kFlushDb || op.kind == OpKind::kFlushAll || op.kind == OpKind::kSwapDb ||
       op.kind == kOpSessionMarkNamespace)
     return SpoilAll();
-  if (op.key.empty()) return;
-  const bool of_token = op.ForSessions() && op.key.size() == SessionKey::kBytes;
+  // Other ops of sessions reach the slots only by ending sessions: see SessionEnded.
+  if (op.key.empty() || (op.ForSessions() && op.kind != kOpSessionPlace)) return;
   const uint32_t slot =
-      of_token ? SessionKey::FromBytes(op.key).slot() : SlotIn(op.db, SlotOf(op.key));
+      op.ForSessions() ? SessionKey::FromBytes(op.key).slot() : SlotIn(op.db, SlotOf(op.key));
   if (slots_[slot]) Spoil(slot);
 }
 

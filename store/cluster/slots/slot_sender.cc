@@ -17,8 +17,9 @@ SlotSender::SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed,
       copier_(keys, {.hash_seed = hash_seed, .slots = &slots, .holds_back_deadlines = true}) {
   copier_.WalkAll();
   keys.sessions().namespaces().ForEachByName([&](const Namespace& ns) {
+    // Policies go first, because sessions may expire at the other shard as soon as they arrive.
     if (with_policies && ns.policy)
-      copier_.changes().Add({.kind = StatePart::Kind::kPolicy, .key = ns.name});
+      copier_.AddFound({.kind = StatePart::Kind::kPolicy, .key = ns.name});
     if (keys.sessions().users().RevokedAt(ns, kEveryUser, keys.applied_time()) != 0)
       copier_.changes().Add(
           {.kind = StatePart::Kind::kRevoked, .key = kEveryUser, .element = ns.name});
@@ -33,10 +34,15 @@ void SlotSender::Fill(TimeMs now, size_t bytes, WriteBatch& out) {
     if (copier_.has_pieces()) {
       copier_.SendPiece(now, sink);
     } else if (walked() ? copier_.changes().Take(name) : copier_.TakeFound(name)) {
-      Send(name, now, sink);
+      if (StatePart::Of(name).kind == StatePart::Kind::kHistory)
+        histories_.insert(name);
+      else
+        Send(name, now, sink);
     } else if (!walked()) {
       copier_.Scan(now);
       ++scans;
+    } else if (!histories_.empty()) {
+      Send(histories_.extract(histories_.begin()).value(), now, sink);
     } else if (!undated_.empty()) {
       SendDeadline(undated_.extract(undated_.begin()).value(), now, sink, out);
     } else {

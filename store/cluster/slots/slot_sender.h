@@ -24,13 +24,15 @@ class SlotSender {
   /// Adds about `bytes` to `out`, or less if that would take long or there is no more to send.
   void Fill(TimeMs now, size_t bytes, WriteBatch& out);
   /// How many changes are not sent yet.
-  [[nodiscard]] size_t waiting() const { return copier_.waiting() + undated_.size(); }
+  [[nodiscard]] size_t waiting() const {
+    return copier_.waiting() + undated_.size() + histories_.size();
+  }
   /// Whether all entries have been sent once.
   [[nodiscard]] bool walked() const { return !copier_.walking(); }
   /// Whether there is nothing to send at this moment. Sessions that a revocation has ended are told
   /// of while their memory is freed.
   [[nodiscard]] bool IsLevel() const;
-  /// Whether all must be sent again, because a database was flushed or too much has changed.
+  /// Whether all must be sent again, as after a flush or when too much has changed.
   [[nodiscard]] bool is_void() const;
   /// Called when nothing changes any more. From then on it also sends the deadlines of large
   /// values.
@@ -48,6 +50,8 @@ class SlotSender {
   LiveCopier copier_;
   std::set<std::string> large_;    // the names of all values that were sent in pieces
   std::set<std::string> undated_;  // those whose deadlines are to be sent
+  // Histories of users follow all other changes, because an outdated session may add a record.
+  std::set<std::string> histories_;
   bool finishing_ = false;
 };
 

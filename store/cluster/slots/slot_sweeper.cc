@@ -15,8 +15,6 @@ bool SlotSweeper::Step() {
     SweepKeys(databases_[stage_]);
   else if (stage_ == databases_.size())
     SweepSessions();
-  else if (stage_ == databases_.size() + 1)
-    SweepRevoked();
   else
     SweepHistory();
   if (!batch_.empty()) {
@@ -24,7 +22,7 @@ bool SlotSweeper::Step() {
     shard_.Commit(batch_);
     steps_ = false;
   }
-  if (cursor_ != 0 || ++stage_ < databases_.size() + 3) return true;
+  if (cursor_ != 0 || ++stage_ < databases_.size() + 2) return true;
   // A session that is removed may leave its spent tokens where the pass has been.
   if (has_found_) due_ |= passing_;
   passing_.reset();
@@ -54,18 +52,10 @@ void SlotSweeper::SweepSessions() {
     op.key = key;
     // Whoever shows an older token of a session that has gone must not get another session.
     const SessionSpace::Found found = sessions.Find(key, shard_.now());
-    if (found.entry != nullptr && found.key == key) op.until = shard_.now() + found.view.idle_ms;
+    if (found.entry != nullptr && found.key == key)
+      op.until = sessions.OrphanDeadline(found.view, shard_.now());
     cloakroom::Add(batch_, op);
   });
-}
-
-void SlotSweeper::SweepRevoked() {
-  const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
-  cursor_ = sessions.users().ScanRevoked(
-      passing_, cursor_, shard_.now(), [this](const UserRevokedOp& revoked) {
-        if (revoked.user != kEveryUser)
-          cloakroom::Add(batch_, UserRevokedOp{.ns = revoked.ns, .user = revoked.user});
-      });
 }
 
 void SlotSweeper::SweepHistory() {

@@ -11,7 +11,7 @@ namespace cloakroom {
 
 /// Removes what a shard has of slots that are not its own: what it has handed over, or what was
 /// left of a transfer to it that did not succeed. Only a primary does it, by records like any
-/// other.
+/// other. Revocation marks stay until they expire: they refuse logins under ids of any slot.
 class SlotSweeper {
  public:
   explicit SlotSweeper(Shard& shard) : shard_(shard) {}
@@ -41,7 +41,6 @@ class SlotSweeper {
   void BeginPass();
   void SweepKeys(uint32_t db);
   void SweepSessions();
-  void SweepRevoked();
   void SweepHistory();
 
   Shard& shard_;
@@ -50,7 +49,7 @@ class SlotSweeper {
   bool steps_ = false;
   WriteBatch batch_;
 
-  // A pass: the databases, then the sessions, then the revocations.
+  // A pass: the databases, then the sessions, then the history.
   bool in_pass_ = false;
   SlotSet passing_;
   std::vector<uint32_t> databases_;

@@ -1,5 +1,6 @@
 #include "store/cluster/slots/take_state_op.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -39,10 +40,10 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
     if (!Decode(op, revoked)) return false;
     ShiftTimes(revoked, shift);
     const Namespace* const ns = sessions.FindNamespace(revoked.ns);
-    const bool is_known = revoked.user == kEveryUser && ns != nullptr &&
-                          sessions.users().RevokedAt(*ns, kEveryUser, now) != 0;
-    // A shard that has a mark has got each later REVOKEALL from the client.
-    if (!is_known) Add(out, revoked);
+    // A revocation that goes to all shards may have reached this one first.
+    if (ns != nullptr)
+      revoked.at = std::max(revoked.at, sessions.users().RevokedAt(*ns, revoked.user, now));
+    Add(out, revoked);
     return true;
   }
   if (EndedSession record; op.kind == kOpSessionEnded) {
@@ -60,6 +61,13 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
       if (const EndedSession record = ViewEnded(bytes); slots[record.key.slot()])
         Add(out, SessionForgetOp{forget.ns, forget.user, record.handle});
     });
+    // Sessions that have expired and are not freed yet have records, too.
+    const Namespace* const ns = sessions.FindNamespace(forget.ns);
+    if (ns == nullptr) return true;
+    for (const SessionKey& key : sessions.users().DeadOf(*ns, forget.user, now))
+      if (slots[key.slot()])
+        Add(out,
+            SessionForgetOp{forget.ns, forget.user, sessions.View(*sessions.At(key)).handle()});
     return true;
   }
   SessionPolicyOp policy;
