@@ -199,7 +199,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
                              .failed = [this](const Error& error) { events_.failed(error); }});
   requests_->Loaded(shard, *copy_);
   TRY_VOID(copy_->Begin(*member_));
-  moves_ = std::make_unique<SlotMoves>(env_.clock, shard, *member_, move_options_, [this] {
+  moves_ = std::make_unique<SlotMoves>(rows_->context(), *member_, move_options_, [this] {
     slots_are_free_ = true;
     env_.scheduler.RequestTurn();
   });

@@ -15,22 +15,22 @@ constexpr size_t kManyChanges = 100'000;  // so many are a reason for haste duri
 constexpr int64_t kHasteUs = 250'000;     // from one level of haste to the next
 constexpr int64_t kHasteMax = 4;
 constexpr int64_t kRepeatUs = 300'000;
-constexpr int64_t kHoldMaxUs = 300'000;
+// A hold includes a sync. Its limit doubles after each timeout, until a slow disk fits in.
+constexpr int64_t kHoldFirstUs = 300'000;
+constexpr int64_t kHoldMaxUs = 16 * kHoldFirstUs;
 constexpr int64_t kHoldAgainUs = 1'000'000;
 
 }  // namespace
 
-SlotExport::SlotExport(Clock& clock, Shard& shard, const Options& options, Send send)
-    : clock_(clock),
-      shard_(shard),
+SlotExport::SlotExport(const RpcContext& context, const Options& options, Send send)
+    : context_(context),
       options_(options),
       send_(std::move(send)),
-      sender_(shard.keys(), options_.slots, options.hash_seed, options.with_policies),
-      heard_us_(clock.MonotonicUs()) {}
+      sender_(shard_.keys(), options_.slots, options.hash_seed, options.with_policies),
+      hold_max_us_(kHoldFirstUs),
+      heard_us_(clock_.MonotonicUs()) {}
 
-bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, uint64_t own_safe,
-                      MovePace& pace) {
-  own_safe_ = own_safe;
+bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& pace) {
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
   if (!behind_us_ && (sender_.walked() || sender_.waiting() > kManyChanges)) behind_us_ = began_us;
@@ -64,15 +64,18 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
     filled_ = shard_.now();
     return SendPiece();
   }
-  if (committed_ || now_us - held_us_ < kHoldMaxUs) return;
-  holds_ = false;
+  if (committed_ || now_us - held_us_ < hold_max_us_) return;
+  holds_ = is_complete_ = false;
+  hold_max_us_ = std::min(2 * hold_max_us_, kHoldMaxUs);
   held_us_ = now_us + kHoldAgainUs;
   sender_.Resume();
 }
 
-/// Whether no failover of either shard can lose what was sent. One record may change two slots, as
-/// a login does. If this shard lost it after one of them has left, half of it would stay.
-bool SlotExport::IsSafeSoFar() const { return safe_ >= last_ && own_safe_ >= record_; }
+/// Whether neither shard can lose what was sent. One record may change two slots, as a login does.
+/// If this shard lost it after one of them has left, half of it would stay.
+bool SlotExport::IsSafeSoFar() const {
+  return safe_ >= awaited_ && shard_.HasReached(AckLevel::kSafe, record_);
+}
 
 bool SlotExport::is_safe() const {
   return holds_ && IsSafeSoFar() && unsent_.empty() &&
@@ -101,7 +104,12 @@ void SlotExport::SendPiece() {
   sent_bytes_ += piece.size();
   if (sent_.empty()) heard_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
   ++last_;
-  record_ = shard_.newest().sequence;
+  // Expiry and eviction go on in held slots, and would keep the hold from ever ending.
+  if (!is_complete_) {
+    awaited_ = last_;
+    record_ = sender_.walked() ? context_.Await(AckLevel::kSafe) : shard_.last_change();
+    is_complete_ = holds_ && unsent_.empty() && sender_.IsLevel();
+  }
   sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,
                                               .sequence = last_,
                                               .now = filled_,

@@ -10,11 +10,10 @@
 
 #include "store/base/function_ref.h"
 #include "store/base/slot_set.h"
+#include "store/cluster/rpc/rpc_context.h"
 #include "store/cluster/slots/move_pace.h"
 #include "store/cluster/slots/slot_message.h"
 #include "store/cluster/slots/slot_sender.h"
-#include "store/env/clock.h"
-#include "store/shard/shard.h"
 
 namespace cloakroom {
 
@@ -31,22 +30,21 @@ class SlotExport {
   };
   using Send = std::function<void(std::string_view payload)>;
 
-  SlotExport(Clock& clock, Shard& shard, const Options& options, Send send);
+  SlotExport(const RpcContext& context, const Options& options, Send send);
 
   /// Sends what is due, for a slice of time.
   ///   may_hold  whether clients can do without the slots for a moment. Asked only when
   ///             the hold would otherwise begin
-  ///   own_safe  up to which record no failover of this shard can lose anything
   ///   pace      limits the bytes, except while the slots are held
   ///   returns  whether there is more to do at once
-  bool Step(int64_t slice_us, FunctionRef<bool()> may_hold, uint64_t own_safe, MovePace& pace);
+  bool Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
   /// From 0 to 4. It rises while the changes of clients keep the attempt from ending.
   [[nodiscard]] int haste() const { return haste_; }
   /// Whether clients must not use the slots now.
   [[nodiscard]] bool holds() const { return holds_; }
-  /// Whether no failover can lose what the other shard has, and it has everything.
+  /// Whether the other shard has everything, and neither failover nor power loss can undo that.
   [[nodiscard]] bool is_safe() const;
   /// Whether another attempt is needed.
   [[nodiscard]] bool has_failed() const { return failed_ || sender_.is_void(); }
@@ -75,8 +73,9 @@ class SlotExport {
   void SendAgain();
   void HoldOrRelease(FunctionRef<bool()> may_hold);
 
-  Clock& clock_;
-  Shard& shard_;
+  const RpcContext& context_;
+  Clock& clock_ = context_.clock;
+  Shard& shard_ = context_.shard;
   const Options options_;
   const Send send_;
   SlotSender sender_;
@@ -87,13 +86,15 @@ class SlotExport {
   std::deque<Sent> sent_;  // not applied yet
   uint64_t last_ = 0;      // the newest message
   uint64_t safe_ = 0;
-  uint64_t record_ = 0;               // the newest of this shard when that message was sent
-  uint64_t own_safe_ = 0;             // see Step
+  uint64_t awaited_ = 0;              // the message that must be safe before the owner changes
+  uint64_t record_ = 0;               // the last change of this shard when that message was sent
+  int64_t hold_max_us_;               // how long the next hold may last
   int64_t heard_us_ = 0;              // when the other shard made progress last
   int64_t held_us_ = 0;               // when the hold began; then, when the next one may begin
   std::optional<int64_t> behind_us_;  // since when changes are what keeps it from ending
   int haste_ = 0;
   bool holds_ = false;
+  bool is_complete_ = false;  // all changes from before the present hold are sent
   bool committed_ = false;
   bool failed_ = false;
   bool full_ = false;

@@ -18,6 +18,11 @@ constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the t
 // Two wall clocks count as the same if a message that took so long could explain the difference.
 constexpr TimeMs kSameClockMs = 50;
 
+/// The sender deletes its copy afterwards, and that may have been on its disk for years.
+AckLevel ImportLevel() {
+  return InjectBug(Bug::kMovesBeforeSync) ? AckLevel::kReplicas : AckLevel::kSafe;
+}
+
 /// Whether `op` brings a session that lives in a slot of this shard, because ROTATE ... TO is
 /// moving it between the same two shards. The op would erase it there.
 bool IsHereToo(const SessionSpace& sessions, const Op& op, TimeMs now) {
@@ -32,10 +37,9 @@ bool IsHereToo(const SessionSpace& sessions, const Op& op, TimeMs now) {
 
 }  // namespace
 
-SlotImports::SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer,
+SlotImports::SlotImports(const RpcContext& context, SlotSweeper& sweeper, Answer answer,
                          std::function<void()> whole_changed)
-    : clock_(clock),
-      shard_(shard),
+    : context_(context),
       sweeper_(sweeper),
       answer_(std::move(answer)),
       whole_changed_(std::move(whole_changed)) {
@@ -117,14 +121,14 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
     import.answers = true;  // it has come before
 }
 
-bool SlotImports::Step(std::optional<int64_t> until_us, std::optional<uint64_t> safe,
-                       uint64_t own) {
+bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
   bool more = false;
   for (auto& [shard, import] : imports_) {
     if (!import.queue.empty())
       import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
     // What an earlier attempt has left must go first.
-    const bool ready = sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
+    const bool ready = (context_.may_write || InjectBug(Bug::kLogsWhilePaused)) &&
+                       sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     bool is_first = true;  // each sender gets on, however short the slice is
     while (ready && !import.queue.empty() &&
            (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
@@ -136,8 +140,7 @@ bool SlotImports::Step(std::optional<int64_t> until_us, std::optional<uint64_t> 
     }
     if (!import.queue.empty() && ready && import.state != SlotsAnswer::State::kFull) more = true;
     // The nodes of a shard that leaves may be the replicas that this one lacks.
-    const bool is_last = !safe && topology_.FindShard(shard)->leaves;
-    if (safe || is_last) NoteSafe(import, safe.value_or(own));
+    if (has_replicas || topology_.FindShard(shard)->leaves) NoteSafe(import);
     if (!std::exchange(import.answers, false)) continue;
     answer_(import.from,
             Encode(SlotsAnswer{import.attempt, import.state, import.taken, import.safe}));
@@ -164,7 +167,8 @@ void SlotImports::SetWhole(Import& import, bool is_whole) {
   if (std::exchange(import.is_whole, is_whole) != is_whole) whole_changed_();
 }
 
-void SlotImports::NoteSafe(Import& import, uint64_t safe) {
+void SlotImports::NoteSafe(Import& import) {
+  const uint64_t safe = shard_.Reached(ImportLevel());
   while (!import.records.empty() && import.records.front().second <= safe) {
     import.safe = import.records.front().first;
     import.records.pop_front();
@@ -179,8 +183,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
     return true;
   }
   const size_t bytes = import.begun.size() + message.ops.size();
-  if (!HasMemoryFor(bytes) || !shard_.durability().CanAccept(bytes) ||
-      shard_.durability().MakeLogRoom(bytes) != LogRoom::kYes) {
+  if (!HasMemoryFor(bytes) || !context_.MayLog(bytes)) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
     import.queue.resize(1);  // the others take memory, too, and will be sent again
@@ -198,9 +201,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   SetWhole(import, applied && message.holds);
   shard_.CloseRecord();
   if (!applied) import.state = SlotsAnswer::State::kAnew;
-  const uint64_t record = shard_.newest().sequence;
-  import.records.emplace_back(import.taken + 1, record);
-  shard_.replica_acks().Await(record);
+  import.records.emplace_back(import.taken + 1, context_.Await(ImportLevel()));
   return true;
 }
 

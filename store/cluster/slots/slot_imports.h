@@ -10,12 +10,11 @@
 #include <string_view>
 
 #include "store/base/slot_set.h"
+#include "store/cluster/rpc/rpc_context.h"
 #include "store/cluster/slots/slot_message.h"
 #include "store/cluster/slots/slot_sweeper.h"
 #include "store/cluster/topology/topology.h"
-#include "store/env/clock.h"
 #include "store/sessions/change_observer.h"
-#include "store/shard/shard.h"
 
 namespace cloakroom {
 
@@ -26,7 +25,7 @@ class SlotImports final : public ChangeObserver {
   using Answer = std::function<void(NodeId to, std::string_view payload)>;
 
   /// `whole_changed` is called when IsWhole has another answer, before the state changes further.
-  SlotImports(Clock& clock, Shard& shard, SlotSweeper& sweeper, Answer answer,
+  SlotImports(const RpcContext& context, SlotSweeper& sweeper, Answer answer,
               std::function<void()> whole_changed);
   ~SlotImports() override;
   SlotImports(const SlotImports&) = delete;
@@ -40,11 +39,9 @@ class SlotImports final : public ChangeObserver {
   /// Applies what has come, and answers.
   ///   until_us  no further message is applied after that time of the monotonic clock. No value:
   ///             none at all. Messages that hurry are always applied
-  ///   safe     up to which record all copies in step have everything; nullopt: there is none but
-  ///            this one
-  ///   own      up to which record this copy has everything on its own
+  ///   has_replicas  whether the shard has the replicas that it should have
   ///   returns  whether there is more to do at once
-  bool Step(std::optional<int64_t> until_us, std::optional<uint64_t> safe, uint64_t own);
+  bool Step(std::optional<int64_t> until_us, bool has_replicas);
   [[nodiscard]] bool empty() const { return imports_.empty(); }
   /// The slots that are arriving.
   [[nodiscard]] const SlotSet& slots() const { return slots_; }
@@ -87,13 +84,14 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
   [[nodiscard]] bool WaitsForAnother(ShardId from) const;
   void SetWhole(Import& import, bool is_whole);
-  void NoteSafe(Import& import, uint64_t safe);
+  void NoteSafe(Import& import);
   void Spoil(uint32_t slot);
   void SpoilAll();
   void CountSlots();
 
-  Clock& clock_;
-  Shard& shard_;
+  const RpcContext& context_;
+  Clock& clock_ = context_.clock;
+  Shard& shard_ = context_.shard;
   SlotSweeper& sweeper_;
   const Answer answer_;
   const std::function<void()> whole_changed_;

@@ -62,7 +62,7 @@ struct SlotsAnswer {
   SlotAttempt attempt;
   State state = State::kOk;
   uint64_t taken = 0;  // the newest message that was applied
-  uint64_t safe = 0;   // the newest one that no failover can lose
+  uint64_t safe = 0;   // the newest one that has reached AckLevel::kSafe
 };
 
 [[nodiscard]] std::string Encode(const SlotsMessage& message);

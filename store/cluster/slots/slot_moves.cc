@@ -23,19 +23,18 @@ constexpr size_t kSweepStepsMax = 16;  // in one turn
 
 }  // namespace
 
-SlotMoves::SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
+SlotMoves::SlotMoves(const RpcContext& context, ClusterMember& member, const Options& options,
                      std::function<void()> released)
-    : clock_(clock),
-      shard_(shard),
+    : context_(context),
       member_(member),
       options_(options),
       released_(std::move(released)),
-      pace_(clock),
-      reports_(clock),
-      rest_(clock),
-      sweeper_(shard),
+      pace_(clock_),
+      reports_(clock_),
+      rest_(clock_),
+      sweeper_(shard_),
       imports_(
-          clock, shard, sweeper_,
+          context, sweeper_,
           [this](NodeId to, std::string_view payload) {
             member_.Post(to, NodeMessageKind::kSlotsAnswer, payload);
           },
@@ -176,17 +175,6 @@ void SlotMoves::OnMessage(const NodeMessage& message) {
   }
 }
 
-uint64_t SlotMoves::Safe() const {
-  // Without another copy in step, no other node can take over.
-  return shard_.replica_acks().commit_index() ? shard_.Reached(AckLevel::kReplicas) : OwnRecord();
-}
-
-/// Up to which record this node has everything on its own.
-uint64_t SlotMoves::OwnRecord() const {
-  return shard_.durability().has_journal() ? shard_.Reached(AckLevel::kOs)
-                                           : shard_.newest().sequence;
-}
-
 bool SlotMoves::Step(int64_t slice_us) {
   if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
   if (has_transfer_ && reports_.IsDue()) Report();
@@ -194,8 +182,7 @@ bool SlotMoves::Step(int64_t slice_us) {
   const bool has_time = pace_.MayWork();
   const int64_t began_us = clock_.MonotonicUs();
   const int64_t until_us = began_us + slice_us;
-  bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt,
-                            HasReplicas() ? std::optional(Safe()) : std::nullopt, OwnRecord());
+  bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt, HasReplicas());
   if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
@@ -210,7 +197,7 @@ bool SlotMoves::Step(int64_t slice_us) {
 /// Returns whether there is more to sweep.
 bool SlotMoves::Sweep(int64_t until_us) {
   for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {
-    if (!shard_.durability().CanAccept(0) || !sweeper_.Step()) return false;
+    if (!sweeper_.is_busy() || !context_.MayLog() || !sweeper_.Step()) return false;
     if (clock_.MonotonicUs() >= until_us) break;
   }
   return true;
@@ -261,7 +248,7 @@ void SlotMoves::BeginExport() {
                                     .slots = SlotsOf(newest, own->transfer),
                                     .with_policies = with_policies,
                                     .hash_seed = options_.hash_seed};
-  export_ = std::make_unique<SlotExport>(clock_, shard_, options, [this](std::string_view payload) {
+  export_ = std::make_unique<SlotExport>(context_, options, [this](std::string_view payload) {
     sent_bytes_ += payload.size();
     member_.Post(receiver_, NodeMessageKind::kSlots, payload);
   });
@@ -275,8 +262,9 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     Release();
     return false;
   }
-  const auto may_hold = [this] { return !is_busy_(export_->slots()); };
-  const bool more = export_->Step(slice_us, may_hold, Safe(), pace_);
+  // The next owner would execute the writes that CLIENT PAUSE holds back here.
+  const auto may_hold = [this] { return context_.may_write && !is_busy_(export_->slots()); };
+  const bool more = export_->Step(slice_us, may_hold, pace_);
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());
   }

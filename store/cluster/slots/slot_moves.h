@@ -9,6 +9,7 @@
 
 #include "store/base/slot_set.h"
 #include "store/cluster/failover/cluster_member.h"
+#include "store/cluster/rpc/rpc_context.h"
 #include "store/cluster/slots/move_pace.h"
 #include "store/cluster/slots/move_reports.h"
 #include "store/cluster/slots/slot_export.h"
@@ -16,8 +17,6 @@
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/slots/slot_rest.h"
 #include "store/cluster/slots/slot_sweeper.h"
-#include "store/env/clock.h"
-#include "store/shard/shard.h"
 
 namespace cloakroom {
 
@@ -31,7 +30,7 @@ class SlotMoves {
     uint64_t bytes_per_second = 0;                // 0: no limit
   };
   /// `released` is called when slots are not held any more. They may belong to another shard then.
-  SlotMoves(Clock& clock, Shard& shard, ClusterMember& member, const Options& options,
+  SlotMoves(const RpcContext& context, ClusterMember& member, const Options& options,
             std::function<void()> released);
 
   void SetOptions(const Options& options) {
@@ -48,8 +47,6 @@ class SlotMoves {
   [[nodiscard]] bool Change(Topology& next);
   /// Takes a message of the kinds kSlots, kSlotsAnswer and kSlotsReport. Others are ignored.
   void OnMessage(const NodeMessage& message);
-  /// Up to which record no failover of this shard can lose anything.
-  [[nodiscard]] uint64_t Safe() const;
   /// Does some work, within about `slice_us`. Called in each turn in which this node serves and no
   /// command is under way.
   ///   returns  whether there is more to do at once
@@ -74,7 +71,6 @@ class SlotMoves {
   [[nodiscard]] bool HasReplicas() const {
     return shard_.replica_acks().commit_index() || !needs_replicas_;
   }
-  [[nodiscard]] uint64_t OwnRecord() const;
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;
   [[nodiscard]] bool ChangeTransfer(Topology& next);
@@ -87,8 +83,9 @@ class SlotMoves {
   void SetHeld(const SlotSet& held);
   [[nodiscard]] bool Fits(const Topology& topology, const SlotAttempt& attempt) const;
 
-  Clock& clock_;
-  Shard& shard_;
+  const RpcContext& context_;
+  Clock& clock_ = context_.clock;
+  Shard& shard_ = context_.shard;
   ClusterMember& member_;
   Options options_;
   const std::function<void()> released_;

@@ -1,0 +1,106 @@
+// An export and an import, connected without a network.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "store/cluster/slots/slot_export.h"
+#include "store/cluster/slots/slot_imports.h"
+#include "store/sessions/session_space.h"
+#include "tests/support/persistent_shard.h"
+
+namespace cloakroom {
+namespace {
+
+/// A shard whose log is synced only on demand.
+struct LazyShard : PersistentShard {
+  LazyShard() {
+    options.sync = SyncPolicy::kNever;
+    CHECK(Start().has_value());
+  }
+};
+
+class SlotHandoverTest : public testing::Test {
+ protected:
+  SlotHandoverTest() {
+    Topology topology;
+    topology.shards = {{.id = 0, .epoch = 1}, {.id = 1, .epoch = 1}};
+    topology.shards[0].transfer.to = 1;
+    topology.shards[0].transfer.slots = {{0, kSlotCount - 1}};
+    imports.OnTopologyChanged(topology, 1, 1);
+    WriteBatch batch;
+    batch.PutString(0, from.shard->keys().Ref("key"), "value", kNoDeadline);
+    from.shard->Commit(batch);
+  }
+
+  /// Runs until the owner may change, or for a minute. The receiver's disk works every `disk_ms`.
+  bool Move(TimeMs disk_ms) {
+    constexpr TimeMs kStepMs = 50;
+    for (TimeMs ms = 0; ms < kMinuteMs && !sending.is_safe(); ms += kStepMs) {
+      sending.Step(
+          1000, [] { return true; }, pace);
+      from.shard->EndTurn();
+      from.machine.Pass(kStepMs);
+      while (sweeper.Step()) continue;
+      imports.Step(INT64_MAX, true);
+      to.shard->EndTurn();
+      if (ms % disk_ms == 0) to.machine.Pass(kStepMs);
+    }
+    return sending.is_safe();
+  }
+
+  LazyShard from;
+  LazyShard to;
+  RpcContext sender{from.machine.clock, *from.shard};
+  RpcContext receiver{to.machine.clock, *to.shard};
+  MovePace pace{from.machine.clock};
+  SlotSweeper sweeper{*to.shard};
+  SlotImports imports{
+      receiver, sweeper,
+      [this](NodeId, std::string_view answer) { sending.Answered(*DecodeSlotsAnswer(answer)); },
+      [] {}};
+  SlotExport sending{sender,
+                     {.attempt = {.from = 0, .epoch = 1, .to_epoch = 1}, .slots = ~SlotSet()},
+                     [this](std::string_view message) { Deliver(*DecodeSlotsMessage(message)); }};
+
+  uint64_t delivered = 0;
+
+  void Deliver(const SlotsMessage& message) {
+    if (message.sequence > delivered) RevokeAtReceiver();  // so each message needs another sync
+    delivered = std::max(delivered, message.sequence);
+    imports.Take(1, message);
+  }
+  void RevokeAtReceiver() {
+    WriteBatch batch;
+    Add(batch, UserRevokedOp{"web", "ana", 1, kDeadlineMax});
+    to.shard->Commit(batch);
+  }
+};
+
+TEST_F(SlotHandoverTest, BothShardsSyncEvenIfTheDiskIsSlow) {
+  ASSERT_TRUE(Move(1000));
+  EXPECT_TRUE(from.shard->HasReached(AckLevel::kDisk, from.shard->last_change()));
+  EXPECT_TRUE(to.shard->HasReached(AckLevel::kDisk, to.shard->last_change()));
+  EXPECT_EQ(to.shard->keys().Size(0), 1U);
+}
+
+TEST_F(SlotHandoverTest, APausedShardTakesNothing) {
+  receiver.may_write = false;
+  EXPECT_FALSE(Move(50));
+  EXPECT_FALSE(sending.is_full());
+  EXPECT_EQ(to.shard->keys().Size(0), 0U);
+  receiver.may_write = true;
+  EXPECT_TRUE(Move(50));
+}
+
+// In a scattered namespace, a mark refuses logins under the ids of every slot.
+TEST_F(SlotHandoverTest, TheSweepLeavesRevocations) {
+  RevokeAtReceiver();
+  sweeper.Add(~SlotSet());
+  while (sweeper.Step()) continue;
+  const SessionSpace& sessions = receiver.sessions();
+  EXPECT_EQ(sessions.users().RevokedAt(*sessions.FindNamespace("web"), "ana", to.shard->now()), 1);
+}
+
+}  // namespace
+}  // namespace cloakroom
