@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
@@ -65,6 +66,7 @@ void PrimaryLink::TryDirect() {
 }
 
 void PrimaryLink::Connect() {
+  DCHECK(node_ != kNoNode && channels_ == nullptr);  // new clients have one way to the primary
   auto done = [this](Result<StreamPtr> stream) { Connected(std::move(stream)); };
   connecting_ = detour_
                     ? links_.Open(*detour_, InjectBug(Bug::kDetourHasNoTarget) ? kNoNode : node_,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "redis_compat/script/sha1_text.h"
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
 
@@ -29,6 +30,7 @@ void ScriptExchange::Learn(const Topology& newest, NodeId self) {
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes)
     if (is_on && node.id != self) peers_.try_emplace(node.id);
+  DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // older builds are sent nothing
   due_us_ = 0;
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "redis_compat/script/sha1_text.h"
+#include "store/base/check.h"
 
 namespace cloakroom {
 namespace {
@@ -44,10 +45,13 @@ const ScriptLibrary::Entry* ScriptLibrary::Add(std::string_view text, bool keep,
     by_serial_.emplace(entry.serial, &entry);
     entry.is_own = is_own;
   }
+  DCHECK(by_serial_.size() == by_sha_.size() && unkept_.size() <= kUnkeptMax);
+  DCHECK(kept_bytes_ <= bytes_);
   return &entry;
 }
 
 void ScriptLibrary::DisplaceOldest() {
+  DCHECK(!unkept_.empty() && !unkept_.front()->second.kept);  // scripts of SCRIPT LOAD stay
   const Entries::iterator oldest = unkept_.front();
   unkept_.pop_front();
   bytes_ -= oldest->second.text.size() + kBesidesText;

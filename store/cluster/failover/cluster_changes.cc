@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/failover/membership.h"
@@ -19,6 +20,18 @@ constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
+
+/// Whether `next` respects the epochs of `before`. An epoch never goes back and has one primary,
+/// which alone changes its in-sync replicas.
+[[maybe_unused]] bool RespectsEpochs(const Topology& before, const Topology& next, uint64_t run) {
+  return std::ranges::all_of(next.shards, [&](const TopologyShard& shard) {
+    const TopologyShard* const old = before.FindShard(shard.id);
+    if (old == nullptr) return true;
+    if (shard.epoch != old->epoch || old->primary == kNoNode) return shard.epoch >= old->epoch;
+    return shard.run == old->run &&
+           (shard.run == run || InStepOf(shard.replicas) == InStepOf(old->replicas));
+  });
+}
 
 }  // namespace
 
@@ -66,6 +79,7 @@ bool ClusterMember::IsCalm() {
 }
 
 void ClusterMember::Propose(Topology next) {
+  DCHECK(!proposing_ && RespectsEpochs(*topology(), next, run()));
   proposing_ = true;
   const uint64_t version = next.version;
   const Result<void> begun =
@@ -117,6 +131,7 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
   for (const NodeId heir : is_asked ? std::vector{shard.wanted} : HeirsOf(next, shard)) {
     if (!host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence)) continue;
+    DCHECK(!Serves());  // otherwise the successor could lack a later record
     ++shard.epoch;
     shard.primary = kNoNode;
     shard.run = 0;

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
@@ -269,6 +270,9 @@ void ClusterMember::Changed() {
   const TopologyShard* const shard = newest.FindShard(shard_);
   if (replicas_ && shard != nullptr && shard->epoch == led_epoch_)
     replicas_->OnTopologyChanged(newest.version, *shard);
+  // A process leads only while the topology names its run. A busy one steps down after its command.
+  DCHECK(!leads() || role_is_due_ ||
+         (shard != nullptr && shard->epoch == led_epoch_ && shard->run == run()));
   tick_->Start(0);
   events_.changed();
 }
@@ -299,6 +303,7 @@ void ClusterMember::Direct() {
       unfit_until_us_ = env_.clock.BootUs() + kUnfitMs * 1000;
       return;
     }
+    DCHECK(PositionHere().epoch <= shard->epoch);  // the epochs in a log never go back
     led_epoch_ = shard->epoch;
     replicas_ = std::make_unique<ReplicasInStep>(env_.clock, *shard, PositionHere().sequence);
     Log(LogLevel::kNotice, "This node leads shard {} from epoch {} on", shard_,
@@ -318,6 +323,7 @@ void ClusterMember::Rest() {
 }
 
 void ClusterMember::StopLeading() {
+  DCHECK(led_epoch_ != 0 && followed_epoch_ == 0);
   Log(LogLevel::kWarning, "This node does not lead shard {} any more: epoch {} has ended", shard_,
       EpochNumber(led_epoch_));
   ended_epoch_ = std::exchange(led_epoch_, 0);
@@ -339,6 +345,7 @@ void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const Shard
   if (led_epoch_ != 0) StopLeading();
   Rest();
   // The position is read after the replica has stopped. What it confirmed later would be missed.
+  DCHECK(followed_epoch_ == 0 && !lease_->Holds(shard_));
   const ShardHost::Position position = PositionHere();
   const bool is_fit = host_->CanWrite() && env_.clock.BootUs() >= unfit_until_us_;
   ShardMessage answer{.kind = NodeMessageKind::kFenced, .run = run()};
@@ -355,6 +362,7 @@ void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const Shard
 }
 
 bool ClusterMember::BeginNewIncarnation() {
+  DCHECK(!leads());  // a primary never gives up records
   if (InjectBug(Bug::kKeepsIncarnation)) return true;
   if (new_incarnation_ == 0) {
     new_incarnation_ = mark_.incarnation = DrawId(env_.random);

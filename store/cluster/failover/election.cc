@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
@@ -188,6 +189,8 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard) {
       if (report_of(replica) == nullptr && needed && !is_forgotten) return false;
     }
   }
+  // Only a replica that was fenced for this epoch is appointed.
+  DCHECK(state.epoch == shard.epoch && shard.primary == kNoNode && report_of(*best) != nullptr);
   const Report& chosen = *report_of(*best);
   for (ShardReplica& replica : shard.replicas) {
     const bool stays = replica.in_step && sure && report_of(replica) != nullptr;

@@ -3,9 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
+
+// A lease ends before its grants, even if the two clocks are 8 % off in opposite directions.
+static_assert(Lease::kHoldMs * 108 < LeaseVoter::kGrantMs * 92);
 
 Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
     : clock_(clock),
@@ -22,6 +26,7 @@ void Lease::OnTopologyChanged(const Topology& newest) {
 }
 
 void Lease::Begin(ShardId shard, uint64_t epoch) {
+  DCHECK(!shards_.contains(shard));
   shards_[shard] = {.epoch = epoch, .until_us = 0};
   timer_->Start(0);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -14,14 +15,14 @@ constexpr int64_t kPresentUs = 1'500'000;  // a replica confirms something at le
 constexpr int64_t kNearlyUs = 100'000;     // how late a replica may be that is taken in
 constexpr int64_t kAbsentUs = 5'000'000;   // a leaving replica does not wait for an absent one
 
+}  // namespace
+
 std::vector<NodeId> InStepOf(const std::vector<ShardReplica>& replicas) {
   std::vector<NodeId> nodes;
   for (const ShardReplica& replica : replicas)
     if (replica.in_step) nodes.push_back(replica.node);
   return nodes;
 }
-
-}  // namespace
 
 ReplicasInStep::ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_t newest)
     : clock_(clock),
@@ -31,6 +32,7 @@ ReplicasInStep::ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_
       newest_(newest),
       promised_(newest),
       in_step_(InStepOf(shard.replicas)) {
+  DCHECK(HasNode(in_step_, self_));
   samples_.push_back({clock.BootUs(), newest});
 }
 
@@ -40,6 +42,7 @@ void ReplicasInStep::OnTopologyChanged(uint64_t version, const TopologyShard& sh
 }
 
 void ReplicasInStep::Wrote(uint64_t newest) {
+  DCHECK(newest >= newest_);  // a primary never loses a record
   if (newest == newest_) return;
   newest_ = newest;
   const int64_t now_us = clock_.BootUs();
@@ -147,6 +150,7 @@ bool ReplicasInStep::IsJoinDue() const {
 bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
                             const std::vector<NodeId>& leaving,
                             const std::vector<NodeId>& delayed) {
+  DCHECK(next.epoch == epoch_ && next.primary == self_);
   const auto never = [&](NodeId node) { return HasNode(leaving, node) || HasNode(delayed, node); };
   if (joining_ && clock_.BootUs() - joining_->since_us > 2 * kNearlyUs) joining_.reset();
   // A replica that leaves is struck out first, like any other.
@@ -178,6 +182,7 @@ bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
         replica.out_epoch = epoch_;
         replica.out_sequence = newest_;
       } else if (!replica.in_step && !never(replica.node) && HasCaughtUp(known) && MayJoin(known)) {
+        DCHECK(known.confirmed >= promised_);  // it may become the next primary
         replica.in_step = true;
         replica.incarnation = known.incarnation;
         replica.out_epoch = replica.out_sequence = 0;

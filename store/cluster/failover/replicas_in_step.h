@@ -12,6 +12,9 @@
 
 namespace cloakroom {
 
+/// The nodes of those `replicas` that are in sync.
+[[nodiscard]] std::vector<NodeId> InStepOf(const std::vector<ShardReplica>& replicas);
+
 /// The primary's knowledge of which replicas of its shard have every record that was promised to a
 /// client. Any of these replicas may become the next primary. Exists while this process is the
 /// primary of one epoch. PROTOCOL.md has the rules.

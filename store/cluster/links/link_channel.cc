@@ -71,6 +71,7 @@ void LinkChannel::Take(std::string_view bytes) {
   if (waiting_.empty()) bytes.remove_prefix(HandOut(bytes));
   if (closed_ || bytes.empty()) return;
   waiting_.append(bytes);
+  DCHECK(waiting_.size() <= kWindowBytes);
   if (reading_) Later();
 }
 
@@ -96,6 +97,7 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
   StoreInt(credit.data(), static_cast<uint32_t>(unreturned_bytes_));
   carrier_.Put(ChannelFrameKind::kCredit, number_, {credit.data(), credit.size()});
   expected_bytes_ += std::exchange(unreturned_bytes_, 0);
+  DCHECK(expected_bytes_ <= kWindowBytes);  // only what was read gives new credit
 }
 
 // Writing.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/cluster/links/link_address.h"
 
 namespace cloakroom {
@@ -41,6 +42,7 @@ void MessagePeer::DropOld() {
     waiting_bytes_ -= waiting_.front().message.size();
     waiting_.pop_front();
   }
+  DCHECK(waiting_bytes_ <= (waiting_.empty() ? 0 : kWaitingBytesMax));
 }
 
 /// Sends what waits, or does what is needed for that.

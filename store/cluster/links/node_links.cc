@@ -108,6 +108,7 @@ void NodeLinks::Accepted(const std::string& host, Result<NodeConnection> made) {
     if (made.error().code != Code::kInvalid) refusals_.Report(subject, made.error().message);
     return;
   }
+  DCHECK(made->peer != shared_.self.node && handshakes_.size() < kHandshakesMax);
   if (made->use == LinkUse::kMessages) {
     MessagePeer& peer = PeerAt(made->address);
     return peer.Adopt(*std::move(made), false);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -49,6 +50,7 @@ size_t SlotExport::FewChanges() const { return kFewChanges << (3 * haste_ / 2); 
 
 /// Begins to hold the slots when little is left, and lets clients continue if that takes too long.
 void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
+  DCHECK(holds_ || !committed_);  // the slots stay held until the outcome is known
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.

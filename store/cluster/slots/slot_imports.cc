@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/slots/slot_plan.h"
@@ -142,6 +143,7 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
     // The nodes of a shard that leaves may be the replicas that this one lacks.
     if (has_replicas || topology_.FindShard(shard)->leaves) NoteSafe(import);
     if (!std::exchange(import.answers, false)) continue;
+    DCHECK(import.safe <= import.taken);
     answer_(import.from,
             Encode(SlotsAnswer{import.attempt, import.state, import.taken, import.safe}));
   }
@@ -178,6 +180,7 @@ void SlotImports::NoteSafe(Import& import) {
 
 /// Applies a message. Returns false if there is no room for it now.
 bool SlotImports::Apply(Import& import, const Queued& message) {
+  DCHECK(!shard_.following() && import.attempt.to_epoch == epoch_);
   if (message.goes_on) {
     import.begun += message.ops;
     return true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/shard_plan.h"
@@ -51,6 +52,7 @@ void SlotMoves::OnTopologyChanged() {
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
   const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
   imports_.OnTopologyChanged(*newest, member_.shard(), member_.led_epoch());
+  DCHECK((imports_.slots() & own_).none());  // a slot has one owner
   UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
   // Another primary may have left anything.
@@ -83,6 +85,7 @@ void SlotMoves::Release() {
 
 void SlotMoves::SetHeld(const SlotSet& held) {
   const size_t before = CountSlotNumbers(held_);
+  DCHECK((held & ~own_).none());
   held_ = held;
   const int64_t now_us = clock_.MonotonicUs();
   if (held_.any()) {
@@ -112,6 +115,8 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   }
   if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
     if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
+    // Exactly the slots that were copied change their owner, and no client can use them meanwhile.
+    DCHECK(SlotsOf(next, transfer) == export_->slots() && held_ == export_->slots());
     export_->Commit();
     AssignSlots(next, transfer.slots, transfer.to);
     transfer.to = kNoShard;
@@ -196,6 +201,7 @@ bool SlotMoves::Step(int64_t slice_us) {
 
 /// Returns whether there is more to sweep.
 bool SlotMoves::Sweep(int64_t until_us) {
+  DCHECK(sweeper_.IsClean(own_));  // a shard never sweeps its own slots
   for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {
     if (!sweeper_.is_busy() || !context_.MayLog() || !sweeper_.Step()) return false;
     if (clock_.MonotonicUs() >= until_us) break;
@@ -255,6 +261,7 @@ void SlotMoves::BeginExport() {
 }
 
 bool SlotMoves::StepExport(int64_t slice_us) {
+  DCHECK(Fits(*member_.topology(), export_->attempt()));  // a failover voids the attempt
   const int64_t now_us = clock_.MonotonicUs();
   if (export_->has_failed() && !export_->committed()) {
     begins_from_us_ = now_us + kAgainUs;

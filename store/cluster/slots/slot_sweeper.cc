@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/session_space.h"
 
@@ -18,6 +19,7 @@ bool SlotSweeper::Step() {
   else
     SweepHistory();
   if (!batch_.empty()) {
+    DCHECK(!shard_.following());
     has_found_ = steps_ = true;
     shard_.Commit(batch_);
     steps_ = false;

@@ -104,6 +104,10 @@ void Proposer::Decide() {
 }
 
 void Proposer::Propose(TopologyDocumentPtr document) {
+  // A ballot has one document: the one that was found, or the successor of a chosen one.
+  DCHECK(phase_ == Phase::kAsks);
+  DCHECK(document == found_ ||
+         (found_->Is(*newest_) && document->topology.voters_before == found_->topology.voters));
   phase_ = Phase::kProposes;
   proposed_ = std::move(document);
   answered_.clear();
@@ -159,6 +163,7 @@ void Proposer::Refused(NodeId from, const RegisterMessage& message) {
 }
 
 void Proposer::OnTopologyChanged(TopologyDocumentPtr newest) {
+  DCHECK(!newest_ || newest->topology.version > newest_->topology.version);
   newest_ = std::move(newest);
   // A pause leaves time to another proposer, which has succeeded now.
   const bool overtaken =

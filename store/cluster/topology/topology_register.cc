@@ -324,6 +324,9 @@ void TopologyRegister::Learn(Ballot ballot, const TopologyDocumentPtr& document)
 }
 
 void TopologyRegister::Chosen(Ballot ballot, const TopologyDocumentPtr& document) {
+  // For each version at most one document is chosen.
+  DCHECK(!newest_ || newest_->topology.version != document->topology.version ||
+         newest_->Is(*document));
   for (const TopologyNode& each : document->topology.nodes)
     if (each.id != node())
       Send(each.id, each.link_address(),

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
@@ -61,6 +62,7 @@ void Voter::KeepReplica(const ReplicaMark& replica, std::function<void()> kept) 
 }
 
 void Voter::Keep(std::function<void()> send, bool is_promise) {
+  DCHECK(vote_.accepted <= vote_.promised);
   ++revision_;
   answers_.push_back({revision_, std::move(send), is_promise});
   if (answers_.size() > kWaitingAnswersMax) {
@@ -77,6 +79,8 @@ void Voter::Save() {
 }
 
 void Voter::Saved(uint64_t revision, const Result<void>& result) {
+  DCHECK(saving_ &&
+         revision <= revision_);  // one write at a time, so votes reach the disk in order
   if (!result && result.error().code == Code::kSyncFailed) return failed_(result.error());
   if (!result) {
     if (!std::exchange(fails_, true))
