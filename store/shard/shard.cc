@@ -195,6 +195,7 @@ void Shard::EndFollowing() {
 void Shard::BeginEpoch(uint64_t epoch) {
   CHECK(!following_ && !open_ && epoch > epoch_);
   epoch_ = epoch;
+  replica_acks_.set_awaited(0);  // an earlier term may have awaited a record beyond this log
   Append(NextHeader(), {});
 }
 

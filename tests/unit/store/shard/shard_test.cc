@@ -43,6 +43,13 @@ class ShardTest : public testing::Test {
 };
 
 // One command is one record: applied at once, and in the log with its number and time.
+// A handover waits for the awaited record, which may be from the longer log of another shard.
+TEST_F(ShardTest, ANewEpochAwaitsNoEarlierRecord) {
+  shard.replica_acks().Await(300);
+  shard.BeginEpoch(2);
+  EXPECT_LE(shard.replica_acks().awaited(), shard.newest().sequence);
+}
+
 TEST_F(ShardTest, ACommitIsOneRecord) {
   EXPECT_EQ(Put("a", "1"), 1U);
   EXPECT_TRUE(batch.empty());
