@@ -8,11 +8,12 @@ Result<Outcome> Drop(const Target& target, Kind kind, Meter& meter) {
   const bool of_users = kind == Kind::kUsers;
   uint64_t count = 0;
   Pipeline deletions(target, target.connections,
-                     [&](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
+                     [&](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
                        if (reply.type != REDIS_REPLY_INTEGER) return ServerRefuses(reply);
                        // FRIEND.CLEAR answers how many rows are left.
                        if (!of_users && reply.integer > 0) return Pipeline::Then::kSendAgain;
-                       count += static_cast<uint64_t>(reply.integer);
+                       // The scan has seen the user, so an attempt without a reply has deleted it.
+                       if (reply.integer > 0 || job.is_retry) ++count;
                        meter.Count();
                        return Pipeline::Then::kDone;
                      });

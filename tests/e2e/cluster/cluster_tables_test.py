@@ -133,8 +133,8 @@ class ThreeShardsTest(TablesCase):
         self.tables = Tables(self.clients[0], "web", 60)
         for check in (self.check_any_node_answers, self.check_races_for_a_value,
                       self.check_races_for_a_pair, self.check_clear, self.check_port_with_moved,
-                      self.check_delete, self.check_full_shard, self.check_stopped_shard,
-                      self.check_dedication):
+                      self.check_delete, self.check_full_shard, self.check_deletes_while_full,
+                      self.check_stopped_shard, self.check_dedication):
             with self.subTest(check.__name__):
                 check(self.clients[0])
 
@@ -219,6 +219,25 @@ class ThreeShardsTest(TablesCase):
         self.nodes[2].call("CONFIG", "SET", "maxmemory", 0)
         self.assertIsNone(client.call("FRIEND.ADD", "full", here, there))
         self.assertEqual(client.call("FRIEND.REMOVE", "full", there, here), b"friends")
+
+    def check_deletes_while_full(self, client: Connection) -> None:
+        tokens = {user: f"token-of-a-user-to-drop-{user}" for user in range(1, 41)}
+        for user, token in tokens.items():
+            client.call("USER.CREATE", "drop", user, "FIELDS", 2, "email", user, "username", user)
+            client.call("SESSION.PUT", "drop", token, user)
+            client.call("FRIEND.ADD", "drop", user, user + 1)
+        for node in self.nodes:
+            node.call("CONFIG", "SET", "maxmemory", 1)
+        for user in range(1, 11):
+            self.assertEqual(client.call("USER.SET", "drop", user, "DEL", 1, "email"), 2)
+            self.assertEqual(client.call("SESSION.REVOKE", "drop", user, "ALL"), 1)
+            self.assertEqual(client.call("FRIEND.REMOVE", "drop", user, user + 1), b"friends")
+        for table, wanted in (("users", "40 users"), ("friends", "all friendships")):
+            words = [*self.nodes[0].cli()[:-1], "table", "drop", table, "drop", "--yes"]
+            self.assertEqual(subprocess.check_output(words, text=True), f"deleted {wanted}\n")
+        self.assertFalse(any(client.call("SESSION.GET", token) for token in tokens.values()))
+        for node in self.nodes:
+            node.call("CONFIG", "SET", "maxmemory", 0)
 
     def check_stopped_shard(self, client: Connection) -> None:
         here, there = self.ids_at(self.nodes[0])[:20], self.ids_at(self.nodes[2])[-1]
