@@ -63,6 +63,21 @@ class LeaseTest : public testing::Test {
        .gained = [](ShardId /*shard*/) {}}};
 };
 
+TEST_F(LeaseTest, GrantsRevealANewerTopology) {
+  lease.Begin(0, 5);
+  Pass(5);
+  EXPECT_TRUE(lease.KnowsNewestTopology());
+  ++topology.version;
+  Pass(Lease::kCurrentMs);
+  EXPECT_TRUE(lease.Holds(0));
+  EXPECT_FALSE(lease.KnowsNewestTopology());
+  Pass(2 * Lease::kAskMs);
+  EXPECT_GT(refreshed, 0);
+  lease.OnTopologyChanged(topology);
+  Pass(2 * Lease::kAskMs);
+  EXPECT_TRUE(lease.KnowsNewestTopology());
+}
+
 TEST_F(LeaseTest, HoldsWhileAQuorumGrantsIt) {
   EXPECT_FALSE(lease.Holds(0));
   lease.Begin(0, 5);
