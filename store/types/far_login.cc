@@ -176,16 +176,14 @@ Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
                                  const ArrivalRequest& request, TimeMs now, WriteBatch& batch) {
   MintedSession minted;
   minted.handle = described.handle;
-  SessionSpace::Found found = space.Find(described.key, now);
-  if (InjectBug(Bug::kInsertsSuccessorTwice) && found.entry != nullptr) found = {};
-  if (found.entry != nullptr && (request.to || found.key == described.key)) {
+  const SessionSpace::Found found = space.Find(described.key, now);
+  if (found.entry != nullptr && !InjectBug(Bug::kInsertsSuccessorTwice)) {
     minted.version = found.view.version;
     minted.deadline = found.view.deadline();
     minted.abs = found.view.abs();
     return minted;
   }
-  if (found.state != SessionSpace::TokenState::kUnknown || HasReceipt(space, described.key, now))
-    return NoSession();
+  if (HasReceipt(space, described.key, now)) return NoSession();
   const Namespace* const ns = space.FindNamespace(described.ns);
   const SessionPolicy& policy = space.PolicyOf(ns);
   PlacedToken ticket{.key = described.key, .nonce = {}, .grace_until = 0, .rotated_at = now};
@@ -217,6 +215,9 @@ Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   if (policy.quota.any())
     TRY_VOID(
         FitQuota(space, {ns, nullptr, minted.evicted, merges ? &merge : nullptr}, op, now, batch));
+  // Checked last, so that a retry whose first answer was lost learns why it was refused.
+  if (found.state == SessionSpace::TokenState::kEnded)
+    return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not taken the session");
   op.seen = now;
   SetLifetimes(changes, policy, now, op);
   op.by_put = request.to.has_value();

@@ -79,7 +79,8 @@ struct ArrivalRequest {
                                   TimeMs now);
 /// Stores a session that another shard has described, as one of the user's. If it is here already,
 /// nothing changes.
-///   errors  kNoSession     its token was refused earlier, or the session has ended
+///   errors  kNoSession     it has a receipt, and has ended or left
+///           TRYAGAIN       its key was refused earlier, or has a tombstone
 ///           kRevoked, kSessionLimit, and those of FitQuota and CheckUnused
 [[nodiscard]] Result<MintedSession> AddArrived(const SessionSpace& space,
                                                const SessionPlaceOp& described,

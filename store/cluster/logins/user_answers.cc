@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/types/session_rules.h"
 
@@ -11,6 +12,11 @@ namespace {
 constexpr size_t kEndBytes = 64;  // of the op that ends a session
 // Between two logins of a user. Their times then tell their order, whichever shards have them.
 constexpr int64_t kBetweenUs = 2000;
+constexpr size_t kLastCountsMax = 8192;  // a job whose count is forgotten counts again
+
+uint64_t UserHashOf(const UserMessage& message) {
+  return HashBytes(message.user, HashBytes(message.ns, 0));
+}
 
 }  // namespace
 
@@ -47,7 +53,7 @@ void UserAnswers::Reply(NodeId to, const UserAnswer& answer, AckLevel level) {
 
 void UserAnswers::TakeForLock(const RpcTransport::Message& asked, const UserMessage& message) {
   Lock& lock = locks_[{std::string(message.ns), std::string(message.user)}];
-  const std::tuple job(asked.from, message.epoch, message.number);
+  const JobId job(asked.from, message.epoch, message.number);
   const auto known = std::ranges::find(lock.logins, job, &Login::job);
   if (message.verb == UserMessage::Verb::kUnlock) {
     if (known == lock.logins.end()) return;
@@ -104,6 +110,10 @@ bool UserAnswers::AwaitsDeparture(const UserMessage& message) {
 bool UserAnswers::Count(NodeId from, const UserMessage& message) {
   if (AwaitsDeparture(message) || logins_.IsAboutToLogIn(message.ns, message.user)) return false;
   if (!InjectBug(Bug::kCapMissesSession)) checks_.RestartRivals(from, message);
+  if (last_counts_.size() >= kLastCountsMax) last_counts_.clear();
+  const JobId job(from, message.epoch, message.number);
+  auto& last = last_counts_[UserHashOf(message)];
+  if (last.first != job || last.second < message.round) last = {job, message.round};
   UserAnswer answer = AnswerTo(message);
   if (message.delay_ms && !InjectBug(Bug::kCapMissesSession)) {
     SessionTransits& transits = logins_.transits();
@@ -134,9 +144,12 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   UserAnswer answer = AnswerTo(message);
   const SessionSpace& sessions = rpc_.sessions();
   const Namespace* const ns = sessions.FindNamespace(message.ns);
+  // A later count has seen these sessions alive, and may have led to other victims.
+  const auto& [job, round] = last_counts_[UserHashOf(message)];
+  const bool is_stale = job != JobId(from, message.epoch, message.number) || round > message.round;
   WriteBatch batch;
   for (const SessionHandle& handle : message.handles) {
-    if (ns == nullptr) break;
+    if (ns == nullptr || is_stale) break;
     const auto key = sessions.users().FindHandle(*ns, message.user, handle, shard_.now());
     if (!key) continue;
     if (!sessions.IsOpen(key->slot())) return false;

@@ -22,16 +22,20 @@ class UserAnswers {
 
   void OnTopologyChanged() { owners_ = OwnersNumber(rpc_.peers.topology()); }
   /// This node is not the primary any more.
-  void Stop() { locks_.clear(); }
+  void Stop() {
+    locks_.clear();
+    last_counts_.clear();
+  }
   /// Grants and expires locks.
   void Step();
   [[nodiscard]] bool idle() const { return locks_.empty(); }
 
  private:
+  using JobId = std::tuple<NodeId, uint64_t, uint64_t>;  // sender, epoch and number
   struct Login {
     RpcTransport::Message asked;
-    std::tuple<NodeId, uint64_t, uint64_t> job;  // sender, epoch and number
-    bool is_due;                                 // it gets an answer if it has the lock
+    JobId job;
+    bool is_due;  // it gets an answer if it has the lock
   };
   struct Lock {
     std::deque<Login> logins;  // the first one has the lock
@@ -52,6 +56,8 @@ class UserAnswers {
   CrossShardLogins& logins_;
   UserChecks& checks_;
   uint64_t owners_ = 0;
+  // The job and round of the last count, by a hash of namespace and user. It fences evictions.
+  std::map<uint64_t, std::pair<JobId, uint64_t>> last_counts_;
   std::map<std::pair<std::string, std::string>, Lock> locks_;  // by namespace and user
 };
 

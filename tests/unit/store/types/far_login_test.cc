@@ -47,6 +47,17 @@ TEST_F(FarLoginTest, ARepeatedArrivalChangesNothing) {
   EXPECT_FALSE(Lives(token));
 }
 
+// A failure would be followed by a refusal, which removes the session.
+TEST_F(FarLoginTest, ARepeatedArrivalSucceedsAfterARenewal) {
+  ASSERT_TRUE(Arrive().has_value());
+  RotateRequest request;
+  request.to = kForeign;
+  ASSERT_TRUE(RotateSession(space(), token, request, shard.now, shard.random, shard.batch));
+  shard.Commit();
+  EXPECT_TRUE(Arrive().has_value());
+  EXPECT_FALSE(Lives(token));
+}
+
 TEST_F(FarLoginTest, ARefusedSessionDoesNotArriveLate) {
   RefuseArrival(space(), leaving.next, shard.now, shard.batch);
   shard.Commit();
@@ -92,6 +103,7 @@ TEST_F(FarChoiceTest, ARefusalLeavesAnotherSessionWithTheTokenAlone) {
   ASSERT_TRUE(Put(kForeign, Request("bob")).has_value());
   EXPECT_TRUE(Arrive().error().message.starts_with("EXISTS"));
   Refuse();
+  EXPECT_TRUE(Arrive().error().message.starts_with("EXISTS")) << "a retry gets the same reason";
   EXPECT_EQ(View(kForeign).user, "bob");
 }
 

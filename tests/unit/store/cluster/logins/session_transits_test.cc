@@ -173,6 +173,16 @@ TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
   EXPECT_EQ(AwaitCheck(at_b, 2), "limit 2");
 }
 
+TEST_F(SessionTransitsTest, AnEvictionThatACountHasOvertakenEndsNothing) {
+  a.rpc.may_write = false;
+  EXPECT_FALSE(at_b.checks.Check(1, {.ns = "web", .user = "ana", .cap = {1, OnLimit::kEvict}}));
+  RunFor(10);
+  ASSERT_EQ(AwaitCheck(at_b, 2), "fits");
+  a.rpc.may_write = true;
+  RunFor(10);
+  EXPECT_TRUE(Lives(a, old_id));
+}
+
 // The next owner of the user's slot may have revoked the login already.
 TEST_F(SessionTransitsTest, AHeldSlotChecksNoLogin) {
   b.held.set(SlotOf("ana"));
