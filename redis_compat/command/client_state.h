@@ -77,8 +77,7 @@ struct ClientState {
   bool takes_write_marks = false;  // the node that forwards it is told of its writes
   bool also_writes_here = false;   // it is forwarded by this node, which executes its writes itself
   bool is_gathered = false;        // the node that forwards it has sent this command to all shards
-  uint32_t polled_replies =
-      0;  // are held for Delivery::poll; later requests must not overtake them
+  uint32_t polled_replies = 0;     // held for Delivery::poll; later requests wait for them
   WriteLoss loss = WriteLoss::kNone;
 
   // MULTI

@@ -76,7 +76,8 @@ struct CommandContext {
   const SessionPolicy* awaited = nullptr;
   /// Set by a handler whose row has no kEndsSessions, if this call is to wait as those do.
   bool ends_login = false;
-  /// Set, with ends_login, by a handler that has called AckDemand::SetPolled.
+  /// Set, with ends_login, by a handler that has called AckDemand::SetPolled. What a failed command
+  /// has left there must not hold a later reply.
   bool is_polled = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;

@@ -55,8 +55,8 @@ struct Wait {
     int64_t count = 0;  // the reply, if it is known at the start
   };
   struct Call {
-    uint64_t id = 0;            // of a login or rename between shards
-    TimeMs retry_until_ms = 0;  // steady time at which it stops polling; 0: it has not polled
+    uint64_t id = 0;      // of a login or rename between shards
+    TimeMs since_ms = 0;  // steady time at which it began to wait for other calls
   };
   struct CopyOut {
     uint64_t id = 0;

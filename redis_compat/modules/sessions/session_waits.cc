@@ -1,7 +1,5 @@
 #include "redis_compat/modules/sessions/session_waits.h"
 
-#include <algorithm>
-
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
@@ -11,6 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kStatsWaitMs = 100;  // logins between shards wait behind SESSION.STATS
+constexpr TimeMs kLeasePollMs = 10;   // a renewal of the lease wakes nobody
 
 /// nullptr: there is no other shard, this is a replica, or EXEC is only probing its queue.
 CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
@@ -19,14 +18,16 @@ CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
                                                                             : cluster->logins();
 }
 
-/// Suspends the command for a moment, unless it began to poll `limit_ms` ago.
-Result<void> PollAgain(CommandContext& ctx, TimeMs limit_ms) {
+/// Suspends the command, unless it has waited for `limit_ms` in all. Returns how long it has
+/// waited.
+Result<TimeMs> SuspendUpTo(CommandContext& ctx, TimeMs limit_ms) {
   if (ctx.client.in_exec)
     return Fail(Code::kVerbatim, "TRYAGAIN A transaction or script cannot wait for other shards");
-  TimeMs& until_ms = ctx.client.wait.Progress<Wait::Call>().retry_until_ms;
-  if (until_ms == 0) until_ms = ctx.shard.steady() + limit_ms;
-  if (ctx.shard.steady() < until_ms) ctx.RetryAfter(1);
-  return {};
+  TimeMs& since_ms = ctx.client.wait.Progress<Wait::Call>().since_ms;
+  if (since_ms == 0) since_ms = ctx.shard.steady();
+  ctx.client.wait.until_ms = since_ms + limit_ms;
+  if (ctx.shard.steady() < ctx.client.wait.until_ms) ctx.Suspend(await::RemoteCall{ctx.client.id});
+  return ctx.shard.steady() - since_ms;
 }
 
 }  // namespace
@@ -36,29 +37,36 @@ Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns) {
   if (LoginsOfPrimary(ctx) == nullptr || cluster->knows_newest_topology() ||
       IsScattered(cluster->topology()->settings, ns))
     return {};
-  TRY_VOID(PollAgain(ctx, kOtherShardMs));
-  if (ctx.suspended()) return {};
-  return Fail(Code::kVerbatim, "TRYAGAIN The topology of this primary is out of date");
+  TRY_VOID(SuspendUpTo(ctx, kOtherShardMs));
+  if (!ctx.suspended())
+    return Fail(Code::kVerbatim, "TRYAGAIN The topology of this primary is out of date");
+  ctx.RetryAfter(kLeasePollMs);
+  return {};
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::string_view user) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr) return true;
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
-  if (!logins->IsLeaving(ns, user)) return true;
-  TRY_VOID(PollAgain(ctx, IsRepeatable(*ctx.command.spec) ? kStatsWaitMs : kOtherShardMs));
-  logins->transits().DelayDepartures(ns, user, SessionTransits::DelayAfter(0));
+  if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
+  TRY(const TimeMs waited_ms,
+      SuspendUpTo(ctx, IsRepeatable(*ctx.command.spec) ? kStatsWaitMs : kOtherShardMs));
+  // The delay grows until it outlasts the departures in progress.
+  if (ctx.suspended()) logins->transits().DelayDepartures(ns, user, waited_ms + 1);
   return false;
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
-  const auto is_parked = [logins](std::string_view token) {
-    return logins->IsParked(KeyOfToken(token));
-  };
-  if (logins == nullptr || logins->idle() || std::ranges::none_of(tokens, is_parked)) return true;
-  TRY_VOID(PollAgain(ctx, kOtherShardMs));
-  return false;
+  if (logins == nullptr || logins->idle()) return true;
+  const SessionSpace& sessions = ctx.keys.sessions();
+  for (const std::string_view token : tokens) {
+    const SessionKey key = KeyOfToken(token);
+    if (!logins->IsParked(key)) continue;
+    const SessionView session = sessions.Find(key, ctx.now).view;
+    return AwaitDepartures(ctx, sessions.NamespaceOf(session).name, session.user);
+  }
+  return true;
 }
 
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply) {

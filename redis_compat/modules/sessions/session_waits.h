@@ -20,7 +20,7 @@ namespace cloakroom {
 ///   returns  false if the wait has timed out, so that another shard may have a copy
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns,
                                            std::string_view user);
-/// The same for the sessions of `tokens`.
+/// Waits until no session of `tokens` is leaving this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
 
 /// Replies with the count of a command that has ended sessions, or with PARTIAL if AwaitDepartures

@@ -159,6 +159,7 @@ void CrossShardLogins::PutAway() {
   std::erase_if(jobs_, [this, now_us](auto& each) {
     auto& [number, job] = each;
     if (job.stage != Stage::kOver) return false;
+    rpc_.woken.insert(job.waiters.begin(), job.waiters.end());
     if (!job.outcome) return true;  // nobody has asked for it
     const Ended& ended = ended_[number] = {NameOf(job.request.token, job.request.user),
                                            job.request.ns, std::move(job.outcome), now_us};
@@ -372,18 +373,22 @@ void CrossShardLogins::Undo(Job& job) {
   job.stage = Stage::kOver;
 }
 
-bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user) {
+bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user, uint64_t client) {
   const SessionSpace& sessions = rpc_.sessions();
   if (const Namespace* const found =
           cursor_ && !user.empty() ? sessions.FindNamespace(ns) : nullptr)
     for (const auto& each :
          sessions.users().Oldest(*found, user, shard_.now(), nullptr, UINT32_MAX))
       IsParked(each.key);
-  return std::ranges::any_of(jobs_, [&](const auto& each) {
-    const Job& job = each.second;
-    return job.is_parked() && (ns.empty() || job.request.ns == ns) &&
-           (user.empty() || job.user() == user);
-  });
+  bool any = false;
+  for (auto& [number, job] : jobs_) {
+    if (!job.is_parked() || (!ns.empty() && job.request.ns != ns) ||
+        (!user.empty() && job.user() != user))
+      continue;
+    if (client != 0) job.waiters.insert(client);
+    any = true;
+  }
+  return any;
 }
 
 bool CrossShardLogins::IsAboutToLogIn(std::string_view ns, std::string_view user) const {

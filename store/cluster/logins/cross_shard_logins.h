@@ -98,8 +98,8 @@ class CrossShardLogins {
 
   [[nodiscard]] SessionTransits& transits() { return transits_; }
   /// Whether a session is parked here that the user has or is logging in with. Another shard may
-  /// have it too, so whatever counts or ends sessions must wait.
-  [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user);
+  /// have it too, so whatever counts or ends sessions must wait. Each such job wakes `client`.
+  [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user, uint64_t client = 0);
   /// Whether a token leads to a parked session. Starts to resolve one that another node has left.
   bool IsParked(const SessionKey& token);
   /// Whether a visitor's login has passed the user's cap, and is not parked yet.
