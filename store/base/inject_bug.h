@@ -16,7 +16,7 @@ enum class Bug : uint8_t {
   kCountsUnsyncedAsSynced,  // an appended record counts as synced
   kMissesPreImage,          // an image sometimes misses an entry that changes before its turn
   kLosesTombstones,         // an image leaves out sessions that ended and are not freed yet
-  kKeepsMarkOutOfLog,       // the log on disk lacks the record that ends many sessions at once
+  kKeepsMarkOutOfImage,     // an image lacks the times of revocations
   kFollowsWallClock,        // store time jumps when the wall clock is set ahead
   kMissesExpiringFields,    // an image lacks fields of a hash that expire before its turn
   // Replication.
@@ -45,8 +45,8 @@ enum class Bug : uint8_t {
   kReusesBallots,          // a restarted proposer uses a ballot again
   kAcceptRaisesNoPromise,  // a voter that accepts a ballot may still accept a lower one
   kForgetsPromise,         // a promise is not written to disk
-  kBuildsOnUnfinished,     // a new version replaces one that may not be chosen
-  kCountsOwnVoters,        // promises for a newer version are counted by the voters of an older one
+  kIgnoresUnfinished,      // a proposer overwrites a newer document that may be chosen
+  kSkipsFoundQuorums,      // a found document is proposed without a quorum of its voters
   kIgnoresFormerVoters,    // a version counts as chosen without a majority of the former voters
   kIgnoresNewVoters,       // a version counts as chosen without a majority of its own voters
   kConfirmsVotersAtOnce,   // new voters are confirmed while the former ones are still needed
@@ -74,7 +74,6 @@ enum class Bug : uint8_t {
   kSendsAbsoluteTimes,       // times are not converted between the store times of two shards
   kMovesBeforeCopiesHaveIt,  // slots change their owner before its copies have the data
   kMovesDespiteFailover,     // an attempt goes on although one of the two shards has failed over
-  kTakesSecondTarget,        // slots that one shard has got go to another, which a newer plan names
   kDropsLastChanges,         // changes are lost that are made just before the slots are held
   kSweepsBeforeItMoved,      // the source removes the data before the topology names another owner
   kLeavesTombstones,         // tokens of ended sessions do not move

@@ -25,7 +25,7 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kSkipsDirectorySync, "SkipsDirectorySync"),
                     std::pair(Bug::kMissesPreImage, "MissesPreImage"),
                     std::pair(Bug::kReplaysTailTwice, "ReplaysTailTwice"),
-                    std::pair(Bug::kKeepsMarkOutOfLog, "KeepsMarkOutOfLog"),
+                    std::pair(Bug::kKeepsMarkOutOfImage, "KeepsMarkOutOfImage"),
                     std::pair(Bug::kAcceptsTornRecord, "AcceptsTornRecord"),
                     std::pair(Bug::kLosesTombstones, "LosesTombstones"),
                     std::pair(Bug::kFollowsWallClock, "FollowsWallClock"),

@@ -84,10 +84,10 @@ void Proposer::Decide() {
   if (found_ == nullptr) return;
   const Topology& found = found_->topology;
   if (newest_ &&
-      (found.version <= newest_->topology.version || InjectBug(Bug::kBuildsOnUnfinished))) {
+      (found.version <= newest_->topology.version || InjectBug(Bug::kIgnoresUnfinished))) {
     // A quorum of its voters has accepted the newest document. So any quorum tells of it.
     Ask(newest_->topology, newest_->topology.voters);
-    if (!found_->Is(*newest_) && !InjectBug(Bug::kBuildsOnUnfinished)) return;
+    if (!found_->Is(*newest_) && !InjectBug(Bug::kIgnoresUnfinished)) return;
     if (!IsQuorum(answered_, newest_->topology.voters)) return;
     if (next_ && next_->topology.version == newest_->topology.version + 1) return Propose(next_);
     Finish();
@@ -97,7 +97,7 @@ void Proposer::Decide() {
   Ask(found, found.voters_before);
   const bool has_quorums =
       IsQuorum(answered_, found.voters) && IsQuorum(answered_, found.voters_before);
-  if (!has_quorums && !InjectBug(Bug::kCountsOwnVoters)) return;
+  if (!has_quorums && !InjectBug(Bug::kSkipsFoundQuorums)) return;
   // Somebody has proposed this document, and it may be chosen already. Whoever proposed another one
   // in its place would undo it.
   Propose(found_);

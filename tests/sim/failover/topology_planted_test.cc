@@ -24,7 +24,7 @@ auto FinderOf(Bug bug) {
       return LateAccept;
     case Bug::kForgetsPromise:
       return RestartedVoter;
-    case Bug::kCountsOwnVoters:
+    case Bug::kSkipsFoundQuorums:
       return StaleProposer;
     case Bug::kConfirmsVotersAtOnce:
       return FormerVotersGone;
@@ -42,8 +42,8 @@ INSTANTIATE_TEST_SUITE_P(
     testing::Values(std::pair(Bug::kReusesBallots, "ReusesBallots"),
                     std::pair(Bug::kAcceptRaisesNoPromise, "AcceptRaisesNoPromise"),
                     std::pair(Bug::kForgetsPromise, "ForgetsPromise"),
-                    std::pair(Bug::kBuildsOnUnfinished, "BuildsOnUnfinished"),
-                    std::pair(Bug::kCountsOwnVoters, "CountsOwnVoters"),
+                    std::pair(Bug::kIgnoresUnfinished, "IgnoresUnfinished"),
+                    std::pair(Bug::kSkipsFoundQuorums, "SkipsFoundQuorums"),
                     std::pair(Bug::kIgnoresFormerVoters, "IgnoresFormerVoters"),
                     std::pair(Bug::kIgnoresNewVoters, "IgnoresNewVoters"),
                     std::pair(Bug::kConfirmsVotersAtOnce, "ConfirmsVotersAtOnce"),
