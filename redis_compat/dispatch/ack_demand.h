@@ -37,11 +37,15 @@ class AckDemand {
   /// Notes a change, and the level that its policy asks for: see CommandContext::ack.
   void NoteChange(const std::optional<AckLevel>& ack) {
     if (ack) [[unlikely]]
-      asked_ = std::max(asked_.value_or(*ack), *ack);
+      AskFor(*ack);
     else
       unasked_ = true;
   }
-  void AskFor(AckLevel level) { asked_ = level; }
+  /// Adds to the demand. Neither kDisk nor kReplicas includes the other: together they are kSafe.
+  void AskFor(AckLevel level) {
+    const auto [low, high] = std::minmax({asked_.value_or(level), level});
+    asked_ = low == AckLevel::kDisk && high == AckLevel::kReplicas ? AckLevel::kSafe : high;
+  }
   /// Whether anything is asked for. If not, the server's usual level holds, and nothing is awaited.
   [[nodiscard]] bool asks() const { return asked_.has_value(); }
   /// The level for the reply, if the server's usual one is `usual`.

@@ -216,7 +216,8 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   if (executor_.acks().asks()) [[unlikely]] {
     awaits = !executor_.acks().awaited().empty();
     level = executor_.acks().Level(level);
-    if (level == AckLevel::kDisk) shard_.durability().NeedDisk(shard_.last_change());
+    if (level == AckLevel::kDisk || level == AckLevel::kSafe)
+      shard_.durability().NeedDisk(shard_.last_change());
   }
   return {.depends_on = reads ? newest : shard_.last_change(),
           .level = level,

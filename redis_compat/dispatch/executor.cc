@@ -78,12 +78,13 @@ void Executor::Refuse(ClientState& client, const Command* command, Error error, 
 void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   const uint64_t flags = ctx.command.spec->flags;
   if ((flags & kWrite) == 0) return;
+  if (ctx.ack) acks_.AskFor(*ctx.ack);
   if ((flags & kOfRows) != 0) {
     acks_.AskFor(AckLevel::kSafe);
     shard_.HurryToSafe(shard_.last_change());
     if (DeliveryPtr delivery = rows_->outbox().TakeDelivery())
       acks_.Await(std::move(delivery), kOtherShardMs, from, to);
-  } else if (!ctx.ack && shard_.replica_acks().commit_index()) {
+  } else if (shard_.replica_acks().commit_index()) {
     acks_.AskFor(AckLevel::kReplicas);
     shard_.replica_acks().set_awaited(shard_.last_change());
   }

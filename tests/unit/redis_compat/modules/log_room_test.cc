@@ -167,6 +167,20 @@ TEST_F(LogRoomTest, ATransactionThatMultipliesItsOwnSetsIsRefusedWhole) {
   ExpectAllWritten();
 }
 
+TEST_F(LogRoomTest, ALogoutInAClusterWaitsForTheReplicasBesidesItsPolicy) {
+  h.shard.replica_acks().set_commit_index(0);
+  for (const std::string ack : {"memory", "os", "disk"}) {
+    Run("SESSION.POLICY", ack, "SET", "ack", ack);
+    Run("SESSION.REVOKE", ack, "ana", "ALL");
+    EXPECT_EQ(h.last_outcome.level, ack == "disk" ? AckLevel::kSafe : AckLevel::kReplicas);
+  }
+  Run("MULTI");
+  Run("SESSION.CREATE", "disk", "ana");
+  Run("SESSION.REVOKE", "plain", "ana", "ALL");
+  Run("EXEC");
+  EXPECT_EQ(h.last_outcome.level, AckLevel::kSafe);
+}
+
 // A transaction that only reads needs no space.
 TEST_F(LogRoomTest, ReadsInATransactionGoOn) {
   FillDisk();
