@@ -281,6 +281,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kHome) {
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
     if ((spec.flags & kPrimaryOnly) != 0) {  // WATCH and UNWATCH
+      // EXEC runs here for the own shard, so its WATCH must not take the loopback channel.
+      if (!is_idle && is_here() && shard == router_.own()) return AwaitReplies(connection);
       const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
       const bool elsewhere = watching != nullptr && has_slot && watching->shard() != shard;
       const bool here = !connection.client.watched.empty() && shard != router_.own();
@@ -404,12 +406,15 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
                                          Args words) {
   using Way = TransactionPlan::Way;
   ClientState& client = connection.client;
+  const PrimaryChannel* const watching =
+      connection.route == nullptr ? nullptr : connection.route->watching();
+  // A WATCH from before this node became the primary is unknown to an EXEC that runs here.
+  if (watching != nullptr && is_here() && watching->shard() == router_.own())
+    client.watch_dirty = true;
   const bool is_local = is_here() && !router_.has_many();
   if (is_local || words.size() != 1 || client.multi_broken || client.watch_dirty)
     return RunHere(connection, &command, !is_local);
   const TransactionPlan plan = PlanOf(connection);
-  const PrimaryChannel* const watching =
-      connection.route == nullptr ? nullptr : connection.route->watching();
   const auto [way, shard, error] =
       plan.Decide(watching == nullptr ? kNoShard : watching->shard(), is_here());
   if (way == Way::kRefused) return Refuse(connection, &command, error);

@@ -62,6 +62,13 @@ class LogoutsTest(ShardsCase):
                                 f"SESSION.REVOKE {ns} {user} ALL", f"SESSION.GET {stray}")
         self.assertEqual(replies[1:], [1, None])
 
+    def check_pipelined_watch_guards_its_transaction(self, ns: str) -> None:
+        key, other = self.id_at(0), self.id_at(1)
+        for between, outcome in ((f"GET {key}", [b"OK"]), (f"SET {key} 1", None)):
+            replies = self.pipeline(f"GET {other}", f"WATCH {key}", between,
+                                    "MULTI", f"SET {key} {ns}", "EXEC")
+            self.assertEqual(replies[-1], outcome)
+
     def check_pipeline_sees_an_eviction(self, ns: str) -> None:
         user, first, second = self.id_at(0), self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1",
