@@ -156,6 +156,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;
   }
+  [[nodiscard]] bool takes_over_slots() const override { return has_many_ && moves_->takes_over(); }
   /// See ClusterMember::MayAnswer.
   [[nodiscard]] bool may_answer() const { return member_->MayAnswer(); }
   void Publish(std::string_view channel, std::string_view payload, bool sharded) override {

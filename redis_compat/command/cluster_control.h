@@ -79,6 +79,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool serves() const = 0;
   /// For a primary: see Lease::KnowsNewestTopology. No event announces a change.
   [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
+  /// See SlotMoves::takes_over.
+  [[nodiscard]] virtual bool takes_over_slots() const { return false; }
   /// Whether this node's copy is that of a moment ago, so that clients may read it here.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
   /// The slots that are on their way to another shard, so that nobody may use them now. nullptr:

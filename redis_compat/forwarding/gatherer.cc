@@ -26,8 +26,9 @@ std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, A
   std::string bytes;
   if ((spec.flags & (kOfUserAnywhere | kCountsSessions)) != 0 &&
       AllSupport(topology, Feature::kSessionTransits))
-    AppendCommand(bytes, {"CLUSTER", "TRANSITS", words.size() > 1 ? words[1] : "",
-                          words.size() > 2 ? words[2] : "", std::to_string(delay_ms)});
+    AppendCommand(bytes,
+                  {"CLUSTER", "TRANSITS", words.size() > 1 && IsOfNamespaces(spec) ? words[1] : "",
+                   words.size() > 2 ? words[2] : "", std::to_string(delay_ms)});
   return bytes;
 }
 

@@ -68,6 +68,7 @@ MAY_INCLUDE = {
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
     "redis_compat/modules": ["redis_compat/command"],
     "redis_compat/modules/data": [*COMMANDS, *STATE, "store/types", "store/rdb",
+                                  "redis_compat/modules/sessions/session_waits.h",
                                   "store/cluster/renames",
                                   "store/cluster/rows", "store/cluster/logins"],
     "redis_compat/modules/sessions": [*COMMANDS, *STATE, "store/types", "store/cluster/logins",

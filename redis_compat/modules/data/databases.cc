@@ -4,6 +4,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/long_command.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 
 namespace cloakroom {
 namespace {
@@ -50,8 +51,10 @@ Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   uint64_t keys = 0;
   for (uint32_t db = 0; db < ctx.keys.databases(); ++db) keys += ctx.keys.Size(db);
   if (ctx.free_at_once && AwaitsLongLease(ctx, keys)) return {};
+  TRY(const bool is_complete, AwaitDepartures(ctx, "", ""));
+  if (ctx.suspended()) return {};
   ctx.batch.FlushAll();
-  return reply.Ok();
+  return is_complete ? reply.Ok() : ReplyEnded(0, false, reply);
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
@@ -69,7 +72,7 @@ const CommandSpec kDatabases[] = {
      "request_policy:all_shards response_policy:agg_sum"},
     {"flushall",
      -1,
-     kWrite | kAsksAllShards,
+     kWrite | kAsksAllShards | kCountsSessions,
      {},
      "keyspace dangerous",
      "server",

@@ -9,7 +9,8 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kStatsWaitMs = 100;  // logins between shards wait behind SESSION.STATS
-constexpr TimeMs kLeasePollMs = 10;   // a renewal of the lease wakes nobody
+constexpr TimeMs kNewOwnerWaitMs = 500;
+constexpr TimeMs kLeasePollMs = 10;  // a renewal of the lease wakes nobody
 
 /// nullptr: there is no other shard, this is a replica, or EXEC is only probing its queue.
 CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
@@ -48,6 +49,9 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr) return true;
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
+  // A revocation would end the sessions of slots that have just arrived, and no shard count them.
+  if (ctx.client.is_forwarded && !ctx.client.in_exec && ctx.server.cluster->takes_over_slots())
+    TRY_VOID(SuspendUpTo(ctx, kNewOwnerWaitMs));
   if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
   TRY(const TimeMs waited_ms,
       SuspendUpTo(ctx, IsRepeatable(*ctx.command.spec) ? kStatsWaitMs : kOtherShardMs));

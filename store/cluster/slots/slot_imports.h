@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -47,6 +48,9 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] const SlotSet& slots() const { return slots_; }
   /// Whether the slots of a shard have arrived, and that shard holds them for the change of owner.
   [[nodiscard]] bool IsWhole(ShardId from) const;
+  [[nodiscard]] bool AnyWhole() const {
+    return std::ranges::any_of(imports_, [](const auto& each) { return each.second.is_whole; });
+  }
 
   // ChangeObserver
   void WillApply(const Op& op) override;

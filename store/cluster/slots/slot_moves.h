@@ -56,6 +56,8 @@ class SlotMoves {
   [[nodiscard]] const SlotSet& own() const { return own_; }
   /// Those of them that clients must not use now.
   [[nodiscard]] const SlotSet& held() const { return held_; }
+  /// Whether slots have arrived, and only await the change of owner.
+  [[nodiscard]] bool takes_over() const { return imports_.AnyWhole(); }
 
   /// Whether a transfer to or from this node is under way, or the sweep after one.
   [[nodiscard]] bool any_under_way() const {

@@ -147,14 +147,15 @@ class LogoutsTest(ShardsCase):
 
         pool = concurrent.futures.ThreadPoolExecutor(1)
         self.addCleanup(pool.shutdown, wait=False)
-        for form in ("REVOKE {} ana HANDLE 1 {}", "REVOKE {} ana ALL", "REVOKEALL {}"):
+        for form, reply in (("SESSION.REVOKE {} ana HANDLE 1 {}", 1), ("SESSION.REVOKEALL {}", 1),
+                            ("SESSION.REVOKE {} ana ALL", 1), ("FLUSHALL SYNC", b"OK")):
             first = self.id_at(1)
             self.client.call("SESSION.PUT", ns, first, "ana")
             handle = named(self.client.call("SESSION.GET", first))[b"handle"].decode()
             renewing = pool.submit(renew, first)
             for _ in range(30):
                 self.assertEqual(len(self.client.call("SESSION.LIST", ns, "ana")[1]), 1)
-            self.assertEqual(self.pipeline("SESSION." + form.format(ns, handle)), [1])
+            self.assertEqual(self.pipeline(form.format(ns, handle)), [reply])
             self.assertEqual(self.client.call("SESSION.LIST", ns, "ana")[1], [])
             renewing.result()
 
