@@ -65,7 +65,7 @@ class LogRoomTest : public testing::Test {
     EXPECT_EQ(h.shard.Reached(AckLevel::kOs), h.shard.last_change());
   }
 
-  Harness h{{RegisterStrings, RegisterSets, RegisterKeys, RegisterTransactions}};
+  Harness h{{RegisterSession, RegisterStrings, RegisterSets, RegisterKeys, RegisterTransactions}};
   SimNetwork loop_{h.clock};
   SimDisk disk_{h.clock, 1};
   std::unique_ptr<GroupCommit> log_;
