@@ -19,7 +19,7 @@ class CommandPlayer {
         is_atomic_(is_atomic),
         is_aware_(world_.Chance(20)),
         client_(world_, is_aware_),
-        model_(world_, episode.ns) {}
+        model_(episode) {}
 
   void Run() {
     std::vector<Words> commands;

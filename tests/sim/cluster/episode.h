@@ -56,6 +56,10 @@ class Episode {
   [[nodiscard]] bool MayHaveLostWrites() const {
     return world.weather == World::Weather::kFaults && failovers() > 0;
   }
+  /// Whether a revocation must count all that it ends. One that a fault has repeated counts less.
+  [[nodiscard]] bool HasExactCounts() const {
+    return world.weather == World::Weather::kCalm && !is_in_doubt;
+  }
   template <typename... Args>
   void Expect(bool holds, fmt::format_string<Args...> otherwise, Args&&... args) {
     if (!holds) world.Problem("{}: {}", user, fmt::format(otherwise, std::forward<Args>(args)...));
@@ -94,6 +98,8 @@ void PutAfterLogout(Episode& episode);
 void RaceStaleLogin(Episode& episode);
 /// Lists and revocations see the first session of a namespace outside its user's slot.
 void ScatterNamespace(Episode& episode);
+/// Under `on-reuse revoke`, the use of an old id ends the session in whichever shard it is.
+void ReuseOldId(Episode& episode);
 /// Logouts and deletes work at maxmemory.
 void DeleteWhenFull(Episode& episode);
 
@@ -102,6 +108,8 @@ void DeleteWhenFull(Episode& episode);
 /// Concurrent logins and rotations keep a cap. Only a failover may exceed it, by one and until the
 /// next login.
 void RaceForCap(Episode& episode);
+/// The pages of LIST and SCAN together show every session of a scattered namespace.
+void PageThroughSessions(Episode& episode);
 /// Rows, keys and sessions that were synced and replicated are never lost.
 void WriteDurably(Episode& episode);
 
@@ -111,5 +119,20 @@ void WriteDurably(Episode& episode);
 void SendPipelines(Episode& episode);
 /// In MULTI and in scripts they are, too, unless they are refused without any effect.
 void SendAtomically(Episode& episode);
+
+// connection_episodes.cc: the state of a connection holds at whichever node executes its commands.
+
+/// Concurrent increments under WATCH lose no update.
+void RaceWithWatch(Episode& episode);
+/// The replies to a long pipeline for several shards and databases come in order.
+void SendDeepPipeline(Episode& episode);
+/// A subscriber at any node hears a message and a key event once.
+void Subscribe(Episode& episode);
+/// Forwarding gives an account no further rights.
+void UseAccount(Episode& episode);
+/// A transaction that a cluster may refuse is executed once, or not at all.
+void SendMixedTransaction(Episode& episode);
+/// A blocked client that has disconnected pops nothing.
+void AbandonBlockingPop(Episode& episode);
 
 }  // namespace cloakroom

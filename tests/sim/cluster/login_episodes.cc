@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -63,6 +64,26 @@ void RaceForCap(Episode& episode) {
     static_cast<void>(episode.client.Insist({"SESSION.CREATE", episode.ns, episode.user}));
     episode.Expect(list().size() == kCap, "the next login does not restore the cap");
   };
+}
+
+void PageThroughSessions(Episode& episode) {
+  const bool scans = episode.world.Chance(25);
+  if (scans) episode.UseFreshNamespace();
+  std::vector<Words> logins(5);
+  for (Words& login : logins) login = {"SESSION.PUT", episode.ns, episode.NewId(), episode.user};
+  if (!episode.Prepare(logins)) return;
+  Words words = {"SESSION.LIST", episode.ns, episode.user, "COUNT", "2", "CURSOR", "0"};
+  if (scans) words = {"SESSION.SCAN", episode.ns, "COUNT", "1000", "CURSOR", "0"};
+  std::set<std::string> handles;
+  do {
+    const RespValue page = episode.Send(episode.client, words);
+    if (!page.ok()) return;
+    words.back() = page.At(0).text;
+    for (const std::string& handle : HandlesOf(page.At(1))) handles.insert(handle);
+  } while (words.back() != "0");
+  episode.world.Count("paged lists");
+  episode.Expect(handles.size() == logins.size(), "the pages of {} show {} of {} sessions",
+                 words[0], handles.size(), logins.size());
 }
 
 void WriteDurably(Episode& episode) {

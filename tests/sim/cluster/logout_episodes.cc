@@ -71,8 +71,9 @@ class Device {
     const bool counts = episode_.owns_namespace() && world_.Chance(50);
     const Words words = counts ? Words{"SESSION.STATS", episode_.ns}
                                : Words{"SESSION.LIST", episode_.ns, episode_.user};
+    const int64_t exact_until_ms = world_.now_ms() + 90;  // STATS waits only 100 ms for a session
     const RespValue reply = episode_.Send(client, words);
-    if (!reply.ok()) return;
+    if (!reply.ok() || (counts && world_.now_ms() > exact_until_ms)) return;
     const int64_t copies = counts ? reply["live"].number() - (other_.empty() ? 0 : 1)
                                   : std::ranges::count(HandlesOf(reply.At(1)), handle_);
     episode_.Expect(copies == 1 || (copies == 0 && !logout_.empty()),
@@ -90,9 +91,7 @@ class Device {
       episode_.Expect(session["user"].text.empty(), "{} is logged in right after {}", ids_[i],
                       fmt::join(logout_, " "));
     }
-    // After a fault, a node may repeat a revocation whose first count it has lost.
-    if (logout_[0].starts_with("SESSION.REVOKE") && world_.weather == World::Weather::kCalm &&
-        !episode_.is_in_doubt)
+    if (logout_[0].starts_with("SESSION.REVOKE") && episode_.HasExactCounts())
       episode_.Expect(reply.number() == 1, "{} counts one session as {}", logout_[0], reply.text);
   }
 
@@ -254,6 +253,21 @@ void ScatterNamespace(Episode& episode) {
     };
   };
   episode.Race({episode.user, id}, {log_in_and_out});
+}
+
+void ReuseOldId(Episode& episode) {
+  World& world = episode.world;
+  const Words ids = {episode.NewId(), episode.NewId()};
+  if (!episode.Prepare({{"SESSION.PUT", "reuse", ids[0], episode.user},
+                        {"SESSION.ROTATE", ids[0], "TO", ids[1]}}))
+    return;
+  world.SleepUpTo(200);
+  const RespValue reply = episode.Send(episode.client, {"SESSION.GET", ids[0]});
+  episode.Expect(reply.elements.empty(), "an old id works");
+  // A read does not wait for the other shard, so a fault or a failover can lose its effect.
+  if (!reply.ok() || world.weather == World::Weather::kFaults) return;
+  const bool ends = world.Await(2000, [&] { return episode.LiveHandles({ids[1]}).empty(); });
+  episode.Expect(ends || episode.failovers() > 0, "the reuse of an old id ends no session");
 }
 
 void DeleteWhenFull(Episode& episode) {

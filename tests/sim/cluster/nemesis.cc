@@ -84,7 +84,7 @@ class Nemesis {
       while (world.is_open() && !host.runs() && host.is_member()) world.Sleep(1);
       world.network().names[host.address].lookup_us = 0;
       if (!ServesAll(world, host) && world.weather != World::Weather::kFaults &&
-          host.use == Host::Use::kNode && host.id == id)
+          world.memory == World::Memory::kAmple && host.use == Host::Use::kNode && host.id == id)
         world.Problem("host {} has just started, and does not serve", host.number);
     });
   }

@@ -108,7 +108,7 @@ class Operator {
     if (!world_.Chance(15))
       Try("image", {"SAVE"});
     else if (Try("rest of slots", {"CLUSTER", "NODES"}))
-      client_.SendAndLeave({"SYNC"}, 100);
+      client_.Listen({"SYNC"}, 100);
   }
 
   /// A backup that was confirmed can be loaded.

@@ -25,8 +25,7 @@ void PauseClients(World& world, Host& host, int64_t span_ms) {
     const Shard& shard = host.shard();
     if (std::exchange(last_change, shard.last_change()) == shard.last_change()) continue;
     // A record with a new topology changes no data.
-    if (std::exchange(origin, shard.keys().origin()) == shard.keys().origin() &&
-        world.checks_pauses)
+    if (std::exchange(origin, shard.keys().origin()) == shard.keys().origin())
       world.Problem("host {} logs a change during CLIENT PAUSE {}", host.number, mode);
   }
 }

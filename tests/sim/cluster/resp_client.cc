@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom {
 namespace {
@@ -15,29 +16,22 @@ using Kind = RespValue::Kind;
 
 /// Reads the reply at the beginning of `bytes`, and removes it from there.
 RespValue Parse(std::string_view& bytes) {
-  const char type = bytes.front();
-  const size_t end = bytes.find("\r\n");
-  RespValue value{type == '-' ? Kind::kError : Kind::kText, std::string(bytes.substr(1, end - 1))};
-  bytes.remove_prefix(end + 2);
-  if (type != '$' && type != '*') return value;
-  const int64_t size = value.number();
-  if (size < 0) return {Kind::kNull};
-  if (type == '$') {
-    value.text = bytes.substr(0, static_cast<size_t>(size));
-    bytes.remove_prefix(value.text.size() + 2);
-    return value;
-  }
-  value.kind = Kind::kArray;
-  for (int64_t i = 0; i < size; ++i) value.elements.push_back(Parse(bytes));
+  const ReplyToken token = TakeReplyToken(bytes);
+  if (token.kind == ReplyKind::kNil) return {Kind::kNull};
+  if (!IsAggregate(token.kind))
+    return {token.is_error() ? Kind::kError : Kind::kText, std::string(token.text)};
+  RespValue value{Kind::kArray};
+  for (int64_t i = 0; i < token.number; ++i) value.elements.push_back(Parse(bytes));
   return value;
 }
 
 /// Whether the manual tells of this outcome, if so much goes wrong.
-bool IsExcused(const RespValue& reply, World::Weather weather) {
+bool IsExcused(const RespValue& reply, const World& world) {
+  const World::Weather weather = world.weather;
   // Replicas may be catching up, and logins may be under way.
   if (reply.text.find("NOREPLICAS") != std::string::npos || reply.Says("TRYAGAIN")) return true;
   if (reply.kind == Kind::kLost) return true;  // the node may have been stopped
-  if (weather == World::Weather::kCalm) return false;
+  if (weather == World::Weather::kCalm) return world.delays_requests && reply.Says("UNCERTAIN");
   if (reply.Says("UNCERTAIN") || reply.Says("LOADING")) return true;
   return weather == World::Weather::kFaults &&
          (reply.Says("CLUSTERDOWN") || reply.Says("PARTIAL") || reply.Says("MISCONF") ||
@@ -158,20 +152,24 @@ std::vector<RespValue> RespClient::Exchange(const std::vector<Words>& commands) 
   return replies;
 }
 
-void RespClient::SendAndLeave(const Words& words, int64_t span_ms) {
-  if (stream_ == nullptr) return;
+std::optional<std::string> RespClient::Listen(const Words& words, int64_t span_ms) {
+  actor_ = &world_.actor();
+  if (stream_ == nullptr && !Connect()) return std::nullopt;
+  world_.Trace("{}: {}", node_, fmt::join(words, " "));
   std::string request;
   AppendCommand(request, std::vector<std::string_view>(words.begin(), words.end()));
-  stream_->StopReading();
+  received_.clear();
+  listens_ = true;
   stream_->Send(request);
   world_.Sleep(span_ms);
-  stream_.reset();
+  listens_ = false;
+  return std::exchange(stream_, nullptr) ? std::optional(received_) : std::nullopt;
 }
 
 void RespClient::Received(size_t size_bytes) {
   std::string_view bytes(space_.data(), size_bytes);
   received_ += bytes;
-  while (!bytes.empty()) {
+  while (!listens_ && !bytes.empty()) {
     const ReplyScanner::Step step = scanner_.Next(bytes);
     if (awaited_ == 0 || step.status == ReplyScanner::Status::kError)
       return world_.Problem("{} has sent more than its replies: {}", node_, bytes);
@@ -205,7 +203,7 @@ std::vector<RespValue> RespClient::AskAll(const std::vector<Words>& commands, Fo
   if (form != Form::kPlain) {
     const RespValue whole = std::move(replies.back());
     replies = whole.elements;
-    if (whole.ok() && replies.size() != commands.size())
+    if (whole.kind == Kind::kArray && replies.size() != commands.size())
       world_.Problem("{} commands {} get {}", commands.size(), NameOf(form), whole.Shown());
     replies.resize(commands.size(), whole);
   }
@@ -232,10 +230,11 @@ RespValue RespClient::Ask(const Words& words) {
 }
 
 void RespClient::CheckError(const Words& words, const RespValue& reply) {
-  const bool is_for_memory =
-      reply.text.find("OOM") != std::string::npos || reply.text.find("memory") != std::string::npos;
+  const bool is_for_memory = reply.text.find("OOM") != std::string::npos ||
+                             (reply.text.find("memory") != std::string::npos &&
+                              reply.text.find("LOADING") == std::string::npos);
   if (is_for_memory ? world_.memory == World::Memory::kAmple || OnlyDeletes(words)
-                    : !IsExcused(reply, world_.weather))
+                    : !IsExcused(reply, world_))
     world_.Problem("{} answers {} with {}", node_, words[0], reply.text);
 }
 

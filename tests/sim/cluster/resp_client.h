@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -63,8 +64,9 @@ class RespClient final : private StreamEvents {
   RespValue Use(const Words& words, std::string_view expected = "?");
   /// Repeats a command until it has a reply that is no error.
   RespValue Insist(const Words& words);
-  /// Sends a command on the present connection, and closes that after `span_ms` without reading.
-  void SendAndLeave(const Words& words, int64_t span_ms);
+  /// Sends a command, and closes the connection after `span_ms`. Returns all bytes that have come,
+  /// or nothing if the connection has broken.
+  std::optional<std::string> Listen(const Words& words, int64_t span_ms);
   /// Has the next connection go to `host`.
   void GoTo(const Host& host);
   /// Counts the connections, and so tells whether two commands have used the same.
@@ -97,6 +99,7 @@ class RespClient final : private StreamEvents {
   World::Actor* actor_ = nullptr;  // the one that waits for a reply
   ReplyScanner scanner_;
   std::string received_;
+  bool listens_ = false;
   size_t awaited_ = 0;  // replies
   std::array<char, 8192> space_{};
 };

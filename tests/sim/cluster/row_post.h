@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-/// While the world storms, messages about rows are doubled, overtaken by later ones, and late. If
+/// While the world storms, requests between shards are doubled, overtaken and late. If
 /// the weather has faults, some are lost. Connections alone would keep them in order nearly always.
 /// Returns when all that were held back have arrived.
 void DisturbRowMessages(World& world);

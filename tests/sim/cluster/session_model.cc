@@ -120,9 +120,9 @@ std::string SessionModel::End(const Words& words, const RespValue& reply) {
     reasons_.clear();
     return "";
   }
-  // A request that is repeated between nodes finds nothing left to end.
-  const bool may_repeat = world_.weather != World::Weather::kCalm || destroys;
-  return may_repeat && reply.number() < ended ? "" : WantCount(reply.number(), ended);
+  // DESTROY may repeat its request to another shard, which then finds nothing left to end.
+  const bool may_count_less = !episode_.HasExactCounts() || destroys;
+  return may_count_less && reply.number() < ended ? "" : WantCount(reply.number(), ended);
 }
 
 std::string SessionModel::Report(const Words& words, const RespValue& reply) const {
@@ -134,9 +134,11 @@ std::string SessionModel::Report(const Words& words, const RespValue& reply) con
     return reply.At(0).text != "0" && listed < live ? "" : WantCount(listed, live);
   if (words[0] == "SESSION.STATS") return WantCount(reply["live"].number(), live);
   if (words[0] == "SESSION.NAMESPACES")
-    return Unless(live == 0 || std::ranges::count(reply.elements, ns_, &RespValue::text) == 1, ns_);
+    return Unless(
+        live == 0 || std::ranges::count(reply.elements, episode_.ns, &RespValue::text) == 1,
+        episode_.ns);
   if (words[0] == "SESSION.HELP") return Unless(!reply.elements.empty(), "some lines");
-  if (!world_.keeps_history()) return "";
+  if (!episode_.world.keeps_history()) return "";
   if (words[0] == "SESSION.ENDED")
     return WantCount(std::ssize(reply.elements), std::ssize(reasons_));
   const auto why = reasons_.find(words[1]);

@@ -3,10 +3,9 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/episode.h"
 
 namespace cloakroom {
 
@@ -14,7 +13,7 @@ namespace cloakroom {
 /// knows the options that command_episodes.cc sends.
 class SessionModel {
  public:
-  SessionModel(const World& world, std::string ns) : world_(world), ns_(std::move(ns)) {}
+  explicit SessionModel(const Episode& episode) : episode_(episode) {}
 
   /// Executes a command. Returns what `reply` should have been, or "" if it is right.
   [[nodiscard]] std::string Apply(const Words& words, const RespValue& reply);
@@ -42,8 +41,7 @@ class SessionModel {
   [[nodiscard]] std::string End(const Words& words, const RespValue& reply);
   [[nodiscard]] std::string Report(const Words& words, const RespValue& reply) const;
 
-  const World& world_;
-  const std::string ns_;
+  const Episode& episode_;
   std::vector<Session> sessions_;
   Words used_ids_;
   std::map<std::string, std::string> reasons_;  // the history, by the last ids of its sessions

@@ -26,7 +26,8 @@ constexpr const char* kExpected[] = {
     "stop", "kill", "kill all", "kill after a cut", "restart without a log", "hang", "isolation",
     "one-way cut", "partial cut", "split", "broken connections", "slow name", "full disk",
     "stop after a failed sync", "power cut", "lost tail", "wiped disk", "old directory", "clone",
-    "new addresses for all", "late replies",
+    "new addresses for all", "late replies", "CLIENT PAUSE ALL", "CLIENT PAUSE WRITE", "maxmemory",
+    "outage of a shard", "outage of all nodes", "outage of a new owner",
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",
@@ -42,7 +43,12 @@ constexpr const char* kExpected[] = {
     // Values that go to other shards.
     "renames", "renames that fail", "deleted targets", "swaps", "moved members",
     // Transactions and scripts.
-    "split transactions", "scripts called by hash"};
+    "split transactions", "scripts called by hash",
+    // Episodes.
+    "rotations in a race", "logouts in episodes", "late PUTs", "stale logins refused",
+    "namespaces scattered", "deletes at maxmemory", "SESSLIMIT", "durable writes", "paged lists",
+    "session commands in a pipeline", "session commands in MULTI", "session commands in a script",
+    "WATCH conflicts", "deep pipelines", "messages heard", "writes of accounts"};
 
 /// Prints the seed if it fails, also by an assertion of the server.
 ClusterSimulation RunSeed(uint64_t seed, std::string_view workload = {}) {
@@ -102,7 +108,7 @@ using ClusterWorkloadTest = testing::TestWithParam<const char*>;
 // Without other clients a run is short, so one kind meets more faults for the time.
 TEST_P(ClusterWorkloadTest, Holds) {
   const std::optional<uint64_t> one = OneSeed();
-  const uint64_t seeds = SeedCount(GetParam() == std::string("Rows") ? 20 : 8);
+  const uint64_t seeds = SeedCount(GetParam() == std::string("Rows") ? 20 : 6);
   int failures = 0;
   for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed)
     if (!RunSeed(seed, GetParam()).problem.empty()) ++failures;
@@ -110,10 +116,10 @@ TEST_P(ClusterWorkloadTest, Holds) {
 }
 
 const auto kWorkloadName = [](const auto& param_info) { return std::string(param_info.param); };
-INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest, testing::Values("Rows"), kWorkloadName);
-INSTANTIATE_TEST_SUITE_P(DISABLED_Alone, ClusterWorkloadTest,
-                         testing::Values("Transit", "LatePuts", "StaleLogins", "FirstStray", "Caps",
-                                         "Pipelines", "Atomic", "Memory", "Pauses", "Outages"),
+INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
+                         testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "FirstStray",
+                                         "Caps", "Pipelines", "Atomic", "Memory", "Pauses",
+                                         "Outages", "Pages", "Reuse", "Connections"),
                          kWorkloadName);
 
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {

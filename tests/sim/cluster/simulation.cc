@@ -11,6 +11,7 @@
 #include "tests/sim/cluster/nemesis.h"
 #include "tests/sim/cluster/operator.h"
 #include "tests/sim/cluster/pressure.h"
+#include "tests/sim/cluster/row_post.h"
 
 namespace cloakroom {
 namespace {
@@ -24,7 +25,7 @@ struct Workload {
   void (*spawn)(World&) = [](World& /*world*/) {};
 };
 
-const Workload& WorkloadNamed(std::string_view name) {
+const std::vector<Workload>& Workloads() {
   static const std::vector<Workload> all = {
       {""},
       {"SharedKeys", {}, UseSharedKeys},
@@ -39,15 +40,22 @@ const Workload& WorkloadNamed(std::string_view name) {
       {"Caps", {RaceForCap}},
       {"Pipelines", {SendPipelines}},
       {"Atomic", {SendAtomically}},
+      {"Pages", {PageThroughSessions}},
+      {"Reuse", {ReuseOldId}},
+      {"Connections",
+       {RaceWithWatch, RaceWithWatch, SendDeepPipeline, Subscribe, UseAccount, SendMixedTransaction,
+        AbandonBlockingPop}},
       {"Memory",
        {DeleteWhenFull},
        [](World& world) { world.Spawn([&world] { FillMemory(world); }); }},
-      {"Pauses",
-       {RaceRotation, RaceForCap, WriteDurably},
-       [](World& world) { world.checks_pauses = true; }},
+      {"Pauses", {RaceRotation, RaceForCap, WriteDurably}},
       {"Outages", {WriteDurably, WriteDurably, PutAfterLogout, RaceRotation, RaceStaleLogin}}};
-  const auto found = std::ranges::find(all, name, &Workload::name);
-  CHECK(found != all.end());
+  return all;
+}
+
+const Workload& WorkloadNamed(std::string_view name) {
+  const auto found = std::ranges::find(Workloads(), name, &Workload::name);
+  CHECK(found != Workloads().end());
   return *found;
 }
 
@@ -64,7 +72,23 @@ void Bootstrap(World& world, size_t nodes) {
   WriteFixtures(world, client);
 }
 
+void SpawnMixedEpisodes(World& world, bool may_set_events) {
+  std::vector<Story> stories;
+  for (const Workload& each : Workloads())
+    stories.insert(stories.end(), each.stories.begin(), each.stories.end());
+  if (!may_set_events) std::erase(stories, Subscribe);
+  PlayEpisodes(world, 2, stories);
+  if (world.weather == World::Weather::kFaults && world.Chance(25))
+    world.Spawn([&world] { FillMemory(world); });
+}
+
 void SpawnMixedClients(World& world, uint64_t seed) {
+  if (world.outages == World::Outages::kSyncEverySecond) {
+    // The other clients rely on replicas, which an outage takes along.
+    PlayEpisodes(world, 2, WorkloadNamed("Outages").stories);
+    return UseRows(world);
+  }
+  if (seed % 3 != 0) SpawnMixedEpisodes(world, seed % 5 != 4);
   for (size_t i = 0; i < 3; ++i) {
     world.Spawn([&world, i] { UseOwnKeys(world, i, i == 0); });
     world.Spawn([&world, i] { UseSessions(world, i, i == 0); });
@@ -140,6 +164,8 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
     world.Await(5000, [&world] { return world.topology().slots.size() > 1; });
     PlayEpisodes(world, 3, workload.stories);
     if (world.Chance(70)) world.Spawn([&world] { KeepSlotsMoving(world); });
+    if (world.Chance(30)) world.Spawn([&world] { DisturbRowMessages(world); });
+    if (world.Chance(30)) RespClient(world).Insist({"CLUSTER", "SET", "MULTI", "SPLIT"});
   }
   if (workload.name.empty()) SpawnMixedClients(world, seed);
   workload.spawn(world);
@@ -165,7 +191,8 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
 ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   using Weather = World::Weather;
   using Outages = World::Outages;
-  const bool has_outages = options.workload == "Outages";
+  const bool has_outages = options.workload.empty() ? options.fault.empty() && seed % 8 == 6
+                                                    : options.workload == "Outages";
   if (options.fault.empty() && !WorkloadNamed(options.workload).stories.empty()) {
     // The faults that disturb the work between shards most.
     constexpr std::string_view kFaults[] = {"pause", "", "doom", "", "cut", "", "hang", ""};
