@@ -20,6 +20,9 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   [[nodiscard]] const Topology* topology() const override { return known ? &*known : nullptr; }
   [[nodiscard]] bool serves() const override { return has_lease; }
   [[nodiscard]] bool has_fresh_copy() const override { return has_copy; }
+  [[nodiscard]] bool knows_newest_topology() const override { return is_current; }
+  [[nodiscard]] CrossShardLogins* logins() override { return cross_shard; }
+  [[nodiscard]] UserChecks* user_checks() override { return checks; }
   [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return busy_ms <= lease_ms; }
   [[nodiscard]] Heard HeardOf(NodeId node) const override {
     const auto found = heard.find(node);
@@ -67,6 +70,9 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   std::optional<Topology> known;
   bool has_lease = true;
   bool has_copy = true;
+  bool is_current = true;
+  CrossShardLogins* cross_shard = nullptr;
+  UserChecks* checks = nullptr;
   TimeMs lease_ms = 330;
   std::vector<std::string> warnings;
   ClusterHealth health;

@@ -293,8 +293,9 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckNamespace(args[1]));
     ns = space.FindNamespace(args[1]);
   }
-  TRY_VOID(AwaitDepartures(ctx, args.size() == 2 ? args[1] : "", ""));
+  TRY(const bool is_complete, AwaitDepartures(ctx, args.size() == 2 ? args[1] : "", ""));
   if (ctx.suspended()) return {};
+  if (!is_complete) return ReplyEnded(0, false, reply);
   if (args.size() == 1 || ns != nullptr) {
     counts = space.OwnCountsOf(ns, ctx.now);
     counters = space.CountersOf(ns);

@@ -1,5 +1,7 @@
 #include "redis_compat/modules/sessions/session_waits.h"
 
+#include <algorithm>
+
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
@@ -8,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kStatsWaitMs = 100;  // logins between shards wait behind SESSION.STATS
+constexpr TimeMs kStatsDelayMaxMs = 250;  // logins between shards wait behind SESSION.STATS
 constexpr TimeMs kNewOwnerWaitMs = 500;
 constexpr TimeMs kLeasePollMs = 10;  // a renewal of the lease wakes nobody
 
@@ -53,8 +55,8 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (ctx.client.is_forwarded && !ctx.client.in_exec && ctx.server.cluster->takes_over_slots())
     TRY_VOID(SuspendUpTo(ctx, kNewOwnerWaitMs));
   if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
-  TRY(const TimeMs waited_ms,
-      SuspendUpTo(ctx, IsRepeatable(*ctx.command.spec) ? kStatsWaitMs : kOtherShardMs));
+  TRY(TimeMs waited_ms, SuspendUpTo(ctx, kOtherShardMs));
+  if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
   // The delay grows until it outlasts the departures in progress.
   if (ctx.suspended()) logins->transits().DelayDepartures(ns, user, waited_ms + 1);
   return false;
@@ -63,12 +65,10 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
 Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle()) return true;
-  const SessionSpace& sessions = ctx.keys.sessions();
   for (const std::string_view token : tokens) {
-    const SessionKey key = KeyOfToken(token);
-    if (!logins->IsParked(key)) continue;
-    const SessionView session = sessions.Find(key, ctx.now).view;
-    return AwaitDepartures(ctx, sessions.NamespaceOf(session).name, session.user);
+    if (!logins->IsLeaving(KeyOfToken(token), ctx.client.id)) continue;
+    TRY_VOID(SuspendUpTo(ctx, kOtherShardMs));
+    return false;
   }
   return true;
 }

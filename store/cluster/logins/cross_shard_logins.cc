@@ -380,15 +380,29 @@ bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user, uin
     for (const auto& each :
          sessions.users().Oldest(*found, user, shard_.now(), nullptr, UINT32_MAX))
       IsParked(each.key);
-  bool any = false;
+  return AwaitOldestParked(client, [&](const Job& job) {
+    return (ns.empty() || job.request.ns == ns) && (user.empty() || job.user() == user);
+  });
+}
+
+bool CrossShardLogins::IsLeaving(const SessionKey& token, uint64_t client) {
+  const bool is_parked = IsParked(token);
+  const SessionKey key = rpc_.sessions().Find(token, shard_.now()).key;
+  return AwaitOldestParked(client, [&](const Job& job) {
+    return is_parked ? job.leaving.parked == key
+                     : !job.owner.empty() && job.leaving.before == token;
+  });
+}
+
+// Jobs pile up while a shard is unreachable. A client that waited for each would be woken by every
+// timeout, and delay the departures to healthy shards each time.
+bool CrossShardLogins::AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches) {
   for (auto& [number, job] : jobs_) {
-    if (!job.is_parked() || (!ns.empty() && job.request.ns != ns) ||
-        (!user.empty() && job.user() != user))
-      continue;
+    if (!job.is_parked() || !matches(job)) continue;
     if (client != 0) job.waiters.insert(client);
-    any = true;
+    return true;
   }
-  return any;
+  return false;
 }
 
 bool CrossShardLogins::IsAboutToLogIn(std::string_view ns, std::string_view user) const {

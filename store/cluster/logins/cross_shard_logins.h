@@ -98,8 +98,11 @@ class CrossShardLogins {
 
   [[nodiscard]] SessionTransits& transits() { return transits_; }
   /// Whether a session is parked here that the user has or is logging in with. Another shard may
-  /// have it too, so whatever counts or ends sessions must wait. Each such job wakes `client`.
+  /// have it too, so whatever counts or ends sessions must wait. The oldest wakes `client`.
   [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user, uint64_t client = 0);
+  /// Whether the session of a token is parked. A user's session that has ended here counts until
+  /// the other shard has ended its copy.
+  [[nodiscard]] bool IsLeaving(const SessionKey& token, uint64_t client);
   /// Whether a token leads to a parked session. Starts to resolve one that another node has left.
   bool IsParked(const SessionKey& token);
   /// Whether a visitor's login has passed the user's cap, and is not parked yet.
@@ -151,6 +154,7 @@ class CrossShardLogins {
     int64_t ended_us = 0;
   };
   [[nodiscard]] static std::string NameOf(std::string_view token, std::string_view user);
+  [[nodiscard]] bool AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches);
   void PutAway();
   void StepWinding();
   using OnAnswer = std::function<void(const LoginAnswer& answer)>;

@@ -7,17 +7,28 @@ import unittest
 
 from clusters import ShardsCase, shard_of
 from holdings import named
-from resp import ReplyError, decode, encode
+from on_disk import wait_for
+from resp import Connection, ReplyError, decode, encode
 
 RELAY = "return redis.call(unpack(ARGV))"
 
 
 class LogoutsTest(ShardsCase):
-    def test_two_shards(self) -> None:
+    def start(self) -> None:
         self.nodes = self.grow(2, 0)
         self.nodes[0].manage("rebalance", "--stop")
         self.numbers = itertools.count()
         self.ranges = self.nodes[0].call("CLUSTER", "SLOTS")
+        self.client = self.connect(self.nodes[0])
+
+    def send(self, line: str) -> Connection:
+        """Sends a command on a new connection, and leaves its reply unread."""
+        client = self.connect(self.nodes[0])
+        client.send(*line.split())
+        return client
+
+    def test_two_shards(self) -> None:
+        self.start()
         checks = [name for name in dir(self) if name.startswith("check_")]
         for name, via in itertools.product(checks, (0, 1)):
             with self.subTest(name, via=via):
@@ -35,6 +46,30 @@ class LogoutsTest(ShardsCase):
             cursor, page = client.call("SESSION.LIST", "web", "ana", "COUNT", 2, "CURSOR", cursor)
             sessions += page
         self.assertEqual(len({named(session)[b"handle"] for session in sessions}), 12)
+
+    def test_waits_for_a_stalled_transit_end_with_partial(self) -> None:
+        self.start()
+        user, old, new = self.id_at(0), self.id_at(0), self.id_at(1)
+        self.client.call("SESSION.PUT", "web", old, user)
+        self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        self.send(f"SESSION.ROTATE {old} TO {new}")
+        wait_for(lambda: self.client.raw("SESSION.GET", old).startswith(b"-TRYAGAIN"))
+        for client in [self.send("SESSION.STATS web"), self.send(f"SESSION.DESTROY {old}")]:
+            self.assertRegex(client.read_raw(), b"^-PARTIAL")
+        self.assertIn("TRYAGAIN", str(self.pipeline("MULTI", f"SESSION.DESTROY {old}", "EXEC")))
+        self.nodes[1].call("CLIENT", "UNPAUSE")
+        self.assertEqual(self.pipeline(f"SESSION.DESTROY {old}", f"SESSION.GET {old}",
+                                       f"SESSION.GET {new}"), [0, None, None])
+
+    def test_namespace_stops_being_scattered_during_a_revocation(self) -> None:
+        self.start()
+        user = self.id_at(0)
+        self.client.call("SESSION.PUT", "web", self.id_at(0), user)
+        self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        revoking = self.send(f"SESSION.REVOKE web {user} ALL")
+        wait_for(lambda: named(self.client.call("SESSION.STATS", "web"))[b"scattered"] == 0)
+        self.nodes[1].call("CLIENT", "UNPAUSE")
+        self.assertEqual(revoking.read(), 1)
 
     def id_at(self, node: int) -> str:
         """An unused id whose slot that node serves."""

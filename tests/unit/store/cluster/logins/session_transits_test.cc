@@ -105,6 +105,34 @@ TEST_F(SessionTransitsTest, ALoginObeysPausesAndWakesItsOwnClients) {
   EXPECT_EQ(a.rpc.woken, (std::set<uint64_t>{7, 9}));
 }
 
+TEST_F(SessionTransitsTest, OnlyTheOldestStalledDepartureWakesALogout) {
+  lost = NodeMessageKind::kLogin;
+  Renew();
+  RunFor(kOtherShardMs + 10);
+  const std::string visitor = IdIn(a);
+  Put(a, visitor, "");
+  const uint64_t later = at_a.logins.Start({.token = visitor, .ns = "web", .user = "ana"});
+  RunFor(5);
+  EXPECT_FALSE(at_a.logins.OutcomeOf(later, 9));
+  EXPECT_TRUE(at_a.logins.IsLeaving("web", "", 7));
+  RunFor(kOtherShardMs);
+  EXPECT_EQ(a.rpc.woken, std::set<uint64_t>{9});
+  lost.reset();
+  RunFor(kOtherShardMs);
+  EXPECT_TRUE(a.rpc.woken.contains(7));
+}
+
+TEST_F(SessionTransitsTest, ARepeatedLogoutWaitsUntilBothCopiesHaveEnded) {
+  RenewHalfway();
+  const ShownToken token(old_id);
+  ASSERT_EQ(DestroySessions(a.rpc.sessions(), {&token, 1}, a.shard.now(), batch), 1U);
+  a.shard.Commit(batch);
+  EXPECT_TRUE(at_a.logins.IsLeaving(token.key, 7));
+  RunFor(kOtherShardMs);
+  EXPECT_FALSE(at_a.logins.IsLeaving(token.key, 7));
+  EXPECT_FALSE(Lives(b, new_id));
+}
+
 TEST_F(SessionTransitsTest, AnUnusedArrivalIsUndone) {
   RenewHalfway();
   FailOver();
