@@ -333,6 +333,7 @@ bool Turn::Forwards(const Item& item) {
       Suspend(item, Queue::kForwarding);
       return true;
     case Forwarder::Verdict::kForwarded:
+      dispatcher_.executor().Abandon(connection.client);
       if (connection.client.is_blocked())
         blocked_.Remove(connection);
       else
@@ -536,6 +537,7 @@ void Turn::DestroyClosed() {
     blocked_.Remove(*connection);
     acks_.AdoptTokens(*connection);
     client_memory_.Forget(*connection);
+    dispatcher_.executor().Abandon(connection->client);
     dispatcher_.executor().Leave(connection->client);
     destroy_(*connection);
   }

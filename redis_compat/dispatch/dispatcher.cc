@@ -131,6 +131,7 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
       executor_.StopTiming();
       return {.postponed = true};
     }
+    if (refusal) executor_.Abandon(client);
     client.wait.reason = {};
   }
   if (!refusal && Postpones(client, args, *command)) [[unlikely]]

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/secret_words.h"
@@ -14,6 +15,7 @@
 #include "redis_compat/dispatch/script_runner.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
+#include "store/cluster/logins/user_checks.h"
 #include "store/cluster/rows/shard_rows.h"
 
 namespace cloakroom {
@@ -278,6 +280,11 @@ void Executor::Leave(ClientState& client) {
   Forget(client);
   pubsub_.Forget(client);
   rows_->EndCommand(client.id);
+}
+
+void Executor::Abandon(const ClientState& client) {
+  if (!client.wait.suspended() || server_.cluster == nullptr) return;
+  if (UserChecks* const checks = server_.cluster->user_checks()) checks->End(client.id);
 }
 
 Result<void> Executor::MakeRoomForQueue(const CommandContext& ctx) {

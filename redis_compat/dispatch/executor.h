@@ -55,6 +55,9 @@ class Executor {
   /// Drops a client's watches, MULTI queue and subscriptions. Called for RESET, and when the client
   /// disconnects.
   void Leave(ClientState& client);
+  /// Releases what a suspended command holds in other shards, because its handler will not run
+  /// again.
+  void Abandon(const ClientState& client);
   /// CONFIG RESETSTAT: resets the meter, the counters of lookups, and those of each command.
   void ResetStats();
   /// Asks for a sync of the log up to `record`.
