@@ -71,9 +71,8 @@ class Device {
     const bool counts = episode_.owns_namespace() && world_.Chance(50);
     const Words words = counts ? Words{"SESSION.STATS", episode_.ns}
                                : Words{"SESSION.LIST", episode_.ns, episode_.user};
-    const int64_t exact_until_ms = world_.now_ms() + 90;  // STATS waits only 100 ms for a session
     const RespValue reply = episode_.Send(client, words);
-    if (!reply.ok() || (counts && world_.now_ms() > exact_until_ms)) return;
+    if (!reply.ok()) return;
     const int64_t copies = counts ? reply["live"].number() - (other_.empty() ? 0 : 1)
                                   : std::ranges::count(HandlesOf(reply.At(1)), handle_);
     episode_.Expect(copies == 1 || (copies == 0 && !logout_.empty()),
