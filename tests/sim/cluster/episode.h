@@ -13,8 +13,8 @@
 
 namespace cloakroom {
 
-/// An AUTHAT before the clocks of all machines.
-inline const std::string kLongAgo = "1700000000000";
+/// An AUTHAT before the clocks of all machines, by more than they can drift.
+inline const std::string kLongAgo = "1699999000000";
 
 /// A short story about one fresh user, told by up to four clients at once. It is verified when it
 /// ends, and again when the cluster has healed.
