@@ -5,6 +5,7 @@
 
 #include "redis_compat/command/context.h"
 #include "store/base/result.h"
+#include "store/op/session_op.h"
 
 namespace cloakroom {
 
