@@ -274,69 +274,65 @@ const MemoryBudget& Shard::Measure() {
   return budget_;
 }
 
-bool Shard::MakeRoom() {
-  if (following_)
-    return true;  // an eviction would be a record that the primary lacks return RunEvictor(0) !=
-                  // Evictor::Outcome::kNothing; }
+// On a replica, an eviction would be a record that the primary lacks.
+bool Shard::MakeRoom() { return following_ || RunEvictor(0) != Evictor::Outcome::kNothing; }
 
-  Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
-    Measure();
-    if (budget_.Fits(batch.reach())) return Room::kYes;
-    return Reserve(RoomFor(keys_, batch), batch.positions(), credit, reserved);
-  }
+Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
+  Measure();
+  if (budget_.Fits(batch.reach())) return Room::kYes;
+  return Reserve(RoomFor(keys_, batch), batch.positions(), credit, reserved);
+}
 
-  Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
-                             size_t & reserved) {
-    Measure();
-    const size_t room = bytes - std::min(bytes, credit);
-    if (room == 0 || room <= reserved || budget_.HasRoomFor(room)) return Room::kYes;
-    // A command that would not even fit an empty shard is refused before it empties this one.
-    if (room + budget_.outside() > budget_.limit()) return Room::kNo;
-    const uint64_t before = log_.last() + open_ops_.size();
-    evictor_.Protect(positions);
-    const Evictor::Outcome outcome = EvictFor(room);
-    reserved = outcome == Evictor::Outcome::kNothing ? 0 : room;
-    if (outcome == Evictor::Outcome::kPart) return Room::kLater;
-    // This holds even if there was too little to evict. The command's own key may be evicted, and
-    // then it needs less memory.
-    if (log_.last() + open_ops_.size() != before) return Room::kAgain;
-    return outcome == Evictor::Outcome::kNothing ? Room::kNo : Room::kYes;
-  }
+Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
+                           size_t& reserved) {
+  Measure();
+  const size_t room = bytes - std::min(bytes, credit);
+  if (room == 0 || room <= reserved || budget_.HasRoomFor(room)) return Room::kYes;
+  // A command that would not even fit an empty shard is refused before it empties this one.
+  if (room + budget_.outside() > budget_.limit()) return Room::kNo;
+  const uint64_t before = log_.last() + open_ops_.size();
+  evictor_.Protect(positions);
+  const Evictor::Outcome outcome = EvictFor(room);
+  reserved = outcome == Evictor::Outcome::kNothing ? 0 : room;
+  if (outcome == Evictor::Outcome::kPart) return Room::kLater;
+  // This holds even if there was too little to evict. The command's own key may be evicted, and
+  // then it needs less memory.
+  if (log_.last() + open_ops_.size() != before) return Room::kAgain;
+  return outcome == Evictor::Outcome::kNothing ? Room::kNo : Room::kYes;
+}
 
-  bool Shard::ContinueEvictingFor(size_t bytes) {
-    return EvictFor(bytes) == Evictor::Outcome::kPart;
-  }
+bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
 
-  Evictor::Outcome Shard::EvictFor(size_t bytes) {
-    // Memory that is kept for a waiting command is meant for this one, or goes to this larger one.
-    if (bytes >= budget_.promised()) budget_.set_promised(0);
-    const Evictor::Outcome outcome = RunEvictor(bytes);
-    if (outcome == Evictor::Outcome::kPart) {
-      budget_.set_promised(bytes);
-      promised_until_ = clock_.steady() + kPromiseMs;
-    }
-    return outcome;
+Evictor::Outcome Shard::EvictFor(size_t bytes) {
+  // Memory that is kept for a waiting command is meant for this one, or goes to this larger one.
+  if (bytes >= budget_.promised()) budget_.set_promised(0);
+  const Evictor::Outcome outcome = RunEvictor(bytes);
+  if (outcome == Evictor::Outcome::kPart) {
+    budget_.set_promised(bytes);
+    promised_until_ = clock_.steady() + kPromiseMs;
   }
+  return outcome;
+}
 
-  Evictor::Outcome Shard::RunEvictor(size_t bytes) {
-    return evictor_.MakeRoom(
-        bytes, now(), [this] { return durability_.CanAccept(kEndBytes); },
-        [this](WriteBatch& end) { Commit(end); });
-  }
+Evictor::Outcome Shard::RunEvictor(size_t bytes) {
+  return evictor_.MakeRoom(
+      bytes, now(), [this] { return durability_.CanAccept(kEndBytes); },
+      [this](WriteBatch& end) { Commit(end); });
+}
 
-  bool Shard::CompressIdle(size_t budget) {
-    IdleCompressor& compressor = keys_.compressor();
-    if (loading_ || !compressor.IsDue(now())) return true;
-    size_t room = SIZE_MAX;
-    if (budget_.limited()) {
-      room = Measure().headroom();
-      room -= std::min<size_t>(room, budget_.limit() / kLimitsAReserve);
-    }
-    const int64_t began_us = machine_clock_.MonotonicUs();
-    const bool done = compressor.Step(now(), 2 * budget, room);
-    compressing_us_ += machine_clock_.MonotonicUs() - began_us;
-    if (budget_.limited()) Measure();
-    return done;
+bool Shard::CompressIdle(size_t budget) {
+  IdleCompressor& compressor = keys_.compressor();
+  if (loading_ || !compressor.IsDue(now())) return true;
+  size_t room = SIZE_MAX;
+  if (budget_.limited()) {
+    room = Measure().headroom();
+    room -= std::min<size_t>(room, budget_.limit() / kLimitsAReserve);
   }
+  const int64_t began_us = machine_clock_.MonotonicUs();
+  const bool done = compressor.Step(now(), 2 * budget, room);
+  compressing_us_ += machine_clock_.MonotonicUs() - began_us;
+  if (budget_.limited()) Measure();
+  return done;
+}
 
 }  // namespace cloakroom

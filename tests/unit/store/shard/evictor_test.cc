@@ -19,6 +19,15 @@ TEST_F(EvictorTest, WithoutALimitNothingGoes) {
   EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
 }
 
+TEST_F(EvictorTest, AReplicaEvictsNothing) {
+  for (int i = 0; i < kKeys; ++i) Put("k" + std::to_string(i));
+  options.limit_bytes = shard.Measure().Counted() - 1;
+  SetPolicy(EvictionPolicy::kAllKeysLru);
+  shard.BeginFollowing();
+  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
+}
+
 TEST_F(EvictorTest, NoEvictionRefusesAndKeepsAll) {
   for (int i = 0; i < kKeys; ++i) Put("k" + std::to_string(i));
   const uint64_t newest = shard.log().last();
