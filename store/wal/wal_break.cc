@@ -34,7 +34,11 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
     const WalFrame frame = DecodeWalFrame(head);
     const uint64_t claims = frame.marker ? frame.synced : frame.header.sequence;
     const uint64_t room = reader.size_bytes() - offset - kWalFrameBytes;
-    const bool likely = frame.marker ? claims > 0 && frame.size_bytes == 0 : claims >= sequence;
+    // Read a few bytes too late, the header of a torn record looks like that of a huge one. Its
+    // time gives it away before its checksum uses up the budget.
+    const bool has_time = frame.header.time_ms > 0 && frame.header.time_ms <= kDeadlineMax;
+    const bool likely =
+        frame.marker ? claims > 0 && frame.size_bytes == 0 : claims >= sequence && has_time;
     if (!likely || claims > sequence_max || frame.size_bytes > room) {
       ++offset;
       continue;

@@ -182,6 +182,17 @@ TEST_F(WalReaderTest, ALostSectorBeforeASurvivingOneIsATornTail) {
   EXPECT_EQ(read, Range(1, (1024 - kWalHeaderBytes) / 100));
 }
 
+TEST_F(WalReaderTest, ManyLostSectorsInAPreallocatedSegmentAreATornTail) {
+  SegmentBuilder log(1);
+  log.Records(1, 60, 1024 - kWalFrameBytes);
+  for (ptrdiff_t record = 10; record < 59; ++record)
+    std::fill_n(log.bytes().begin() + record * 1024 + 512, 512, '\0');
+  log.Zeros(4 << 20).PutOn(disk);
+  const Result<WalEnd> end = Recover();
+  ASSERT_TRUE(end.has_value()) << end.error().message;
+  EXPECT_EQ(read, Range(1, 10));
+}
+
 // The second record begins at the last byte of the lost sector, and is whole if that byte is zero.
 TEST_F(WalReaderTest, AFrameMayBeginInALostSector) {
   for (size_t ops_bytes = 1;; ++ops_bytes) {
