@@ -159,8 +159,9 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool takes_over_slots() const override { return has_many_ && moves_->takes_over(); }
   /// See ClusterMember::MayAnswer.
   [[nodiscard]] bool may_answer() const { return member_->MayAnswer(); }
-  void Publish(std::string_view channel, std::string_view payload, bool sharded) override {
-    if (has_many_) event_relay_.Publish(channel, payload, sharded);
+  void Publish(std::string_view channel, std::string_view payload, bool sharded,
+               bool by_all_shards) override {
+    event_relay_.Publish(channel, payload, sharded, by_all_shards);
   }
   [[nodiscard]] Moves moves() const override;
   [[nodiscard]] CrossShardLogins* logins() override {

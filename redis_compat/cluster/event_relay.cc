@@ -1,7 +1,5 @@
 #include "redis_compat/cluster/event_relay.h"
 
-#include <algorithm>
-
 #include "redis_compat/command/cluster_settings.h"
 #include "store/base/coding.h"
 #include "store/cluster/topology/features.h"
@@ -52,17 +50,15 @@ void EventRelay::Deliver(std::string_view channel, std::string_view payload) {
   Append(events_, channel, payload, false);
 }
 
-void EventRelay::Publish(std::string_view channel, std::string_view payload, bool sharded) {
-  if (any()) Append(messages_, channel, payload, sharded);
+void EventRelay::Publish(std::string_view channel, std::string_view payload, bool sharded,
+                         bool by_all_shards) {
+  if (!any()) return;
+  Append(all_messages_, channel, payload, sharded);
+  if (!by_all_shards) Append(messages_, channel, payload, sharded);
 }
 
 void EventRelay::Flush(const Topology& newest, NodeId self) {
   const TopologyShard* const own = newest.ShardWith(self);
-  const auto has_copy = [own](NodeId node) {
-    return own != nullptr &&
-           std::any_of(own->replicas.begin(), own->replicas.end(),
-                       [node](const ShardReplica& copy) { return copy.node == node; });
-  };
   const auto kind_for = [&newest](NodeId node) {
     const TopologyNode* const entry = newest.Find(node);
     const bool knows = entry != nullptr && Supports(*entry, Feature::kClusterSettings);
@@ -70,10 +66,15 @@ void EventRelay::Flush(const Topology& newest, NodeId self) {
   };
   for (const auto& [node, until_us] : listeners_) {
     if (!events_.empty()) post_(node, kind_for(node), events_);
-    if (!messages_.empty() && !has_copy(node)) post_(node, NodeMessageKind::kKeyEvents, messages_);
+    if (all_messages_.empty()) continue;
+    const TopologyShard* const its = newest.ShardWith(node);
+    const std::string& missed =
+        its == nullptr && own == newest.shards.data() ? all_messages_ : messages_;
+    if (!missed.empty() && its != own) post_(node, NodeMessageKind::kKeyEvents, missed);
   }
   events_.clear();
   messages_.clear();
+  all_messages_.clear();
   const int64_t now_us = listeners_.empty() ? 0 : clock_.MonotonicUs();
   std::erase_if(listeners_, [now_us](const auto& each) { return each.second < now_us; });
 }

@@ -34,8 +34,10 @@ class EventRelay final : public RemoteListeners {
   /// Takes a message of the kinds kListens, kKeyEvents and kShardEvents. Others are ignored.
   void OnMessage(const NodeMessage& message, const Topology& newest);
   /// Sends a message to subscribers at nodes that have no copy of this node's shard. The others get
-  /// it with the records of the shard.
-  void Publish(std::string_view channel, std::string_view payload, bool sharded);
+  /// it with the records of the shard. If it is published `by_all_shards`, only witnesses and spare
+  /// nodes lack it, and the first shard sends it to them.
+  void Publish(std::string_view channel, std::string_view payload, bool sharded,
+               bool by_all_shards);
   /// Sends what this turn has brought.
   void Flush(const Topology& newest, NodeId self);
 
@@ -49,7 +51,8 @@ class EventRelay final : public RemoteListeners {
   const Receive receive_;
   std::map<NodeId, int64_t> listeners_;  // and until when they count
   std::string events_;                   // of each: whether it is sharded, channel, payload
-  std::string messages_;                 // the same for what Publish got
+  std::string messages_;                 // the same for what only this shard publishes
+  std::string all_messages_;             // the same for all that Publish got
   int64_t announced_us_ = 0;
   uint64_t version_ = 0;  // of the topology, when that was
 };

@@ -86,9 +86,9 @@ class ClusterControl {
   /// The slots that are on their way to another shard, so that nobody may use them now. nullptr:
   /// there are none.
   [[nodiscard]] virtual const SlotSet* held_slots() const { return nullptr; }
-  /// Brings a message to the subscribers at the nodes of other shards.
-  virtual void Publish(std::string_view /*channel*/, std::string_view /*payload*/,
-                       bool /*sharded*/) {}
+  /// Relays a message to the subscribers that replication does not reach: see EventRelay::Publish.
+  virtual void Publish(std::string_view /*channel*/, std::string_view /*payload*/, bool /*sharded*/,
+                       bool /*by_all_shards*/) {}
   /// What is to move to other shards, in the whole cluster.
   struct Moves {
     uint32_t slots = 0;

@@ -63,7 +63,7 @@ Result<void> SUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
 /// Outside transactions and scripts, the sender's node asks all shards to publish.
 void PublishElsewhere(CommandContext& ctx, Args args, bool sharded) {
   ClusterControl* const cluster = ctx.server.cluster;
-  if (ctx.client.in_exec && cluster != nullptr) cluster->Publish(args[1], args[2], sharded);
+  if (cluster != nullptr) cluster->Publish(args[1], args[2], sharded, !ctx.client.in_exec);
 }
 
 /// PUBLISH channel message -> the number of receivers.

@@ -34,6 +34,26 @@ class ClusterClientsTest(ShardsCase):
         self.addCleanup(client.close)
         return client
 
+    def test_a_subscriber_at_a_witness_gets_each_message_once(self):
+        primary, witness = self.form(1)[0], Node()
+        self.addCleanup(self.end, witness)
+        witness.start("--cluster-join", f"{primary.host}:{primary.link_port}",
+                      "--cluster-witness", "yes")
+        wait_for(lambda: len(witness.status()["nodes"]) == 2)
+        listener = self.connect(witness)
+        listener.call("SUBSCRIBE", "news")
+
+        def is_heard():
+            primary.call("PUBLISH", "news", "probe")
+            return listener.call("PING")[0] == b"message"
+        wait_for(is_heard)
+        primary.call("PUBLISH", "news", "first")
+        primary.call("EVAL", "return redis.call('PUBLISH', 'news', 'second')", 0)
+        witness.call("PUBLISH", "news", "third")
+        while listener.read()[-1] != b"first":
+            pass
+        self.assertEqual([listener.read()[-1] for _ in range(2)], [b"second", b"third"])
+
     def test_any_node_calls_itself_a_master_at_port_on_request(self):
         primary, replica, witness = self.form(1)[0], Node(), Node()
         admin_port = servers.free_port()
