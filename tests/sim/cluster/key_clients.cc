@@ -96,14 +96,13 @@ class OwnKeys {
     Register& known = keys_[key];
     known.written_ms = world_.now_ms();
     const std::string value = std::to_string(++known.sent);
+    if (std::exchange(has_waited_, false)) unconfirmed_.clear();
     if (!client_.Use({"SET", known.key, value, "PX", std::to_string(kLifeMs)}).ok()) {
       key = NewKey();  // the write may still come, and must not overtake a later one
       return;
     }
     if (LosesNothing(world_)) known.promised = known.sent;
-    const bool was_told = std::exchange(has_waited_, false);
-    if (std::exchange(connection_, client_.connections()) != connection_ || was_told)
-      unconfirmed_.clear();
+    if (std::exchange(connection_, client_.connections()) != connection_) unconfirmed_.clear();
     unconfirmed_.emplace_back(key, known.sent);
   }
 
