@@ -25,7 +25,7 @@ namespace {
 
 constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for another shard
 constexpr TimeMs kRowsSoonMs = 20;  // what is due later waits for any turn
-constexpr int64_t kLeaveMaxUs = 1'000'000;
+constexpr int64_t kLeaveMaxUs = 1'700'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr int64_t kGiveUpAgainUs = 10'000'000;
 constexpr size_t kFailoverVotersMin = 3;

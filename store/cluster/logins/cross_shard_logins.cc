@@ -12,7 +12,8 @@ namespace {
 
 constexpr size_t kSessionBytesMax = 2'000'000;  // with the rest, it fits into one message
 constexpr int64_t kRememberedUs = 60'000'000;
-constexpr int64_t kWindDownUs = 300'000;  // how long a handover waits for jobs
+constexpr int64_t kWindDownUs = 1'000'000;  // how long a handover waits for jobs
+constexpr int64_t kAbandonedUs = 300'000;   // a handover that stops asking was called off
 
 Result<MintedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -62,7 +63,7 @@ bool CrossShardLogins::WindDown(bool others_are_done) {
 }
 
 void CrossShardLogins::StepWinding() {
-  if (rpc_.NowUs() - winding_->asked_us > kWindDownUs) {  // the role stays here
+  if (rpc_.NowUs() - winding_->asked_us > kAbandonedUs) {  // the role stays here
     rpc_.woken.merge(winding_->waiters);
     return winding_.reset();
   }

@@ -31,7 +31,7 @@ bool IsExcused(const RespValue& reply, const World& world) {
   // Replicas may be catching up, and logins may be under way.
   if (reply.text.find("NOREPLICAS") != std::string::npos || reply.Says("TRYAGAIN")) return true;
   if (reply.kind == Kind::kLost) return true;  // the node may have been stopped
-  if (weather == World::Weather::kCalm) return world.delays_requests && reply.Says("UNCERTAIN");
+  if (weather == World::Weather::kCalm) return false;
   if (reply.Says("UNCERTAIN") || reply.Says("LOADING")) return true;
   return weather == World::Weather::kFaults &&
          (reply.Says("CLUSTERDOWN") || reply.Says("PARTIAL") || reply.Says("MISCONF") ||

@@ -38,7 +38,6 @@ void InterceptRowMessages(World& world, Host& host, const std::shared_ptr<LateRo
 }  // namespace
 
 void DisturbRowMessages(World& world) {
-  world.delays_requests = true;
   const auto late = std::make_shared<LateRowMessages>();
   for (Host* const host : world.Hosts([](Host& /*host*/) { return true; })) {
     host->started = [&world, host, late] { InterceptRowMessages(world, *host, late); };

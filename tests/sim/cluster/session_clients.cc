@@ -133,8 +133,7 @@ class Site {
         client_.Use({"SESSION.ROTATE", visitor.token, "USER", user}, "NOSESSION");
     visitor.user = user;
     if (Rotated(visitor, reply)) return world_.Count("logins of visitors");
-    const bool has_no_excuse = reply.kind == RespValue::Kind::kError && !reply.Says("NOREPLICAS") &&
-                               !(world_.delays_requests && reply.Says("UNCERTAIN"));
+    const bool has_no_excuse = reply.kind == RespValue::Kind::kError && !reply.Says("NOREPLICAS");
     if (world_.weather == World::Weather::kCalm && has_no_excuse)
       world_.Problem("the login of {} fails, though nothing has: {}", user, reply.text);
     in_doubt_.push_back(std::move(visitor));

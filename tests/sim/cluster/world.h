@@ -107,8 +107,6 @@ class World : public SimRun {
   /// Whether clients go on. Afterwards they check all that they were told once more.
   [[nodiscard]] bool is_open() const { return good() && !closes; }
   bool closes = false;
-  /// Whether requests between shards are held up, so that they may outlast a planned failover.
-  bool delays_requests = false;
   Memory memory = Memory::kAmple;
   /// When the last node that has forgotten something was back with the other copies, at the latest.
   int64_t forgot_ms = -10'000;
