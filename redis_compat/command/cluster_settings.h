@@ -39,7 +39,7 @@ using TopologySettings = std::map<std::string, std::string>;
 /// may.
 [[nodiscard]] inline bool IsScattered(const TopologySettings& settings, std::string_view ns) {
   if (settings.empty()) return false;
-  const std::string name = std::string(kScatteredSetting) += ns;
+  const std::string name = NamespaceSetting(kScatteredSetting, ns);
   const auto first = settings.lower_bound(name);
   return first != settings.end() &&
          (ns.empty() ? first->first.starts_with(name) : first->first == name);

@@ -11,6 +11,7 @@
 
 namespace cloakroom {
 
+class Registry;
 class SessionSpace;
 class SharedScripts;
 
@@ -18,11 +19,10 @@ class SharedScripts;
 /// one slot need none, because they share a channel. A footprint may overstate a conflict.
 struct Footprint {
   enum Kind : uint16_t {
-    kTokens = 1 << 0,   // uses a session whose user it does not name
-    kLogins = 1 << 1,   // names all users and tokens that it concerns
-    kLists = 1 << 2,    // lists or revokes sessions
-    kLogouts = 1 << 3,  // SESSION.DESTROY
-    kSessions = kTokens | kLogins | kLists | kLogouts,
+    kTokens = 1 << 0,  // uses a session whose user it does not name
+    kLogins = 1 << 1,  // names all users and tokens that it concerns
+    kLists = 1 << 2,   // lists or revokes sessions
+    kSessions = kTokens | kLogins | kLists,
     kClaims = 1 << 4,   // claims unique values
     kLookups = 1 << 5,  // finds a user by a unique value
     kFriendReads = 1 << 6,
@@ -36,12 +36,16 @@ struct Footprint {
   bool remote = false;
   /// The namespace in which it may store a session outside the user's slot. Empty: any namespace.
   std::optional<std::string_view> scatters{};
+  /// Commands with the same slot never conflict. No value: it has none, or its effects in other
+  /// slots may still be pending when its primary executes the next command.
+  std::optional<uint32_t> slot{};
 
   void AddName(std::string_view name) { names.push_back(HashBytes(name, 0)); }
 };
 
 /// What the routing node knows. Where a pointer is null, footprints assume the worst.
 struct FootprintContext {
+  const Registry& registry;
   const TopologySettings& settings;
   const SessionSpace* sessions = nullptr;  // has the current policies
   const SharedScripts* scripts = nullptr;

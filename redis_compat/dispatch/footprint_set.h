@@ -1,7 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <string_view>
+#include <optional>
 #include <vector>
 
 #include "redis_compat/command/footprint.h"
@@ -11,9 +11,6 @@ namespace cloakroom {
 
 [[nodiscard]] Footprint FootprintOf(const CommandSpec& spec, Args words,
                                     const FootprintContext& context);
-
-/// Whether the text of a script, or one of its arguments, names a SESSION.* command.
-[[nodiscard]] bool NamesSessions(std::string_view text);
 
 /// The footprints of a client's requests in flight.
 class FootprintSet {
@@ -25,6 +22,7 @@ class FootprintSet {
  private:
   uint16_t kinds_ = 0;
   uint16_t conflicts_ = 0;
+  std::optional<uint32_t> slot_;  // that all of them share
   std::vector<uint64_t> names_;
   std::vector<uint64_t> remote_names_;
 };

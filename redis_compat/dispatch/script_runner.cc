@@ -5,7 +5,6 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/dispatch/footprint_set.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
@@ -24,6 +23,15 @@ constexpr size_t kRecordCopies = 2;          // the open record, and the log's
 size_t DataBytes(const Keyspace& keys) {
   constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
   return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
+}
+
+/// Whether the text of a script, or one of its arguments, names a SESSION.* command.
+bool NamesSessions(std::string_view text) {
+  constexpr std::string_view kFamily = "SESSION";
+  for (size_t dot = text.find('.', kFamily.size()); dot != std::string_view::npos;
+       dot = text.find('.', dot + 1))
+    if (EqualsIgnoreCase(text.substr(dot - kFamily.size(), kFamily.size()), kFamily)) return true;
+  return false;
 }
 
 /// A command that may write, in place of a script without flags.
@@ -279,6 +287,10 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                    "CROSSSLOT This command asks several shards, so a script cannot call it"};
     parts_.meter.forecast().NoteInScript(Obstacle::kScriptAsksAll);
   }
+  // A script without keys has not been redirected to the primary.
+  if (caller_->cluster_aware && !caller_->reads_here && parts_.shard.following() &&
+      IsOfNamespaces(spec) && NeedsPrimary(spec))
+    return Error{Code::kInvalid, "Script attempted to access sessions on a replica"};
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
   key_words_.clear();

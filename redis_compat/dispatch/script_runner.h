@@ -80,8 +80,6 @@ class ScriptRunner final : private ScriptHost {
   ///   errors  no slow script is under way, or it has changed something
   [[nodiscard]] Result<void> Kill();
 
-  /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
-  [[nodiscard]] uint64_t Commit(WriteBatch& batch);
   /// Called when EXEC opens its record. Its scripts share one limit for their changes.
   void BeginTransaction() { built_bytes_ = 0; }
   /// Whether `client` is the one that calls the commands of scripts.
@@ -98,6 +96,10 @@ class ScriptRunner final : private ScriptHost {
   void EndCall() { script_ = nullptr; }
 
  private:
+  friend class Executor;
+  /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
+  [[nodiscard]] uint64_t Commit(WriteBatch& batch);
+
   // ScriptHost
   [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, size_t words_bytes,
                                       int protocol, size_t room_bytes, std::string& out) override;

@@ -54,7 +54,7 @@ bool IsScattered(const TopologySettings& settings, const CommandSpec& spec, Args
   if ((spec.flags & kOfUserAnywhere) == 0 || words.size() < 2) return false;
   return IsScattered(settings, words[1]) ||
          ((spec.flags & kOfHistory) != 0 &&
-          settings.contains(std::string(kScatteredHistorySetting) += words[1]));
+          settings.contains(NamespaceSetting(kScatteredHistorySetting, words[1])));
 }
 
 bool SplitsTransactions(const Topology* topology) {

@@ -300,7 +300,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       connection.client.queues_for_primary = false;
       return Verdict::kHere;
     }
-    const Footprint footprint = FootprintOf(spec, words, footprint_context());
+    Footprint footprint = FootprintOf(spec, words, footprint_context());
+    if (has_slot && (spec.flags & kOfRows) == 0) footprint.slot = to.slot;
     if (!is_idle &&
         (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, words)))
       return AwaitReplies(connection);
@@ -342,15 +343,23 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
 Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command* command,
                                           Args words, const KeyRef& first_key) {
   ClientState& client = connection.client;
-  if (client.cluster_aware) {
-    const Verdict verdict = RunHere(connection, command, false);
-    if (verdict != Verdict::kHere) return verdict;
-    if (command != nullptr && AwaitsPrimary(client, *command->spec, words, first_key))
-      return Verdict::kPaused;
-  }
-  if (!router_.has_many() || command == nullptr || HasBegun(client, *command))
-    return Verdict::kHere;
+  if (const Verdict verdict = RunHere(connection, command, false); verdict != Verdict::kHere)
+    return verdict;
+  if (client.cluster_aware && command != nullptr &&
+      AwaitsPrimary(client, *command->spec, words, first_key))
+    return Verdict::kPaused;
+  if (command == nullptr || HasBegun(client, *command)) return Verdict::kHere;
   const CommandSpec& spec = *command->spec;
+  if (!router_.has_many()) {
+    // Commands without a key were not redirected when they were queued.
+    const auto uses_sessions = [](const MultiQueue::Queued& each) {
+      return IsOfNamespaces(*each.command->spec) && NeedsPrimary(*each.command->spec);
+    };
+    const bool is_stale = !is_here() && client.cluster_aware && !client.reads_here &&
+                          (spec.flags & kRunsQueue) != 0 && !client.multi_broken &&
+                          std::ranges::any_of(client.queue.commands(), uses_sessions);
+    return is_stale ? Misroute(MovedTo(client, 0, *control_.cluster).message) : Verdict::kHere;
+  }
   if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
     const TransactionPlan plan = PlanOf(connection);
     std::string error = plan.BoundError();
@@ -362,9 +371,10 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     // A node that asks all shards first asks each for the owners. A suspended command runs twice.
     if (client.last_command != command->full_name)
       client.is_gathered = client.last_command == "cluster|owners";
-    // The two nodes may disagree on whether the namespace is scattered.
+    // The two nodes may disagree on whether the namespace is scattered. The one that believes so
+    // asks all shards.
     if (to.kind == Kind::kAll && !client.is_gathered)
-      return Misroute(std::string(Gathering::kAskAll));
+      return TakeOfMany(connection, *command, words, to, {});
     if (client.is_gathered && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
       to.kind = Kind::kAll;
   }
@@ -393,7 +403,8 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
 
 FootprintContext Forwarding::footprint_context() const {
   const bool has_policies = is_here() && router_.HasSlots(router_.own());
-  return {router_.settings(), has_policies ? &dispatcher_.shard().keys().sessions() : nullptr,
+  return {dispatcher_.registry(), router_.settings(),
+          has_policies ? &dispatcher_.shard().keys().sessions() : nullptr,
           control_.cluster->scripts()};
 }
 
@@ -434,7 +445,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   route.NoteRequest(plan.footprint());
   const bool silent = Count(client, command);
   if (way == Way::kSplit)
-    routes_.gatherer().AskByShards(route, client, settings_.databases, silent);
+    routes_.gatherer().AskByShards(route, client, settings_.databases, footprint_context(), silent);
   else
     route.To(shard).ForwardQueue(
         {.db = plan.db(), .silent = silent, .repeatable = plan.repeatable(), .slot = plan.slot()});

@@ -169,11 +169,11 @@ bool Gatherer::SeemsDead(ShardId shard) const {
 }
 
 void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
-                           bool silent) {
+                           const FootprintContext& context, bool silent) {
   DCHECK(route.order().idle());
   ShareScripts(control_.cluster->scripts(), client.queue);
-  route.order().SetSplit(
-      std::make_unique<SplitTransaction>(std::move(client.queue), client.db, databases, router_));
+  route.order().SetSplit(std::make_unique<SplitTransaction>(std::move(client.queue), client.db,
+                                                            databases, router_, context));
   const bool is_sent = SendRound(route, silent);
   CHECK(is_sent);
 }

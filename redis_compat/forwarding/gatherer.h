@@ -32,7 +32,8 @@ class Gatherer {
   void AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
               TimeMs delay_ms = 0);
   /// Takes the client's queue, and sends each shard its part.
-  void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases, bool silent);
+  void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
+                   const FootprintContext& context, bool silent);
   /// See ChannelContext::conclude.
   [[nodiscard]] std::optional<std::string> Conclude(ClientRoute& route, const Gathering& last);
 

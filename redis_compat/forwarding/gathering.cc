@@ -76,10 +76,13 @@ bool Gathering::agrees() const {
 
 bool Gathering::needs_another() const {
   constexpr int kPolicyAttempts = 5;  // another client may be changing the policy just now
-  const auto is_refused = [](const Part& part) {  // its channel was lost after the owners
-    return part.reply.find(kAskAll) == 1 && part.reply.front() == '-';
+  // On a new channel, a primary cannot tell a part from a whole command. It then lists the sessions
+  // of all shards, or answers TRYAGAIN if it has an older version.
+  const auto is_mistaken = [this](const Part* part) {
+    return part->restarted && (Fails(part) ? part->reply.starts_with("-TRYAGAIN")
+                                           : merge_ == ReplyMerge::kNewestSessions);
   };
-  return !agrees() || std::ranges::any_of(parts_, is_refused) ||
+  return !agrees() || std::ranges::any_of(Answers(), is_mistaken) ||
          (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
 }
 

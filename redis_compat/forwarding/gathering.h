@@ -15,11 +15,6 @@ namespace cloakroom {
 /// Collects the replies that shards give to one command, and makes one reply of them.
 class Gathering {
  public:
-  /// The error of a shard that must not answer a command alone.
-  static constexpr std::string_view kAskAll =
-      "TRYAGAIN Other shards have just got sessions of this namespace: the command was not "
-      "executed";
-
   /// `draw` is a random number, for commands that answer something random.
   ///   silent  the client gets no reply
   Gathering(ReplyMerge merge, uint64_t draw, bool silent)
@@ -67,7 +62,10 @@ class Gathering {
   /// or because the part of a transaction must be divided anew.
   void Drop(size_t part);
   /// Called when a part will be answered anew.
-  void Forget(size_t part) { parts_[part].reply.clear(); }
+  void Forget(size_t part) {
+    parts_[part].reply.clear();
+    parts_[part].restarted = true;
+  }
   [[nodiscard]] bool done() const { return ended_ == parts_.size(); }
   /// The reply to a part that has ended. No value: it was dropped.
   [[nodiscard]] std::optional<std::string_view> ReplyOf(size_t part) const {
@@ -87,6 +85,7 @@ class Gathering {
     std::string reply;
     enum Role : uint8_t { kAnswer, kOwners, kTransits, kIgnored } role = kAnswer;
     bool dropped = false;
+    bool restarted = false;
   };
   [[nodiscard]] size_t ExpectAs(Part::Role role);
   [[nodiscard]] static bool Fails(const Part* part) { return part->reply.front() == '-'; }

@@ -72,7 +72,7 @@ StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
 }
 
 void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const {
-  if (shard != led_shard_) return;
+  if (shard != led_shard_ || client.is_forwarded) return;
   write.loss = std::max(write.loss, client.LossNow());
   client.loss = WriteLoss::kNone;
   if (client.written != 0 && write.loss != WriteLoss::kTold &&

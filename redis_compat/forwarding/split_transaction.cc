@@ -32,10 +32,22 @@ std::string Discarded(std::string_view line) {
   return fmt::format("-EXECABORT Transaction discarded because of: {}\r\n", line);
 }
 
+/// A queued command cannot move or evict sessions of other shards. It can only end one by an old
+/// id, or scatter a namespace, which matters to lists and caps.
+Footprint QueuedFootprint(const CommandSpec& spec, Args words, const FootprintContext& context) {
+  const Footprint alone = FootprintOf(spec, words, context);
+  Footprint queued{.kinds = alone.kinds};
+  if (alone.scatters) queued.conflicts = Footprint::kLists;
+  if (alone.conflicts == Footprint::kSessions) queued.conflicts = alone.conflicts;
+  for (size_t i = 2; alone.kinds == Footprint::kLogins && i < words.size(); ++i)
+    if (words.Is(i, "MAX")) queued.kinds |= Footprint::kLists;
+  return queued;
+}
+
 }  // namespace
 
 SplitTransaction::SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases,
-                                   const SlotRouter& router)
+                                   const SlotRouter& router, const FootprintContext& context)
     : queue_(std::move(queue)), router_(router), first_db_(db), last_db_(db) {
   queue_.ForEach([&](const Command& command, Args words) {
     const CommandSpec& spec = *command.spec;
@@ -47,7 +59,9 @@ SplitTransaction::SplitTransaction(MultiQueue queue, uint32_t db, uint32_t datab
     pending_.push_back({.step = steps_.size(),
                         .words = {words.words().begin(), words.words().end()},
                         .slots = slots.slots()});
-    steps_.push_back({.db = last_db_, .selects = selected.has_value()});
+    steps_.push_back({.db = last_db_,
+                      .selects = selected.has_value(),
+                      .footprint = QueuedFootprint(spec, words, context)});
   });
 }
 
@@ -72,14 +86,22 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   // This node has heard of the second shard only now.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
     failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction));
-  if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
+  if (pending_.empty() || (!failure_.empty() && (!has_effect || any_cut_))) return {};
   Divide();
   round_ = Group();
   const auto keep_only = [this](const auto& is_due) {
     if (std::ranges::any_of(round_, is_due)) std::erase_if(round_, std::not_fn(is_due));
   };
-  if (!has_effect && round_.size() > 1)
-    keep_only([&](const Sent& sent) { return seems_dead(sent.shard); });
+  const auto is_dead = [&](const Sent& sent) { return seems_dead(sent.shard); };
+  if (!has_effect && !has_probed_ && round_.size() > 1 && std::ranges::any_of(round_, is_dead)) {
+    keep_only(is_dead);
+    for (Sent& sent : round_) {
+      if (!sent.blocked_at) continue;
+      sent = {.shard = sent.shard};  // an empty transaction shows whether the shard is alive
+      has_probed_ = true;
+    }
+  }
+  DeferBlocked();
   keep_only([](const Sent& sent) { return !sent.publishes; });
   std::vector<Part> parts;
   parts.reserve(round_.size());
@@ -115,16 +137,47 @@ std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
   CHECK(last != pending_.rend());  // a piece without a key is answered with one that has keys
   std::vector<Sent> parts;
   std::map<ShardId, size_t> places;
-  for (size_t at = 0; at < pending_.size(); ++at) {
+  const auto shard_of = [&](const Piece& piece) {
+    return OwnerOf((piece.slots.empty() ? *last : piece).slots.front());
+  };
+  std::map<ShardId, FootprintSet> earlier;  // the pieces of earlier commands
+  for (size_t at = 0, added = 0; at < pending_.size(); ++at) {
     const Piece& piece = pending_[at];
-    const ShardId shard = OwnerOf((piece.slots.empty() ? *last : piece).slots.front());
+    for (; pending_[added].step != piece.step; ++added)
+      earlier[shard_of(pending_[added])].Add(steps_[pending_[added].step].footprint);
+    const ShardId shard = shard_of(piece);
     const auto [place, is_new] = places.try_emplace(shard, parts.size());
     if (is_new) parts.push_back({.shard = shard});
     Sent& sent = parts[place->second];
     sent.pieces.push_back(at);
     if ((SpecOf(piece).flags & kPubsub) != 0) sent.publishes = true;
+    const auto blocks = [&](const auto& other) {
+      return other.first != shard && other.second.ConflictsWith(steps_[piece.step].footprint);
+    };
+    if (!sent.blocked_at && std::ranges::any_of(earlier, blocks)) sent.blocked_at = at;
   }
   return parts;
+}
+
+/// Removes from the round what must wait for another part.
+void SplitTransaction::DeferBlocked() {
+  const auto is_blocked = [](const Sent& sent) { return sent.blocked_at.has_value(); };
+  if (std::ranges::none_of(round_, is_blocked)) return;
+  if (std::ranges::all_of(round_, is_blocked)) {
+    // Nothing blocks the first session command, so its part makes progress.
+    size_t first = 0;
+    while (steps_[pending_[first].step].footprint.kinds == 0) ++first;
+    Sent& cut = *std::ranges::find_if(round_, [first](const Sent& sent) {
+      return std::ranges::binary_search(sent.pieces, first);
+    });
+    std::erase_if(cut.pieces, [&cut](size_t at) { return at >= cut.blocked_at; });
+    cut.blocked_at.reset();
+    any_cut_ = true;
+  }
+  std::erase_if(round_, is_blocked);
+  for (Sent& sent : round_)
+    std::erase_if(sent.pieces,
+                  [this](size_t at) { return (SpecOf(pending_[at]).flags & kPubsub) != 0; });
 }
 
 /// Writes a part, and notes where the reply to each of its pieces will be.
@@ -165,7 +218,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
   for (const size_t at : sent.pieces) pending_[at].is_answered = true;
   const std::string_view refusal = SkipQueued(reply);
   const std::vector<std::string_view> elements = EncodedElements(reply);
-  if (elements.size() != sent.commands) {
+  if (elements.size() != sent.commands || reply.starts_with('-')) {
     if (!reply.starts_with('-'))
       reply = "-UNCERTAIN The reply of a primary is no transaction's\r\n";
     // The client must hear of a part that may have been executed, rather than of one that was not.
@@ -178,7 +231,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
     any_uncertain_ = any_uncertain_ || is_uncertain;
     return;
   }
-  any_executed_ = true;
+  any_executed_ = any_executed_ || !sent.pieces.empty();
   for (const size_t at : sent.pieces) {
     const Piece& piece = pending_[at];
     Step& step = steps_[piece.step];

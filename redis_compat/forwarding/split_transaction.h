@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/multi_queue.h"
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/slot_router.h"
@@ -20,6 +21,8 @@ namespace cloakroom {
 ///
 /// The parts go out in rounds. Mostly there is one, and it costs O(the queue). There are more if
 /// - a shard seems to be dead: its part goes first, so that nothing is executed if it stays so;
+/// - a session command can observe one of another part: the parts go in the order of the two. If
+///   all parts wait for each other, one is cut into two transactions;
 /// - a part publishes: it goes last, so that whoever gets the message finds all writes;
 /// - a slot has moved before its part was executed: that part is divided anew.
 ///
@@ -35,7 +38,8 @@ class SplitTransaction {
   };
 
   /// `db` is the client's database. Precondition: QueueSlots finds a slot, and no misfit.
-  SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases, const SlotRouter& router);
+  SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases, const SlotRouter& router,
+                   const FootprintContext& context);
 
   /// The parts to send now, by the present owners of the slots. Empty: the transaction has ended.
   [[nodiscard]] std::vector<Part> NextRound(FunctionRef<bool(ShardId)> seems_dead);
@@ -57,6 +61,7 @@ class SplitTransaction {
   struct Step {
     uint32_t db = 0;  // in which it runs, or that it selects
     bool selects = false;
+    Footprint footprint{};
     std::string reply{};
     std::unique_ptr<Gathering> pieces{};  // nullptr: it is not divided
   };
@@ -73,6 +78,8 @@ class SplitTransaction {
     ShardId shard = kNoShard;
     std::vector<size_t> pieces{};  // places in pending_
     bool publishes = false;
+    std::optional<size_t>
+        blocked_at{};  // the first place in pending_ that must wait for another part
     uint32_t commands = 0;
   };
 
@@ -83,6 +90,7 @@ class SplitTransaction {
   [[nodiscard]] bool IsAllIn(const Piece& piece, ShardId shard) const;
   void Divide();
   [[nodiscard]] std::vector<Sent> Group() const;
+  void DeferBlocked();
   [[nodiscard]] Part Encode(Sent& sent);
   void Take(const Sent& sent, std::string_view reply);
 
@@ -99,6 +107,8 @@ class SplitTransaction {
   ShardId failed_shard_ = kNoShard;
   bool any_executed_ = false;
   bool any_uncertain_ = false;
+  bool any_cut_ = false;
+  bool has_probed_ = false;  // the shards that seemed dead were asked
 };
 
 }  // namespace cloakroom

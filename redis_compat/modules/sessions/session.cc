@@ -47,7 +47,7 @@ constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags,
                                std::string_view summary, std::string_view syntax, Handler handler) {
   CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler);
   row.token_key = KeyOfToken;
-  return row.With(FixedFootprint<Footprint::kTokens>);
+  return row.With(SessionReadFootprint);
 }
 
 bool FindDestroyed(Args args, std::vector<size_t>& keys) {
@@ -62,7 +62,8 @@ constexpr CommandSpec DestroyRow() {
                              kTokens, "Logs out: ends the sessions of these tokens",
                              "token [token ...] [NS ns]", SessionDestroy);
   row.find_keys = FindDestroyed;
-  return row.With(SessionDestroyFootprint);
+  // An old id ends its session in whichever slot ROTATE TO has taken it.
+  return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
 }
 
 /// For the commands that concern all sessions of a namespace. No login needs them.
@@ -109,9 +110,11 @@ constexpr CommandSpec kSession[] = {
         "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] [NS ns]",
-        SessionSet),
+        SessionSet)
+        .With(SessionSetFootprint),
     TokenRow("session.incr", -4, kGrow, kFirstKey, "Adds to an integer field of a session",
-             "token field increment [NS ns]", SessionIncr),
+             "token field increment [NS ns]", SessionIncr)
+        .With(SessionIncrFootprint),
     TokenRow("session.touch", -2, kShrink, kFirstKey,
              "Keeps a session alive, and returns the milliseconds that are left",
              "token [IDLE seconds] [NS ns]", SessionTouch),

@@ -1,6 +1,7 @@
 // The footprints of the session commands whose effects can reach beyond their own slot.
 
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "store/cluster/logins/scattered_namespaces.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -19,6 +20,24 @@ Footprint LoginFootprint(std::string_view user, bool any_token) {
   return footprint;
 }
 
+/// A command that uses a token of `ns`, or of any namespace if that is empty. An old token may end
+/// its session in another slot. Lists reach the slot of any token if the namespace is scattered,
+/// which this node may not know yet.
+Footprint TokenFootprint(const FootprintContext& context, std::string_view ns) {
+  return {.kinds = Footprint::kTokens,
+          .conflicts =
+              MayRevokeOnReuse(context.settings, ns) ? Footprint::kSessions : Footprint::kLists};
+}
+
+/// As TokenFootprint, for the namespace of the option NS. It parses only if that can matter.
+Footprint ParseTokenFootprint(Args args, size_t options_at, uint64_t taken,
+                              const FootprintContext& context) {
+  const Footprint of_any = TokenFootprint(context, "");
+  if (of_any.conflicts != Footprint::kSessions) return of_any;
+  const Result<SessionOptions> options = ParseSessionOptions(args, options_at, taken);
+  return options ? TokenFootprint(context, options->ns) : of_any;
+}
+
 }  // namespace
 
 Footprint SessionCreateFootprint(Args args, const FootprintContext& context) {
@@ -35,23 +54,24 @@ Footprint SessionPutFootprint(Args args, const FootprintContext& context) {
   const bool is_scattered = is_stray || (!user.empty() && IsScattered(context.settings, ns));
   Footprint footprint = LoginFootprint(user, is_scattered && MayHaveCap(context, ns));
   footprint.AddName(args[2]);
+  footprint.conflicts |= TokenFootprint(context, ns).conflicts;
   if (is_stray) {
-    footprint.conflicts |= Footprint::kLists;
     footprint.remote = true;
     footprint.scatters = ns;
   }
   return footprint;
 }
 
-Footprint SessionRotateFootprint(Args args, const FootprintContext& /*context*/) {
+Footprint SessionRotateFootprint(Args args, const FootprintContext& context) {
   const Result<SessionOptions> options = ParseSessionOptions(args, 2, kRotateOptions);
   if (!options) return {};
   if (!options->has(kOptUser)) {
     const bool moves = options->has(kOptTo) && SlotOf(options->token) != SlotOf(args[1]);
-    if (!moves && !options->has(kOptMax)) return {.kinds = Footprint::kTokens};
+    if (!moves && !options->has(kOptMax)) return TokenFootprint(context, options->ns);
     return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
   }
   Footprint footprint = LoginFootprint(options->user, true);
+  footprint.conflicts |= TokenFootprint(context, options->ns).conflicts;
   footprint.AddName(args[1]);
   if (options->has(kOptTo)) {
     footprint.AddName(options->token);
@@ -60,14 +80,16 @@ Footprint SessionRotateFootprint(Args args, const FootprintContext& /*context*/)
   return footprint;
 }
 
-// An old id ends its session wherever ROTATE TO has taken it. Two logouts commute, except for which
-// of them counts such a session. So those of server-made tokens may overlap.
-Footprint SessionDestroyFootprint(Args args, const FootprintContext& context) {
-  Footprint footprint{.kinds = Footprint::kLogouts, .conflicts = Footprint::kSessions};
-  if (DestroyedEnd(args) == 2 && args[1].size() == kTokenChars &&
-      !IsScattered(context.settings, ""))
-    footprint.conflicts ^= Footprint::kLogouts;
-  return footprint;
+Footprint SessionReadFootprint(Args args, const FootprintContext& context) {
+  return ParseTokenFootprint(args, 2, ~kOptFields, context);
+}
+
+Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
+  return ParseTokenFootprint(args, 2, ~kOptNames, context);
+}
+
+Footprint SessionIncrFootprint(Args args, const FootprintContext& context) {
+  return ParseTokenFootprint(args, 4, kOptNs, context);
 }
 
 }  // namespace cloakroom

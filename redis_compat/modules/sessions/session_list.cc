@@ -11,6 +11,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
@@ -105,7 +106,7 @@ Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns) {
   const SessionSpace& space = ctx.keys.sessions();
   const bool exists = space.FindNamespace(ns) != nullptr ||
                       (!space.OwnsAll() && ctx.server.cluster->topology()->settings.contains(
-                                               std::string(kScatteredSetting) += ns));
+                                               NamespaceSetting(kScatteredSetting, ns)));
   if ((exists || space.NamespaceCount() < kNamespacesMax) && !InjectBug(Bug::kDeleteNeedsMemory))
     return {};
   return Fail(Code::kNoMemory, "");
@@ -253,6 +254,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
           "ack can only be 'server' or 'replicas N' while appendonly is no: there is no log "
           "to wait for");
     Add(ctx.batch, SessionPolicyOp{args[1], policy});
+    if (policy.on_reuse == OnReuse::kRevoke) HoldUntilReuseIsAnnounced(ctx, args[1]);
   }
   const std::vector<PolicyItem> items = ListPolicy(policy);
   reply.Map(items.size());

@@ -45,6 +45,8 @@ Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
 Footprint SessionCreateFootprint(Args args, const FootprintContext& context);
 Footprint SessionPutFootprint(Args args, const FootprintContext& context);
 Footprint SessionRotateFootprint(Args args, const FootprintContext& context);
-Footprint SessionDestroyFootprint(Args args, const FootprintContext& context);
+Footprint SessionReadFootprint(Args args, const FootprintContext& context);
+Footprint SessionSetFootprint(Args args, const FootprintContext& context);
+Footprint SessionIncrFootprint(Args args, const FootprintContext& context);
 
 }  // namespace cloakroom

@@ -15,12 +15,14 @@
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
+#include "store/cluster/logins/scattered_namespaces.h"
+#include "store/cluster/topology/features.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
 
-/// Holds the reply to a command of a transaction or script: see Delivery::poll.
+/// Holds the reply to a command that has been executed: see Delivery::poll.
 void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
   ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
   ctx.ends_login = ctx.is_polled = true;
@@ -31,6 +33,22 @@ bool IsLive(const SessionSpace::Found& found) {
 }
 
 }  // namespace
+
+void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
+  const ClusterControl* const cluster = ctx.server.cluster;
+  if (cluster == nullptr || ctx.client.in_multi || ctx.keys.sessions().OwnsAll() ||
+      !AllSupport(*cluster->topology(), Feature::kSessionTransits))
+    return;
+  const TimeMs until_ms = ctx.shard.steady() + ScatteredNamespaces::kSpreadUs / 1000;
+  HoldReply(ctx,
+            [cluster, &shard = ctx.shard, until_ms,
+             name = std::string(ns)]() -> std::optional<std::string> {
+              if (shard.steady() >= until_ms || cluster->topology() == nullptr ||
+                  MayRevokeOnReuse(cluster->topology()->settings, name))
+                return "";
+              return std::nullopt;
+            });
+}
 
 OtherShards::OtherShards(CommandContext& ctx, const SessionOptions& options)
     : ctx_(ctx),

@@ -16,6 +16,10 @@ namespace cloakroom {
 class ClusterControl;
 class CrossShardLogins;
 
+/// Holds the reply until this node's topology says that `ns` revokes on reuse, because pipelines
+/// are ordered by that. The wait is limited, since the shard that announces it may be down.
+void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
+
 /// The part that other shards of a cluster have in a command that gives a user a session. It lives
 /// for one run of the handler. Without other shards it agrees to everything.
 ///

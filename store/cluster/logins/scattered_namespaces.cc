@@ -4,13 +4,19 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 #include <vector>
 
+#include "store/base/hash.h"
 #include "store/cluster/topology/features.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
+
+// The value has a '0' or '1' for each bucket of namespaces. The setting is absent if all are '0'.
+constexpr const char* kReuseSetting = "reuse-revokes";
+constexpr size_t kReuseBuckets = 128;
 
 // The value of a setting is "yes", or the OwnersNumber and the shards without strays: "815:[0][2]".
 
@@ -43,9 +49,40 @@ bool Release(Topology& next, const std::string& name, ShardId self) {
 
 }  // namespace
 
+bool MayRevokeOnReuse(const std::map<std::string, std::string>& settings, std::string_view ns) {
+  const auto found = settings.find(kReuseSetting);
+  if (found == settings.end()) return false;
+  const std::string& buckets = found->second;
+  return ns.empty() || buckets.size() != kReuseBuckets ||
+         buckets[SlotOf(ns) % kReuseBuckets] == '1';
+}
+
+/// Updates the setting of MayRevokeOnReuse. All shards have the policies, so only one does it.
+bool ScatteredNamespaces::ChangeReuse(Topology& next, ShardId self) {
+  constexpr int64_t kPauseUsPerNamespace = 5;
+  const SessionSpace& sessions = shard_.keys().sessions();
+  const TopologyShard* const owner = next.OwnerOf(0);
+  if (owner == nullptr || owner->id != self || clock_.MonotonicUs() < next_reuse_check_us_ ||
+      !AllSupport(next, Feature::kSessionTransits))
+    return false;
+  std::string buckets(kReuseBuckets,
+                      sessions.PolicyOf(nullptr).on_reuse == OnReuse::kRevoke ? '1' : '0');
+  sessions.namespaces().ForEach([&buckets](const Namespace& ns) {
+    if (ns.policy && ns.policy->on_reuse == OnReuse::kRevoke)
+      buckets[SlotOf(ns.name) % kReuseBuckets] = '1';
+  });
+  const bool changes = buckets.find('1') == std::string::npos
+                           ? next.settings.erase(kReuseSetting) != 0
+                           : std::exchange(next.settings[kReuseSetting], buckets) != buckets;
+  if (!changes)
+    next_reuse_check_us_ = clock_.MonotonicUs() +
+                           kPauseUsPerNamespace * static_cast<int64_t>(sessions.NamespaceCount());
+  return changes;
+}
+
 bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, std::string_view ns,
                                 FunctionRef<bool(uint64_t version)> all_know) {
-  const std::string name = std::string(kScatteredSetting) += ns;
+  const std::string name = NamespaceSetting(kScatteredSetting, ns);
   const int64_t now_us = clock_.MonotonicUs();
   wanted_us_[name] = now_us;
   const auto setting = newest.settings.find(name);
@@ -70,10 +107,10 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   std::set<std::string> needed;
   for (const auto& [name, since_us] : wanted_us_) needed.insert(name);
   for (const std::string& ns : sessions.namespaces().with_strays())
-    needed.insert(std::string(kScatteredSetting) + ns);
+    needed.insert(NamespaceSetting(kScatteredSetting, ns));
   for (const auto& [ns, records] : sessions.history().strays())
-    needed.insert(std::string(kScatteredHistorySetting) + ns);
-  bool changes = false;
+    needed.insert(NamespaceSetting(kScatteredHistorySetting, ns));
+  bool changes = ChangeReuse(next, self);
   // A later version voids the proposal, even one that changes nothing.
   for (const std::string& name : needed)
     if (Keep(next, name, self) || proposed_.contains(name)) changes = true;

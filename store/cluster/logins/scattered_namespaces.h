@@ -13,6 +13,11 @@
 
 namespace cloakroom {
 
+/// Whether the settings of a topology say that `ns` may have the policy `on-reuse revoke`. Empty:
+/// whether any namespace may. Nodes that have no policies route by this.
+[[nodiscard]] bool MayRevokeOnReuse(const std::map<std::string, std::string>& settings,
+                                    std::string_view ns);
+
 /// Keeps the settings of the topology that name scattered namespaces, for the primary of one shard.
 /// README.md has the rules.
 class ScatteredNamespaces {
@@ -40,8 +45,11 @@ class ScatteredNamespaces {
     int64_t us;
   };
 
+  [[nodiscard]] bool ChangeReuse(Topology& next, ShardId self);
+
   Clock& clock_;
   const Shard& shard_;
+  int64_t next_reuse_check_us_ = 0;
   // All by the name of the setting.
   std::map<std::string, Since> standing_;     // when Admit first found it without this shard's mark
   std::map<std::string, int64_t> wanted_us_;  // when Admit was called last

@@ -10,8 +10,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSettingNameMax = 128;
-
 template <typename Range, typename Id>
 bool Ascends(const Range& range, Id id) {
   return std::adjacent_find(range.begin(), range.end(), [&id](const auto& a, const auto& b) {

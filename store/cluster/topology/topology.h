@@ -153,6 +153,14 @@ struct Topology {
 
 inline constexpr size_t kVotersMax = 7;
 
+inline constexpr size_t kSettingNameMax = 128;
+
+/// The name of the setting of the topology that flags a namespace. A long name is truncated, so
+/// namespaces may share a setting.
+[[nodiscard]] inline std::string NamespaceSetting(std::string_view prefix, std::string_view ns) {
+  return std::string(prefix) += ns.substr(0, kSettingNameMax - prefix.size());
+}
+
 /// With the name of a namespace behind it, a setting that says that it has sessions in other slots
 /// than those of their users. See ScatteredNamespaces.
 inline constexpr std::string_view kScatteredSetting = "scattered:";

@@ -20,7 +20,7 @@ class FootprintTest : public testing::Test {
     std::istringstream in(line);
     const std::vector<std::string> owned(std::istream_iterator<std::string>(in), {});
     const std::vector<std::string_view> words(owned.begin(), owned.end());
-    return FootprintOf(*registry.Resolve(Args(words))->spec, Args(words), {settings});
+    return FootprintOf(*registry.Resolve(Args(words))->spec, Args(words), {registry, settings});
   }
   bool Conflict(const std::string& a, const std::string& b) const {
     FootprintSet after_a;
@@ -45,6 +45,46 @@ TEST_F(FootprintTest, SessionCommandsThatCanObserveEachOtherConflict) {
   EXPECT_TRUE(Conflict("SESSION.DESTROY a", "SESSION.GET b"));
   EXPECT_TRUE(Conflict("SESSION.DESTROY a", "SESSION.DESTROY b"));
   EXPECT_TRUE(Conflict("EVAL redis.call(ARGV[1]) 1 a session.put", "SESSION.LIST web ana"));
+}
+
+TEST_F(FootprintTest, AScriptMayUseSessionsUnlessItsCallsNameOtherCommands) {
+  const auto may_use = [this](std::string_view text) {
+    const std::string_view words[] = {"EVAL", text, "1", "session.1"};
+    return FootprintOf(*registry.Resolve(Args(words))->spec, Args(words), {registry, settings})
+               .kinds != 0;
+  };
+  for (const char* text :
+       {"redis.call('session.get')", "server.pcall('SESS' .. 'ION.GET')", "redis.call(ARGV[1])",
+        "redis.call('SESSION\\46GET')", "local r = redis", "local c = redis.call",
+        "redis['call'](c)", "_G[r].call(c)", "loadstring(ARGV[1])()", "load(f)()",
+        "--[[ ]] redis.call(c)", "s = '--' redis.call(c)", "--\nredis.call(c)", "redis . call(c)",
+        "redis.call("})
+    EXPECT_TRUE(may_use(text)) << text;
+  for (const char* text : {"", "redis.call('GET', 'session.1')", "server.pcall (\n\"time\" )",
+                           "-- ask redis\nreturn redis.error_reply(payload)"})
+    EXPECT_FALSE(may_use(text)) << text;
+  EXPECT_TRUE(Conflict("EVALSHA unknown 0", "SESSION.GET a"));
+}
+
+TEST_F(FootprintTest, CommandsOfOneSlotOverlap) {
+  Footprint logout = Of("SESSION.DESTROY a");
+  FootprintSet set;
+  for (const uint32_t slot : {1U, 1U, 2U}) {
+    logout.slot = slot;
+    set.Add(logout);
+    EXPECT_EQ(set.ConflictsWith(logout), slot == 2);
+  }
+}
+
+TEST_F(FootprintTest, TokensConflictOnlyWhereReuseRevokes) {
+  EXPECT_FALSE(Conflict("SESSION.GET a", "SESSION.GET b"));
+  (settings["reuse-revokes"] = std::string(128, '0'))[SlotOf("bank") % 128] = '1';
+  for (const std::string use :
+       {"GET a FIELDS 2 NS web", "SET a FIELDS 1 NS web", "INCR a n 1", "TOUCH a", "ROTATE a"}) {
+    EXPECT_TRUE(Conflict("SESSION." + use, "SESSION.GET b NS web")) << use;
+    EXPECT_TRUE(Conflict("SESSION." + use + " NS bank", "SESSION.GET b NS bank")) << use;
+    EXPECT_FALSE(Conflict("SESSION." + use + " NS web", "SESSION.GET b NS web")) << use;
+  }
 }
 
 TEST_F(FootprintTest, ACapReachesOtherSlotsOnlyInAScatteredNamespace) {

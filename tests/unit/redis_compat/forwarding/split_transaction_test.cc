@@ -52,10 +52,11 @@ class SplitTransactionTest : public testing::Test {
   }
   void Begin(const std::vector<std::vector<std::string_view>>& commands) {
     Queue(commands);
-    split = std::make_unique<SplitTransaction>(client.queue, 0, 16, router);
+    split = std::make_unique<SplitTransaction>(client.queue, 0, 16, router,
+                                               FootprintContext{registry, router.settings()});
   }
   TransactionPlan::Decision Decide(ShardId watching = kNoShard) const {
-    return TransactionPlan(client, router, {router.settings()}, 16,
+    return TransactionPlan(client, router, {registry, router.settings()}, 16,
                            [](const CommandSpec&) { return false; })
         .Decide(watching, false);
   }
@@ -135,6 +136,33 @@ TEST_F(SplitTransactionTest, NothingIsExecutedWhileAShardIsKnownToBeDead) {
   Answer({"-CLUSTERDOWN no primary\r\n"});
   EXPECT_THAT(Round(0), IsEmpty());
   EXPECT_EQ(split->Reply(), "-CLUSTERDOWN no primary\r\n");
+}
+
+TEST_F(SplitTransactionTest, PartsFollowTheOrderOfTheirSessionCommands) {
+  Begin({{"INCR", "b"},
+         {"SESSION.DESTROY", "a"},
+         {"SESSION.GET", "b"},
+         {"INCR", "a"},
+         {"PUBLISH", "news", "x"}});
+  EXPECT_THAT(Round(0), ElementsAre("0")) << "a shard that seems dead is still asked first";
+  Answer({"*0\r\n"});
+  EXPECT_THAT(Round(0), ElementsAre("1; SESSION.DESTROY a; INCR a"));
+  Answer({"*2\r\n:1\r\n:1\r\n"});
+  EXPECT_THAT(Round(), ElementsAre("0; INCR b; SESSION.GET b; PUBLISH news x"));
+}
+
+TEST_F(SplitTransactionTest, APartIsCutOnlyIfPartsWaitForEachOther) {
+  Begin({{"SESSION.GET", "b"}, {"SESSION.PUT", "web", "a", "ana"}, {"SESSION.GET", "b"}});
+  EXPECT_EQ(Round().size(), 2U);
+  Begin({{"SESSION.DESTROY", "a", "b"}});
+  EXPECT_EQ(Round().size(), 2U);
+  Begin({{"SESSION.GET", "b"}, {"SESSION.DESTROY", "a"}, {"SESSION.GET", "b"}});
+  EXPECT_THAT(Round(), ElementsAre("0; SESSION.GET b"));
+  Answer({"*1\r\n_\r\n"});
+  EXPECT_THAT(Round(), ElementsAre("1; SESSION.DESTROY a"));
+  Answer({"-CLUSTERDOWN no primary\r\n"});
+  EXPECT_THAT(Round(), IsEmpty());
+  EXPECT_THAT(split->Reply(), StartsWith("-PARTIAL"));
 }
 
 TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
