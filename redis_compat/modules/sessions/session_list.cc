@@ -172,6 +172,11 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
                                       : space.ScanOwnRun(next, ctx.now, take);
     } while (next != 0 && next != before && --places > 0 && found.size() < options.count);
   }
+  const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
+  std::erase_if(found, [&](const Listed& each) {
+    return HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
+  });
+  if (ctx.suspended()) return {};
   reply.Array(2);
   reply.BulkInteger(static_cast<int64_t>(next));
   reply.Array(found.size());

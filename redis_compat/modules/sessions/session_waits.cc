@@ -73,6 +73,14 @@ Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
   return true;
 }
 
+bool HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
+  CrossShardLogins* const logins = LoginsOfPrimary(ctx);
+  if (logins == nullptr || logins->idle() || ctx.client.in_exec) return false;
+  const std::optional<bool> has_arrived = logins->HasArrived(key, asks, ctx.client.id);
+  if (!has_arrived) static_cast<void>(SuspendUpTo(ctx, kSecondMs));
+  return has_arrived.value_or(false);
+}
+
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply) {
   if (is_complete) return reply.Integer(static_cast<int64_t>(count));
   return reply.Error(

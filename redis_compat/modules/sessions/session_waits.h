@@ -24,6 +24,11 @@ namespace cloakroom {
 /// Waits until no session of `tokens` is leaving this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
 
+/// Whether the session at `key` is leaving this shard, and its destination already has it. May
+/// suspend the command. False if the destination does not answer within a second.
+///   asks  whether this is the first run of the command
+[[nodiscard]] bool HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks);
+
 /// Replies with the count of a command that has ended sessions, or with PARTIAL if AwaitDepartures
 /// has timed out. The batch is committed in both cases.
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);

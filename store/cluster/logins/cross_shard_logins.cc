@@ -395,6 +395,26 @@ bool CrossShardLogins::IsLeaving(const SessionKey& token, uint64_t client) {
   });
 }
 
+std::optional<bool> CrossShardLogins::HasArrived(const SessionKey& key, bool asks,
+                                                 uint64_t client) {
+  if (!IsParked(key) || !AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return false;
+  for (auto& [number, job] : jobs_) {
+    if (!job.is_parked() || job.leaving.parked != key) continue;
+    if (asks) {
+      Job& probe = AddJob(Stage::kAsks, {});
+      job.probe = probe.number;
+      Call(probe, {.verb = LoginMessage::Verb::kFind, .next = job.leaving.next},
+           [this, &probe](const LoginAnswer& answer) {
+             answer.state == LoginAnswer::State::kMade ? Finish(probe, MintedSession())
+                                                       : Finish(probe, NoSession());
+           });
+    }
+    const std::optional<Result<MintedSession>> outcome = OutcomeOf(job.probe, client);
+    return outcome ? std::optional(outcome->has_value()) : std::nullopt;
+  }
+  return false;
+}
+
 // Jobs pile up while a shard is unreachable. A client that waited for each would be woken by every
 // timeout, and delay the departures to healthy shards each time.
 bool CrossShardLogins::AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches) {

@@ -100,6 +100,10 @@ class CrossShardLogins {
   /// Whether a session is parked here that the user has or is logging in with. Another shard may
   /// have it too, so whatever counts or ends sessions must wait. The oldest wakes `client`.
   [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user, uint64_t client = 0);
+  /// Whether the session at `key` is parked, and its destination has said that it has it too.
+  ///   asks     asks the destination anew
+  ///   returns  no value: the answer wakes `client`
+  [[nodiscard]] std::optional<bool> HasArrived(const SessionKey& key, bool asks, uint64_t client);
   /// Whether the session of a token is parked. A user's session that has ended here counts until
   /// the other shard has ended its copy.
   [[nodiscard]] bool IsLeaving(const SessionKey& token, uint64_t client);
@@ -136,6 +140,7 @@ class CrossShardLogins {
     LeavingSession leaving{};
     std::set<uint64_t> waiters{};  // clients
     std::optional<Result<MintedSession>> outcome{};
+    uint64_t probe = 0;  // the last job that HasArrived has begun for this one
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
     [[nodiscard]] bool is_parked() const {

@@ -31,6 +31,15 @@ LoginArrivals::LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins) : rpc_(rpc
 bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   Result<LoginMessage> message = DecodeLoginMessage(asked.payload);
   if (!message) return true;
+  if (message->verb == LoginMessage::Verb::kFind && rpc_.Owns(message->next.slot())) {
+    LoginAnswer answer{message->epoch, message->number, LoginAnswer::State::kRefused};
+    if (rpc_.sessions().Find(message->next, shard_.now()).entry != nullptr ||
+        HasReceipt(rpc_.sessions(), message->next, shard_.now()))
+      answer.state = LoginAnswer::State::kMade;
+    rpc_.transport.Send(asked.from, NodeMessageKind::kLoginAnswer, Encode(answer),
+                        AckLevel::kMemory);
+    return true;
+  }
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
   batch_.Clear();

@@ -107,7 +107,7 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   message.epoch = in.Varint();
   message.number = in.Varint();
   const std::string_view next = in.Bytes(SessionKey::kBytes);
-  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 6)
+  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 7)
     return Fail(Code::kDamaged, "a malformed message about a login");
   message.verb = static_cast<LoginMessage::Verb>(verb[0]);
   message.from = static_cast<ShardId>(from);

@@ -27,6 +27,7 @@ struct LoginMessage {
     kRepeat = 5,  // tell of the session, if `next` has been rotated to `to`
     // With Feature::kSessionTransits.
     kWithdraw = 6,  // kRefuse, unless IsArrivalFinal
+    kFind = 7,      // only reads: kMade if the session has arrived, else kRefused, neither for good
   };
   Verb verb{};
   ShardId from = kNoShard;

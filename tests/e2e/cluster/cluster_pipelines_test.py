@@ -6,6 +6,7 @@ import unittest
 
 from clusters import ShardsCase
 from holdings import named
+from on_disk import wait_for
 from resp import Connection, decode, encode
 
 RELAY = "return(redis.call('ses'..'sion.'..ARGV[1],KEYS[1]))"
@@ -55,6 +56,25 @@ class PipelinesTest(ShardsCase):
     def test_later_commands_see_a_revocation_by_reuse(self) -> None:
         self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
         self.assertEqual(self.after_move("SESSION.GET {old}", "SESSION.GET {new}"), [None, None])
+
+    def scanned(self) -> int:
+        cursor, sessions = self.client.call("SESSION.SCAN", "web")
+        while cursor != b"0":
+            cursor, page = self.client.call("SESSION.SCAN", "web", "CURSOR", cursor)
+            sessions += page
+        return len(sessions)
+
+    def test_a_scan_returns_a_stalled_session_once(self) -> None:
+        old, new = self.id_at(0), self.id_at(1)
+        self.client.call("SESSION.PUT", "web", old, "")
+        self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        self.connect(self.nodes[0]).send("SESSION.ROTATE", old, "TO", new)
+        wait_for(lambda: self.client.raw("SESSION.GET", old).startswith(b"-TRYAGAIN"))
+        self.assertEqual(self.scanned(), 1)
+        self.nodes[0].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        self.nodes[1].call("CLIENT", "UNPAUSE")
+        wait_for(lambda: self.nodes[1].call("SESSION.GET", new))
+        self.assertEqual(self.scanned(), 1)
 
     def test_the_longest_namespace_can_be_scattered(self) -> None:
         ns, user = "n" * 255, self.id_at(0)
