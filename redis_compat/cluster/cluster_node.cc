@@ -166,16 +166,17 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
   return links_->Start();
 }
 
-void ClusterNode::Attach(JobTable& jobs, ShardRows& rows, Events events) {
+void ClusterNode::Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events) {
   requests_->Attach(jobs);
   events_ = std::move(events);
   scripts_.Attach(member_->run(), jobs,
                   {.post = std::bind_front(&ClusterMember::Post, member_.get()),
                    .compiled = events_.compiled_script});
+  rpc_ = &rpc;
   rows_ = &rows;
-  rows.peers().post = std::bind_front(&ClusterMember::Post, member_.get());
-  rows.peers().node = self();
-  rows.peers().topology = [this]() -> const Topology& { return *member_->topology(); };
+  rpc.peers.post = std::bind_front(&ClusterMember::Post, member_.get());
+  rpc.peers.node = self();
+  rpc.peers.topology = [this]() -> const Topology& { return *member_->topology(); };
   LearnSlots();
 }
 
@@ -199,11 +200,11 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
                              .failed = [this](const Error& error) { events_.failed(error); }});
   requests_->Loaded(shard, *copy_);
   TRY_VOID(copy_->Begin(*member_));
-  moves_ = std::make_unique<SlotMoves>(rows_->context(), *member_, move_options_, [this] {
+  moves_ = std::make_unique<SlotMoves>(*rpc_, *member_, move_options_, [this] {
     slots_are_free_ = true;
     env_.scheduler.RequestTurn();
   });
-  logins_ = std::make_unique<ShardLogins>(rows_->rpc(), env_.random, *member_, *moves_);
+  logins_ = std::make_unique<ShardLogins>(*rpc_, env_.random, *member_, *moves_);
   moves_->SetBusy([this](const SlotSet& slots) {
     return rows_->leaving().KeepsSlots(slots) || logins_->IsUnderWay(slots);
   });
@@ -285,7 +286,7 @@ void ClusterNode::LearnSlots() {
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
   had_many_ = had_many_ || has_many_;
-  RpcPeers& peers = rows_->peers();
+  RpcPeers& peers = rpc_->peers;
   peers.own = has_many_ ? &moves_->own() : nullptr;
   peers.held = held_slots();
   shard_->keys().SetOwnSlots(peers.own, peers.held);
@@ -300,7 +301,7 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
-  rows_->OnMessage(message);
+  rpc_->transport.OnMessage(message);
   env_.scheduler.RequestTurn();
 }
 

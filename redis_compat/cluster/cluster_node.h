@@ -98,7 +98,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] Result<void> SetSecrets(const std::vector<std::string>& secrets);
   /// Connects this node with its server, before the first turn. `jobs` gets the outcomes of
   /// requests.
-  void Attach(JobTable& jobs, ShardRows& rows, Events events);
+  void Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events);
   /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection to it
   /// now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
@@ -193,6 +193,7 @@ class ClusterNode final : public ClusterControl {
   const int64_t started_us_;
   const bool is_witness_;
   Events events_;
+  ShardRpc* rpc_ = nullptr;
   ShardRows* rows_ = nullptr;  // nullptr: Attach was not called yet
   TlsLayer tls_;
   std::unique_ptr<ClusterMember> member_;

@@ -47,6 +47,15 @@ Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
 
 }  // namespace
 
+Dispatcher::Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
+                       Random& random)
+    : shard_(shard),
+      server_(server),
+      rpc_(new ShardRpc{{clock, shard}}),
+      executor_(registry, *rpc_, server, random) {}
+
+Dispatcher::~Dispatcher() = default;
+
 Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) {
   executor_.InterruptTiming();
   Prepared prepared;

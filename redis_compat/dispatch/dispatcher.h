@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,8 +14,8 @@ namespace cloakroom {
 class Dispatcher {
  public:
   Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
-             Random& random)
-      : shard_(shard), server_(server), executor_(registry, shard, server, clock, random) {}
+             Random& random);
+  ~Dispatcher();
 
   /// What became of a command.
   struct Outcome {
@@ -73,6 +74,7 @@ class Dispatcher {
   void ExecuteWhileBusy(ClientState& client, Args args, const Prepared& prepared, std::string& out);
 
   [[nodiscard]] Shard& shard() { return shard_; }
+  [[nodiscard]] ShardRpc& rpc() { return *rpc_; }
   [[nodiscard]] Executor& executor() { return executor_; }
   [[nodiscard]] const Registry& registry() const { return executor_.registry(); }
   [[nodiscard]] CommandGate& gate() { return executor_.gate(); }
@@ -92,6 +94,7 @@ class Dispatcher {
 
   Shard& shard_;
   ServerControl& server_;
+  std::unique_ptr<ShardRpc> rpc_;
   Executor executor_;
   int64_t began_reading_us_ = 0;       // when the command that Execute was given began
   uint64_t newest_before_script_ = 0;  // last_change() before the command that is paused

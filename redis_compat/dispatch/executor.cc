@@ -41,20 +41,19 @@ void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
 
 }  // namespace
 
-Executor::Executor(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
-                   Random& random)
+Executor::Executor(const Registry& registry, ShardRpc& rpc, ServerControl& server, Random& random)
     : registry_(registry),
-      shard_(shard),
+      shard_(rpc.shard),
       server_(server),
-      clock_(clock),
+      clock_(rpc.clock),
       random_(random),
-      pubsub_(server, shard.keys()),
-      key_events_(pubsub_, shard),
-      rows_(std::make_unique<ShardRows>(clock, shard)),
-      gate_(registry, shard, *rows_, server),
-      transactions_(shard, server, gate_),
-      meter_(clock, server) {
-  rows_->set_notify(std::bind_front(PublishValueEvent, std::ref(key_events_)));
+      pubsub_(server, shard_.keys()),
+      key_events_(pubsub_, shard_),
+      rows_(std::make_unique<ShardRows>(rpc)),
+      gate_(registry, shard_, *rows_, server),
+      transactions_(shard_, server, gate_),
+      meter_(clock_, server) {
+  rpc.notify = std::bind_front(PublishValueEvent, std::ref(key_events_));
 }
 
 Executor::~Executor() = default;

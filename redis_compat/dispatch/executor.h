@@ -16,13 +16,13 @@
 namespace cloakroom {
 
 class ScriptRunner;
+struct ShardRpc;
 
 /// Runs handlers, and commits their batches on success. It owns the state that commands share
 /// besides the data. Handlers reach it through their context; it never hands out the shard.
 class Executor {
  public:
-  Executor(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
-           Random& random);
+  Executor(const Registry& registry, ShardRpc& rpc, ServerControl& server, Random& random);
   ~Executor();
 
   /// Runs a handler and appends its reply to `out`. EXEC and scripts call this again for each of

@@ -218,7 +218,7 @@ void ServerImpl::WireCluster() {
   dispatcher_.executor().key_events().set_remote(&cluster_->remote_listeners());
   turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
   cluster_->Attach(
-      jobs_, dispatcher_.rows(),
+      jobs_, dispatcher_.rpc(), dispatcher_.rows(),
       {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
        .other_primary_changed =
            [this](ShardId shard) {
@@ -434,7 +434,8 @@ bool ServerImpl::StepRows() {
   if (cluster_ == nullptr) rows.SetServing(!shard_.following() && !shard_.loading());
   if (!rows.Step(clients_.paused() == PauseMode::kOff)) [[likely]]
     return false;
-  for (const uint64_t client : rows.TakeWoken()) turn_.waiters().Wake(await::RemoteCall{client});
+  for (const uint64_t client : std::exchange(dispatcher_.rpc().woken, {}))
+    turn_.waiters().Wake(await::RemoteCall{client});
   return true;
 }
 

@@ -75,11 +75,10 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
                 "than 2 MB");
 
   ShardRows& rows = ctx.executor.rows();
-  if (rows.context().Serves(slot)) return Sent::kHere;
+  if (rows.Serves(slot)) return Sent::kHere;
   LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
   const bool hands_over = cluster->logins() != nullptr && cluster->logins()->winds_down();
-  if (rows.context().Owns(slot) || hands_over || !rows.leaving().MayBegin(from))
-    return TryAgainSoon(ctx);
+  if (rows.Owns(slot) || hands_over || !rows.leaving().MayBegin(from)) return TryAgainSoon(ctx);
   ctx.Touch(*source);
   offer.key = args[2];
   offer.ops = *std::move(ops);

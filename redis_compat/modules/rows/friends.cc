@@ -151,7 +151,7 @@ Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
     cleared += page.users.size();
     for (const Scored& each : page.users) {
       const FriendPair pair = FriendPair{args[1], args[2], each.member}.AtHome();
-      if (rows.context().Serves(pair.slot()))
+      if (rows.Serves(pair.slot()))
         WritePair(ctx, pair, FriendRow());
       else
         rows.outbox().RemoveAtHome(pair);

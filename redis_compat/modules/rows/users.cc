@@ -66,7 +66,7 @@ Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptNames));
   const UserRow row = ReadUser(ctx, UserKey(args[1], args[2]));
   if (!row.exists()) return reply.Null();
-  WantedFields(options).Write(args[2], row, ctx.executor.rows().context().ReadAt(), reply);
+  WantedFields(options).Write(args[2], row, ctx.executor.rows().ReadAt(), reply);
   return {};
 }
 
@@ -78,10 +78,10 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
   if (name.user.empty()) return reply.Null();
   ShardRows& rows = ctx.executor.rows();
   const RowKey key = UserKey(name.ns, name.user);
-  if (rows.context().Serves(key.slot())) {
+  if (rows.Serves(key.slot())) {
     const UserRow row = ReadUser(ctx, key);
     if (row.ValueOf(args[2]) != args[3] && !row.Has(name.ns, name.rest)) return reply.Null();
-    write(name.user, row, rows.context().ReadAt());
+    write(name.user, row, rows.ReadAt());
     return {};
   }
   if (ctx.shard.following())
@@ -204,7 +204,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
   if (ctx.suspended()) return {};
-  const bool is_home = ctx.executor.rows().context().Owns(key.slot());
+  const bool is_home = ctx.executor.rows().Owns(key.slot());
   const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())
     TRY_VOID(ReplaceUser(ctx, key, old, {}));

@@ -6,8 +6,8 @@
 
 namespace cloakroom {
 
-ShardRows::ShardRows(Clock& clock, Shard& shard)
-    : context_{{clock, shard}},
+ShardRows::ShardRows(ShardRpc& rpc)
+    : context_(rpc),
       calls_(context_, [this](const RowRequest& request) { return inbox_.Execute(request); }),
       outbox_(context_, calls_, [this](const RowName& name) { return claims_.IsClaimed(name); }) {}
 

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 
 #include "store/cluster/renames/arriving_values.h"
 #include "store/cluster/renames/leaving_values.h"
@@ -21,7 +20,8 @@ namespace cloakroom {
 /// with entries in the outboxes.
 class ShardRows {
  public:
-  ShardRows(Clock& clock, Shard& shard);
+  /// Handlers use this object, so it must not hand out `rpc`, which can change the shard.
+  explicit ShardRows(ShardRpc& rpc);
   ShardRows(const ShardRows&) = delete;
   ShardRows& operator=(const ShardRows&) = delete;
 
@@ -29,7 +29,11 @@ class ShardRows {
 
   /// Why no command may use rows, if that is so: a node of the cluster does not know them.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  [[nodiscard]] const RpcContext& context() const { return context_; }
+  // See RpcContext.
+  [[nodiscard]] bool Owns(uint32_t slot) const { return context_.Owns(slot); }
+  [[nodiscard]] bool Serves(uint32_t slot) const { return context_.Serves(slot); }
+  [[nodiscard]] TimeMs ReadAt() const { return context_.ReadAt(); }
+
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   [[nodiscard]] UniqueClaims& claims() { return claims_; }
   [[nodiscard]] UserLookups& lookups() { return lookups_; }
@@ -40,18 +44,12 @@ class ShardRows {
 
   // For the server.
 
-  [[nodiscard]] ShardRpc& rpc() { return context_; }
-  [[nodiscard]] RpcPeers& peers() { return context_.peers; }
-  /// See RpcContext::notify.
-  void set_notify(decltype(RpcContext::notify) notify) { context_.notify = std::move(notify); }
   /// Whether a reply waits for another shard, so that this node should stay the primary.
   [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || leaving_.is_awaited(); }
-  /// Called when peers() tell the slots of `newest`.
+  /// Called when the RpcPeers have the slots of `newest`.
   void OnTopologyChanged(const Topology& newest);
   /// Says whether this node is a primary that may change the state.
   void SetServing(bool serves);
-  /// See RpcTransport::OnMessage.
-  void OnMessage(const NodeMessage& message) { context_.transport.OnMessage(message); }
 
   /// Does what is due. Called in each turn, between commands.
   ///   may_write  false: clients are paused, and only lookups go on
@@ -62,11 +60,9 @@ class ShardRows {
     return !outbox_.idle() || !claims_.idle() || !context_.transport.idle() ||
            context_.calls.IsDue(span_ms * 1000);
   }
-  /// The ids of the clients whose commands can go on.
-  [[nodiscard]] std::set<uint64_t> TakeWoken() { return std::exchange(context_.woken, {}); }
 
  private:
-  ShardRpc context_;
+  ShardRpc& context_;
   RowCalls calls_;
   Outbox outbox_;
   LeavingValues leaving_{context_, calls_};

@@ -20,7 +20,7 @@ struct LateRowMessage {
 using LateRowMessages = std::multimap<int64_t, LateRowMessage>;  // by when they arrive
 
 void InterceptRowMessages(World& world, Host& host, const std::shared_ptr<LateRowMessages>& late) {
-  auto& post = host.server().dispatcher().rows().peers().post;
+  auto& post = host.server().dispatcher().rpc().peers.post;
   post = [&world, late, from = host.id, send = std::move(post)](NodeId to, NodeMessageKind kind,
                                                                 std::string_view payload) {
     if (!world.storms() || world.Chance(60)) return send(to, kind, payload);
@@ -49,7 +49,7 @@ void DisturbRowMessages(World& world) {
       const LateRowMessage message = std::move(late->extract(late->begin()).mapped());
       Host* const host = world.HostOf(message.to);
       if (host == nullptr || !host->runs()) continue;
-      host->server().dispatcher().rows().OnMessage(
+      host->server().dispatcher().rpc().transport.OnMessage(
           {.kind = message.kind, .from = message.from, .payload = message.payload});
       host->machine.RequestTurn();
     }
