@@ -17,7 +17,6 @@ enum class Feature : uint8_t {
   kShards = 1,
   kUserChecks = 2,  // caps and AUTHAT across shards
   kQuotas = 3,
-  // Version 0.2.0.
   kPlacement = 4,  // zones, and nodes that avoid the primary's role
   kShardInGreeting = 4,
   kNamespaceInLogin = 4,
@@ -30,9 +29,15 @@ enum class Feature : uint8_t {
   kClusterSettings = 7,  // also relayed key events and the forecast of refusals
   kSlotRanges = 7,
   kSlotRest = 7,
-  // Version 0.3.0.
   kSessionTransits = 8,  // shards report sessions that are in transit between them
 };
+
+/// The first release that has `feature`.
+[[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
+  static_assert(kNodeBuild == 8, "name the release of the new build");
+  const auto build = static_cast<uint32_t>(feature);
+  return build <= 3 ? "0.1.0" : build <= 7 ? "0.2.0" : "0.3.0";
+}
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {
   return node.build >= static_cast<uint32_t>(feature);
@@ -52,8 +57,8 @@ enum class Feature : uint8_t {
                                                Code code = Code::kUnavailable) {
   const TopologyNode* const old = topology == nullptr ? nullptr : NodeWithout(*topology, feature);
   if (old == nullptr) return {};
-  return Fail(code, "{} version 0.2.0 on all nodes: upgrade {}:{}", what_needs, old->host,
-              old->port);
+  return Fail(code, "{} version {} on all nodes: upgrade {}:{}", what_needs, ReleaseOf(feature),
+              old->host, old->port);
 }
 
 }  // namespace cloakroom
