@@ -155,12 +155,6 @@ Result<void> Reply::Double(double value) {
   return {};
 }
 
-Result<void> Reply::Boolean(bool value) {
-  if (protocol_ == 2) return Integer(value ? 1 : 0);
-  Put(value ? "#t\r\n" : "#f\r\n");
-  return {};
-}
-
 Result<void> Reply::Verbatim(std::string_view text) {
   if (protocol_ == 2) return Bulk(text);
   Header('=', static_cast<int64_t>(text.size() + 4));

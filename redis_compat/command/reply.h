@@ -62,7 +62,6 @@ class Reply {
   Result<void> Set(size_t count);                     // ~n, or *n in RESP2
   Result<void> Push(size_t count);                    // >n, or *n in RESP2
   Result<void> Double(double value);                  // ,x, or a bulk string in RESP2
-  Result<void> Boolean(bool value);                   // #t, or :1 in RESP2
   Result<void> Verbatim(std::string_view text);       // =n txt:, or a bulk string in RESP2
   Result<void> Error(const cloakroom::Error& error);  // -WORD message
 

@@ -70,15 +70,6 @@ class FollowerLink final : private StreamEvents {
     // Id of the primary's history; empty: the state holds nothing of it.
     std::string replication_id;
     std::string error;  // why the link is down; empty while it is up
-
-    [[nodiscard]] uint64_t sync_left_bytes() const {
-      return sync_bytes ? *sync_bytes - sync_read_bytes : 0;
-    }
-    [[nodiscard]] double sync_percent() const {
-      return sync_bytes
-                 ? 100.0 * static_cast<double>(sync_read_bytes) / static_cast<double>(*sync_bytes)
-                 : 0;
-    }
   };
   [[nodiscard]] Status status() const;
   [[nodiscard]] const PeerAddress& primary() const { return options_.primary; }

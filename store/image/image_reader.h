@@ -36,8 +36,6 @@ class ImageReader {
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] uint64_t read_bytes() const { return offset_; }
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
-  /// Where the block begins that Next has returned last.
-  [[nodiscard]] uint64_t block_at() const { return block_at_; }
 
   /// An error for the newest block that says where it is. `reason` says what is wrong.
   [[nodiscard]] tl::unexpected<Error> Damaged(std::string_view reason,
@@ -55,7 +53,7 @@ class ImageReader {
   ImageHeader header_;
   ImageBlocks checker_{0};
   uint64_t offset_ = 0;
-  uint64_t block_at_ = 0;
+  uint64_t block_at_ = 0;  // the offset of the block that Next returned last
   uint32_t blocks_ = 0;
   bool ended_ = false;
   std::string window_;

@@ -55,11 +55,6 @@ std::string TakeTlsError(const SSL* connection) {
   return InWords(first);
 }
 
-std::string TlsReasonInWords(int reason) {
-  OPENSSL_init_ssl(OPENSSL_INIT_LOAD_SSL_STRINGS, nullptr);
-  return InWords(ERR_PACK(ERR_LIB_SSL, 0, reason));
-}
-
 // Looking at an empty queue costs less than clearing it.
 void ForgetTlsErrors() {
   if (ERR_peek_error() != 0) ERR_clear_error();

@@ -9,8 +9,6 @@ namespace cloakroom {
 /// Why the last call for `connection` has failed, for a log line. It contains no secrets. Empties
 /// OpenSSL's queue of errors.
 [[nodiscard]] std::string TakeTlsError(const ssl_st* connection);
-/// One of libssl's reasons, such as SSL_R_BAD_LENGTH, for a log line.
-[[nodiscard]] std::string TlsReasonInWords(int reason);
 /// Empties OpenSSL's queue of errors.
 void ForgetTlsErrors();
 

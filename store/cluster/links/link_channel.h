@@ -25,9 +25,8 @@ class LinkChannel final : public Stream {
   /// How much one side may send before the other side has read it.
   static constexpr size_t kWindowBytes = size_t{64} << 10;
 
-  /// What the owner has set. Until then it describes the carrier, without its fd.
+  /// Describes the carrier, without its fd.
   [[nodiscard]] Info info() const override { return info_; }
-  void set_info(Info info) { info_ = std::move(info); }
 
   void SetEvents(StreamEvents* events) override { events_ = events; }
   void StartReading() override;

@@ -36,7 +36,6 @@ TEST(ReplyTest, EveryFormInBothProtocols) {
   BOTH(Push(2), "*2\r\n", ">2\r\n");
   BOTH(Double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n");
   BOTH(Double(-INFINITY), "$4\r\n-inf\r\n", ",-inf\r\n");
-  BOTH(Boolean(true), ":1\r\n", "#t\r\n");
   BOTH(Verbatim("hi"), "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n");
 }
 

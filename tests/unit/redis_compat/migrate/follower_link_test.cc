@@ -84,8 +84,8 @@ TEST_F(FollowerLinkTest, TellsHowFarTheDumpIs) {
   const FollowerLink::Status status = link->status();
   EXPECT_TRUE(status.syncing);
   EXPECT_FALSE(status.up);
-  EXPECT_EQ(status.sync_left_bytes(), 20U);
-  EXPECT_GT(status.sync_percent(), 10);
+  EXPECT_EQ(status.sync_bytes, status.sync_read_bytes + 20);
+  EXPECT_GT(status.sync_read_bytes * 10, status.sync_bytes);
 }
 
 TEST_F(FollowerLinkTest, TriesAgainASecondAfterAFailure) {

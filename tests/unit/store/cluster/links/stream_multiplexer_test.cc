@@ -55,12 +55,10 @@ TEST_F(StreamMultiplexerTest, BothSidesOpenChannels) {
   EXPECT_EQ(first->received, "answer");
 }
 
-TEST_F(StreamMultiplexerTest, TheOwnerSaysWhoIsAtTheOtherEnd) {
+TEST_F(StreamMultiplexerTest, AChannelHasThePeerOfItsCarrier) {
   const LinkChannelPtr channel = client.multiplexer->Open("");
   EXPECT_EQ(channel->info().peer, "10.0.0.2:7000");
   EXPECT_EQ(channel->info().fd, -1);
-  channel->set_info({.peer = "192.0.2.1:50000", .local = "192.0.2.2:6379"});
-  EXPECT_EQ(channel->info().peer, "192.0.2.1:50000");
 }
 
 // A command costs a few bytes, and a pass of the loop one system call.
