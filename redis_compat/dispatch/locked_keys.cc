@@ -12,7 +12,7 @@ Result<bool> AwaitKeysOf(LeavingValues& leaving, uint64_t client, const CommandS
                          Args args) {
   std::vector<size_t> keys;
   if ((spec.flags & (kSessionKeys | kPubsub)) != 0 || !FindKeys(spec, args, keys)) return false;
-  if (InjectBug(Bug::kReadsLeavingValue) && (spec.flags & kReadonly) != 0) return false;
+  if (InjectBug(Bug::kReadsLeavingValue)) return false;
   const bool uses_others = (spec.flags & (kRunsScripts | kReadsByPatterns)) != 0;
   for (const size_t at : keys)
     if (Result<bool> waits = leaving.Await(client, args[at], uses_others); !waits || *waits)

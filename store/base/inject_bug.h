@@ -14,25 +14,25 @@ enum class Bug : uint8_t {
   kReplaysTailTwice,        // recovery replays the last records again
   kAcceptsTornRecord,       // a record's checksum is not checked
   kCountsUnsyncedAsSynced,  // an appended record counts as synced
-  kMissesPreImage,          // an image sometimes misses an entry that changes before its turn
+  kMissesPreImage,          // an image misses an entry that changes before its turn
   kLosesTombstones,         // an image leaves out sessions that ended and are not freed yet
   kKeepsMarkOutOfImage,     // an image lacks the times of revocations
   kFollowsWallClock,        // store time jumps when the wall clock is set ahead
   kMissesExpiringFields,    // an image lacks fields of a hash that expire before its turn
   // Replication.
   kIgnoresEpoch,           // a replica continues after a record that is another one at the primary
-  kSkipsRecord,            // a replica that continues misses one record
+  kSkipsRecord,            // a replica that continues misses the records that are read from disk
   kIgnoresOverrun,         // a replica continues although the primary has dropped its next record
-  kAcksBeforeApply,        // a replica acknowledges records that it has not applied
+  kAcksBeforeApply,        // a replica acknowledges records before its sync has ended
   kRepliesBeforeReplicas,  // a reply that waits for replicas leaves at once
-  kExpiresByOwnClock,      // a replica frees what is dead by its own clock
+  kExpiresByOwnClock,      // a node frees what is dead by its own clock, not by the log's
   kIgnoresDeadline,        // a record changes an entry that was dead before it
-  kSkipsTail,              // a replica takes an image for the primary's state at the image's end
+  kKeepsStateOverSync,     // a full sync does not clear the old state
   kKeepsHistoryAtStart,    // a primary begins no new history after a start that lost records
   kKeepsHistoryAtPromotion,  // a promoted replica begins no new history
   kForgetsLineage,           // a lineage is not written to disk
   kIgnoresSyncMark,          // a start loads what an unfinished full sync has left
-  kCutsDivergedShort,        // the last record that is given up is not kept
+  kSkipsDivergedRecords,     // records that are given up are not kept
   kSkipsDivergedImage,       // a state without a log is given up and not kept
   kSavesImageDuringSync,     // an image is saved of a state that a full sync has not completed
   kCountsVoidDisk,           // files that the next start would delete count as durable

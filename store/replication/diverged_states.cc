@@ -70,9 +70,9 @@ Result<std::string> DivergedStates::ReadRecords(uint64_t first, uint64_t last) c
   uint64_t next = first;
   const auto take = [&](const RecordHeader& header, std::string_view ops) {
     if (header.sequence != next) return;
-    if (InjectBug(Bug::kCutsDivergedShort) && next == last && first < last) return void(++next);
     ++next;
-    AppendWalRecord(bytes, WalSalt(history), header, ops);
+    if (!InjectBug(Bug::kSkipsDivergedRecords))
+      AppendWalRecord(bytes, WalSalt(history), header, ops);
   };
   // Without a log on disk, the directory may have the log of another state.
   if (first < shard_.log().first() && persistence_->log() != nullptr) {

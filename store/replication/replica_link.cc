@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -149,7 +150,9 @@ void ReplicaLink::Send() {
 /// because an image may take longer than the primary tolerates silence.
 void ReplicaLink::Acknowledge(const Ack& newest) {
   if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
-  const Ack ack = online() ? newest : Ack{.password_fingerprint = newest.password_fingerprint};
+  const Ack ack = online() || InjectBug(Bug::kAcksBeforeApply)
+                      ? newest
+                      : Ack{.password_fingerprint = newest.password_fingerprint};
   const int64_t now_us = env_.clock.MonotonicUs();
   const bool news = ack.applied != last_ack_.applied || ack.disk != last_ack_.disk ||
                     ack.password_fingerprint != last_ack_.password_fingerprint;

@@ -173,11 +173,9 @@ bool Replication::Receive() {
 
 void Replication::Acknowledge() {
   if (!syncing_) shard_.EndTurn();
-  const bool early = InjectBug(Bug::kAcksBeforeApply) && link_->online();
   const bool by_log = director_->AcksLoggedOnly() && shard_.durability().has_journal();
   const uint64_t has = by_log ? shard_.Reached(AckLevel::kOs) : shard_.newest().sequence;
-  link_->Acknowledge({early ? link_->session()->primary_newest() : has,
-                      shard_.Reached(AckLevel::kDisk), options_.password_fingerprint});
+  link_->Acknowledge({has, shard_.Reached(AckLevel::kDisk), options_.password_fingerprint});
 }
 
 /// Takes over, or denies that this node has taken over or will. After a denial the other node
@@ -250,7 +248,7 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   shard_.clock().ForgetOffsets();
   shard_.set_loading(true);
   shard_.InterruptCapture();
-  shard_.keys().Reset();
+  if (!InjectBug(Bug::kKeepsStateOverSync)) shard_.keys().Reset();
   return &shard_.keys();
 }
 
@@ -258,9 +256,7 @@ Result<void> Replication::EndFullSync(const Welcome& welcome, const ImageHeader&
                                       uint64_t entries) {
   // Replicas that have connected meanwhile were told the old lineage.
   if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync has ended");
-  const bool skips = InjectBug(Bug::kSkipsTail) && link_->session() != nullptr;
-  shard_.Restart(
-      {skips ? link_->session()->primary_newest() : header.sequence, header.epoch, header.time_ms});
+  shard_.Restart({header.sequence, header.epoch, header.time_ms});
   shard_.set_loading(false);
   if (persistence_ != nullptr) TRY_VOID(persistence_->EndReplacing());
   TRY_VOID(lineage_.Set(welcome.lineage));

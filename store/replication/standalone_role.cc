@@ -45,8 +45,7 @@ Result<void> StandaloneRole::Start(const std::optional<PeerAddress>& primary) {
 /// Takes over what the last process has left on disk. The role that a failover gave it counts more
 /// than the configuration, unless that has changed since.
 Result<void> StandaloneRole::Load() {
-  TRY(std::optional<ReplicationState> stored, lineage_.Read());
-  if (stored && InjectBug(Bug::kForgetsHandOver)) stored->role.reset();
+  TRY(const std::optional<ReplicationState> stored, lineage_.Read());
   bool outdated = false;
   bool asks = false;
   if (stored && stored->role) {
@@ -59,7 +58,7 @@ Result<void> StandaloneRole::Load() {
     asks = !outdated && kept.successor && !kept.taken && !persistence.options().log;
   }
   const bool known = lineage_.Resume(stored, asks);
-  if (outdated) TRY_VOID(lineage_.SetRole(std::nullopt));
+  if (outdated || InjectBug(Bug::kForgetsHandOver)) TRY_VOID(lineage_.SetRole(std::nullopt));
   const std::optional<FailoverRole>& kept = lineage_.role();
   return replication_.delay().Resume(known, (kept ? kept->successor : configured_).has_value());
 }

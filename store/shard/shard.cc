@@ -138,8 +138,8 @@ bool Shard::Sweep(size_t budget) {
 bool Shard::SweepDead(size_t budget) {
   CHECK(!open_);
   // A dead entry is freed only when it is dead by the log's time, as on a replica.
-  const bool by_own = InjectBug(Bug::kExpiresByOwnClock) && following_;
-  if (!keys_.Sweep(by_own ? now() : log_.last_time(), budget)) return false;
+  if (!keys_.Sweep(InjectBug(Bug::kExpiresByOwnClock) ? now() : log_.last_time(), budget))
+    return false;
   if (following_ || time_held_) return true;
   const TimeMs logged = log_.last_time();
   const TimeMs due = keys_.NextDue();

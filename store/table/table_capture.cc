@@ -37,10 +37,9 @@ bool TableCapture::WasHandedOut(const Position& position) const {
 // share it.
 void TableCapture::BeforeChange(const Position& position) {
   if (!done_ && !WasHandedOut(position) && touched_.Insert(position)) {
-    const bool missed = InjectBug(Bug::kMissesPreImage) && touched_.size() % 8 == 0;
     const Table::Impl& t = *table_.impl_;
     t.index.Search(position, [&](const Entry* entry) {
-      if (!missed && t.Locate(*entry) == position) sink_.Take(*entry);
+      if (t.Locate(*entry) == position && !InjectBug(Bug::kMissesPreImage)) sink_.Take(*entry);
       return false;
     });
   }

@@ -22,11 +22,13 @@ TimeMs ShiftOfOffer(const ValueOffer& offer, const Shard& shard) {
 
 RowAnswer ArrivingValues::Execute(const RowRequest& request) {
   const RowKey receipt{kReceiptsDb, request.other};
-  const bool asks = request.verb == RowRequest::Verb::kHasReceipt;
-  if (receipt.Find(context_.keys()) == nullptr || (asks && InjectBug(Bug::kUnlocksUnasked))) {
-    if (request.verb == RowRequest::Verb::kTakeValue) return Take(request.offer, receipt);
-    if (asks) return {RowAnswer::Verdict::kLacks};
-  } else if (request.verb == RowRequest::Verb::kDropReceipt) {
+  const bool is_taken = receipt.Find(context_.keys()) != nullptr;
+  if (request.verb == RowRequest::Verb::kTakeValue && !is_taken)
+    return Take(request.offer, receipt);
+  if (request.verb == RowRequest::Verb::kHasReceipt &&
+      (!is_taken || InjectBug(Bug::kUnlocksUnasked)))
+    return {RowAnswer::Verdict::kLacks};
+  if (request.verb == RowRequest::Verb::kDropReceipt && is_taken) {
     WriteBatch batch;
     receipt.Delete(context_.keys(), batch);
     context_.shard.Commit(batch);

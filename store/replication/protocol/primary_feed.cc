@@ -50,8 +50,7 @@ Result<void> PrimaryFeed::Greet() {
   const std::optional<uint64_t> common =
       hello_.empty ? std::nullopt : source_.lineage().CommonWith(hello_.lineage, last, hello_.last);
   // A replica with records that are not ours would have to forget them. So it gets a full sync.
-  const bool follows = (common && *common == hello_.last) ||
-                       (InjectBug(Bug::kIgnoresEpoch) && !hello_.empty && hello_.last <= last);
+  const bool follows = common && (*common == hello_.last || InjectBug(Bug::kIgnoresEpoch));
   const bool there =
       follows && (hello_.last + 1 >= source_.log().first() ||
                   source_.OpenTail(hello_.last + 1) != nullptr || InjectBug(Bug::kIgnoresOverrun));
@@ -60,7 +59,7 @@ Result<void> PrimaryFeed::Greet() {
     state_ = State::kWaiting;
     return {};
   }
-  next_ = hello_.last + (InjectBug(Bug::kSkipsRecord) ? 2 : 1);
+  next_ = hello_.last + 1;
   ack_.applied = hello_.last - hello_.held_back;
   AppendWelcome(greeting_, MessageKind::kContinue,
                 {kProtocolVersion, node_, source_.lineage(), hello_.last, last});
@@ -90,7 +89,6 @@ Result<void> PrimaryFeed::Fill(std::string& out, size_t bytes_max) {
 void PrimaryFeed::FillImage(std::string& out, size_t bytes_max) {
   if (scan_ == nullptr || out.size() >= bytes_max) return;
   const bool all = scan_->Step(kImageUnits);
-  if (all && InjectBug(Bug::kSkipsTail)) AppendHeartbeat(out);
   if (const std::string bytes = scan_->Take(); !bytes.empty())
     AppendMessage(out, MessageKind::kImage, bytes);
   if (!all) return;
@@ -120,7 +118,7 @@ Result<void> PrimaryFeed::ReadDisk() {
   tail_->Read(
       source_.Written(),
       [this](const RecordHeader& header, std::string_view ops) {
-        AppendRecord(read_, header, ops);
+        if (!InjectBug(Bug::kSkipsRecord)) AppendRecord(read_, header, ops);
         next_ = header.sequence + 1;
       },
       [this](const Result<void>& result) {
