@@ -122,7 +122,7 @@ std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
     if (std::optional<std::string> reply = delivery.poll()) return reply;
     if (meter_.since_us() >= hold.until_us)
       return "-UNCERTAIN The command was executed, but other shards have not confirmed it\r\n";
-    WakeAt(meter_.since_us() + 1);
+    WakeAt(hold.until_us);
     return std::nullopt;
   }
   if (delivery.pairs_left == 0 && dispatcher_.shard().HasReached(AckLevel::kSafe, delivery.record))

@@ -128,6 +128,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
            .received = [this](const PeerAddress& /*from*/,
                               const NodeMessage& message) { TakeMessage(message); },
+           .answered = [this] { events_.answered(); },
            .change =
                [this](Topology& next) {
                  const bool moves = moves_ != nullptr && moves_->Change(next);

@@ -62,6 +62,8 @@ class ClusterNode final : public ClusterControl {
     std::function<void()> topology_changed;
     /// Slots are not held any more: see held_slots.
     std::function<void()> slots_released;
+    /// See ClusterMember::Events::answered.
+    std::function<void()> answered = [] {};
     /// Clients can be forwarded again.
     std::function<void()> link_is_up;
     /// Another node has opened a channel for one of its clients.

@@ -77,7 +77,7 @@ class ClusterControl {
   [[nodiscard]] virtual bool expects_topology() const { return false; }
   /// Whether this node may execute commands on the data now: it is the primary, by a valid lease.
   [[nodiscard]] virtual bool serves() const = 0;
-  /// For a primary: see Lease::KnowsNewestTopology. No event announces a change.
+  /// For a primary: see Lease::KnowsNewestTopology. Wait for await::Event::kNodeAnswered.
   [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
   /// See SlotMoves::takes_over.
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
@@ -105,8 +105,8 @@ class ClusterControl {
   /// The scripts of all nodes. nullptr: this node knows only its own.
   [[nodiscard]] virtual SharedScripts* scripts() { return nullptr; }
   /// Whether this node may execute a command that takes `busy_ms` from now on. If not, it asks the
-  /// voters for that, and the caller looks again a moment later. A node that is not the primary
-  /// always may.
+  /// voters for that, and the caller waits for await::Event::kNodeAnswered. A node that is not the
+  /// primary always may.
   [[nodiscard]] virtual bool MayServeFor(TimeMs busy_ms) = 0;
 
   /// What this node has heard of another one.

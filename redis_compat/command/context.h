@@ -91,7 +91,7 @@ struct CommandContext {
     client.wait.reason = reason;
     return {};
   }
-  /// Suspends the command for a condition that nobody announces.
+  /// Backs off after a conflict with another node, whose end nobody announces.
   void RetryAfter(TimeMs delay_ms) const {
     client.wait.until_ms = shard.steady() + delay_ms;
     Suspend(await::Timeout{});

@@ -23,7 +23,8 @@ enum class Event : uint8_t {
   kAcknowledged,  // the disk or a replica has confirmed further records
   kSaveEnded,
   kPromotionEnded,
-  kCopyChanged,  // the copy to a Redis has reached another state
+  kNodeAnswered,  // a voter has answered a lease request, or a node has told its topology version
+  kCopyChanged,   // the copy to a Redis has reached another state
 };
 /// An element at one of the keys of Wait::pop.
 struct Keys {};

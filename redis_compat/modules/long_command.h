@@ -15,14 +15,14 @@ namespace cloakroom {
 ///   returns  whether the command must wait for that. Then the handler returns, and runs again
 inline bool AwaitsLongLease(CommandContext& ctx, uint64_t elements) {
   constexpr uint64_t kElementsPerMs = 2000;  // a slow machine visits this many
-  constexpr TimeMs kShortMs = 100, kLongestMs = 5000, kLookAgainMs = 2;
+  constexpr TimeMs kShortMs = 100, kLongestMs = 5000;
   ClusterControl* const cluster = ctx.server.cluster;
   const auto busy_ms = static_cast<TimeMs>(elements / kElementsPerMs);
   if (cluster == nullptr || busy_ms < kShortMs) [[likely]]
     return false;
   // No command can wait within a transaction or a script.
   if (ctx.client.in_exec || cluster->MayServeFor(std::min(busy_ms, kLongestMs))) return false;
-  ctx.RetryAfter(kLookAgainMs);
+  ctx.Suspend(await::Event::kNodeAnswered);
   return true;
 }
 

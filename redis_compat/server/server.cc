@@ -227,6 +227,11 @@ void ServerImpl::WireCluster() {
            },
        .topology_changed = [this] { TopologyChanged(); },
        .slots_released = [this] { turn_.waiters().Wake(await::Slot{}); },
+       .answered =
+           [this] {
+             turn_.waiters().Wake(await::Event::kNodeAnswered);
+             if (turn_.acks().waits()) env_.scheduler.RequestTurn();  // see Delivery::poll
+           },
        .link_is_up = [this] { forwarding_->LinkIsUp(); },
        .client_accepted =
            [this](StreamPtr channel, std::string_view greeting) {

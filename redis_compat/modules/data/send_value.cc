@@ -16,6 +16,11 @@
 namespace cloakroom {
 namespace {
 
+Sent Suspend(CommandContext& ctx, const WaitReason& reason) {
+  ctx.Suspend(reason);
+  return Sent::kNotDone;
+}
+
 Sent TryAgainSoon(CommandContext& ctx) {
   constexpr TimeMs kPauseMs = 2;
   ctx.RetryAfter(kPauseMs);
@@ -24,10 +29,7 @@ Sent TryAgainSoon(CommandContext& ctx) {
 
 Result<Sent> AwaitSent(CommandContext& ctx) {
   auto outcome = ctx.executor.rows().leaving().TakeOutcome(ctx.client.id);
-  if (!outcome) {
-    ctx.Suspend(await::RemoteCall{ctx.client.id});
-    return Sent::kNotDone;
-  }
+  if (!outcome) return Suspend(ctx, await::RemoteCall{ctx.client.id});
   ctx.client.wait.End();
   TRY(const LeavingValues::Outcome known, *std::move(outcome));
   if (known == LeavingValues::Outcome::kAgain) return TryAgainSoon(ctx);
@@ -77,8 +79,10 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   ShardRows& rows = ctx.executor.rows();
   if (rows.Serves(slot)) return Sent::kHere;
   LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
-  const bool hands_over = cluster->logins() != nullptr && cluster->logins()->winds_down();
-  if (rows.Owns(slot) || hands_over || !rows.leaving().MayBegin(from)) return TryAgainSoon(ctx);
+  if (rows.Owns(slot)) return Suspend(ctx, await::Slot{});
+  if (cluster->logins() != nullptr && cluster->logins()->AwaitHandover(ctx.client.id))
+    return Suspend(ctx, await::RemoteCall{ctx.client.id});
+  if (!rows.leaving().MayBegin(from)) return TryAgainSoon(ctx);
   ctx.Touch(*source);
   offer.key = args[2];
   offer.ops = *std::move(ops);

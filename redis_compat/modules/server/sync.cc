@@ -49,7 +49,6 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
 /// Has all slots rest with their owners. Returns whether they do, and a dump file can begin now.
 /// If not, the client waits.
 Result<bool> RestSlots(CommandContext& ctx) {
-  constexpr TimeMs kLookAgainMs = 20;
   ClusterControl& cluster = *ctx.server.cluster;
   const TimeMs steady = ctx.shard.steady();
   // While the client waits for an image, the value is new each second. That prolongs the rest.
@@ -59,7 +58,8 @@ Result<bool> RestSlots(CommandContext& ctx) {
       }));
   if (!rests) return false;
   if (!ctx.server.persistence.IsSaving()) return true;
-  ctx.RetryAfter(kLookAgainMs);
+  ctx.client.wait.until_ms = steady + 1000;
+  ctx.Suspend(await::Event::kSaveEnded);
   return false;
 }
 

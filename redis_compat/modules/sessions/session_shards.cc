@@ -69,7 +69,7 @@ Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self, bool is_stray) {
   const bool is_admitted = !is_stray || logins()->Admit(ns);
   if (!is_admitted && !ctx_.client.in_exec) {
-    ctx_.RetryAfter(1);
+    ctx_.Suspend(await::Event::kNodeAnswered);
     return false;
   }
   TRY(const bool agree, CheckUserElsewhere(ns, user, self, is_stray));

@@ -213,6 +213,7 @@ void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMes
 void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& message) {
   heard_us_[message.from] = env_.clock.BootUs();
   if (message.kind > NodeMessageKind::kFenced) return events_.received(from, message);
+  if (message.kind == NodeMessageKind::kNews) events_.answered();
   if (message.kind < NodeMessageKind::kLease) return;
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
   if (!read) {
@@ -228,7 +229,8 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
         Answer(from, address, leases_.Answer(message, *heard));
       return;
     case NodeMessageKind::kGranted:
-      return lease_->Answered(from, message);
+      lease_->Answered(from, message);
+      return events_.answered();
     case NodeMessageKind::kEnded:
       return leases_.Ended(message);
     case NodeMessageKind::kAskQuiet: {

@@ -55,6 +55,9 @@ class ClusterMember {
     /// Another node has sent a message that is not for this object.
     std::function<void(const PeerAddress& from, const NodeMessage& message)> received =
         [](const PeerAddress& /*from*/, const NodeMessage& /*message*/) {};
+    /// A lease request was answered, or a node has told its topology version. On a primary that
+    /// happens in each round of the lease.
+    std::function<void()> answered = [] {};
     /// Changes `next`, a copy of the newest topology, as people have asked for. Called again and
     /// again, until it returns that nothing is to change.
     std::function<bool(Topology& next)> change = [](Topology& /*next*/) { return false; };

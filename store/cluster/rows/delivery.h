@@ -20,6 +20,7 @@ struct Delivery {
   bool met_full_shard = false;
   /// If set, this decides instead, for a command of a transaction or script. It returns no value to
   /// keep waiting, an empty string to release the reply, or another reply to replace it.
+  /// It is called once a turn, so whatever changes its result must request a turn.
   std::function<std::optional<std::string>()> poll{};
 };
 

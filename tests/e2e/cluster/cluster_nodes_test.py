@@ -171,6 +171,14 @@ class ClusterTest(ClusterCase):
         runs.close()
         waits.close()
 
+    def test_a_command_over_many_keys_runs_once_the_lease_is_extended(self) -> None:
+        client = primary_of(self.form()).connect()
+        self.addCleanup(client.close)
+        for batch in range(200):
+            client.call("MSET", *(word for i in range(1000) for word in (f"{batch}:{i}", "v")))
+        for _ in range(3):
+            self.assertEqual(client.call("KEYS", "7:999*"), [b"7:999"])
+
     def test_a_delayed_copy_never_becomes_the_primary(self) -> None:
         nodes = self.form(2)
         delayed = Node()
