@@ -59,19 +59,6 @@ const Workload& WorkloadNamed(std::string_view name) {
   return *found;
 }
 
-void Bootstrap(World& world, size_t nodes) {
-  for (; nodes > 0; --nodes) {
-    Host& host = *world.Unused();
-    host.use = Host::Use::kNode;
-    host.starts_ms = 0;
-  }
-  world.Sleep(2);
-  RespClient client(world);
-  client.GoTo(*world.Members().front());
-  static_cast<void>(client.Insist({"CLUSTER", "CREATE"}));
-  WriteFixtures(world, client);
-}
-
 void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::vector<Story> stories;
   for (const Workload& each : Workloads())
@@ -187,6 +174,19 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
 }
 
 }  // namespace
+
+void Bootstrap(World& world, size_t nodes) {
+  for (; nodes > 0; --nodes) {
+    Host& host = *world.Unused();
+    host.use = Host::Use::kNode;
+    host.starts_ms = 0;
+  }
+  world.Sleep(2);
+  RespClient client(world);
+  client.GoTo(*world.Members().front());
+  static_cast<void>(client.Insist({"CLUSTER", "CREATE"}));
+  WriteFixtures(world, client);
+}
 
 ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   using Weather = World::Weather;

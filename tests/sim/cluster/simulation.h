@@ -7,6 +7,11 @@
 
 namespace cloakroom {
 
+class World;
+
+/// Starts `nodes` hosts, creates their cluster, and writes the fixtures.
+void Bootstrap(World& world, size_t nodes);
+
 /// The result of one seed.
 struct ClusterSimulation {
   std::string problem;                     // a broken promise; empty: none

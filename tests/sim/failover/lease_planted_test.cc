@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/simulation.h"
 #include "tests/sim/cluster/world.h"
 #include "tests/sim/plant_search.h"
 
@@ -14,15 +15,9 @@ namespace {
 
 /// Partitions the primary from the other nodes, but not from its client, while its disk is slow.
 void WriteDuringPartition(World& world) {
-  for (int node = 0; node < 3; ++node) {
-    Host& host = *world.Unused();
-    host.use = Host::Use::kNode;
-    host.starts_ms = 0;
-  }
-  world.Sleep(2);
+  Bootstrap(world, 3);
   RespClient client(world);
   client.GoTo(*world.Members().front());
-  client.Insist({"CLUSTER", "CREATE"});
   client.Insist({"SET", "key", "old"});
   if (!world.Await(30'000, [&] { return world.IsWhole(); }))
     return world.Problem("the cluster does not form");
