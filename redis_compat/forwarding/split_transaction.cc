@@ -206,10 +206,10 @@ SplitTransaction::Part SplitTransaction::Encode(Sent& sent) {
 
 void SplitTransaction::EndRound(const Gathering& replies) {
   for (size_t part = 0; part < round_.size(); ++part)
-    if (InjectBug(Bug::kRepeatsTransactionPart) && !replies.ReplyOf(part)) return;
-  for (size_t part = 0; part < round_.size(); ++part)
     if (const std::optional<std::string_view> reply = replies.ReplyOf(part))
       Take(round_[part], *reply);
+    else if (InjectBug(Bug::kRepeatsTransactionPart))
+      return;
   round_.clear();
   std::erase_if(pending_, [](const Piece& piece) { return piece.is_answered; });
 }
