@@ -12,7 +12,6 @@ namespace {
 
 constexpr TimeMs kStatsDelayMaxMs = 250;  // logins between shards wait behind SESSION.STATS
 constexpr TimeMs kNewOwnerWaitMs = 500;
-constexpr TimeMs kLeasePollMs = 10;  // a renewal of the lease wakes nobody
 
 /// nullptr: there is no other shard, this is a replica, or EXEC is only probing its queue.
 CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
@@ -43,7 +42,7 @@ Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns) {
   TRY_VOID(SuspendUpTo(ctx, kOtherShardMs));
   if (!ctx.suspended())
     return Fail(Code::kVerbatim, "TRYAGAIN The topology of this primary is out of date");
-  ctx.RetryAfter(kLeasePollMs);
+  ctx.Suspend(await::Event::kNodeAnswered);
   return {};
 }
 
