@@ -86,7 +86,7 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   // This node has heard of the second shard only now.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
     failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction));
-  if (pending_.empty() || (!failure_.empty() && (!has_effect || any_cut_))) return {};
+  if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
   Divide();
   round_ = Group();
   const auto keep_only = [this](const auto& is_due) {
@@ -96,7 +96,7 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   if (!has_effect && !has_probed_ && round_.size() > 1 && std::ranges::any_of(round_, is_dead)) {
     keep_only(is_dead);
     for (Sent& sent : round_) {
-      if (!sent.blocked_at) continue;
+      if (!sent.is_blocked) continue;
       sent = {.shard = sent.shard};  // an empty transaction shows whether the shard is alive
       has_probed_ = true;
     }
@@ -154,25 +154,20 @@ std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
     const auto blocks = [&](const auto& other) {
       return other.first != shard && other.second.ConflictsWith(steps_[piece.step].footprint);
     };
-    if (!sent.blocked_at && std::ranges::any_of(earlier, blocks)) sent.blocked_at = at;
+    sent.is_blocked = sent.is_blocked || std::ranges::any_of(earlier, blocks);
   }
   return parts;
 }
 
 /// Removes from the round what must wait for another part.
 void SplitTransaction::DeferBlocked() {
-  const auto is_blocked = [](const Sent& sent) { return sent.blocked_at.has_value(); };
+  const auto is_blocked = [](const Sent& sent) { return sent.is_blocked; };
   if (std::ranges::none_of(round_, is_blocked)) return;
   if (std::ranges::all_of(round_, is_blocked)) {
-    // Nothing blocks the first session command, so its part makes progress.
     size_t first = 0;
-    while (steps_[pending_[first].step].footprint.kinds == 0) ++first;
-    Sent& cut = *std::ranges::find_if(round_, [first](const Sent& sent) {
-      return std::ranges::binary_search(sent.pieces, first);
-    });
-    std::erase_if(cut.pieces, [&cut](size_t at) { return at >= cut.blocked_at; });
-    cut.blocked_at.reset();
-    any_cut_ = true;
+    while (steps_[pending_[first].step].footprint.conflicts == 0) ++first;
+    for (Sent& sent : round_)
+      if (std::ranges::binary_search(sent.pieces, first)) sent.is_blocked = false;
   }
   std::erase_if(round_, is_blocked);
   for (Sent& sent : round_)

@@ -22,7 +22,7 @@ namespace cloakroom {
 /// The parts go out in rounds. Mostly there is one, and it costs O(the queue). There are more if
 /// - a shard seems to be dead: its part goes first, so that nothing is executed if it stays so;
 /// - a session command can observe one of another part: the parts go in the order of the two. If
-///   all parts wait for each other, one is cut into two transactions;
+///   all parts wait for each other, the one with the first logout or login goes first;
 /// - a part publishes: it goes last, so that whoever gets the message finds all writes;
 /// - a slot has moved before its part was executed: that part is divided anew.
 ///
@@ -78,8 +78,7 @@ class SplitTransaction {
     ShardId shard = kNoShard;
     std::vector<size_t> pieces{};  // places in pending_
     bool publishes = false;
-    std::optional<size_t>
-        blocked_at{};  // the first place in pending_ that must wait for another part
+    bool is_blocked = false;  // it can observe an earlier command of another part
     uint32_t commands = 0;
   };
 
@@ -107,7 +106,6 @@ class SplitTransaction {
   ShardId failed_shard_ = kNoShard;
   bool any_executed_ = false;
   bool any_uncertain_ = false;
-  bool any_cut_ = false;
   bool has_probed_ = false;  // the shards that seemed dead were asked
 };
 

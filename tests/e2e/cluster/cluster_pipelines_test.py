@@ -49,9 +49,9 @@ class PipelinesTest(ShardsCase):
                 lines = ("SESSION.DESTROY {old}", line)
                 self.assertEqual(self.after_move(*lines), [1, reply])
                 self.assertEqual(self.after_move("MULTI", *lines, "EXEC")[-1], [1, reply])
-        replies = self.after_move("MULTI", "SESSION.INCR {new} n 4", "SESSION.DESTROY {old}",
+        replies = self.after_move("MULTI", "SESSION.GET {new}", "SESSION.DESTROY {old}",
                                   "SESSION.GET {new}", "EXEC")
-        self.assertEqual(replies[-1], [4, 1, None])
+        self.assertEqual(replies[-1], [None, 1, None], "a part is never cut in two")
 
     def test_later_commands_see_a_revocation_by_reuse(self) -> None:
         self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")

@@ -151,18 +151,15 @@ TEST_F(SplitTransactionTest, PartsFollowTheOrderOfTheirSessionCommands) {
   EXPECT_THAT(Round(), ElementsAre("0; INCR b; SESSION.GET b; PUBLISH news x"));
 }
 
-TEST_F(SplitTransactionTest, APartIsCutOnlyIfPartsWaitForEachOther) {
+TEST_F(SplitTransactionTest, PartsThatWaitForEachOtherStayAtomicAndTheLogoutGoesFirst) {
   Begin({{"SESSION.GET", "b"}, {"SESSION.PUT", "web", "a", "ana"}, {"SESSION.GET", "b"}});
   EXPECT_EQ(Round().size(), 2U);
   Begin({{"SESSION.DESTROY", "a", "b"}});
   EXPECT_EQ(Round().size(), 2U);
   Begin({{"SESSION.GET", "b"}, {"SESSION.DESTROY", "a"}, {"SESSION.GET", "b"}});
-  EXPECT_THAT(Round(), ElementsAre("0; SESSION.GET b"));
-  Answer({"*1\r\n_\r\n"});
   EXPECT_THAT(Round(), ElementsAre("1; SESSION.DESTROY a"));
-  Answer({"-CLUSTERDOWN no primary\r\n"});
-  EXPECT_THAT(Round(), IsEmpty());
-  EXPECT_THAT(split->Reply(), StartsWith("-PARTIAL"));
+  Answer({"*1\r\n:1\r\n"});
+  EXPECT_THAT(Round(), ElementsAre("0; SESSION.GET b; SESSION.GET b"));
 }
 
 TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
