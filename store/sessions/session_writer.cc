@@ -467,14 +467,7 @@ void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& sessi
 void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
   if (op.user.empty()) return;
   const Namespace& ns = sessions_.namespaces().Make(op.ns);
-  std::vector<SessionKey> twins;
-  if (const UserIndex::User user = users_.index().Find(ns.id, op.user); user.many != nullptr) {
-    if (const SessionKey* const twin = user.many->Find(op.handle)) twins.push_back(*twin);
-  }
-  users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
-    if (session.handle() == op.handle) twins.push_back(SessionKey::FromBytes(session.key));
-  });
-  for (const SessionKey& twin : twins)
+  for (const SessionKey& twin : users_.KeysOfHandle(ns, op.user, op.handle))
     Vacate(twin, time, sessions_.OrphanDeadline(sessions_.View(*sessions_.At(twin)), time));
 }
 

@@ -144,6 +144,17 @@ std::optional<SessionKey> UserSessions::FindHandle(const Namespace& ns, std::str
   return key;
 }
 
+std::vector<SessionKey> UserSessions::KeysOfHandle(const Namespace& ns, std::string_view user,
+                                                   const SessionHandle& handle) const {
+  std::vector<SessionKey> keys;
+  if (const ManySessions* const many = index_->Find(ns.id, user).many)
+    if (const SessionKey* const key = many->Find(handle)) keys.push_back(*key);
+  ForEachFew(ns, user, [&](const Entry&, const SessionView& session) {
+    if (session.handle() == handle) keys.push_back(SessionKey::FromBytes(session.key));
+  });
+  return keys;
+}
+
 std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view user,
                                           TimeMs now) const {
   std::set<SessionKey> dead;

@@ -47,6 +47,9 @@ class UserSessions {
   [[nodiscard]] std::optional<SessionKey> FindHandle(const Namespace& ns, std::string_view user,
                                                      const SessionHandle& handle, TimeMs now) const;
 
+  /// The indexed sessions with this handle, dead or alive, in any slot.
+  [[nodiscard]] std::vector<SessionKey> KeysOfHandle(const Namespace& ns, std::string_view user,
+                                                     const SessionHandle& handle) const;
   /// The sessions of a user that have ended and are still in memory, in any slot.
   [[nodiscard]] std::set<SessionKey> DeadOf(const Namespace& ns, std::string_view user,
                                             TimeMs now) const;

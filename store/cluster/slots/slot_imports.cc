@@ -24,18 +24,6 @@ AckLevel ImportLevel() {
   return InjectBug(Bug::kMovesBeforeSync) ? AckLevel::kReplicas : AckLevel::kSafe;
 }
 
-/// Whether `op` brings a session that lives in a slot of this shard, because ROTATE ... TO is
-/// moving it between the same two shards. The op would erase it there.
-bool IsHereToo(const SessionSpace& sessions, const Op& op, TimeMs now) {
-  SessionPlaceOp place;
-  PlacedParts parts;
-  if (op.kind != kOpSessionPlace || sessions.OwnsAll() || !Decode(op, place, parts) ||
-      place.user.empty() || !(place.by_put || sessions.had_store_forms()))
-    return false;
-  const Namespace* const ns = sessions.FindNamespace(place.ns);
-  return ns != nullptr && sessions.users().FindHandle(*ns, place.user, place.handle, now);
-}
-
 }  // namespace
 
 SlotImports::SlotImports(const RpcContext& context, SlotSweeper& sweeper, Answer answer,
@@ -198,8 +186,7 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   applies_ = true;
   const std::string whole =
       import.begun.empty() ? "" : std::exchange(import.begun, {}) + message.ops;
-  const bool applied =
-      ApplyOps(import, whole.empty() ? message.ops : whole, ShiftOf(import, message));
+  const bool applied = ApplyOps(import, message, whole.empty() ? message.ops : whole);
   applies_ = false;
   SetWhole(import, applied && message.holds);
   shard_.CloseRecord();
@@ -217,10 +204,14 @@ TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
   return way >= -1 && way <= kSameClockMs ? by_wall : import.behind;
 }
 
-bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs shift) {
+bool SlotImports::ApplyOps(const Import& import, const Queued& message, std::string_view ops) {
+  const TimeMs shift = ShiftOf(import, message);
+  const SlotSet others = slots_ & ~import.slots;
   OpReader reader(ops);
   for (Op op; reader.Next(op);)
-    if (!ApplyOp(import, op, shift)) return false;
+    if (DisplacesTwin(context_.sessions(), shard_.now(), others, op, message.now + shift) ||
+        !ApplyOp(import, op, shift))
+      return false;
   return reader.ok();
 }
 
@@ -229,7 +220,6 @@ bool SlotImports::ApplyOps(const Import& import, std::string_view ops, TimeMs sh
 bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
   // A shard with slots gets each policy from the client, and so may have a newer one.
   if (op.kind == kOpSessionPolicy && has_slots_) return true;
-  if (IsHereToo(std::as_const(shard_).keys().sessions(), op, shard_.now())) return false;
   batch_.Clear();
   if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
     return false;

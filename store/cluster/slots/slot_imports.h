@@ -84,7 +84,7 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool HasMemoryFor(size_t bytes);
   [[nodiscard]] bool Apply(Import& import, const Queued& message);
   [[nodiscard]] TimeMs ShiftOf(const Import& import, const Queued& message) const;
-  [[nodiscard]] bool ApplyOps(const Import& import, std::string_view ops, TimeMs shift);
+  [[nodiscard]] bool ApplyOps(const Import& import, const Queued& message, std::string_view ops);
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
   [[nodiscard]] bool WaitsForAnother(ShardId from) const;
   void SetWhole(Import& import, bool is_whole);

@@ -78,6 +78,36 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
 
 }  // namespace
 
+bool DisplacesTwin(const SessionSpace& sessions, TimeMs now, const SlotSet& imported, const Op& op,
+                   TimeMs sent) {
+  SessionPlaceOp place;
+  PlacedParts parts;
+  if (op.kind != kOpSessionPlace || sessions.OwnsAll() || !Decode(op, place, parts) ||
+      place.user.empty() || !(place.by_put || sessions.had_store_forms()))
+    return false;
+  const auto is_kept = [&](const SessionKey& key) {
+    return sessions.Owns(key.slot()) || imported[key.slot()];
+  };
+  if (const Namespace* const ns = sessions.FindNamespace(place.ns)) {
+    if (std::ranges::any_of(sessions.users().KeysOfHandle(*ns, place.user, place.handle), is_kept))
+      return true;
+    if (sessions.PolicyOf(ns).history_ms != 0)
+      for (const SessionKey& key : sessions.users().DeadOf(*ns, place.user, now))
+        if (is_kept(key) && sessions.View(*sessions.At(key)).handle() == place.handle) return true;
+  }
+  // If the session lives well after its record was made, only an abandoned copy has ended. Such a
+  // record must not block the move.
+  const bool is_parked = !place.tokens.empty() && place.tokens.back().nonce.chosen() &&
+                         place.tokens.back().nonce.leaves();
+  bool has_ended = false;
+  sessions.history().ForEachOfUser(place.ns, place.user, [&](std::string_view bytes) {
+    const EndedSession record = ViewEnded(bytes);
+    if (record.handle == place.handle && is_kept(record.key))
+      has_ended = is_parked || sent <= record.ended + kSecondMs;
+  });
+  return has_ended;
+}
+
 bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const Op& op, TimeMs shift,
                  WriteBatch& out) {
   if (op.ForSessions()) return TakeSessionOp(keys.sessions(), now, slots, op, shift, out);

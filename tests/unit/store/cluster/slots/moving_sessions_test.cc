@@ -184,6 +184,32 @@ TEST(MovingSessionsTest, ErasingTheHistoryVoidsTheCopy) {
   }
 }
 
+// ROTATE ... TO has brought the session to slot c before the copy of its old slot arrives.
+TEST(MovingSessionsTest, AStaleCopyDisplacesNeitherTheSessionNorItsRecord) {
+  MovingSessions move(1);
+  const std::string id = move.NewId("{c}");
+  move.Put(id, "a");
+  const TimeMs now = move.from.now;
+  SessionSpace::Placed stale;
+  ASSERT_TRUE(move.space.PlaceOf(KeyOfToken(id), now, move.slots, stale));
+  stale.op.key = KeyOfToken(move.NewId("{a}"));
+  WriteBatch ops;
+  Add(ops, stale.op);
+  Op op;
+  ASSERT_TRUE(OpReader(ops.bytes()).Next(op));
+  const SlotSet none;
+  const SlotSet rest = ~move.slots;
+  move.from.keys.SetOwnSlots(&none, &none);
+  EXPECT_FALSE(DisplacesTwin(move.space, now, none, op, now));
+  EXPECT_TRUE(DisplacesTwin(move.space, now, rest, op, now));
+  move.from.keys.SetOwnSlots(&rest, &none);
+  EXPECT_TRUE(DisplacesTwin(move.space, now, none, op, now));
+  RevokeUser(move.space, "web", "a", {}, now, move.from.batch);
+  move.from.Apply();
+  EXPECT_TRUE(DisplacesTwin(move.space, now + kMinuteMs, none, op, now));
+  EXPECT_FALSE(DisplacesTwin(move.space, now + kMinuteMs, none, op, now + kMinuteMs));
+}
+
 // A change of the copy that waits for the sweep would be lost.
 TEST(MovingSessionsTest, AnEarlierIdLeavesAMovedSessionToItsOwner) {
   MovingSessions move(1);
