@@ -199,9 +199,9 @@ class SessionTable {
                              Placed& out) const;
 
   /// Until when a spent token is kept that a slot move separates from its session. Its shard does
-  /// not learn when the session ends.
+  /// not learn when the session ends, so the token stays for a whole absolute lifetime.
   [[nodiscard]] TimeMs OrphanDeadline(const SessionView& session, TimeMs now) const {
-    return now + session.idle_ms + PolicyOf(&NamespaceOf(session)).tombstone_ms;
+    return now + session.abs_ms + PolicyOf(&NamespaceOf(session)).tombstone_ms;
   }
 
   /// Estimates the memory of the tombstones of ended sessions. O(1).

@@ -210,6 +210,17 @@ TEST(MovingSessionsTest, AStaleCopyDisplacesNeitherTheSessionNorItsRecord) {
   EXPECT_FALSE(DisplacesTwin(move.space, now + kMinuteMs, none, op, now + kMinuteMs));
 }
 
+TEST(MovingSessionsTest, AnEarlierIdIsRefusedForTheLifetimeOfItsSession) {
+  MovingSessions move(1);
+  const std::string id = move.NewId("{a}");
+  move.Put(id, "c");
+  const SessionKey session = KeyOfToken(move.Rotate(id, {}));
+  SlotSender sender(move.from.keys, move.slots, 1, true);
+  move.Finish(sender);
+  const TimeMs end = move.space.Find(session, move.from.now).view.abs() + move.policy.tombstone_ms;
+  EXPECT_EQ(move.copy.Find(KeyOfToken(id), end - 1).elsewhere, session);
+}
+
 // A change of the copy that waits for the sweep would be lost.
 TEST(MovingSessionsTest, AnEarlierIdLeavesAMovedSessionToItsOwner) {
   MovingSessions move(1);
