@@ -240,11 +240,12 @@ bool HasReceipt(const SessionSpace& space, const SessionKey& ticket, TimeMs now)
   return space.Find(ReceiptOf(ticket), now).state == SessionSpace::TokenState::kEnded;
 }
 
-bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs now) {
+bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs served_since,
+                    TimeMs now) {
   const SessionSpace::Found found = space.Find(ticket, now);
   return HasReceipt(space, ticket, now) &&
          (found.entry == nullptr || !found.nonce.Names(found.key) || found.view.logged_out != 0 ||
-          SessionTable::LastUse(*found.entry, found.view, now) >
+          std::max(served_since + 1, SessionTable::LastUse(*found.entry, found.view, now)) >
               space.SpentAt(ticket, now)->rotated_at);
 }
 

@@ -89,7 +89,10 @@ struct ArrivalRequest {
 /// Whether a session has arrived with this ticket, and was not refused afterwards.
 [[nodiscard]] bool HasReceipt(const SessionSpace& space, const SessionKey& ticket, TimeMs now);
 /// Whether that session was used, renewed or ended since. Undoing its arrival would lose that.
-[[nodiscard]] bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs now);
+///   served_since  since when this node serves the slot. Most uses are noted only in memory, so a
+///                 session that has arrived earlier counts as used
+[[nodiscard]] bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket,
+                                  TimeMs served_since, TimeMs now);
 /// Ends a session that has arrived, or refuses its token in case it arrives late.
 void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now,
                    WriteBatch& batch);

@@ -35,6 +35,7 @@ CrossShardLogins::CrossShardLogins(ShardRpc& rpc, Random& random, Events events)
 }
 
 void CrossShardLogins::Begin(const SlotSet& slots) {
+  began_ = shard_.now();
   unsearched_ |= slots;
   cursor_ = 0;
   transits_.NoteAll();

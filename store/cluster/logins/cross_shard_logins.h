@@ -54,6 +54,8 @@ class CrossShardLogins {
   /// This node has become the primary, or the shard has got slots. Jobs of other nodes
   /// may have been left, so this looks for their sessions in `slots`.
   void Begin(const SlotSet& slots);
+  /// The store time of the last Begin.
+  [[nodiscard]] TimeMs began() const { return began_; }
   /// Leaves the sessions of lost slots to their next owner.
   void OnTopologyChanged();
   /// This node is not the primary any more.
@@ -197,6 +199,7 @@ class CrossShardLogins {
     std::set<uint64_t> waiters{};  // clients
   };
   std::optional<Winding> winding_;
+  TimeMs began_ = 0;
   SlotSet unsearched_;
   std::optional<uint64_t> cursor_;  // of the search in these slots
   WriteBatch batch_;

@@ -55,7 +55,7 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
   const SessionSpace& sessions = rpc_.sessions();
   LoginAnswer answer{message.epoch, message.number, LoginAnswer::State::kRefused};
   const bool withdraws = message.verb == LoginMessage::Verb::kWithdraw;
-  if (withdraws && IsArrivalFinal(sessions, message.next, shard_.now())) {
+  if (withdraws && IsArrivalFinal(sessions, message.next, logins_.began(), shard_.now())) {
     answer.state = LoginAnswer::State::kFinal;
   } else if (withdraws || message.verb == LoginMessage::Verb::kRefuse) {
     if (!InjectBug(Bug::kForgetsRefusedLogin))

@@ -61,6 +61,25 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(self.pipeline(f"SESSION.DESTROY {old}", f"SESSION.GET {old}",
                                        f"SESSION.GET {new}"), [0, None, None])
 
+    def test_restarts_keep_a_write_to_the_new_id_of_an_interrupted_rotation(self) -> None:
+        self.start()
+        user, old, new = self.id_at(1), self.id_at(0), self.id_at(1)
+        self.client.call("SESSION.PUT", "web", old, user)
+        self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        self.send(f"SESSION.ROTATE {old} TO {new}")
+        wait_for(lambda: self.client.raw("SESSION.GET", old).startswith(b"-TRYAGAIN"))
+        self.nodes[0].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        self.nodes[1].call("CLIENT", "UNPAUSE")
+        wait_for(lambda: self.nodes[1].call("SESSION.GET", new))
+        self.nodes[1].call("SESSION.INCR", new, "cart", 4)
+        for node in self.nodes:
+            node.kill()
+        for node in self.nodes:
+            node.start()
+        client = self.connect(self.nodes[0])
+        wait_for(lambda: not client.raw("SESSION.GET", old).startswith(b"-"))
+        self.assertEqual(client.call("SESSION.INCR", new, "cart", 1), 5)
+
     def test_namespace_stops_being_scattered_during_a_revocation(self) -> None:
         self.start()
         user = self.id_at(0)
