@@ -243,7 +243,8 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
       {.slot = message.next.slot(),
        .kind = NodeMessageKind::kLogin,
        .payload = payload,
-       .send_after = waits ? LevelOf(job) : AckLevel::kMemory,
+       .send_after = waits ? CrossShardLevel(rpc_.sessions(), job.request.ns, !job.owner.empty())
+                           : AckLevel::kMemory,
        .on_reply = on_reply,
        .home = job.stage == Stage::kAsks ? std::nullopt : std::optional(job.slot()),
        .until_us = job.stage == Stage::kRefuses ? std::nullopt : std::optional(job.until_us),
@@ -347,7 +348,9 @@ void CrossShardLogins::Complete(Job& job, const Result<MintedSession>& outcome) 
   shard_.Commit(batch_);
   transits_.Note(job.request.ns, job.user());
   job.stage = Stage::kEnding;
-  rpc_.transport.After(LevelOf(job), [this, number = job.number, outcome] {
+  // If a power loss undoes this record, the session is parked again, and still exists once.
+  const AckLevel level = CrossShardLevel(rpc_.sessions(), job.request.ns, false);
+  rpc_.transport.After(level, [this, number = job.number, outcome] {
     if (const auto found = jobs_.find(number); found != jobs_.end()) Finish(found->second, outcome);
   });
 }

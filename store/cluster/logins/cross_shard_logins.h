@@ -174,9 +174,6 @@ class CrossShardLogins {
   void OnArrived(Job& job, const LoginAnswer& answer);
   void Complete(Job& job, const Result<MintedSession>& outcome);
   void Refuse(Job& job);
-  [[nodiscard]] AckLevel LevelOf(const Job& job) const {
-    return CrossShardLevel(rpc_.sessions(), job.request.ns, !job.owner.empty());
-  }
   [[nodiscard]] MintedSession MintedOf(const LoginAnswer& answer, const std::string& token) const;
   void Settle(Job& job, Result<MintedSession> outcome);
   void Finish(Job& job, Result<MintedSession> outcome);

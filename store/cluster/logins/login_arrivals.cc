@@ -107,6 +107,7 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
   } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
              found.entry != nullptr) {
     if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
+    level_ = CrossShardLevel(sessions, sessions.NamespaceOf(found.view).name, false);
     const ShownToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
   }
