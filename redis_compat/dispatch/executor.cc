@@ -78,6 +78,7 @@ void Executor::Refuse(ClientState& client, const Command* command, Error error, 
 /// for a command without effect, too: it may repeat one whose reply was lost.
 void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   const uint64_t flags = ctx.command.spec->flags;
+  if (ctx.is_polled) acks_.AwaitPolled(shard_.durability().promised(), kOtherShardMs, from, to);
   if ((flags & kWrite) == 0) return;
   if (ctx.ack) acks_.AskFor(*ctx.ack);
   if ((flags & kOfRows) != 0) {
@@ -89,7 +90,6 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
     acks_.AskFor(AckLevel::kReplicas);
     shard_.replica_acks().set_awaited(shard_.last_change());
   }
-  if (ctx.is_polled) acks_.AwaitPolled(shard_.durability().promised(), kOtherShardMs, from, to);
 }
 
 void Executor::Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,

@@ -9,6 +9,7 @@
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_shards.h"
 #include "store/cluster/topology/features.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
@@ -384,8 +385,9 @@ void RedactOptions(std::span<std::string> words, uint64_t shown) {
   while (!words.empty()) words = words.subspan(RedactOption(words, shown));
 }
 
-Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply) {
-  if (error.code == Code::kNoSession && !ctx.batch.empty()) return reply.Error(error);
+Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply) {
+  if (error.code == Code::kNoSession && (HoldForReuse(ctx) || !ctx.batch.empty()))
+    return reply.Error(error);
   return tl::unexpected<Error>(error);
 }
 

@@ -148,7 +148,7 @@ void RedactOptions(std::span<std::string> words, uint64_t shown);
 
 /// Returns an error. If the command has ended the session of a reused token, replies with the error
 /// instead, so that the batch is committed.
-[[nodiscard]] Result<void> Refuse(const CommandContext& ctx, const Error& error, Reply& reply);
+[[nodiscard]] Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply);
 
 /// Has the reply wait as the policy's `ack` says. The policy is that of the namespace `ns`, or that
 /// of the session of `token`. Call this before the command's batch ends that session.

@@ -68,11 +68,12 @@ std::string_view PositionOf(const CommandContext& ctx, Args args, std::string_vi
 }
 
 /// As FindNamedSession. A session that is leaving the shard is still named by its last token.
-NamedSession FindNamed(const CommandContext& ctx, std::string_view ns, std::string_view user,
+NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_view user,
                        std::string_view token, bool may_write) {
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession named = FindNamedSession(space, ns, user, token, may_write, ctx.now, ctx.batch);
   if (named.live) return named;
+  HoldForReuse(ctx);
   const SessionKey key = KeyOfToken(token);
   const FoundSession found = FindSession(space, key, ctx.now, ns);
   if (space.Owns(key.slot()) && IsLeaving(space, found, ctx.now) && found.view.user == user &&

@@ -22,6 +22,9 @@
 namespace cloakroom {
 namespace {
 
+constexpr const char* kHeirIsSilent =
+    "-UNCERTAIN The shard of the session's new id has not answered\r\n";
+
 /// Holds the reply to a command that has been executed: see Delivery::poll.
 void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
   ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
@@ -280,15 +283,31 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
 
 void OtherShards::HoldForHeirs(size_t count) {
   if (heirs_job_ == 0) return;
-  HoldReply(ctx_,
-            [cluster = cluster_, job = heirs_job_, client = ctx_.client.id,
-             count]() -> std::optional<std::string> {
-              const std::optional<Result<size_t>> ended = cluster->logins()->EndedBy(job, client);
-              if (!ended) return std::nullopt;
-              if (!*ended)
-                return "-UNCERTAIN The shard of the session's new id has not answered\r\n";
-              return fmt::format(":{}\r\n", count + **ended);
-            });
+  const auto poll = [cross_shard = logins(), job = heirs_job_, client = ctx_.client.id,
+                     count]() -> std::optional<std::string> {
+    const std::optional<Result<size_t>> ended = cross_shard->EndedBy(job, client);
+    if (!ended) return std::nullopt;
+    return *ended ? fmt::format(":{}\r\n", count + **ended) : kHeirIsSilent;
+  };
+  if (!HoldForReuse(ctx_, poll)) HoldReply(ctx_, poll);
+}
+
+bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {
+  ClusterControl* const cluster = ctx.server.cluster;
+  if (cluster == nullptr || cluster->logins() == nullptr || !cluster->serves() ||
+      ctx.client.in_multi || !MayRevokeOnReuse(cluster->topology()->settings, ""))
+    return false;
+  const std::vector<uint64_t> jobs = cluster->logins()->ReportReuses();
+  if (jobs.empty()) return false;
+  HoldReply(ctx, [cluster, jobs, then, client = ctx.client.id]() -> std::optional<std::string> {
+    for (const uint64_t job : jobs) {
+      const std::optional<bool> reported = cluster->logins()->WasReported(job, client);
+      if (!reported) return std::nullopt;
+      if (!*reported) return kHeirIsSilent;
+    }
+    return then ? then() : "";
+  });
+  return true;
 }
 
 }  // namespace cloakroom

@@ -9,6 +9,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
 #include "store/cluster/logins/user_checks.h"
+#include "store/cluster/rows/delivery.h"
 #include "store/types/session.h"
 
 namespace cloakroom {
@@ -76,5 +77,11 @@ class OtherShards {
   uint64_t heirs_job_ = 0;         // that EndHeirs has begun in a transaction
   bool goes_far_ = false;          // the user's shard will get the session, and check AUTHAT then
 };
+
+/// If the command has reused an old token whose session is in another shard, holds the reply until
+/// `on-reuse revoke` has ended that session. Returns whether it does; the handler must succeed
+/// then.
+///   then  what else the reply waits for
+bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then = {});
 
 }  // namespace cloakroom

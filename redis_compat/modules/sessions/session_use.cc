@@ -82,7 +82,10 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
       OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
                   MayWrite(ctx), ctx.now, ctx.batch, !ctx.client.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
-  if (!opened) return reply.Null();
+  if (!opened) {
+    HoldForReuse(ctx);
+    return reply.Null();
+  }
   const SessionView& session = opened->found.view;
   const Namespace& ns = space.NamespaceOf(session);
   const bool data =
@@ -167,6 +170,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
     for (const ShownToken& token : tokens) WaitAsPolicySays(ctx, token);
   const size_t lived = DestroySessions(ctx.keys.sessions(), tokens, ctx.now, ctx.batch);
   if (others) others->HoldForHeirs(lived);
+  HoldForReuse(ctx);
   return ReplyEnded(lived + elsewhere, is_complete, reply);
 }
 

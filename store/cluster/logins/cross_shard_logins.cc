@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/inject_bug.h"
+#include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/types/session_rules.h"
 
@@ -123,6 +124,36 @@ void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> heirs, size_t e
        });
 }
 
+std::vector<uint64_t> CrossShardLogins::ReportReuses() {
+  const SessionSpace& sessions = rpc_.sessions();
+  std::vector<uint64_t> revoking;
+  for (const auto& [session, ns] : sessions.TakeReusedElsewhere()) {
+    const bool has_ns = AllSupport(rpc_.peers.topology(), Feature::kNamespaceInLogin);
+    Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? ns : ""});
+    ReportReuse(job, session, 2 * SpentToken::kMax);
+    if (MayRevokeOnReuse(rpc_.peers.topology().settings, ns)) revoking.push_back(job.number);
+  }
+  return revoking;
+}
+
+/// Follows the session for up to `hops` further shards. The job has an outcome only if it fails.
+void CrossShardLogins::ReportReuse(Job& job, const SessionKey& session, size_t hops) {
+  Call(job, {.verb = LoginMessage::Verb::kReuse, .next = session, .only_ns = job.request.ns},
+       [this, &job, hops](const LoginAnswer& answer) {
+         if (answer.heir && hops > 0) return ReportReuse(job, *answer.heir, hops - 1);
+         job.stage = Stage::kOver;
+         rpc_.woken.merge(job.waiters);
+       });
+}
+
+std::optional<bool> CrossShardLogins::WasReported(uint64_t number, uint64_t client) {
+  const auto job = jobs_.find(number);
+  if (job == jobs_.end()) return !ended_.contains(number);
+  if (job->second.stage == Stage::kOver) return !job->second.outcome;
+  job->second.waiters.insert(client);
+  return std::nullopt;
+}
+
 std::optional<Result<size_t>> CrossShardLogins::EndedBy(uint64_t number, uint64_t client) {
   const std::optional<Result<MintedSession>> outcome = OutcomeOf(number, client);
   if (!outcome) return std::nullopt;
@@ -201,13 +232,7 @@ bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
 bool CrossShardLogins::Step() {
   if (winding_) StepWinding();
   if (cursor_) Search();
-  for (const auto& reuse : rpc_.sessions().TakeReusedElsewhere()) {
-    const bool has_ns = AllSupport(rpc_.peers.topology(), Feature::kNamespaceInLogin);
-    Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? reuse.only_ns : ""});
-    Call(job,
-         {.verb = LoginMessage::Verb::kReuse, .next = reuse.session, .only_ns = job.request.ns},
-         [&job](const LoginAnswer& /*answer*/) { job.stage = Stage::kOver; });
-  }
+  ReportReuses();
   for (auto& [number, job] : jobs_)
     if (job.stage == Stage::kNew && rpc_.Serves(job.slot()) && rpc_.MayLog() &&
         !transits_.IsDelayed(job.request.ns, job.user()))

@@ -85,6 +85,10 @@ class CrossShardLogins {
   [[nodiscard]] uint64_t Repeat(Request request, const SessionKey& next);
   /// Begins a job that ends sessions in other shards, by keys that HeirOf has found.
   [[nodiscard]] uint64_t End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces);
+  /// Begins a job for each of TakeReusedElsewhere. Returns the jobs that may end a session.
+  std::vector<uint64_t> ReportReuses();
+  /// Whether such a job has reached the session's shard. No value: the client is woken later.
+  [[nodiscard]] std::optional<bool> WasReported(uint64_t number, uint64_t client);
   /// How many sessions a job of End has ended. No value: the client is woken later.
   [[nodiscard]] std::optional<Result<size_t>> EndedBy(uint64_t number, uint64_t client);
   /// The job that has logged in, or does so, the visitor with this token as this user. 0: there was
@@ -169,6 +173,7 @@ class CrossShardLogins {
   void Call(Job& job, LoginMessage message, OnAnswer on_answer);
   void OnTimeout(Job& job);
   void EndNext(Job& job, std::vector<SessionKey> heirs, size_t ended);
+  void ReportReuse(Job& job, const SessionKey& session, size_t hops);
   void Park(Job& job);
   [[nodiscard]] std::string EncodeArrival(const Job& job, LoginMessage message) const;
   void OnArrived(Job& job, const LoginAnswer& answer);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
 #include "store/types/far_login.h"
 #include "store/types/session_rules.h"
 
@@ -61,13 +62,7 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
     if (!InjectBug(Bug::kForgetsRefusedLogin))
       RefuseArrival(sessions, message.next, shard_.now(), batch_);
   } else if (message.verb == LoginMessage::Verb::kReuse) {
-    const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
-    if (found.entry == nullptr) return answer;
-    if (rpc_.Owns(found.key.slot()) && !rpc_.Serves(found.key.slot())) return std::nullopt;
-    const Namespace& ns = sessions.NamespaceOf(found.view);
-    sessions.CountReuse(ns);
-    if (sessions.PolicyOf(&ns).on_reuse == OnReuse::kRevoke)
-      AddEnd(sessions, ns, found.key, SessionEnd::kReused, shard_.now(), batch_);
+    if (!Reuse(message, answer)) return std::nullopt;
   } else if (message.verb == LoginMessage::Verb::kEnd) {
     if (!End(message, answer)) return std::nullopt;
   } else {
@@ -95,6 +90,23 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
     }
   }
   return answer;
+}
+
+bool LoginArrivals::Reuse(const LoginMessage& message, LoginAnswer& answer) {
+  const SessionSpace& sessions = rpc_.sessions();
+  const FoundSession found = FindSession(sessions, message.next, shard_.now(), message.only_ns);
+  if (found.entry == nullptr || !rpc_.Owns(found.key.slot())) {
+    if (!AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return true;
+    answer.state = LoginAnswer::State::kEnded;
+    answer.heir = found.entry == nullptr ? found.elsewhere : found.key;
+    return true;
+  }
+  if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
+  const Namespace& ns = sessions.NamespaceOf(found.view);
+  level_ = CrossShardLevel(sessions, ns.name, false);
+  if (NoteReuse(sessions, found, message.only_ns))
+    AddEnd(sessions, ns, found.key, SessionEnd::kReused, shard_.now(), batch_);
+  return true;
 }
 
 bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {

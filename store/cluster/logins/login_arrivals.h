@@ -20,7 +20,8 @@ class LoginArrivals {
   /// No value: the session cannot be taken yet.
   [[nodiscard]] std::optional<Result<MintedSession>> Arrive(const LoginMessage& message);
   [[nodiscard]] Result<MintedSession> Repeat(const LoginMessage& message) const;
-  /// Returns false if the session cannot be ended yet.
+  /// Both return false if the session cannot be ended yet.
+  [[nodiscard]] bool Reuse(const LoginMessage& message, LoginAnswer& answer);
   [[nodiscard]] bool End(const LoginMessage& message, LoginAnswer& answer);
 
   ShardRpc& rpc_;

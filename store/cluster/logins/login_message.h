@@ -61,7 +61,7 @@ struct LoginAnswer {
   enum class State : uint8_t {
     kMade = 1,     // the session is there, and no failover can lose it
     kRefused = 2,  // it is not there, and will never be
-    kEnded = 3,    // the answer to kEnd
+    kEnded = 3,    // the answer to kEnd, and to kReuse if the session is not there
     kFinal = 4,    // kWithdraw has come too late
   };
   uint64_t epoch = 0;   // as in LoginMessage

@@ -178,6 +178,17 @@ class LogoutsTest(ShardsCase):
                                 f"SESSION.GET {new}")
         self.assertEqual(replies[3:], [[1, b"PONG"], None])
 
+    def check_reused_id_ends_a_session_that_has_moved_twice(self, ns: str) -> None:
+        self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
+        for form in ("GET {}", "TOUCH {}", "ROTATE {}", "DESTROY {}", f"PUT {ns} {{}} ana"):
+            old, between, new = self.id_at(0), self.id_at(1), self.id_at(0)
+            self.client.call("SESSION.PUT", ns, old, "ana")
+            self.client.call("SESSION.ROTATE", old, "TO", between, "REAUTH")
+            self.client.call("SESSION.ROTATE", between, "TO", new)
+            replies = self.pipeline("SESSION." + form.format(old), f"SESSION.GET {new}")
+            self.assertNotIn("UNCERTAIN", str(replies[0]))
+            self.assertIsNone(replies[1], form)
+
     def check_sizing_a_transaction_moves_no_session(self, ns: str) -> None:
         old, new = self.id_at(0), self.id_at(1)
         self.nodes[0].call("CONFIG", "SET", "maxmemory", "1000gb")

@@ -256,17 +256,21 @@ void ScatterNamespace(Episode& episode) {
 
 void ReuseOldId(Episode& episode) {
   World& world = episode.world;
-  const Words ids = {episode.NewId(), episode.NewId()};
+  const Words ids = {episode.NewId(), episode.NewId(), episode.NewId()};
   if (!episode.Prepare({{"SESSION.PUT", "reuse", ids[0], episode.user},
-                        {"SESSION.ROTATE", ids[0], "TO", ids[1]}}))
+                        {"SESSION.ROTATE", ids[0], "TO", ids[1]},
+                        {"SESSION.ROTATE", ids[1], "TO", ids[2]}}))
     return;
   world.SleepUpTo(200);
-  const RespValue reply = episode.Send(episode.client, {"SESSION.GET", ids[0]});
-  episode.Expect(reply.elements.empty(), "an old id works");
-  // A read does not wait for the other shard, so a fault or a failover can lose its effect.
-  if (!reply.ok() || world.weather == World::Weather::kFaults) return;
-  const bool ends = world.Await(2000, [&] { return episode.LiveHandles({ids[1]}).empty(); });
-  episode.Expect(ends || episode.failovers() > 0, "the reuse of an old id ends no session");
+  const Words reuse = {world.Chance(50) ? "SESSION.GET" : "SESSION.TOUCH",
+                       ids[world.random().Below(2)]};
+  const RespValue reply = episode.Send(episode.client, reuse, episode.AnyForm());
+  episode.Expect(!reply.ok() || reply.is_null(), "an old id works");
+  // GET ends nothing where writes are refused, as on a full disk or during a failover.
+  const bool has_written =
+      reply.Says("NOSESSION") || (reply.ok() && world.weather != World::Weather::kFaults);
+  episode.Expect(!has_written || episode.LiveHandles({ids[2]}).empty() || episode.failovers() > 0,
+                 "the session outlives the reply to its reused id");
 }
 
 void DeleteWhenFull(Episode& episode) {
