@@ -31,6 +31,28 @@ void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
   ctx.ends_login = ctx.is_polled = true;
 }
 
+/// Applies `ack replicas` to a job that has brought a session to `slot`. May suspend the command.
+Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, uint64_t job,
+                           uint32_t slot) {
+  const SessionPolicy* const policy = logins.UnmetAckPolicy(job, slot);
+  if (policy == nullptr) return {};
+  TimeMs& since_ms = ctx.client.wait.Progress<Wait::Call>().since_ms;
+  if (since_ms == 0) since_ms = ctx.shard.steady();
+  const TimeMs waited_ms = ctx.shard.steady() - since_ms;
+  // The job's outcome expires after a minute, and the client needs time to repeat the command.
+  constexpr TimeMs kWaitMaxMs = 30 * kSecondMs;
+  const TimeMs limit_ms = policy->ack_timeout_ms == 0
+                              ? kWaitMaxMs
+                              : std::min<TimeMs>(policy->ack_timeout_ms, kWaitMaxMs);
+  if (waited_ms >= limit_ms || logins.winds_down())
+    return Fail(Code::kVerbatim,
+                "NOREPLICAS The session has a new token, which the same ROTATE gives, but one of "
+                "its two shards had fewer than {} replicas in sync for {} ms",
+                policy->ack_replicas, waited_ms);
+  ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
+  return {};
+}
+
 bool IsLive(const SessionSpace::Found& found) {
   return found.state == SessionSpace::TokenState::kLive;
 }
@@ -247,6 +269,11 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
   if (!outcome) {
     ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return MintedSession();
+  }
+  if (*outcome) {
+    const Result<void> acked = AwaitReplicas(ctx_, *logins(), job, SlotOf((*outcome)->token));
+    if (ctx_.suspended()) return MintedSession();
+    if (!acked) outcome = tl::unexpected(acked.error());
   }
   job = 0;
   if (*outcome) AddEvicted(**outcome);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/inject_bug.h"
+#include "store/cluster/failover/replicas_in_step.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/types/session_rules.h"
@@ -186,6 +187,23 @@ std::optional<Result<MintedSession>> CrossShardLogins::OutcomeOf(uint64_t number
                                : ended->second.outcome;
 }
 
+// The job has waited for all in-sync replicas of both shards, so it is enough to count those.
+const SessionPolicy* CrossShardLogins::UnmetAckPolicy(uint64_t number, uint32_t slot) const {
+  const auto job = jobs_.find(number);
+  const bool is_kept = job != jobs_.end();
+  const uint64_t version = is_kept ? job->second.topology : ended_.at(number).topology;
+  if (version == 0) return nullptr;
+  const std::string& ns = is_kept ? job->second.request.ns : ended_.at(number).ns;
+  const SessionPolicy& policy = rpc_.sessions().PolicyOf(rpc_.sessions().FindNamespace(ns));
+  const auto has_enough = [&policy](const TopologyShard* shard) {
+    return shard != nullptr && InStepOf(shard->replicas).size() > policy.ack_replicas;
+  };
+  const Topology& topology = rpc_.peers.topology();
+  const bool is_met = topology.version >= version && has_enough(topology.OwnerOf(slot)) &&
+                      has_enough(topology.FindShard(rpc_.shard_id));
+  return is_met ? nullptr : &policy;
+}
+
 /// Forgets jobs that are over, but for a while not what they have led to.
 void CrossShardLogins::PutAway() {
   const int64_t now_us = rpc_.NowUs();
@@ -194,8 +212,9 @@ void CrossShardLogins::PutAway() {
     if (job.stage != Stage::kOver) return false;
     rpc_.woken.insert(job.waiters.begin(), job.waiters.end());
     if (!job.outcome) return true;  // nobody has asked for it
-    const Ended& ended = ended_[number] = {NameOf(job.request.token, job.request.user),
-                                           job.request.ns, std::move(job.outcome), now_us};
+    const Ended& ended =
+        ended_[number] = {NameOf(job.request.token, job.request.user), job.request.ns,
+                          std::move(job.outcome), now_us, job.topology};
     if (*ended.outcome && job.request.to.empty() && !job.request.user.empty())
       succeeded_[ended.name] = number;
     return true;
@@ -257,8 +276,11 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
     message.number = number;
     return job.stage == Stage::kArrives ? EncodeArrival(job, message) : Encode(message);
   };
-  const auto on_reply = [handle = std::move(on_answer)](std::string_view reply) {
-    handle(*DecodeLoginAnswer(reply));
+  const auto on_reply = [&job, handle = std::move(on_answer)](std::string_view reply) {
+    const LoginAnswer answer = *DecodeLoginAnswer(reply);
+    if (!answer.ns.empty()) job.request.ns = answer.ns;
+    job.topology = answer.topology;
+    handle(answer);
     return CallStatus::kDone;
   };
   // If a failover lost the record that has parked the session, it would live in both shards.

@@ -99,6 +99,9 @@ class CrossShardLogins {
   /// The new session, with the times of this shard. No value: the client is woken later.
   ///   errors  those of RotateSession
   [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number, uint64_t client);
+  /// For a job that has just returned a session in `slot`: its policy, if that asks for more
+  /// replicas than either shard has in sync. Otherwise nullptr.
+  [[nodiscard]] const SessionPolicy* UnmetAckPolicy(uint64_t number, uint32_t slot) const;
 
   // Sessions in transit. Empty names match all, as in SessionTransits.
 
@@ -146,7 +149,8 @@ class CrossShardLogins {
     LeavingSession leaving{};
     std::set<uint64_t> waiters{};  // clients
     std::optional<Result<MintedSession>> outcome{};
-    uint64_t probe = 0;  // the last job that HasArrived has begun for this one
+    uint64_t probe = 0;     // the last job that HasArrived has begun for this one
+    uint64_t topology = 0;  // see LoginAnswer
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
     [[nodiscard]] bool is_parked() const {
@@ -163,6 +167,7 @@ class CrossShardLogins {
     std::string ns;
     std::optional<Result<MintedSession>> outcome;
     int64_t ended_us = 0;
+    uint64_t topology = 0;
   };
   [[nodiscard]] static std::string NameOf(std::string_view token, std::string_view user);
   [[nodiscard]] bool AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches);

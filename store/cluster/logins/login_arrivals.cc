@@ -21,6 +21,18 @@ FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& messa
   return is_allowed ? found : FoundSession();
 }
 
+/// The value of LoginAnswer::ns for the session at `key`.
+std::string NamespaceAwaitingReplicas(const RpcContext& rpc, const SessionKey& key) {
+  const SessionSpace& sessions = rpc.sessions();
+  if (!sessions.namespaces().has_acks() ||
+      !AllSupport(rpc.peers.topology(), Feature::kSessionTransits))
+    return "";
+  const SessionSpace::Found found = sessions.Find(key, rpc.shard.now());
+  if (found.entry == nullptr) return "";
+  const Namespace& ns = sessions.NamespaceOf(found.view);
+  return sessions.PolicyOf(&ns).ack == PolicyAck::kReplicas ? ns.name : "";
+}
+
 }  // namespace
 
 LoginArrivals::LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins) : rpc_(rpc), logins_(logins) {
@@ -45,10 +57,15 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
   batch_.Clear();
   level_ = message->verb == LoginMessage::Verb::kReuse ? AckLevel::kReplicas : AckLevel::kSafe;
-  const auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
+  auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
   if (!answer) return false;
   shard_.Commit(batch_);
-  rpc_.transport.Send(asked.from, NodeMessageKind::kLoginAnswer, Encode(*answer), level_);
+  if (answer->state == LoginAnswer::State::kMade)
+    answer->ns = NamespaceAwaitingReplicas(rpc_, message->next);
+  rpc_.transport.After(level_, [this, to = asked.from, held = *answer]() mutable {
+    held.topology = rpc_.peers.topology().version;
+    rpc_.transport.Send(to, NodeMessageKind::kLoginAnswer, Encode(held), AckLevel::kMemory);
+  });
   return true;
 }
 

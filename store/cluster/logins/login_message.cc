@@ -96,6 +96,9 @@ std::string Encode(const LoginAnswer& answer) {
   AppendVarint(out, static_cast<uint64_t>(answer.made.deadline));
   AppendVarint(out, static_cast<uint64_t>(answer.made.abs));
   AppendHandles(out, answer.made.evicted);
+  if (answer.ns.empty()) return out;
+  AppendSized(out, answer.ns);
+  AppendVarint(out, answer.topology);
   return out;
 }
 
@@ -161,6 +164,10 @@ Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes) {
     answer.made.deadline = ReadTime(in);
     answer.made.abs = ReadTime(in);
     answer.made.evicted = ReadHandles(in);
+    if (in.left() > 0) {
+      answer.ns = in.Sized();
+      answer.topology = in.Varint();
+    }
   } else if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kRefused)) {
     answer.state = LoginAnswer::State::kRefused;
     const uint64_t refusal = in.Varint();

@@ -71,6 +71,10 @@ struct LoginAnswer {
   MintedSession made{};
   std::optional<Error> refusal{};
 
+  // kMade under `ack replicas`, with Feature::kSessionTransits.
+  std::string ns{};
+  uint64_t topology = 0;  // from this version on, each in-sync replica has the session
+
   // kEnded.
   SessionKey asked{};                // LoginMessage::next
   bool has_ended = false;            // a session, by this message

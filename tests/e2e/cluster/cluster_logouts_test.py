@@ -5,7 +5,7 @@ import itertools
 import typing
 import unittest
 
-from clusters import ShardsCase, shard_of
+from clusters import ShardsCase, nodes_of, shard_of
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError, decode, encode
@@ -14,8 +14,11 @@ RELAY = "return redis.call(unpack(ARGV))"
 
 
 class LogoutsTest(ShardsCase):
-    def start(self) -> None:
-        self.nodes = self.grow(2, 0)
+    def start(self, replicas: int = 0) -> None:
+        """Starts two shards. Their primaries are the first two nodes."""
+        nodes = self.grow(2 * (1 + replicas), replicas)
+        shards = [nodes_of(nodes, shard) for shard in sorted({shard_of(node) for node in nodes})]
+        self.nodes = [node for rank in zip(*shards) for node in rank]
         self.nodes[0].manage("rebalance", "--stop")
         self.numbers = itertools.count()
         self.ranges = self.nodes[0].call("CLUSTER", "SLOTS")
@@ -80,6 +83,19 @@ class LogoutsTest(ShardsCase):
         wait_for(lambda: not client.raw("SESSION.GET", old).startswith(b"-"))
         self.assertEqual(client.call("SESSION.INCR", new, "cart", 1), 5)
 
+    def test_login_needs_the_replicas_of_the_other_shard(self) -> None:
+        self.start(replicas=1)
+        self.client.call("SESSION.POLICY", "web", "SET", "ack", "replicas 1", "ack-timeout-ms", 0)
+        logins = [("SESSION.ROTATE", self.id_at(0), how, self.id_at(1)) for how in ("USER", "TO")]
+        for login in logins:
+            self.client.call("SESSION.PUT", "web", login[1], "")
+        self.client.call("SESSION.POLICY", "web", "SET", "ack-timeout-ms", 50)
+        self.nodes[3].kill()
+        for login in 2 * logins:
+            self.assertRegex(self.client.raw(*login), b"^-NOREPLICAS")
+        self.nodes[3].start()
+        wait_for(lambda: all(self.client.raw(*login).startswith(b"*") for login in logins))
+
     def test_namespace_stops_being_scattered_during_a_revocation(self) -> None:
         self.start()
         user = self.id_at(0)
@@ -96,7 +112,7 @@ class LogoutsTest(ShardsCase):
             name = f"application-made-id-{next(self.numbers):06}"
             slot = self.client.call("CLUSTER", "KEYSLOT", name)
             if any(first <= slot <= last and primary[1] == self.nodes[node].client_port
-                   for first, last, primary in self.ranges):
+                   for first, last, primary, *_ in self.ranges):
                 return name
 
     def pipeline(self, *lines: str) -> list[typing.Any]:
