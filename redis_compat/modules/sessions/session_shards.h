@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 #include "redis_compat/command/context.h"
+#include "redis_compat/dispatch/ack_demand.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
 #include "store/cluster/logins/user_checks.h"
-#include "store/cluster/rows/delivery.h"
 #include "store/types/session.h"
 
 namespace cloakroom {

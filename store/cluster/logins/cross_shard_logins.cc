@@ -72,7 +72,8 @@ void CrossShardLogins::StepWinding() {
   }
   // A job that is over stays for this turn, and its client fetches the outcome in the next one.
   const bool is_done = std::ranges::all_of(jobs_, [](const auto& each) {
-    return each.second.request.token.empty() || each.second.stage == Stage::kRefuses;
+    const Job& job = each.second;
+    return (job.request.token.empty() && job.stage != Stage::kAsks) || job.stage == Stage::kRefuses;
   });
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
 }
@@ -90,6 +91,7 @@ Result<void> CrossShardLogins::CheckSize(const SessionKey& key, size_t more_byte
 }
 
 CrossShardLogins::Job& CrossShardLogins::AddJob(Stage stage, Request request) {
+  if (winding_ && stage == Stage::kAsks) winding_->is_done = false;
   ++last_;
   return jobs_[last_] = {last_, stage, std::move(request), rpc_.DeadlineUs()};
 }
