@@ -254,7 +254,11 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
     if (slots[spent.session.slot()]) return false;
     out.op.form = Form::kSpent;
     out.op.until = std::max(OrphanDeadline(view, now), spent.grace_until);
-    out.op.spent = PlacedTokenOf(spent.session, spent);
+    // The key of a parked session disappears. Its last token leads to it however the transit ends.
+    const SessionKey last = view.spent_key(view.spent_count() - 1);
+    const SessionNonce nonce = SpentAt(last, now)->nonce;
+    const bool is_parked = nonce.chosen() ? nonce.leaves() : nonce.slot() != spent.session.slot();
+    out.op.spent = PlacedTokenOf(is_parked && last != key ? last : spent.session, spent);
   } else {
     out.op.form = Form::kSession;
     PlaceOfSession(view, slots, out);

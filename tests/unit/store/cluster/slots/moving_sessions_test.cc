@@ -11,6 +11,7 @@
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/sessions/ended_sessions.h"
+#include "store/types/far_login.h"
 #include "store/types/session.h"
 #include "store/types/user.h"
 #include "tests/support/keyspace_log.h"
@@ -219,6 +220,23 @@ TEST(MovingSessionsTest, AnEarlierIdIsRefusedForTheLifetimeOfItsSession) {
   move.Finish(sender);
   const TimeMs end = move.space.Find(session, move.from.now).view.abs() + move.policy.tombstone_ms;
   EXPECT_EQ(move.copy.Find(KeyOfToken(id), end - 1).elsewhere, session);
+}
+
+TEST(MovingSessionsTest, AnEarlierIdLeadsToTheLastTokenOfAParkedSession) {
+  MovingSessions move(1);
+  const std::string id = move.NewId("{a}");
+  move.Put(id, "c");
+  const std::string last = move.Rotate(id, {});
+  const std::string next = move.NewId("{d}");
+  RotateRequest request;
+  request.to = ShownToken(next);
+  std::string token;
+  ASSERT_TRUE(
+      BeginLeaving(move.space, last, request, move.from.now, move.random, token, move.from.batch));
+  move.from.Apply();
+  SlotSender sender(move.from.keys, move.slots, 1, true);
+  move.Finish(sender);
+  EXPECT_EQ(move.copy.Find(KeyOfToken(id), move.to.now).elsewhere, KeyOfToken(last));
 }
 
 // A change of the copy that waits for the sweep would be lost.
