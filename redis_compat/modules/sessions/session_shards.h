@@ -1,12 +1,12 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string_view>
 
 #include <string>
 #include <vector>
 #include "redis_compat/command/context.h"
-#include "redis_compat/dispatch/ack_demand.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
 #include "store/cluster/logins/user_checks.h"
@@ -82,6 +82,7 @@ class OtherShards {
 /// `on-reuse revoke` has ended that session. Returns whether it does; the handler must succeed
 /// then.
 ///   then  what else the reply waits for
-bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then = {});
+bool HoldForReuse(CommandContext& ctx,
+                  const std::function<std::optional<std::string>()>& then = {});
 
 }  // namespace cloakroom
