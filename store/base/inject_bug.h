@@ -119,6 +119,15 @@ enum class Bug : uint8_t {
   kMissesFirstStray,         // a stray is confirmed before its namespace is known to be scattered
   kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
+  // Busy and stuck nodes.
+  kIgnoresBusyNotice,    // voters replace a primary that has reported a long command
+  kTrustsStaleNotice,    // a busy notice of another run or epoch postpones an election
+  kBusyForever,          // a primary whose loop has stopped is never replaced
+  kCountsOwnStall,       // a node takes its own stall for the silence of others
+  kResendsFatalRequest,  // a request that may have brought a primary down goes to each successor
+  kIgnoresHungDisk,      // a primary with a hung disk keeps its role
+  kFlapsOnSlowDisks,     // the role goes to a replica whose disk is no better
+  kIgnoresClientBudget,  // client buffers grow without a limit
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

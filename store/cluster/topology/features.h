@@ -30,6 +30,8 @@ enum class Feature : uint8_t {
   kSlotRanges = 7,
   kSlotRest = 7,
   kSessionTransits = 8,  // shards report sessions that are in transit between them
+  kBusyNotices = 8,      // also the failover timeout
+  kDiskHealth = 8,
 };
 
 /// The first release that has `feature`.

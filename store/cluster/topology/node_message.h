@@ -60,6 +60,10 @@ enum class NodeMessageKind : uint8_t {
   kScripts = 32,
   // Which version of the topology a node has: see redis_compat/cluster/node_requests.h.
   kVersion = 34,
+  // A node is alive, but its event loop is busy.
+  kBusy = 35,
+  // Whether the disk of a node is hung or full.
+  kDiskHealth = 36,
   // What a second shard would refuse: see redis_compat/dispatch/shard_forecast.h.
   kForecast = 40,
 };
