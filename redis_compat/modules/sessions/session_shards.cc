@@ -286,10 +286,18 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
     std::vector<SessionKey> heirs;
-    for (const std::string_view token : tokens)
-      if (const std::optional<SessionKey> heir = HeirOf(sessions, KeyOfToken(token), ctx_.now))
-        if (!sessions.IsOpen(heir->slot())) heirs.push_back(*heir);
+    std::vector<SessionKey> local;
+    for (const std::string_view token : tokens) {
+      const SessionKey key = KeyOfToken(token);
+      const std::optional<SessionKey> heir = HeirOf(sessions, key, ctx_.now);
+      if (heir && !sessions.IsOpen(heir->slot()))
+        heirs.push_back(*heir);
+      else if (tokens.size() > 1 && (heir || IsLive(sessions.Find(key, ctx_.now))))
+        local.push_back(key);
+    }
     if (heirs.empty()) return 0;
+    // The tokens' slot may move while the command waits, so the job ends all their sessions.
+    if (!ctx_.client.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
     if (ctx_.client.is_script)
       return Fail(Code::kVerbatim,
                   "CROSSSLOT The session has moved to another shard, so a script cannot end it by "
@@ -303,8 +311,6 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
     return 0;
   }
   job = 0;
-  if (!sessions.IsOpen(SlotOf(tokens.front())))
-    return Fail(Code::kVerbatim, "TRYAGAIN The token's slot is on its way to another shard");
   return *ended;
 }
 

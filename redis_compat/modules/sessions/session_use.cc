@@ -151,6 +151,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options, ParseSessionOptions(args, end, kOptNs));
   size_t elsewhere = 0;
   bool is_complete = true;
+  const bool has_waited = ctx.client.wait.has_call();
   std::optional<OtherShards> others;
   if (ctx.keys.sessions().had_store_forms()) {
     const WordSpan words = args.words().subspan(1, end - 1);
@@ -168,6 +169,10 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
     WaitAsPolicySays(ctx, options.ns);
   else
     for (const ShownToken& token : tokens) WaitAsPolicySays(ctx, token);
+  if (has_waited)  // EndHeirs has ended the sessions of a slot that has begun to move since
+    std::erase_if(tokens, [&ctx](const ShownToken& token) {
+      return !ctx.keys.sessions().IsOpen(token.key.slot());
+    });
   const size_t lived = DestroySessions(ctx.keys.sessions(), tokens, ctx.now, ctx.batch);
   if (others) others->HoldForHeirs(lived);
   HoldForReuse(ctx);
