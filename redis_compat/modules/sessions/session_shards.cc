@@ -296,6 +296,10 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
         local.push_back(key);
     }
     if (heirs.empty()) return 0;
+    if (!ctx_.client.in_exec && logins()->AwaitHandover(ctx_.client.id)) {
+      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+      return 0;
+    }
     // The tokens' slot may move while the command waits, so the job ends all their sessions.
     if (!ctx_.client.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
     if (ctx_.client.is_script)

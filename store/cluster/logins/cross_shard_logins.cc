@@ -71,10 +71,8 @@ void CrossShardLogins::StepWinding() {
     return winding_.reset();
   }
   // A job that is over stays for this turn, and its client fetches the outcome in the next one.
-  const bool is_done = std::ranges::all_of(jobs_, [](const auto& each) {
-    const Job& job = each.second;
-    return (job.request.token.empty() && job.stage != Stage::kAsks) || job.stage == Stage::kRefuses;
-  });
+  const bool is_done = std::ranges::all_of(
+      jobs_, [](const auto& each) { return each.second.stage == Stage::kRefuses; });
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
 }
 
