@@ -23,6 +23,8 @@ std::string TypePart(const CLI::Option& option, std::string_view open, char clos
 }
 
 std::string ValueName(const CLI::Option& option) {
+  // For "HOST:PORT": CLI11 2.4 throws if the name of an argument has a colon.
+  if (!option.get_option_text().empty()) return option.get_option_text();
   const std::string choices = TypePart(option, "{", '}');
   if (!choices.empty()) return absl::StrReplaceAll(choices, {{",", "|"}});
   if (option.get_positional()) return option.get_name(true);

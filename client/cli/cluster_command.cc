@@ -210,7 +210,9 @@ CLI::App* AddWantedCommand(CLI::App& app, const char* name, const char* help,
                            WantedCluster& wanted) {
   constexpr int kReplicasMax = 10;
   CLI::App* const command = app.add_subcommand(name, help);
-  command->add_option("HOST[:PORT]", wanted.nodes, "Where clients reach each node")->required();
+  command->add_option("ADDRESS", wanted.nodes, "Where clients reach each node")
+      ->option_text("HOST[:PORT]")
+      ->required();
   command->add_option("--replicas", wanted.replicas, "How many replicas each shard has")
       ->check(CLI::Range(0, kReplicasMax))
       ->capture_default_str();
@@ -264,7 +266,9 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   CLI::App* const status = app.add_subcommand("status", "Print nodes, shards and warnings");
   status->add_flag("--json", arguments.json, "Print them as JSON");
   CLI::App* const add = app.add_subcommand("add", "Have an empty node join the cluster");
-  add->add_option("HOST:PORT", arguments.node, "Where clients reach the new node")->required();
+  add->add_option("ADDRESS", arguments.node, "Where clients reach the new node")
+      ->option_text("HOST:PORT")
+      ->required();
   CLI::App* const remove =
       app.add_subcommand("remove", "Remove a node that is alive; others take over its tasks first");
   remove->add_option("NODE", arguments.node, "The node")->required();
