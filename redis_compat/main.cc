@@ -45,6 +45,7 @@
 #include "store/uv/uv_network.h"
 #include "store/uv/uv_process.h"
 #include "store/uv/uv_random.h"
+#include "store/uv/uv_side_loop.h"
 
 // Options of jemalloc. There is one arena, because one thread allocates nearly everything. By
 // default, blocks above 8 MB have an arena of their own, and free() then waits while their memory
@@ -238,6 +239,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   TRY_VOID(tls->Start(settings));
   supervisor.Loading();
   const UvHugePages huge_pages(loop);
+  UvSideLoop side_loop;
   Assembly::Directory directory{.until = invocation.data.until,
                                 .stamp = lock.Stamp(),
                                 .claim = [&lock] { return lock.Claim(); }};
@@ -246,7 +248,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
   TRY(const std::unique_ptr<Assembly> assembly,
-      Assembly::Make({clock, *random, loop, network, process, &disk, tls.get()},
+      Assembly::Make({clock, *random, loop, network, process, &disk, tls.get(), &side_loop},
                      std::move(invocation.server), invocation.registry, std::move(directory)));
   Server* const server = &assembly->server();
   AdminPages pages(clock, server->control(), server->dispatcher());

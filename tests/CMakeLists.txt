@@ -179,7 +179,7 @@ foreach(script ${scripts})
 endforeach()
 set_property(TEST e2e_differential e2e_field_deadlines e2e_scripting APPEND PROPERTY LABELS seeded)
 set_property(TEST e2e_upgrade APPEND PROPERTY LABELS upgrade)
-set_property(TEST e2e_stalled_disk APPEND PROPERTY LABELS threads)
+set_property(TEST e2e_stalled_disk e2e_cluster_busy APPEND PROPERTY LABELS threads)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 
 # The session stores. Those with the label `frameworks` run in `./dev stores-test`, which picks the

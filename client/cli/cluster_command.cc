@@ -307,6 +307,8 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   set->add_option("--replicas", arguments.rules.replicas, "How many replicas each shard has");
   set->add_option("--shards", arguments.rules.shards,
                   "How many shards there are at most; 0: as many as there are nodes for");
+  set->add_option("--failover-timeout", arguments.rules.failover_timeout,
+                  "Milliseconds of silence after which a primary is replaced: 500 to 60000");
   AddClientRules(*set, arguments.rules);
   CLI::App* const apply = AddWantedCommand(
       app, "apply", "Found or grow the cluster of these nodes, and wait for it", arguments.wanted);

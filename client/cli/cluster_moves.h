@@ -33,6 +33,7 @@ struct ClusterRules {
   std::string role;
   std::string multi;
   std::string events;
+  std::string failover_timeout;
 };
 [[nodiscard]] Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules);
 

@@ -13,6 +13,7 @@ namespace {
 
 using nlohmann::json;
 
+constexpr uint64_t kDefaultFailoverTimeoutMs = 500;
 constexpr size_t kShownIdDigits = 16;  // the others are 0
 
 /// The member `name` of an object, or null if there is none.
@@ -146,6 +147,7 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   report.move_bytes_left = Number(object, "move_bytes_left");
   report.move_bytes_per_second = Number(object, "move_bytes_per_second");
   report.move_seconds_left = Number(object, "move_seconds_left");
+  report.failover_timeout_ms = Number(object, "failover_timeout_ms");
   report.moves_stopped = Flag(object, "moves_stopped");
   for (const json& ns : Member(object, "scattered"))
     if (ns.is_string()) report.scattered.push_back(ns.get<std::string>());
@@ -175,7 +177,10 @@ std::string MovesText(const ClusterReport& report) {
 std::string ClusterTables(const ClusterReport& report) {
   std::string text;
   if (!report.cluster.empty()) {
-    text = fmt::format("cluster {}, version {}\n\n", report.cluster, report.version);
+    text = fmt::format("cluster {}, version {}", report.cluster, report.version);
+    if (report.failover_timeout_ms > kDefaultFailoverTimeoutMs)
+      text += fmt::format(", failover timeout {} ms", report.failover_timeout_ms);
+    text += "\n\n";
     std::vector<TextRow> rows = {
         {"node", "id", "role", "shard", "votes", "in step", "silent for", "newest record"}};
     for (const ClusterReport::Node& node : report.nodes) {

@@ -54,6 +54,7 @@ struct ClusterReport {
   uint64_t move_bytes_left = 0;
   uint64_t move_bytes_per_second = 0;
   uint64_t move_seconds_left = 0;      // 0: not known
+  uint64_t failover_timeout_ms = 0;    // 0: the node is too old to report it
   bool moves_stopped = false;          // people have stopped them
   std::vector<std::string> scattered;  // namespaces with sessions far from their users
   std::vector<Refusal> refusals;

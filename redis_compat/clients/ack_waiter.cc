@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/server_control.h"
 #include "store/replication/failover.h"
@@ -69,6 +70,16 @@ void AckWaiter::CheckAcks() {
   waits_ = waits_ || !orphaned_.empty();
 }
 
+/// When the wait for replicas ends. In a cluster, it restarts after a node was busy.
+int64_t AckWaiter::DeadlineOf(const ReplicaHold& hold) const {
+  constexpr int64_t kStepUs = 50'000;
+  constexpr int64_t kExtensionMaxUs = 10'000'000;  // a busy primary, and then a busy replica
+  const int64_t now_us = meter_.since_us();
+  const bool is_extended = now_us >= hold.until_us && control_.cluster != nullptr &&
+                           control_.cluster->WereAcksDelayed(hold.timeout_ms);
+  return is_extended ? std::min(now_us + kStepUs, hold.until_us + kExtensionMaxUs) : hold.until_us;
+}
+
 /// Decides about one reply. Replicas that are disconnected may return, so it waits until its time
 /// is over, or until this node ceases to be the primary.
 std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
@@ -80,7 +91,7 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
     // The primary of a cluster that hands over answers until its copies have everything.
     const bool leads = !shard.following() || replies_.HoldsLease();
     const bool ceded = !leads || shard.newest().epoch != hold.epoch;
-    const int64_t until_us = std::min(hold.until_us, failover_until_us_);
+    const int64_t until_us = std::min(DeadlineOf(hold), failover_until_us_);
     if (!ceded && meter_.since_us() < until_us) {
       WakeAt(until_us);
       return std::nullopt;

@@ -51,6 +51,7 @@ class AckWaiter {
   void EndFailoverLimit() { failover_until_us_ = INT64_MAX; }
 
  private:
+  [[nodiscard]] int64_t DeadlineOf(const ReplicaHold& hold) const;
   [[nodiscard]] std::optional<std::string> Check(ReplicaHold& hold);
   [[nodiscard]] std::optional<std::string> CheckDelivery(const ReplicaHold& hold);
   [[nodiscard]] bool CanUndo() const;

@@ -10,6 +10,7 @@
 namespace cloakroom {
 
 class ServerTls;
+class SideLoop;
 
 /// The machine, as the server and its parts get it.
 struct ServerEnv {
@@ -18,8 +19,9 @@ struct ServerEnv {
   Scheduler& scheduler;
   Network& network;
   Process& process;
-  Disk* disk = nullptr;      // nullptr: the server keeps nothing on disk
-  ServerTls* tls = nullptr;  // nullptr: the server cannot speak TLS
+  Disk* disk = nullptr;           // nullptr: the server keeps nothing on disk
+  ServerTls* tls = nullptr;       // nullptr: the server cannot speak TLS
+  SideLoop* side_loop = nullptr;  // nullptr: the server cannot be in a cluster
 };
 
 }  // namespace cloakroom

@@ -5,6 +5,7 @@
 
 #include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/refusals.h"
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
@@ -24,6 +25,12 @@ constexpr size_t kDueBudget = 256;
 // A browser that was tricked into sending a form to this server begins with one of these words.
 bool IsHttp(std::string_view word) {
   return EqualsIgnoreCase(word, "POST") || EqualsIgnoreCase(word, "HOST:");
+}
+
+/// Whether the command may take long, and would be sent again if this primary were lost.
+bool MayStallNextPrimary(const Command* command) {
+  if (command == nullptr || (command->spec->flags & kFast) != 0) return false;
+  return IsRepeatable(*command->spec) || (command->spec->flags & kAsksAllShards) != 0;
 }
 
 }  // namespace
@@ -112,6 +119,7 @@ void Turn::RunBusy() {
   const auto outcome = dispatcher_.ContinueScript(out);
   if (marks) EndMark(connection.client, mark, out);
   if (outcome) {
+    if (connection.client.is_forwarded) control_.cluster->SetRunningRequest({});
     queues_.MoveTo(connection, Queue::kRunning);
     replies_.NeedsFlush(connection);
     Finish(connection, *outcome, start);
@@ -284,8 +292,13 @@ void Turn::Execute(const Item& item) {
   const size_t start = out.size();
   connection.client.output_bytes_max = start + replies_.ReplyBytesMax(connection);
   const bool was_blocked = connection.client.is_blocked();
+  const bool is_watched =
+      connection.client.is_forwarded && MayStallNextPrimary(item.prepared.command);
+  if (is_watched)
+    control_.cluster->SetRunningRequest(connection.input().unread().substr(0, item.bytes));
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
+  if (is_watched && !outcome.busy) control_.cluster->SetRunningRequest({});
   if (mark != std::string::npos) [[unlikely]]
     EndMark(connection.client, mark, out);
   if (was_blocked && !connection.client.is_blocked()) [[unlikely]]

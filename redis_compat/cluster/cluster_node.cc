@@ -86,6 +86,7 @@ void ClusterNode::SetOptions(const Settings& settings) {
 
 Result<std::unique_ptr<ClusterNode>> ClusterNode::Start(const Env& env, const Settings& settings,
                                                         uint64_t directory_stamp) {
+  TRY_VOID(env.side_loop.Start());
   std::unique_ptr<ClusterNode> self(new ClusterNode(env, settings));
   TRY_VOID(self->Open(settings, directory_stamp));
   return self;
@@ -129,6 +130,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .received = [this](const PeerAddress& /*from*/,
                               const NodeMessage& message) { TakeMessage(message); },
            .answered = [this] { events_.answered(); },
+           .busy_with = std::bind_front(&Watchdog::AddSuspect, &watchdog_),
            .change =
                [this](Topology& next) {
                  const bool moves = moves_ != nullptr && moves_->Change(next);
@@ -185,6 +187,7 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
   if (secrets.empty()) return {};
   TRY(TlsContext tls, TlsContext::WithKeys(secrets));
   links_->SetTls(std::move(tls));
+  ConfigureWatchdog();
   return {};
 }
 
@@ -268,6 +271,7 @@ void ClusterNode::TopologyChanged() {
   const Topology& newest = *member_->topology();
   links_->SetCluster(newest.cluster);
   links_->namesakes().Learn(newest);
+  ConfigureWatchdog();
   admission_.Learn(newest, self());
   shard_links_->Learn(newest, self());
   scripts_.Learn(newest, self());
@@ -278,6 +282,11 @@ void ClusterNode::TopologyChanged() {
   }
   topology_is_new_ = true;
   env_.scheduler.RequestTurn();
+}
+
+void ClusterNode::ConfigureWatchdog() {
+  if (const Topology* const newest = member_->topology())
+    watchdog_.Configure(*newest, links_->identity(), member_->run());
 }
 
 /// Called when the topology has changed, or the role of this node.
@@ -333,6 +342,11 @@ bool ClusterNode::BeginTurn() {
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs());
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
+  if (serves && is_here_ && holds_replies_) {
+    // Replies that have waited for the lease leave first. The next command may outlast it again.
+    moves_timer_->Start(0);
+    return false;
+  }
   if (serves == is_here_) return true;
   if (!serves && member_->RenewsLease()) return false;
   is_here_ = serves;
@@ -418,7 +432,7 @@ ClusterHealth ClusterNode::Health() {
                       .is_chosen = member_->topology() != nullptr,
                       .self = self(),
                       .is_new = admission_.is_new(),
-                      .serves = serves(),
+                      .serves = serves() || member_->IsLeaseDelayed(),
                       .incarnation = member_->incarnation(),
                       .has_fresh_copy = has_fresh_copy_,
                       .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },

@@ -17,6 +17,7 @@
 #include "redis_compat/cluster/primary_relay.h"
 #include "redis_compat/cluster/script_exchange.h"
 #include "redis_compat/cluster/shard_links.h"
+#include "redis_compat/cluster/watchdog.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
@@ -52,6 +53,7 @@ class ClusterNode final : public ClusterControl {
     Disk& disk;
     Random& random;
     Process& process;
+    SideLoop& side_loop;
   };
   struct Events {
     /// This node begins to serve the data of its shard, or ceases to.
@@ -160,7 +162,10 @@ class ClusterNode final : public ClusterControl {
   }
   [[nodiscard]] bool takes_over_slots() const override { return has_many_ && moves_->takes_over(); }
   /// See ClusterMember::MayAnswer.
-  [[nodiscard]] bool may_answer() const { return member_->MayAnswer(); }
+  [[nodiscard]] bool may_answer() {
+    holds_replies_ = !member_->MayAnswer();
+    return !holds_replies_;
+  }
   void Publish(std::string_view channel, std::string_view payload, bool sharded,
                bool by_all_shards) override {
     event_relay_.Publish(channel, payload, sharded, by_all_shards);
@@ -173,7 +178,15 @@ class ClusterNode final : public ClusterControl {
     return has_many_ ? logins_->checks() : nullptr;
   }
   [[nodiscard]] SharedScripts* scripts() override { return &scripts_; }
-  [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return member_->MayServeFor(busy_ms); }
+  void SetRunningRequest(std::string_view request) override {
+    watchdog_.SetRunningRequest(request);
+  }
+  [[nodiscard]] bool HasStalledPrimary(std::string_view request) const override {
+    return watchdog_.IsSuspect(request);
+  }
+  [[nodiscard]] bool WereAcksDelayed(TimeMs span_ms) const override {
+    return member_->WereAcksDelayed(span_ms);
+  }
   [[nodiscard]] Heard HeardOf(NodeId node) const override;
   [[nodiscard]] ClusterHealth Health() override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
@@ -186,6 +199,7 @@ class ClusterNode final : public ClusterControl {
   void Accepted(NodeConnection connection);
   void TakeDetour(ShardId shard, const PeerAddress& via);
   void TopologyChanged();
+  void ConfigureWatchdog();
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
   void NoteStranger(const PeerAddress& from, std::string_view message);
@@ -198,6 +212,7 @@ class ClusterNode final : public ClusterControl {
   ShardRpc* rpc_ = nullptr;
   ShardRows* rows_ = nullptr;  // nullptr: Attach was not called yet
   TlsLayer tls_;
+  Watchdog watchdog_{env_.clock, env_.scheduler, env_.side_loop};
   std::unique_ptr<ClusterMember> member_;
   std::unique_ptr<NodeLinks> links_;
   std::unique_ptr<LinkNetwork> replica_network_;
@@ -222,11 +237,12 @@ class ClusterNode final : public ClusterControl {
   mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // with the version that has so many
   bool has_many_ = false;                                // whether there are several shards
   bool had_many_ = false;  // in this process; a login may outlast the shard that it went to
-  std::unique_ptr<Timer> moves_timer_;     // asks for a turn while slots move
+  std::unique_ptr<Timer> moves_timer_;     // asks for a turn, mostly while slots move
   bool slots_are_free_ = false;            // the server has not been told
   bool topology_is_new_ = false;           // the server has not been told
   std::vector<ShardId> with_new_primary_;  // the server has not been told
   bool is_here_ = false;                   // what the server was told last
+  bool holds_replies_ = false;             // may_answer has last said no
   bool has_fresh_copy_ = false;
   int64_t gives_up_from_us_ = 0;  // before, a refusing disk is no reason to hand over
   size_t voters_ = 0;             // how many the topology has

@@ -104,10 +104,12 @@ class ClusterControl {
   [[nodiscard]] virtual UserChecks* user_checks() { return nullptr; }
   /// The scripts of all nodes. nullptr: this node knows only its own.
   [[nodiscard]] virtual SharedScripts* scripts() { return nullptr; }
-  /// Whether this node may execute a command that takes `busy_ms` from now on. If not, it asks the
-  /// voters for that, and the caller waits for await::Event::kNodeAnswered. A node that is not the
-  /// primary always may.
-  [[nodiscard]] virtual bool MayServeFor(TimeMs busy_ms) = 0;
+  /// Names the forwarded request that is being executed, by its bytes. Empty: none.
+  virtual void SetRunningRequest(std::string_view /*request*/) {}
+  /// Whether a request with these bytes has recently kept the loop of a primary busy.
+  [[nodiscard]] virtual bool HasStalledPrimary(std::string_view /*request*/) const { return false; }
+  /// See ClusterMember::WereAcksDelayed.
+  [[nodiscard]] virtual bool WereAcksDelayed(TimeMs /*span_ms*/) const { return false; }
 
   /// What this node has heard of another one.
   struct Heard {

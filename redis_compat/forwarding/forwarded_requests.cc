@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 
 namespace cloakroom {
 
@@ -70,7 +71,8 @@ void ForwardedRequests::UpdateTimeout(int64_t now_us) {
   }
 }
 
-void ForwardedRequests::Lose(bool none_executed) {
+void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
+                             FunctionRef<bool(std::string_view bytes)> has_stalled) {
   std::string rest;
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); ++i) {
@@ -79,7 +81,12 @@ void ForwardedRequests::Lose(bool none_executed) {
     const size_t end = at + request.bytes;
     // A request whose last byte was not sent cannot have been executed.
     const bool executed = !none_executed && end <= sent_;
-    if (executed && !request.repeatable)
+    // A request that may have brought a primary down must not do so to the next one.
+    const bool may_be_fatal = ((request.lost_with != 0 && request.lost_with != primary) ||
+                               has_stalled(std::string_view(text_).substr(at, request.bytes))) &&
+                              !InjectBug(Bug::kResendsFatalRequest);
+    if (executed) request.lost_with = primary;
+    if (executed && (!request.repeatable || may_be_fatal))
       request.fate = Fate::kUncertain;
     else if (request.watched)
       request.fate = Fate::kUnwatched;

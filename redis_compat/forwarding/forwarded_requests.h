@@ -34,6 +34,8 @@ class ForwardedRequests {
     int32_t slot = -1;    // that of its keys; -1: it has none
     uint32_t ticket = 0;  // the place of its reply: see ReplyOrder
     uint32_t part = 0;    // of the client's Gathering, counted from 1; 0: it is no part
+    uint32_t lost_with =
+        0;  // the primary that was lost while it had the request: see Lose; 0: none
     // A blocking command. With a timeout, that has kTimeoutDigits at timeout_at of its bytes.
     bool blocks = false;
     size_t timeout_at = 0;
@@ -82,7 +84,10 @@ class ForwardedRequests {
 
   /// Decides the fate of each request after the channel was lost.
   ///   none_executed  whether the primary has said that it has executed none of them
-  void Lose(bool none_executed);
+  ///   primary        names that primary; never 0
+  ///   has_stalled    whether a request with these bytes has kept its loop busy
+  void Lose(bool none_executed, uint32_t primary,
+            FunctionRef<bool(std::string_view bytes)> has_stalled);
 
  private:
   static constexpr size_t kMemoryKept = 64;             // places of an idle client

@@ -60,6 +60,10 @@ bool Primaries::has_cluster() const {
   return cluster == nullptr || cluster->topology() != nullptr;
 }
 
+bool Primaries::WasStalledBy(std::string_view request) const {
+  return control_.cluster->HasStalledPrimary(request);
+}
+
 StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
   const Topology* const topology = control_.cluster->topology();
   const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);

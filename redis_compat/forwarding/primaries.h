@@ -57,6 +57,8 @@ class Primaries {
   [[nodiscard]] int64_t SinceChangeUs(ShardId shard) {
     return clock_.MonotonicUs() - shards_[shard].changed_us;
   }
+  /// See ClusterControl::HasStalledPrimary.
+  [[nodiscard]] bool WasStalledBy(std::string_view request) const;
 
   /// nullptr: there is no primary now, or no link to it.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, ClientGreeting greeting);

@@ -448,7 +448,8 @@ void PrimaryChannel::Lose(bool none_executed) {
   // primary.
   const bool was_waiting = connection_.client.wait.pop_stage() >= Wait::Pop::kForwarded &&
                            !std::exchange(is_served_, false);
-  requests_.Lose(none_executed || was_waiting);
+  requests_.Lose(none_executed || was_waiting, static_cast<uint32_t>(changes_) + 1,
+                 [this](std::string_view bytes) { return context_.primaries.WasStalledBy(bytes); });
   AnswerLost();
   watches_ = watches_ && !idle();  // WATCH itself may be sent again
   if (!idle() && changes_ == context_.primaries.changes(shard_))

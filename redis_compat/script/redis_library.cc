@@ -53,6 +53,8 @@ const char* TakeWords(lua_State* lua, ScriptState& state) {
 }
 
 int CallCommand(lua_State* lua, bool raises) {
+  // A command counts as one instruction, however long it takes. So the hook also runs before each.
+  if (const lua_Hook hook = lua_gethook(lua)) hook(lua, nullptr);
   ScriptState& state = ScriptState::Of(lua);
   ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
   const char* wrong = TakeWords(lua, state);

@@ -32,9 +32,9 @@ Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, ServerSet
   self->persistence_->SetClaim(std::move(directory.claim));
   Network* to_primary = env.tls == nullptr ? &env.network : &env.tls->to_primary();
   if (settings.cluster.enabled) {
-    TRY(self->cluster_,
-        ClusterNode::Start({env.clock, env.scheduler, env.network, disk, env.random, env.process},
-                           settings, directory.stamp));
+    TRY(self->cluster_, ClusterNode::Start({env.clock, env.scheduler, env.network, disk, env.random,
+                                            env.process, *env.side_loop},
+                                           settings, directory.stamp));
     to_primary = &self->cluster_->network();
   } else if (const auto vote = VoteFile::Peek(disk, settings.persistence.directory);
              vote && *vote && (*vote)->cluster != kNoCluster) {

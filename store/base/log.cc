@@ -1,10 +1,12 @@
 #include "store/base/log.h"
 
+#include <atomic>
+
 namespace cloakroom {
 namespace {
 
 LogSink sink_of_process = nullptr;
-LogLevel least_of_process = LogLevel::kNotice;
+std::atomic<LogLevel> least_of_process = LogLevel::kNotice;
 
 }  // namespace
 

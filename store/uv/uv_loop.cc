@@ -80,13 +80,6 @@ void SleepNs(long ns) {
   nanosleep(&pause, nullptr);  // a signal may cut it short
 }
 
-/// The cache of a thread that seldom runs would keep what it frees, and maxmemory would count that.
-void DisableThreadCache() {
-  bool caches = false;
-  if (mallctl != nullptr)
-    mallctl("thread.tcache.enabled", nullptr, nullptr, &caches, sizeof caches);
-}
-
 void KeepAwake(uv_idle_t* /*handle*/) {}
 
 void CloseRest(uv_handle_t* handle, void* /*arg*/) {
@@ -98,6 +91,12 @@ void CloseRest(uv_handle_t* handle, void* /*arg*/) {
 }
 
 }  // namespace
+
+void DisableThreadCache() {
+  bool caches = false;
+  if (mallctl != nullptr)
+    mallctl("thread.tcache.enabled", nullptr, nullptr, &caches, sizeof caches);
+}
 
 UvLoop::UvLoop() {
   CHECK(uv_loop_init(&loop_) == 0);

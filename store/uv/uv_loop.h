@@ -13,6 +13,10 @@
 
 namespace cloakroom {
 
+/// Turns off the allocator's cache for the calling thread. In a thread that seldom runs, it would
+/// keep what is freed, and maxmemory would count that.
+void DisableThreadCache();
+
 /// libuv's loop. Everything built on it must be destroyed before it. Its destructor waits for
 /// handles that close slowly.
 class UvLoop final : public Scheduler {

@@ -23,7 +23,6 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   [[nodiscard]] bool knows_newest_topology() const override { return is_current; }
   [[nodiscard]] CrossShardLogins* logins() override { return cross_shard; }
   [[nodiscard]] UserChecks* user_checks() override { return checks; }
-  [[nodiscard]] bool MayServeFor(TimeMs busy_ms) override { return busy_ms <= lease_ms; }
   [[nodiscard]] Heard HeardOf(NodeId node) const override {
     const auto found = heard.find(node);
     return found == heard.end() ? Heard{} : found->second;
@@ -73,7 +72,6 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   bool is_current = true;
   CrossShardLogins* cross_shard = nullptr;
   UserChecks* checks = nullptr;
-  TimeMs lease_ms = 330;
   std::vector<std::string> warnings;
   ClusterHealth health;
   std::map<NodeId, Heard> heard;

@@ -33,6 +33,7 @@ struct SimCluster::Connection {
   };
   struct End {
     size_t machine = 0;
+    Machine* loop = nullptr;      // that machine, or its side loop
     SimStream* stream = nullptr;  // nullptr: this end is closed
     std::deque<Piece> wire;       // pieces under way to this end
     std::string arrived;          // bytes that it has not read yet
@@ -53,7 +54,7 @@ class SimCluster::SimStream final : public Stream {
         connection_(std::move(connection)),
         side_(side),
         info_(std::move(info)),
-        machine_(cluster.machine(connection_->ends[side].machine)) {
+        machine_(*connection_->ends[side].loop) {
     machine_.streams_.push_back(this);
     machine_.WakeAt(0);
   }
@@ -211,7 +212,7 @@ class SimCluster::Machine::SimTimer final : public Timer {
   }
   ~SimTimer() override { std::erase(machine_.timers_, this); }
   void Start(TimeMs delay_ms) override {
-    due_us = machine_.clock.MonotonicUs() + delay_ms * 1000;
+    due_us = machine_.NowUs() + delay_ms * 1000;
     machine_.timer_due_us_ = std::min(machine_.timer_due_us_, *due_us);
   }
   void Stop() override { due_us.reset(); }
@@ -239,10 +240,13 @@ void SimCluster::Advance(TimeMs span_ms) {
   for (const auto& machine : machines_) machine->clock.Advance(span_ms);
 }
 
-std::shared_ptr<SimCluster::Connection> SimCluster::Establish(size_t from, size_t to,
+std::shared_ptr<SimCluster::Connection> SimCluster::Establish(Machine& loop, size_t to,
                                                               uint16_t port) {
   auto connection = std::make_shared<Connection>();
   connection->id = next_id_++;
+  const size_t from = loop.index_;
+  connection->ends[0].loop = &loop;
+  connection->ends[1].loop = &machine(to);
   connection->ends[0].machine = from;
   connection->ends[1].machine = to;
   const std::string here = fmt::format("10.0.0.{}:{}", from + 1, 50'000 + connection->id);
@@ -272,11 +276,11 @@ size_t SimCluster::Put(Connection& connection, size_t side, std::string_view byt
   if (!peer.deaf && peer.stream == nullptr) {  // the other machine answers with a reset
     Connection::End& own = connection.ends[side];
     if (!own.break_us) own.break_us = now_us_ + 2 * way.delay_us;
-    machines_[from]->WakeAt(*own.break_us);
+    own.loop->WakeAt(*own.break_us);
     return size;
   }
   peer.bytes += size;
-  if (!way.blocked) machines_[peer.machine]->WakeAt(peer.newest_due_us);
+  if (!way.blocked) peer.loop->WakeAt(peer.newest_due_us);
   if (!peer.deaf) peer.wire.push_back({std::string(bytes.substr(0, size)), peer.newest_due_us});
   return size;
 }
@@ -290,7 +294,7 @@ void SimCluster::Close(Connection& connection, size_t side) {
   } else if (!peer.deaf && !peer.end_us) {
     const int64_t delay_us = direction(own.machine, peer.machine).delay_us;
     peer.end_us = std::max(now_us_ + delay_us, peer.newest_due_us);
-    machines_[peer.machine]->WakeAt(*peer.end_us);
+    peer.loop->WakeAt(*peer.end_us);
   }
   if (peer.stream == nullptr)
     std::erase_if(connections_, [&](const auto& each) { return each.get() == &connection; });
@@ -344,11 +348,11 @@ void SimCluster::Machine::Poll() {
 }
 
 bool SimCluster::Machine::IsDue() {
-  return network_due_us_ <= cluster_.now_us_ || timer_due_us_ <= clock.MonotonicUs();
+  return network_due_us_ <= cluster_.now_us_ || timer_due_us_ <= NowUs();
 }
 
 void SimCluster::Machine::FireTimers() {
-  const int64_t now_us = clock.MonotonicUs();
+  const int64_t now_us = NowUs();
   std::vector<std::pair<int64_t, uint64_t>> due;
   for (const SimTimer* each : timers_)
     if (each->due_us && *each->due_us <= now_us) due.emplace_back(*each->due_us, each->id);
@@ -387,7 +391,7 @@ void SimCluster::Machine::TryConnects() {
       done(Fail(Code::kUnavailable, "connection refused"));
       continue;
     }
-    const std::shared_ptr<Connection> made = cluster_.Establish(index_, each->to, each->port);
+    const std::shared_ptr<Connection> made = cluster_.Establish(*this, each->to, each->port);
     listener->waiting.emplace_back(made->ends[1].stream);
     done(StreamPtr(made->ends[0].stream));
   }

@@ -87,7 +87,7 @@ class SimCluster {
   void Close(Connection& connection, size_t side);
   [[nodiscard]] size_t Put(Connection& connection, size_t side, std::string_view bytes);
   void Tear(Connection& connection, size_t side, bool told);
-  std::shared_ptr<Connection> Establish(size_t from, size_t to, uint16_t port);
+  std::shared_ptr<Connection> Establish(Machine& loop, size_t to, uint16_t port);
 
   SeededRandom random_;
   const size_t buffer_bytes_;
@@ -111,6 +111,12 @@ class SimCluster::Machine final : public Network, public Scheduler {
   bool off = false;       // the machine is off, so connects get no answer
   bool refuses = false;   // refuses connections
   bool vanishes = false;  // what it sends is lost, and so is the end of its connections
+
+  /// A second loop with this machine's address and clock. It cannot listen.
+  [[nodiscard]] Machine& side() {
+    if (side_ == nullptr) side_ = std::make_unique<Machine>(cluster_, index_);
+    return *side_;
+  }
 
   /// Runs the loop once: due timers, connections, reads, writes, then the turn.
   void Poll();
@@ -136,12 +142,14 @@ class SimCluster::Machine final : public Network, public Scheduler {
   class SimTimer;
   [[nodiscard]] SimListener* ListenerAt(uint16_t port) const;
   void WakeAt(int64_t at_us) { network_due_us_ = std::min(network_due_us_, at_us); }
+  [[nodiscard]] int64_t NowUs() { return cluster_.machine(index_).clock.MonotonicUs(); }
   void FireTimers();
   void TryConnects();
   void Accept();
 
   SimCluster& cluster_;
   const size_t index_;
+  std::unique_ptr<Machine> side_;
   uint64_t next_timer_ = 1;
   int64_t network_due_us_ = 0;  // by the time of the cluster
   int64_t timer_due_us_ = 0;    // by the machine's clock

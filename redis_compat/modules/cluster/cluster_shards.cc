@@ -13,6 +13,7 @@
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_job.h"
 #include "store/base/format.h"
+#include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/features.h"
 
 namespace cloakroom {
@@ -60,6 +61,17 @@ Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args ar
   return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
 
+Result<JobId> SetFailoverTimeout(ClusterControl& cluster, std::string_view text) {
+  TimeMs timeout_ms = 0;
+  if (!ParseInteger(text, timeout_ms) || timeout_ms < kFailoverTimeoutMinMs ||
+      timeout_ms > kFailoverTimeoutMaxMs)
+    return Fail(Code::kInvalid, "Invalid value {}, must be {} to {} milliseconds", text,
+                kFailoverTimeoutMinMs, kFailoverTimeoutMaxMs);
+  TRY_VOID(CheckSupport(cluster.topology(), Feature::kBusyNotices,
+                        "CLUSTER SET FAILOVER-TIMEOUT needs"));
+  return cluster.requests().SetEverywhere(kFailoverTimeoutSetting, std::to_string(timeout_ms));
+}
+
 }  // namespace
 
 Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply) {
@@ -101,10 +113,12 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
                                                    : "yes";
       return ctx.server.cluster->requests().Set(setting.name, value);
     }
+    if (args.Is(2, "FAILOVER-TIMEOUT")) return SetFailoverTimeout(*ctx.server.cluster, args[3]);
     for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
       if (args.Is(2, rule.word)) return Switch(*ctx.server.cluster, rule, args);
     return Fail(Code::kInvalid,
-                "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI or EVENTS",
+                "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI, EVENTS or "
+                "FAILOVER-TIMEOUT",
                 args[2]);
   });
 }

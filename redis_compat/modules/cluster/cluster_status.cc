@@ -18,6 +18,7 @@
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
 #include "store/base/format.h"
+#include "store/cluster/topology/failover_timeout.h"
 
 namespace cloakroom {
 namespace {
@@ -241,6 +242,7 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
       {"move_bytes_left", moves.bytes},
       {"move_bytes_per_second", moves.bytes_per_second},
       {"move_seconds_left", moves.seconds},
+      {"failover_timeout_ms", FailoverTimeoutMs(topology)},
       {"scattered", Json::array()},
       {"second_shard_refuses", Json::array()},
       {"warnings", Json::array()}};

@@ -3,7 +3,6 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
-#include "redis_compat/modules/long_command.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 
 namespace cloakroom {
@@ -40,7 +39,6 @@ Result<void> ParseFlushMode(CommandContext& ctx, Args args) {
 /// FLUSHDB [ASYNC | SYNC] -> OK.
 Result<void> FlushDb(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(ParseFlushMode(ctx, args));
-  if (ctx.free_at_once && AwaitsLongLease(ctx, ctx.keys.Size(ctx.db()))) return {};
   ctx.batch.FlushDb(ctx.db());
   return reply.Ok();
 }
@@ -48,9 +46,6 @@ Result<void> FlushDb(CommandContext& ctx, Args args, Reply& reply) {
 /// FLUSHALL [ASYNC | SYNC] -> OK. Ends all sessions, too.
 Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(ParseFlushMode(ctx, args));
-  uint64_t keys = 0;
-  for (uint32_t db = 0; db < ctx.keys.databases(); ++db) keys += ctx.keys.Size(db);
-  if (ctx.free_at_once && AwaitsLongLease(ctx, keys)) return {};
   TRY(const bool is_complete, AwaitDepartures(ctx, "", ""));
   if (ctx.suspended()) return {};
   ctx.batch.FlushAll();

@@ -8,7 +8,6 @@
 #include "redis_compat/modules/data/key_words.h"
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/send_value.h"
-#include "redis_compat/modules/long_command.h"
 #include "store/collections/value_types.h"
 #include "store/types/distinct.h"
 #include "store/types/key.h"
@@ -156,7 +155,6 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     if (IsListed(ctx, args, entry->key())) return reply.Bulk(entry->key());
   }
   // The user may see few keys, or none.
-  if (AwaitsLongLease(ctx, ctx.keys.Size(ctx.db()))) return {};
   const Entry* chosen = nullptr;
   uint64_t listed = 0;
   uint64_t cursor = 0;

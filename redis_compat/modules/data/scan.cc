@@ -6,7 +6,6 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
-#include "redis_compat/modules/long_command.h"
 #include "store/collections/value_types.h"
 #include "store/types/key.h"
 
@@ -15,7 +14,6 @@ namespace {
 
 /// KEYS pattern -> the matching keys, in no order. O(keys of the database).
 Result<void> Keys(CommandContext& ctx, Args args, Reply& reply) {
-  if (AwaitsLongLease(ctx, ctx.keys.Size(ctx.db()))) return {};
   const std::string_view pattern = args[1];
   const bool all = pattern == "*";
   size_t count = 0;

@@ -5,7 +5,6 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/modules/long_command.h"
 #include "store/base/check.h"
 #include "store/types/set.h"
 #include "store/types/set_algebra.h"
@@ -34,13 +33,6 @@ Result<std::vector<const Entry*>> ReadSets(CommandContext& ctx,
 
 enum class Operation { kIntersect, kUnite, kSubtract };
 
-/// Whether the command must wait before it visits all members of the sets.
-bool AwaitsLeaseFor(CommandContext& ctx, const std::vector<const Entry*>& sets) {
-  uint64_t members = 0;
-  for (const Entry* const set : sets) members += set == nullptr ? 0 : SetSize(*set);
-  return AwaitsLongLease(ctx, members);
-}
-
 MemberList Compute(Operation operation, const CommandContext& ctx, Args args,
                    const std::vector<const Entry*>& sets) {
   // The hash of the first key seeds temporary tables, because clients cannot know it.
@@ -58,7 +50,6 @@ MemberList Compute(Operation operation, const CommandContext& ctx, Args args,
 
 Result<void> Answer(Operation operation, CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.From(1)));
-  if (AwaitsLeaseFor(ctx, sets)) return {};
   const MemberList result = Compute(operation, ctx, args, sets);
   reply.Set(result.size());
   for (const std::string_view member : result.views()) reply.Bulk(member);
@@ -73,7 +64,6 @@ bool LacksAny(const CommandContext& ctx, std::span<const std::string_view> names
 
 Result<void> Store(Operation operation, CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.From(2)));
-  if (AwaitsLeaseFor(ctx, sets)) return {};
   const MemberList result = Compute(operation, ctx, args, sets);
   const KeyRef target = ctx.Ref(args[1]);
   const Entry* const before = ctx.FindForWrite(target);
@@ -135,7 +125,6 @@ Result<void> SInterCard(CommandContext& ctx, Args args, Reply& reply) {
     if (limit < 0) return Fail(Code::kOutOfRange, kNegative);
   }
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.words().subspan(2, count)));
-  if (AwaitsLeaseFor(ctx, sets)) return {};
   return reply.Integer(static_cast<int64_t>(CountIntersection(sets, static_cast<size_t>(limit))));
 }
 

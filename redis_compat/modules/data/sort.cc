@@ -9,7 +9,6 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/long_command.h"
 #include "store/base/hash.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
@@ -171,7 +170,6 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
     });
     first = 0;
   } else if (entry != nullptr) {
-    if (AwaitsLongLease(ctx, 2 * size)) return {};
     TypeOf(type).ForEach(*entry, ctx.now, [&](const Element& each) { elements.Add({each.name}); });
     items.reserve(size);
     for (const Element& each : elements.View()) items.push_back({each.name});

@@ -9,7 +9,6 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/pops.h"
 #include "redis_compat/modules/data/scored_reply.h"
-#include "redis_compat/modules/long_command.h"
 
 namespace cloakroom {
 namespace {
@@ -75,9 +74,6 @@ Result<Combination> ParseCombination(CommandContext& ctx, Args args, Combine com
 Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, Reply& reply) {
   const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
   TRY(Combination given, ParseCombination(ctx, args, combine, count_at));
-  uint64_t members = 0;
-  for (const WeightedSet& set : given.sets) members += set.size();
-  if (AwaitsLongLease(ctx, members)) return {};
   // The hash of the first key seeds temporary tables, because clients cannot know it.
   const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
   const ScoredList result = combine == Combine::kUnion

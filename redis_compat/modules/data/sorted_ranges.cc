@@ -8,7 +8,6 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/pops.h"
 #include "redis_compat/modules/data/scored_reply.h"
-#include "redis_compat/modules/long_command.h"
 
 namespace cloakroom {
 namespace {
@@ -142,7 +141,6 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[2]), ValueType::kSortedSet));
   const ItemView set(entry);
   const ItemRange ranks = query.RanksIn(set);
-  if (AwaitsLongLease(ctx, ranks.count)) return {};
   std::vector<Scored> members;
   members.reserve(ranks.count);
   set.ForEach(ranks, false, [&](std::string_view item) { members.push_back(Scored::Of(item)); });
@@ -168,7 +166,6 @@ Result<void> ZRemRange(CommandContext& ctx, Args args, Reply& reply) {
   const ItemView set(entry);
   const ItemRange ranks = bounds.RanksIn(set);
   if (ranks.count == 0) return reply.Integer(0);
-  if (AwaitsLongLease(ctx, ranks.count)) return {};
   ctx.batch.SortedRemoveRanks(ctx.db(), key, ranks.first, ranks.count);
   ctx.Notify(EventClass::kZset, ctx.command.spec->name, key.bytes);
   NotifyIfEmptied(ctx, key, set, ranks.count);

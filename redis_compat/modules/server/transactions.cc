@@ -7,7 +7,6 @@
 #include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/long_command.h"
 #include "redis_compat/modules/server/await_scripts.h"
 
 namespace cloakroom {
@@ -40,10 +39,6 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return Fail(Code::kExecAbort,
                 "Transaction discarded: it has commands for the primary and others for this node");
   }
-  constexpr uint64_t kPerCommand = 8, kBytesPerElement = 256;
-  if (AwaitsLongLease(
-          ctx, client.queue.size() * kPerCommand + client.queue.word_bytes() / kBytesPerElement))
-    return {};
   if (AwaitsQueuedScripts(ctx)) return {};
   // Eviction for the queue may remove a watched key.
   if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.MakeRoomForQueue(ctx));

@@ -17,7 +17,6 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kCalmTickMs = 100;
-constexpr TimeMs kHeldUpMs = 200;    // a longer time between two ticks is due to a long command
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
 
@@ -38,15 +37,16 @@ constexpr TimeMs kHandOverAgainMs = 5000;
 void ClusterMember::Tick() {
   // After a long command, what was received meanwhile comes first. Otherwise the replicas would
   // seem to be late.
-  const int64_t now_us = env_.clock.BootUs();
-  const bool was_held_up = now_us - std::exchange(ticked_us_, now_us) > kHeldUpMs * 1000;
-  if (was_held_up && !std::exchange(tick_waits_, true)) {
-    if (replicas_) replicas_->ResetLagTimerOfNew();
+  DiscountStall();
+  if (std::exchange(has_stalled_, false) && !std::exchange(tick_waits_, true))
     return tick_->Start(1);
-  }
   tick_waits_ = false;
   // The replica waits for a turn in which it learns that it does not serve any more.
-  if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) host_->Wake();
+  if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) {
+    host_->Wake();
+    // Replication pauses while the primary waits for busy voters.
+    if (liveness_.IsQuorumBusy(topology()->voters, node())) replicas_->ResetLagTimer();
+  }
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
   if (newest != nullptr && attendance_.Learn(*newest) && HasNode(newest->voters, node())) {

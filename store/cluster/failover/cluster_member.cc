@@ -14,7 +14,6 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kPatienceMs = 3000;  // after that a change is thought over again
-constexpr TimeMs kAskLongAgainMs = 20;
 // How long the other replicas are awaited if this one has been with no primary since its start. Its
 // files may have lost records in a way that it cannot notice.
 constexpr TimeMs kRestartedMs = 2000;
@@ -157,17 +156,23 @@ Result<void> ClusterMember::Recover() {
   return register_->ForceNewCluster(std::move(first));
 }
 
-std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {
-  const auto heard = heard_us_.find(node);
-  if (heard == heard_us_.end()) return std::nullopt;
-  return (env_.clock.BootUs() - heard->second) / 1000;
+/// Keeps a stall of this node's loop from counting against other nodes.
+void ClusterMember::DiscountStall() {
+  const int64_t stall_us = liveness_.OnRunning();
+  if (stall_us == 0) return;
+  has_stalled_ = true;
+  leases_.DiscountStall(stall_us);
+  if (replicas_) replicas_->ResetLagTimerOfNew();
 }
 
-/// Whether the primary has sent this node anything just now.
+/// Whether the primary has sent this node anything just now, and is not busy. No detour helps
+/// against a busy one.
 bool ClusterMember::HearsPrimary(ShardId id) const {
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
-  return shard != nullptr && SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs;
+  return shard != nullptr &&
+         SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs &&
+         !liveness_.WasBusy(shard->primary);
 }
 
 /// Looks for a way to each primary that cannot be reached directly.
@@ -211,8 +216,11 @@ void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMes
 }
 
 void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& message) {
-  heard_us_[message.from] = env_.clock.BootUs();
-  if (message.kind > NodeMessageKind::kFenced) return events_.received(from, message);
+  DiscountStall();
+  if (message.kind != NodeMessageKind::kBusy) {
+    liveness_.OnHeard(message.from);
+    if (message.kind > NodeMessageKind::kFenced) return events_.received(from, message);
+  }
   if (message.kind == NodeMessageKind::kNews) events_.answered();
   if (message.kind < NodeMessageKind::kLease) return;
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
@@ -233,6 +241,8 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
       return events_.answered();
     case NodeMessageKind::kEnded:
       return leases_.Ended(message);
+    case NodeMessageKind::kBusy:
+      return OnBusy(from, message);
     case NodeMessageKind::kAskQuiet: {
       ShardMessage answer = message;
       answer.kind = NodeMessageKind::kQuiet;
@@ -259,6 +269,14 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
     default:
       return;
   }
+}
+
+void ClusterMember::OnBusy(NodeId from, const ShardMessage& notice) {
+  events_.busy_with(notice.round);
+  if (notice.version > uint64_t{Liveness::kBusyMaxMs} && !InjectBug(Bug::kBusyForever)) return;
+  liveness_.OnBusy(from);
+  if (!InjectBug(Bug::kIgnoresBusyNotice)) leases_.OnBusy(notice);
+  if (replicas_) replicas_->OnBusy(from);
 }
 
 // The role of this node's replica
@@ -377,13 +395,21 @@ bool ClusterMember::BeginNewIncarnation() {
 
 // The primary
 
-bool ClusterMember::MayServeFor(TimeMs busy_ms) {
-  if (led_epoch_ == 0 || lease_->SparedFor(shard_, busy_ms)) return true;
-  const int64_t now_us = env_.clock.BootUs();
-  if (now_us - asked_long_us_ < kAskLongAgainMs * 1000) return false;
-  asked_long_us_ = now_us;
-  lease_->Stretch(busy_ms);
-  return false;
+bool ClusterMember::IsLeaseDelayed() const {
+  // Voters may apply a large record right after this node has made it.
+  constexpr TimeMs kDelayMaxMs = 2 * Liveness::kBusyMaxMs + Lease::kRenewMs;
+  return lease_->WasHeld(shard_, kDelayMaxMs) && !lease_->Holds(shard_) &&
+         (liveness_.HasStalled(Lease::kHoldMs + Lease::kRenewMs) ||
+          liveness_.IsQuorumBusy(topology()->voters, node()));
+}
+
+bool ClusterMember::WereAcksDelayed(TimeMs span_ms) const {
+  const TopologyShard* const shard = leads() ? topology()->FindShard(shard_) : nullptr;
+  if (shard == nullptr) return false;
+  span_ms = std::max(span_ms, Liveness::kNoticeMs);
+  const auto was_busy = [&](NodeId id) { return liveness_.WasBusy(id, span_ms); };
+  return liveness_.HasStalled(span_ms) || std::ranges::any_of(topology()->voters, was_busy) ||
+         std::ranges::any_of(shard->replicas, was_busy, &ShardReplica::node);
 }
 
 std::optional<uint64_t> ClusterMember::CommitIndex() {

@@ -16,6 +16,7 @@
 #include "store/cluster/failover/election.h"
 #include "store/cluster/failover/lease.h"
 #include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/liveness.h"
 #include "store/cluster/failover/replicas_in_step.h"
 #include "store/cluster/failover/shard_host.h"
 #include "store/cluster/failover/shard_message.h"
@@ -58,6 +59,8 @@ class ClusterMember {
     /// A lease request was answered, or a node has told its topology version. On a primary that
     /// happens in each round of the lease.
     std::function<void()> answered = [] {};
+    /// A busy node has named the request that it executes: see ShardMessage.
+    std::function<void(uint64_t fingerprint)> busy_with = [](uint64_t /*fingerprint*/) {};
     /// Changes `next`, a copy of the newest topology, as people have asked for. Called again and
     /// again, until it returns that nothing is to change.
     std::function<bool(Topology& next)> change = [](Topology& /*next*/) { return false; };
@@ -96,7 +99,9 @@ class ClusterMember {
     return register_->AskIfPrimariesKnow(version);
   }
   /// For how long nothing was heard of a node. No value: it was never heard.
-  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
+  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const {
+    return liveness_.SilentMs(node);
+  }
   /// The silence by which nodes are placed: see Attendance::SilentMs. That of this node is 0.
   [[nodiscard]] std::optional<TimeMs> AbsentMs(NodeId node) const;
 
@@ -145,15 +150,16 @@ class ClusterMember {
   [[nodiscard]] bool Serves() const { return MayAnswer() && leaving_ == Leaving::kNo; }
   /// Whether the answers to commands that were executed may leave now. Reads the clock.
   [[nodiscard]] bool MayAnswer() const { return led_epoch_ != 0 && lease_->Holds(shard_); }
-  /// Whether a command that takes `busy_ms` may begin. If not, asks the voters for a lease that
-  /// lasts, and the caller asks again soon. A node that is not the primary needs none.
-  [[nodiscard]] bool MayServeFor(TimeMs busy_ms);
-  /// Whether the lease has ended because this process stood still, or during a long command, and
-  /// the voters may renew it in a moment. Until then nothing may be executed or answered, but the
-  /// role stays.
+  /// Whether the voters may renew an expired lease in a moment. Until then nothing may be executed
+  /// or answered, but the role stays.
   [[nodiscard]] bool RenewsLease() const {
-    return led_epoch_ != 0 && leaving_ == Leaving::kNo && lease_->IsRenewable(shard_);
+    return leads() && leaving_ == Leaving::kNo &&
+           (lease_->WasHeld(shard_, Lease::kRenewMs) || IsLeaseDelayed());
   }
+  /// Whether a busy loop, here or on voters, explains why this primary has no lease.
+  [[nodiscard]] bool IsLeaseDelayed() const;
+  /// Whether a busy loop may have delayed the confirmations of replicas within `span_ms`.
+  [[nodiscard]] bool WereAcksDelayed(TimeMs span_ms) const;
   /// See Lease::KnowsNewestTopology. Only a primary can tell.
   [[nodiscard]] bool KnowsNewestTopology() const { return lease_->KnowsNewestTopology(); }
   /// Whether this process is the primary, with or without a lease at this moment.
@@ -182,6 +188,8 @@ class ClusterMember {
 
   void OnMessage(const PeerAddress& from, const NodeMessage& message);
   void Take(NodeId from, const PeerAddress& address, const ShardMessage& message);
+  void OnBusy(NodeId from, const ShardMessage& notice);
+  void DiscountStall();
   void Send(NodeId to, const ShardMessage& message);
   void Answer(NodeId to, const PeerAddress& address, const ShardMessage& message);
 
@@ -220,9 +228,9 @@ class ClusterMember {
   std::unique_ptr<Timer> tick_;
   std::unique_ptr<Timer> to_itself_timer_;
   std::vector<ShardMessage> to_itself_;
-  std::map<NodeId, int64_t> heard_us_;
-  int64_t ticked_us_ = 0;    // when Tick was called last
-  bool tick_waits_ = false;  // the last one has waited for what had been received
+  Liveness liveness_{env_.clock};
+  bool has_stalled_ = false;  // since the last Tick
+  bool tick_waits_ = false;   // the last Tick has waited for what had been received
   bool proposing_ = false;
   bool was_member_ = false;  // this node has been in the topology
   bool joins_ = false;       // it shall be
@@ -239,7 +247,6 @@ class ClusterMember {
   uint64_t followed_epoch_ = 0;    // 0: this replica follows nobody
   int64_t unfit_until_us_ = 0;     // this replica could not lead a moment ago
   bool role_is_due_ = false;       // Direct could not act, because the replica was busy
-  int64_t asked_long_us_ = 0;      // when a long lease was asked for last
   PeerAddress followed_;
   std::unique_ptr<ReplicasInStep> replicas_;  // while this process leads
   enum class Leaving : uint8_t { kNo, kWaits, kProposed };

@@ -31,6 +31,7 @@ TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
 }  // namespace
 
 bool Election::Step(Topology& next) {
+  timeout_ms_ = FailoverTimeoutMs(next);
   bool changes = false;
   for (TopologyShard& shard : next.shards) {
     Shard& state = shards_[shard.id];
@@ -66,7 +67,7 @@ bool Election::Step(Topology& next) {
 bool Election::IsGone(const Topology& topology, const TopologyShard& shard) {
   Shard& state = shards_[shard.id];
   const TimeMs rank_ms = RankOf(topology, self_, shard.primary) * kRankMs;
-  if (leases_.QuietMs(shard.id) <= kQuietMs + rank_ms) {
+  if (leases_.QuietMs(shard.id) <= timeout_ms_ + rank_ms) {
     state.quiet.clear();
     return false;
   }
@@ -84,7 +85,7 @@ bool Election::IsGone(const Topology& topology, const TopologyShard& shard) {
 void Election::OnQuiet(NodeId voter, const ShardMessage& answer) {
   for (const ShardEntry& entry : answer.shards) {
     Shard& state = shards_[entry.id];
-    if (entry.span_ms > kQuietMs && !HasNode(state.quiet, voter)) state.quiet.push_back(voter);
+    if (entry.span_ms > timeout_ms_ && !HasNode(state.quiet, voter)) state.quiet.push_back(voter);
   }
 }
 

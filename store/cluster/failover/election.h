@@ -9,6 +9,7 @@
 #include "store/base/time.h"
 #include "store/cluster/failover/lease_voter.h"
 #include "store/cluster/failover/shard_message.h"
+#include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
 
@@ -17,7 +18,7 @@ namespace cloakroom {
 /// A voter's part in replacing a primary that is gone. Every voter may do each step, and goes on
 /// where another one has stopped:
 ///
-///   1. No voter has granted a lease for kQuietMs, and a quorum confirms it.
+///   1. No voter has granted a lease for the failover timeout, and a quorum confirms it.
 ///   2. The epoch rises by one, and names no primary.
 ///   3. All replicas are fenced: they refuse records of earlier epochs, and say what they have.
 ///   4. The most advanced replica in step becomes the primary.
@@ -25,7 +26,7 @@ namespace cloakroom {
 /// PROTOCOL.md has the rules, and why they are as they are.
 class Election {
  public:
-  static constexpr TimeMs kQuietMs = 500;
+  static constexpr TimeMs kQuietMs = kFailoverTimeoutMinMs;
   /// How long the replicas in step are awaited once one of them is known to be complete.
   static constexpr TimeMs kOthersMs = 50;
 
@@ -75,6 +76,7 @@ class Election {
   LeaseVoter& leases_;
   const NodeId self_;
   const Send send_;
+  TimeMs timeout_ms_ = kQuietMs;  // the failover timeout, as of the last Step
   std::map<ShardId, Shard> shards_;
 };
 

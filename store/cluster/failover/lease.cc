@@ -15,7 +15,7 @@ Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
     : clock_(clock),
       run_(run),
       events_(std::move(events)),
-      timer_(scheduler.MakeTimer([this] { Ask(LeaseVoter::kGrantMs); })) {}
+      timer_(scheduler.MakeTimer([this] { Ask(); })) {}
 
 void Lease::OnTopologyChanged(const Topology& newest) {
   version_ = newest.version;
@@ -45,28 +45,15 @@ bool Lease::Holds(ShardId shard) const {
   return held != shards_.end() && clock_.BootUs() < held->second.until_us;
 }
 
-bool Lease::SparedFor(ShardId shard, TimeMs busy_ms) const {
+bool Lease::WasHeld(ShardId shard, TimeMs span_ms) const {
   const auto held = shards_.find(shard);
-  return held != shards_.end() && clock_.BootUs() + busy_ms * 1000 < held->second.spared_until_us;
-}
-
-bool Lease::IsRenewable(ShardId shard) const {
-  const auto held = shards_.find(shard);
-  if (held == shards_.end()) return false;
-  const int64_t until_us =
-      std::max(held->second.spared_until_us, held->second.until_us + kRenewMs * 1000);
-  return held->second.until_us != 0 && clock_.BootUs() < until_us;
+  return held != shards_.end() && held->second.until_us != 0 &&
+         clock_.BootUs() < held->second.until_us + span_ms * 1000;
 }
 
 bool Lease::KnowsNewestTopology() const { return clock_.BootUs() < current_until_us_; }
 
-void Lease::Stretch(TimeMs busy_ms) {
-  // The lease must hold for kHoldMs after the command, so that it can be renewed in time.
-  const TimeMs hold_ms = busy_ms + kHoldMs;
-  Ask(std::min(LeaseVoter::kLongGrantMs, hold_ms * LeaseVoter::kGrantMs / kHoldMs + 1));
-}
-
-void Lease::Ask(TimeMs grant_ms) {
+void Lease::Ask() {
   timer_->Stop();
   if (shards_.empty() || voters_.empty()) return;
   timer_->StartRound(kAskMs);
@@ -80,29 +67,12 @@ void Lease::Ask(TimeMs grant_ms) {
       .kind = NodeMessageKind::kLease, .run = run_, .round = ++round_, .version = list_};
   for (const auto& [shard, held] : shards_)
     if (list_is_old || now_us < held.until_us)
-      question.shards.push_back({.id = shard, .epoch = held.epoch, .span_ms = grant_ms});
+      question.shards.push_back(
+          {.id = shard, .epoch = held.epoch, .span_ms = LeaseVoter::kGrantMs});
   if (question.shards.empty())
     return timer_->Start(std::min(kAskMs, (list_from_us - now_us) / 1000 + 1));
-  rounds_[round_ % rounds_.size()] = {.number = round_,
-                                      .began_us = now_us,
-                                      .hold_ms = grant_ms * kHoldMs / LeaseVoter::kGrantMs,
-                                      .voters = voters_};
-  // A voter that gets this question forgets a longer grant of before.
-  for (const ShardEntry& entry : question.shards) {
-    int64_t& until_us = shards_[entry.id].spared_until_us;
-    until_us = std::min(until_us, SparedUntil(round_));
-  }
+  rounds_[round_ % rounds_.size()] = {.number = round_, .began_us = now_us, .voters = voters_};
   for (const NodeId voter : voters_) events_.send(voter, question);
-}
-
-/// Until when the grants of round `number` hold, whichever of the later questions the voters have
-/// got.
-int64_t Lease::SparedUntil(uint64_t number) const {
-  int64_t until_us = INT64_MAX;
-  for (const Round& round : rounds_)
-    if (round.number >= number)
-      until_us = std::min(until_us, round.began_us + round.hold_ms * 1000);
-  return until_us;
 }
 
 void Lease::Answered(NodeId voter, const ShardMessage& answer) {
@@ -128,7 +98,6 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     const bool held_before = clock_.BootUs() < held.until_us;
     const TimeMs hold_ms = InjectBug(Bug::kTrustsClocks) ? LeaseVoter::kGrantMs : kHoldMs;
     held.until_us = std::max(held.until_us, round.began_us + hold_ms * 1000);
-    held.spared_until_us = std::max(held.spared_until_us, SparedUntil(round.number));
     if (!held_before && clock_.BootUs() < held.until_us) events_.gained(entry.id);
   }
 }

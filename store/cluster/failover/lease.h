@@ -52,15 +52,8 @@ class Lease {
   /// Whether this process may serve `shard` now. Reads the clock.
   [[nodiscard]] bool Holds(ShardId shard) const;
 
-  /// Asks the voters not to replace this primary while a command takes `busy_ms`. SparedFor tells
-  /// when they have agreed. The lease itself does not last longer, because a voter that restarts
-  /// waits for no more than kGrantMs. So it must be renewed after the command. The next question
-  /// asks for ordinary grants again.
-  void Stretch(TimeMs busy_ms);
-  /// Whether a quorum replaces this primary of `shard` at the earliest in `busy_ms`.
-  [[nodiscard]] bool SparedFor(ShardId shard, TimeMs busy_ms) const;
-  /// Whether the lease has ended, and the voters may renew it nevertheless.
-  [[nodiscard]] bool IsRenewable(ShardId shard) const;
+  /// Whether the lease was held within the last `span_ms`.
+  [[nodiscard]] bool WasHeld(ShardId shard, TimeMs span_ms) const;
 
   /// Whether this process knows every topology that was chosen more than kCurrentMs ago. A quorum
   /// has then granted a lease since, and none of its voters had heard of a newer topology.
@@ -73,20 +66,17 @@ class Lease {
   struct Held {
     uint64_t epoch = 0;
     int64_t until_us = 0;
-    int64_t spared_until_us = 0;
   };
   /// One question to all voters. Only answers to the same question count together.
   struct Round {
     uint64_t number = 0;
     int64_t began_us = 0;
-    TimeMs hold_ms = 0;
     std::vector<NodeId> voters{};
     std::map<ShardId, std::vector<NodeId>> granted{};
     std::vector<NodeId> current{};  // voters that have granted, and know no newer topology
   };
 
-  void Ask(TimeMs grant_ms);
-  [[nodiscard]] int64_t SparedUntil(uint64_t number) const;
+  void Ask();
 
   Clock& clock_;
   const uint64_t run_;

@@ -63,6 +63,21 @@ void LeaseVoter::Ended(const ShardMessage& message) {
   }
 }
 
+void LeaseVoter::OnBusy(const ShardMessage& notice) {
+  for (const ShardEntry& entry : notice.shards) {
+    Grant& grant = Of(entry.id);
+    if (grant.known_run == notice.run && grant.known_epoch == entry.epoch)
+      grant.quiet_since_us = clock_.BootUs();
+  }
+}
+
+void LeaseVoter::DiscountStall(int64_t stall_us) {
+  const int64_t now_us = clock_.BootUs();
+  for (auto& [shard, grant] : grants_)
+    if (grant.quiet_since_us < now_us)
+      grant.quiet_since_us = std::min(now_us, grant.quiet_since_us + stall_us);
+}
+
 TimeMs LeaseVoter::QuietMs(ShardId shard) {
   return std::max<int64_t>(0, clock_.BootUs() - Of(shard).quiet_since_us) / 1000;
 }

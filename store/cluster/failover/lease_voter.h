@@ -17,7 +17,8 @@ class LeaseVoter {
  public:
   /// How long an ordinary grant holds. A primary counts with less: see Lease::kHoldMs.
   static constexpr TimeMs kGrantMs = 400;
-  /// The longest grant that a primary can ask for.
+  /// The longest grant that a primary can ask for. Long grants stand in for busy notices if the
+  /// primary or the voter is older than build 8.
   static constexpr TimeMs kLongGrantMs = 10'000;
 
   explicit LeaseVoter(Clock& clock) : clock_(clock), started_us_(clock.BootUs()) {}
@@ -29,9 +30,13 @@ class LeaseVoter {
   [[nodiscard]] ShardMessage Answer(const ShardMessage& request, const Topology& heard);
   /// Takes a kEnded.
   void Ended(const ShardMessage& message);
+  /// Takes a kBusy. It restarts QuietMs if it is from the current primary, and grants nothing.
+  void OnBusy(const ShardMessage& notice);
+  /// Leaves the last `stall_us` out of QuietMs, because this voter could hear nobody.
+  void DiscountStall(int64_t stall_us);
 
-  /// For how long there was no grant to a primary of `shard`, no start of this node, and no change
-  /// of the shard's epoch or primary, or of the voters.
+  /// For how long there was no grant to or notice from a primary of `shard`, no start of this node,
+  /// and no change of the shard's epoch or primary, or of the voters.
   [[nodiscard]] TimeMs QuietMs(ShardId shard);
 
  private:

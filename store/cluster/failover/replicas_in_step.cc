@@ -5,12 +5,13 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/failover/liveness.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr int64_t kSampleEachUs = 25'000;
-constexpr size_t kSamplesMax = 100;        // enough for more than kLateMs
+constexpr size_t kSamplesMax = 300;        // enough for the longest wait of IsLate
 constexpr int64_t kPresentUs = 1'500'000;  // a replica confirms something at least once a second
 constexpr int64_t kNearlyUs = 100'000;     // how late a replica may be that is taken in
 constexpr int64_t kAbsentUs = 5'000'000;   // a leaving replica does not wait for an absent one
@@ -116,7 +117,10 @@ bool ReplicasInStep::IsLate(const Replica& replica, bool is_last) const {
   // Without the last replica besides the primary, one death would stop the shard.
   const bool hurries = awaited_ > replica.confirmed && !is_last;
   const TimeMs patience_ms = hurries ? kLateWhileAwaitedMs : kLateMs;
-  return clock_.BootUs() - std::max(lacking->at_us, lag_reset_us_) > patience_ms * 1000;
+  int64_t since_us = std::max(lacking->at_us, lag_reset_us_);
+  if (!hurries)
+    since_us = std::clamp(replica.busy_us, since_us, since_us + Liveness::kBusyMaxMs * 1000);
+  return clock_.BootUs() - since_us > patience_ms * 1000;
 }
 
 bool ReplicasInStep::HasCaughtUp(const Replica& replica) const {

@@ -36,6 +36,8 @@ class ReplicasInStep {
   void ResetLagTimer() { lag_reset_us_ = clock_.BootUs(); }
   /// Resets the lag only of the records that were made since the last call.
   void ResetLagTimerOfNew();
+  /// A replica has sent a busy notice.
+  void OnBusy(NodeId node) { replicas_[node].busy_us = clock_.BootUs(); }
   /// A replica has confirmed all records up to `sequence`, in its present `incarnation`. `sequence`
   /// is of this epoch's history.
   void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
@@ -65,6 +67,7 @@ class ReplicasInStep {
     uint64_t incarnation = 0;  // 0: it has not confirmed anything in this epoch
     uint64_t confirmed = 0;
     int64_t heard_us = 0;
+    int64_t busy_us = 0;  // when its last busy notice arrived
   };
   struct Sample {
     int64_t at_us;

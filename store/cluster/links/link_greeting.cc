@@ -100,7 +100,7 @@ Result<LinkAnswer> DecodeLinkAnswer(std::string_view bytes) {
   answer.refusal = in.Sized();
   if (!in.ok() || answer.refusal.size() > kRefusalBytesMax) return Fail(Code::kDamaged, kMalformed);
   for (char& each : answer.refusal)  // it will be a part of a log line
-    if ((each >= 0 && each < ' ') || each == 0x7F) each = '?';
+    if (static_cast<unsigned char>(each) < ' ' || each == 0x7F) each = '?';
   return answer;
 }
 

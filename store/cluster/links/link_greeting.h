@@ -22,6 +22,7 @@ enum class LinkUse : uint8_t {
   kReplication = 2,  // from a replica to its primary
   kCommands = 3,     // a StreamMultiplexer with the commands of clients
   kForPrimary = 4,   // the same, to be handed on to the primary
+  kNotices = 5,      // messages from the watchdog thread, in one direction
 };
 
 /// The side that has connected says this.

@@ -7,7 +7,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kRefusalMs = 1000;  // how long a refused peer may take to end the connection
+constexpr TimeMs kRefusalMs = 1000;      // how long a refused peer may take to end the connection
+constexpr int kNoticesKeepAliveS = 120;  // firewalls forget idle connections
 constexpr size_t kIgnoredBytes = 256;
 
 constexpr std::string_view kNeedsSecret =
@@ -120,7 +121,7 @@ Result<void> LinkHandshake::CheckPeer(NodeId node, uint64_t run) {
 Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
   TRY_VOID(CheckLinkVersions(hello.version, hello.oldest));
   TRY_VOID(CheckPeer(hello.node, hello.run));
-  if (hello.use < LinkUse::kMessages || hello.use > LinkUse::kForPrimary)
+  if (hello.use < LinkUse::kMessages || hello.use > LinkUse::kNotices)
     return Fail(Code::kUnavailable, "this build does not know connections of kind {}",
                 static_cast<int>(hello.use));
   const bool is_for_here = hello.use != LinkUse::kForPrimary;
@@ -189,6 +190,11 @@ void LinkHandshake::Written() {
                       .target = target_.expected,
                       .stream = std::move(stream_),
                       .process = std::move(process_)};
+  if (made.use == LinkUse::kNotices) {
+    // It may be idle for days, so it must not keep a restarted peer out as a second process.
+    made.process = std::make_shared<NodeProcess>();
+    made.stream->SetKeepAlive(kNoticesKeepAliveS);
+  }
   made.stream->SetEvents(nullptr);
   End(std::move(made));
 }

@@ -120,6 +120,11 @@ std::string_view MessageLink::FindFault() {
   return {};
 }
 
+void MessageLink::ExcuseSilence() {
+  progress_us_ = clock_.MonotonicUs();
+  if (unanswered_us_ != 0) unanswered_us_ = progress_us_;
+}
+
 bool MessageLink::unused() const { return clock_.MonotonicUs() - used_us_ > kUnusedUs; }
 
 }  // namespace cloakroom

@@ -51,6 +51,8 @@ class MessageLink final : private StreamEvents {
   /// Asks a silent peer for a sign of life. Returns why the connection must be given up. Empty: it
   /// need not. Call it about four times a second.
   [[nodiscard]] std::string_view FindFault();
+  /// Restarts the timeouts of FindFault, because one of the two loops has been busy.
+  void ExcuseSilence();
   /// Whether it has carried no message for long.
   [[nodiscard]] bool unused() const;
 

@@ -49,6 +49,10 @@ class MessagePeer final : private MessageLinkEvents {
   void Adopt(NodeConnection connection, bool outgoing);
   /// Gives up connections that have failed. Call it about four times a second.
   void Maintain();
+  /// See MessageLink::ExcuseSilence.
+  void ExcuseSilence() {
+    for (const auto& link : links_) link->ExcuseSilence();
+  }
 
   /// Whether nothing is lost with this object.
   /// Why there is no connection. Empty: there is one, or none was tried.

@@ -37,6 +37,29 @@ class LinkConnecting final : public Connecting {
 
 }  // namespace
 
+/// The receiving end of a NoticeLink.
+class NodeLinks::NoticeReceiver final : private MessageLinkEvents {
+ public:
+  NoticeReceiver(NodeLinks& links, NodeConnection connection)
+      : links_(links),
+        address_(connection.address),
+        link_(links.env_.clock, std::move(connection), false, links.space_, *this) {}
+
+ private:
+  void Received(std::string_view message) override {
+    links_.PeerAt(address_).ExcuseSilence();
+    links_.shared_.received(address_, message);
+  }
+  void Ready(MessageLink& /*link*/) override {}
+  void Lost(MessageLink& link, std::string_view /*reason*/) override {
+    links_.notices_.erase(link.peer());
+  }
+
+  NodeLinks& links_;
+  const PeerAddress address_;
+  MessageLink link_;
+};
+
 NodeLinks::NodeLinks(const Env& env, Options options, Events events)
     : env_(env),
       listen_(std::move(options.listen)),
@@ -113,6 +136,11 @@ void NodeLinks::Accepted(const std::string& host, Result<NodeConnection> made) {
     MessagePeer& peer = PeerAt(made->address);
     return peer.Adopt(*std::move(made), false);
   }
+  if (made->use == LinkUse::kNotices) {
+    std::unique_ptr<NoticeReceiver>& receiver = notices_[made->peer];
+    receiver = std::make_unique<NoticeReceiver>(*this, *std::move(made));
+    return;
+  }
   if (!events_.accepted) return;
   in_event_ = true;
   events_.accepted(*std::move(made));
@@ -136,12 +164,10 @@ void NodeLinks::Send(const PeerAddress& to, std::string message) {
 void NodeLinks::Maintain() {
   timer_->StartRound(kMaintainMs);
   const int64_t now_us = env_.clock.MonotonicUs();
-  const int64_t since_us = now_us - std::exchange(maintained_us_, now_us);
+  const bool has_stalled = now_us - std::exchange(maintained_us_, now_us) > 4 * kMaintainMs * 1000;
   CallHome(now_us);
-  // This process was held up. What the peers have sent meanwhile must be read before they are
-  // judged.
-  if (since_us > 4 * kMaintainMs * 1000) return;
   for (auto each = peers_.begin(); each != peers_.end();) {
+    if (has_stalled) each->second->ExcuseSilence();
     each->second->Maintain();
     each = each->second->unused() ? peers_.erase(each) : std::next(each);
   }

@@ -103,6 +103,7 @@ class NodeLinks {
   /// Whether another process is this node, or may be: the topology has the node at another address,
   /// and it is not known yet that nobody answers there.
   [[nodiscard]] bool MayBeSecond() const;
+  [[nodiscard]] const LinkIdentity& identity() const { return shared_.self; }
   [[nodiscard]] Namesakes& namesakes() const { return *shared_.self.namesakes; }
   /// Replaces the secret. Connections that exist keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
@@ -112,6 +113,7 @@ class NodeLinks {
   [[nodiscard]] std::string TroubleWith(const PeerAddress& to) const;
 
  private:
+  class NoticeReceiver;
   struct ByAddress {
     bool operator()(const PeerAddress& a, const PeerAddress& b) const {
       return a.port != b.port ? a.port < b.port : a.host < b.host;
@@ -133,6 +135,7 @@ class NodeLinks {
   std::vector<ListenerPtr> listeners_;
   std::list<std::unique_ptr<LinkHandshake>> handshakes_;  // of peers that have connected
   std::map<PeerAddress, std::unique_ptr<MessagePeer>, ByAddress> peers_;
+  std::map<NodeId, std::unique_ptr<NoticeReceiver>> notices_;
   std::unique_ptr<Timer> timer_;
   int64_t maintained_us_ = 0;
   ConnectingPtr calling_home_;

@@ -171,7 +171,7 @@ class ClusterTest(ClusterCase):
         runs.close()
         waits.close()
 
-    def test_a_command_over_many_keys_runs_once_the_lease_is_extended(self) -> None:
+    def test_a_command_over_many_keys_is_answered(self) -> None:
         client = primary_of(self.form()).connect()
         self.addCleanup(client.close)
         for batch in range(200):

@@ -33,9 +33,10 @@ Result<void> Host::Start(const std::vector<Words>& options) {
   for (const Words& line : options) TRY_VOID(config.Direct(line));
   has_stopped_ = false;
   failure.clear();
-  TRY(assembly_, Assembly::Make({machine.clock, random_, machine, machine, process_, &disk},
-                                {std::move(config), "", "/bin/server", "/"}, AllCommands(),
-                                {.stamp = directory_stamp_}));
+  TRY(assembly_,
+      Assembly::Make(
+          {machine.clock, random_, machine, machine, process_, &disk, nullptr, &side_loop_},
+          {std::move(config), "", "/bin/server", "/"}, AllCommands(), {.stamp = directory_stamp_}));
   id = server().control().cluster->self();
   server().OnFailed([this](const Error& error) { failure = error.message; });
   server().OnStopped([this] { has_stopped_ = true; });
@@ -45,6 +46,7 @@ Result<void> Host::Start(const std::vector<Words>& options) {
 
 void Host::Kill() {
   assembly_.reset();
+  is_busy = false;
   disk.KillProcess();
 }
 
@@ -68,6 +70,8 @@ void Host::ReplaceDirectory(const SimDisk::Files& files) {
 }
 
 bool Host::Poll() {
+  side_loop_.Poll();
+  if (is_busy) return false;
   const bool has_news = disk.UnderWay() > 0 && disk.Poll();
   if (!has_news && !machine.IsDue()) return false;
   machine.Poll();

@@ -14,6 +14,7 @@
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_disk.h"
+#include "tests/support/sim_side_loop.h"
 
 namespace cloakroom {
 
@@ -65,12 +66,14 @@ class Host {
   std::string failure;         // why that one has given up; empty: it has not
   int64_t starts_ms = kNever;  // when a server is started, if none runs
   int64_t hangs_until_ms = 0;
+  bool is_busy = false;                   // the main loop stands still, and the side loop runs
   std::function<void()> started = [] {};  // called before a new server does anything
   int drift = 0;  // its clock gains a millisecond in so many, or loses one if this is negative
 
  private:
   SeededRandom random_;
   FakeProcess process_;
+  SimSideLoop side_loop_{machine};
   uint64_t directory_stamp_ = 0;
   bool has_stopped_ = false;
   std::unique_ptr<Assembly> assembly_;

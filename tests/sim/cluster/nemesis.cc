@@ -21,14 +21,15 @@ class Nemesis {
     constexpr std::pair<std::string_view, Act> kKinds[] = {
         {"kill", &Nemesis::Kill},        {"kill", &Nemesis::Kill},
         {"kill all", &Nemesis::KillAll}, {"doom", &Nemesis::Doom},
-        {"hang", &Nemesis::Hang},        {"isolate", &Nemesis::Isolate},
-        {"isolate", &Nemesis::Isolate},  {"split", &Nemesis::Split},
-        {"cut", &Nemesis::CutPair},      {"cut", &Nemesis::CutPair},
-        {"disturb", &Nemesis::Disturb},  {"fill", &Nemesis::FillDisk},
-        {"power", &Nemesis::CutPower},   {"sync", &Nemesis::FailSync},
-        {"tail", &Nemesis::LoseTail},    {"wipe", &Nemesis::Wipe},
-        {"put back", &Nemesis::PutBack}, {"clone", &Nemesis::Clone},
-        {"mute", &Nemesis::Mute},        {"pause", &Nemesis::Pause}};
+        {"hang", &Nemesis::Hang},        {"busy", &Nemesis::KeepBusy},
+        {"isolate", &Nemesis::Isolate},  {"isolate", &Nemesis::Isolate},
+        {"split", &Nemesis::Split},      {"cut", &Nemesis::CutPair},
+        {"cut", &Nemesis::CutPair},      {"disturb", &Nemesis::Disturb},
+        {"fill", &Nemesis::FillDisk},    {"power", &Nemesis::CutPower},
+        {"sync", &Nemesis::FailSync},    {"tail", &Nemesis::LoseTail},
+        {"wipe", &Nemesis::Wipe},        {"put back", &Nemesis::PutBack},
+        {"clone", &Nemesis::Clone},      {"mute", &Nemesis::Mute},
+        {"pause", &Nemesis::Pause}};
     std::vector<Act> acts;
     if (only.empty()) acts.push_back(&Nemesis::Stop);
     // A run has some kinds, so that each of them is met often and by itself.
@@ -143,6 +144,15 @@ class Nemesis {
   void Hang(Host& host) {
     Note("hang", host);
     host.hangs_until_ms = world_.now_ms() + Span();
+  }
+
+  void KeepBusy(Host& host) {
+    Note("busy loop", host);
+    host.is_busy = true;
+    world_.Spawn([&world = world_, &host, span_ms = 2 * Span()] {
+      world.Await(span_ms, [&world] { return !world.storms(); });
+      host.is_busy = false;
+    });
   }
 
   void Pause(Host& host) {

@@ -8,7 +8,7 @@ namespace cloakroom {
 
 /// The script that does harm while the world storms, as far as the weather has it.
 ///   - Servers are stopped, killed or paused, one or all, and come back within the lease or later,
-///     perhaps at new addresses.
+///     perhaps at new addresses. Their event loops are busy for seconds.
 ///   - Cables are cut, in one direction or both, between two nodes or around some. They are slow,
 ///     and connections break. Names resolve slowly.
 ///   - Disks are full. Wall clocks jump. CLIENT PAUSE holds up a primary.

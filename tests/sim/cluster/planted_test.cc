@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tests/sim/cluster/busy_nodes.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/sim/plant_search.h"
 
@@ -73,6 +74,20 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kForgetsRefusedLogin, "ForgetsRefusedLogin"),
                     std::pair(Bug::kMovesLoginTooEarly, "MovesLoginTooEarly")),
     kName);
+
+using BusyPlantedTest = PlantSearch;
+
+TEST_P(BusyPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateBusyNodes(seed).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(Busy, BusyPlantedTest,
+                         testing::Values(std::pair(Bug::kIgnoresBusyNotice, "IgnoresBusyNotice"),
+                                         std::pair(Bug::kBusyForever, "BusyForever"),
+                                         std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
+                                         std::pair(Bug::kResendsFatalRequest,
+                                                   "ResendsFatalRequest")),
+                         kName);
 
 /// A seed counts only if it passes without the bug.
 std::string ProblemOfBug(uint64_t seed, std::string_view workload) {

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <tuple>
 
+#include "tests/sim/cluster/busy_nodes.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/support/seeds.h"
 
@@ -27,7 +28,7 @@ constexpr const char* kExpected[] = {
     "one-way cut", "partial cut", "split", "broken connections", "slow name", "full disk",
     "stop after a failed sync", "power cut", "lost tail", "wiped disk", "old directory", "clone",
     "new addresses for all", "late replies", "CLIENT PAUSE ALL", "CLIENT PAUSE WRITE", "maxmemory",
-    "outage of a shard", "outage of all nodes", "outage of a new owner",
+    "outage of a shard", "outage of all nodes", "outage of a new owner", "busy loop",
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",
@@ -101,6 +102,13 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   std::string text;
   for (const auto& [what, count] : counts) text += fmt::format(", {} {}", what, count);
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
+}
+
+TEST(ClusterSimTest, BusyNodesAreToldFromDeadOnes) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(30)); ++seed)
+    EXPECT_EQ(SimulateBusyNodes(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
 using ClusterWorkloadTest = testing::TestWithParam<const char*>;

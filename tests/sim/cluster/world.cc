@@ -257,7 +257,7 @@ bool World::IsWhole() {
   const auto is_there = [this](Host* host) {
     const Topology* const known = host->topology();
     return known != nullptr && known->version == topology_.version &&
-           known->Find(host->id) != nullptr && host->hangs_until_ms <= now_ms_ &&
+           known->Find(host->id) != nullptr && host->hangs_until_ms <= now_ms_ && !host->is_busy &&
            host->disk.capacity_bytes == UINT64_MAX;
   };
   const auto is_safe = [this](const TopologyShard& shard) {

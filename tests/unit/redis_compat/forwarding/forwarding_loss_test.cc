@@ -58,6 +58,20 @@ TEST_F(ForwardingLossTest, AReadIsSentAgain) {
   EXPECT_EQ(peer->Take(), "$1\r\n1\r\n:1\r\n");
 }
 
+// It may crash each primary before that can report it.
+TEST_F(ForwardingLossTest, AReadIsNotSentToAThirdPrimary) {
+  const SimPeerPtr peer = Connect(1);
+  peer->Send("HGETALL k\r\n");
+  for (const int next : {2, 0}) {
+    nodes[1]->network.Settle();
+    Deliver(1000);
+    Break();
+    SetPrimary(next);
+  }
+  Settle();
+  EXPECT_EQ(peer->Take(), kUncertain);
+}
+
 // Each request has its own fate, and the answers keep their order.
 TEST_F(ForwardingLossTest, ReadsAndWritesOfAPipelineAreToldApart) {
   const SimPeerPtr peer = Connect(1);

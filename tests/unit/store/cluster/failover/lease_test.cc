@@ -180,33 +180,31 @@ TEST_F(LeaseTest, APrimaryAsksForTheTopologyForWhichItIsRefused) {
   EXPECT_GT(refreshed, 0);
 }
 
-TEST_F(LeaseTest, VotersWaitForALongCommand) {
-  lease.Begin(0, 5);
-  Pass(5);
-  lease.Stretch(3000);
-  EXPECT_FALSE(lease.SparedFor(0, 3000));
-  Pass(2);
-  EXPECT_TRUE(lease.SparedFor(0, 3000));
-  clock.Advance(3000);           // the command; the loop stands still
-  EXPECT_FALSE(lease.Holds(0));  // a voter may have restarted meanwhile, and forgotten its grant
-  EXPECT_TRUE(lease.SparedFor(0, 0));
+// Primaries of older builds ask for it before a long command.
+TEST_F(LeaseTest, ALongGrantHoldsUntilAShorterOneReplacesIt) {
+  const ShardMessage question{
+      .run = 101, .version = 1, .shards = {{.id = 0, .epoch = 5, .span_ms = 5000}}};
+  ASSERT_TRUE(voters[0]->Answer(question, topology).shards[0].yes);
+  Pass(3000);
+  EXPECT_EQ(voters[0]->QuietMs(0), 0);
   EXPECT_FALSE(Grants(102, 5));
-  Pass(5);
-  EXPECT_TRUE(lease.Holds(0));
-  // Now the voters know of the ordinary grant alone.
-  EXPECT_FALSE(lease.SparedFor(0, Lease::kHoldMs));
+  EXPECT_TRUE(Grants(101, 5));
+  Pass(LeaseVoter::kGrantMs);
+  EXPECT_TRUE(Grants(102, 5));
 }
 
-// The voters that have got the second question count from there, whether or not their answers come.
-TEST_F(LeaseTest, AShorterGrantEndsALongerOne) {
-  lease.Begin(0, 5);
-  Pass(5);
-  lease.Stretch(5000);
-  Pass(2);
-  ASSERT_TRUE(lease.SparedFor(0, 5000));
-  answering = 0;
-  Pass(Lease::kAskMs + 1);
-  EXPECT_FALSE(lease.SparedFor(0, Lease::kHoldMs));
+TEST_F(LeaseTest, ANoticeOfTheCurrentPrimaryPostponesTheElectionAndGrantsNothing) {
+  LeaseVoter& voter = *voters[0];
+  const uint64_t run = topology.shards[0].run;
+  voter.OnTopologyChanged(topology);
+  ASSERT_TRUE(Grants(run, 5));
+  Pass(450);
+  voter.OnBusy({.run = run + 1, .shards = {{.id = 0, .epoch = 5}}});
+  voter.OnBusy({.run = run, .shards = {{.id = 0, .epoch = 4}}});
+  EXPECT_EQ(voter.QuietMs(0), 450);
+  voter.OnBusy({.run = run, .shards = {{.id = 0, .epoch = 5}}});
+  EXPECT_EQ(voter.QuietMs(0), 0);
+  EXPECT_TRUE(Grants(run + 1, 5));
 }
 
 }  // namespace

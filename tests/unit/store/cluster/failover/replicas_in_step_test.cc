@@ -56,6 +56,16 @@ TEST_F(ReplicasInStepTest, ALateReplicaIsStruckOutAndStillAwaited) {
   EXPECT_EQ(replicas->CommitIndex(), newest);
 }
 
+TEST_F(ReplicasInStepTest, ABusyReplicaGetsFiveSecondsMore) {
+  for (int notices = 0; notices < 59; ++notices) {
+    Pass(100, {2});
+    replicas->OnBusy(3);
+    ASSERT_FALSE(Change());
+  }
+  Pass(200, {2});
+  EXPECT_TRUE(Change());
+}
+
 TEST_F(ReplicasInStepTest, AReplicaIsStruckOutSoonerWhileAnAnswerWaits) {
   replicas->Confirmed(2, 12, newest);
   replicas->Confirmed(3, 13, newest);

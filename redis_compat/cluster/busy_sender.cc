@@ -1,0 +1,83 @@
+#include "redis_compat/cluster/busy_sender.h"
+
+#include <utility>
+
+#include "store/cluster/failover/lease_voter.h"
+#include "store/cluster/failover/liveness.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kRepeatNoticeMs = 100;
+constexpr TimeMs kOnDemandMs = 300;  // a shorter stall is not worth a handshake with every node
+constexpr int64_t kReconnectIdleUs = 1'000'000;
+constexpr int64_t kKeepOnDemandUs = 60'000'000;
+
+}  // namespace
+
+BusySender::BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> pulse)
+    : clock_(clock),
+      pulse_(std::move(pulse)),
+      tls_(loop.scheduler()),
+      env_{loop.scheduler(), loop.network(), tls_},
+      timer_(loop.scheduler().MakeTimer([this] { Check(); })) {}
+
+void BusySender::SetPlan(Plan plan) {
+  std::erase_if(links_, [&](const auto& each) {
+    const auto target = plan.targets.find(each.first);
+    return target == plan.targets.end() || target->second != plan_.targets.at(each.first);
+  });
+  plan_ = std::move(plan);
+  plan_.self.namesakes = std::make_shared<Namesakes>(clock_, plan_.self.node);
+  Check();
+}
+
+void BusySender::Check() {
+  const int64_t beat_us = pulse_->beat_us;
+  const bool has_run = std::exchange(beat_us_, beat_us) != beat_us;
+  const int64_t now_us = clock_.BootUs();
+  const TimeMs busy_ms = (now_us - beat_us) / 1000;
+  const bool stalls = busy_ms >= Liveness::kStallMs;
+  timer_->Start(stalls ? kRepeatNoticeMs : Liveness::kStallMs - busy_ms);
+  if (stalls) stalled_us_ = now_us;
+  const bool reconnects = stalls || now_us >= reconnect_us_;
+  if (reconnects) reconnect_us_ = now_us + kReconnectIdleUs;
+  std::erase_if(links_, [&](const auto& each) {
+    const Mode mode = plan_.targets.at(each.first).mode;
+    return (reconnects && each.second.is_lost()) || (mode == Mode::kLongGrant && has_run) ||
+           (mode == Mode::kOnDemand && now_us - stalled_us_ > kKeepOnDemandUs);
+  });
+  for (const auto& [node, target] : plan_.targets) {
+    const bool is_old = target.mode == Mode::kLongGrant;
+    if (target.mode == Mode::kConnected || busy_ms >= kOnDemandMs || (stalls && is_old))
+      links_.try_emplace(node, clock_, env_, plan_.self,
+                         LinkHandshake::Target{target.address, node,
+                                               is_old ? LinkUse::kMessages : LinkUse::kNotices});
+    if (const auto link = links_.find(node); link != links_.end())
+      link->second.Send(stalls ? NoticeFor(node, target.mode, busy_ms) : "");
+  }
+}
+
+std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
+  const uint64_t request = pulse_->running;
+  if (request != 0) pulse_->reported = request;
+  ShardMessage message{.kind = NodeMessageKind::kBusy,
+                       .run = plan_.run,
+                       .round = request,
+                       .version = static_cast<uint64_t>(busy_ms),
+                       .shards = plan_.led};
+  if (mode == Mode::kLongGrant) {
+    if (busy_ms > Liveness::kBusyMaxMs) return {};
+    message.kind = NodeMessageKind::kLease;
+    message.round = UINT64_MAX;  // no round of the Lease, so the answer extends nothing
+    message.version = plan_.list;
+    message.shards.front().span_ms = Liveness::kBusyMaxMs - busy_ms + LeaseVoter::kGrantMs;
+  }
+  return EncodeNodeMessage({.kind = message.kind,
+                            .cluster = plan_.self.cluster,
+                            .from = plan_.self.node,
+                            .to = node,
+                            .payload = EncodeShardPayload(message)});
+}
+
+}  // namespace cloakroom

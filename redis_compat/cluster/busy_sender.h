@@ -1,0 +1,67 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "store/cluster/failover/shard_message.h"
+#include "store/cluster/links/notice_link.h"
+#include "store/env/clock.h"
+#include "store/env/side_loop.h"
+#include "store/tls/tls_layer.h"
+
+namespace cloakroom {
+
+/// All the state that the main loop and the side loop share.
+struct LoopPulse {
+  std::atomic<int64_t> beat_us = 0;    // when the main loop last ran its timers
+  std::atomic<uint64_t> running = 0;   // the fingerprint of the request that it executes; 0: none
+  std::atomic<uint64_t> reported = 0;  // the last fingerprint that a notice has named
+};
+
+/// Sends busy notices while the main loop misses its beat, and nothing otherwise. It lives on the
+/// side loop. store/cluster/failover/PROTOCOL.md has the rules.
+class BusySender {
+ public:
+  enum class Mode : uint8_t {
+    kConnected,  // the notice is urgent, so a connection is kept open
+    kOnDemand,   // connects during a stall
+    kLongGrant,  // the node knows no notices, and is asked for one long grant in each stall
+  };
+  struct Target {
+    PeerAddress address{};
+    Mode mode{};
+    friend bool operator==(const Target&, const Target&) = default;
+  };
+  struct Plan {
+    LinkIdentity self{};
+    uint64_t run = 0;
+    uint64_t list = 0;              // see Topology::list
+    std::vector<ShardEntry> led{};  // the shard that this process leads, if any
+    std::map<NodeId, Target> targets{};
+  };
+
+  BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> pulse);
+
+  void SetPlan(Plan plan);
+
+ private:
+  void Check();
+  [[nodiscard]] std::string NoticeFor(NodeId node, Mode mode, TimeMs busy_ms);
+
+  Clock& clock_;
+  const std::shared_ptr<LoopPulse> pulse_;
+  TlsLayer tls_;
+  const LinkHandshake::Env env_;
+  const std::unique_ptr<Timer> timer_;
+  Plan plan_;
+  std::map<NodeId, NoticeLink> links_;
+  int64_t beat_us_ = 0;       // as of the last Check
+  int64_t stalled_us_ = 0;    // when the main loop was last seen to stall
+  int64_t reconnect_us_ = 0;  // when lost connections are replaced even without a stall
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "store/base/time.h"
+#include "store/cluster/topology/topology.h"
+#include "store/env/clock.h"
+
+namespace cloakroom {
+
+/// Tracks when other nodes were last heard, and whose event loop is busy. The time in which this
+/// node's own loop has stalled does not count as silence of the others.
+class Liveness {
+ public:
+  /// A loop runs at least every 100 ms. After a gap of this length it has stalled.
+  static constexpr TimeMs kStallMs = 200;
+  /// A node whose loop has stalled for longer counts as dead.
+  static constexpr TimeMs kBusyMaxMs = 5000;
+  /// How long a busy notice is valid. Its sender repeats it every 100 ms.
+  static constexpr TimeMs kNoticeMs = 500;
+
+  explicit Liveness(Clock& clock) : clock_(clock), ran_us_(clock.BootUs()) {}
+
+  /// Notes that this node's loop runs. Call it every 100 ms, and before OnHeard and OnBusy.
+  ///   returns  for how many microseconds it has stalled since the last call, or 0
+  int64_t OnRunning();
+  /// The loop of `node` has sent a message.
+  void OnHeard(NodeId node) { peers_[node].heard_us = ran_us_; }
+  /// A busy notice of `node` has arrived. That counts as hearing it.
+  void OnBusy(NodeId node) { peers_[node] = {.heard_us = ran_us_, .busy_us = ran_us_}; }
+
+  /// No value: the node was never heard.
+  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
+  /// Whether `node` has sent a busy notice within `span_ms`.
+  [[nodiscard]] bool WasBusy(NodeId node, TimeMs span_ms = kNoticeMs) const;
+  /// Whether this node's own loop has stalled within `span_ms`.
+  [[nodiscard]] bool HasStalled(TimeMs span_ms) const;
+  /// Whether a quorum of `voters` is alive, and some of them are busy.
+  [[nodiscard]] bool IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) const;
+
+ private:
+  struct Peer {
+    int64_t heard_us = 0;
+    std::optional<int64_t> busy_us{};  // when its last notice arrived
+  };
+  [[nodiscard]] int64_t StallUs(int64_t now_us) const;
+
+  Clock& clock_;
+  int64_t ran_us_;                     // the last call of OnRunning
+  std::optional<int64_t> resumed_us_;  // the end of the last stall
+  std::map<NodeId, Peer> peers_;
+};
+
+}  // namespace cloakroom

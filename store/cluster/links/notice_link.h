@@ -1,0 +1,47 @@
+#pragma once
+
+#include <array>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "store/cluster/links/link_handshake.h"
+#include "store/cluster/links/message_link.h"
+#include "store/env/clock.h"
+
+namespace cloakroom {
+
+/// The sending end of a connection for busy notices. Only the newest notice waits for it, and
+/// nothing is received or logged.
+class NoticeLink final : private MessageLinkEvents {
+ public:
+  /// Starts to connect. With LinkUse::kMessages, for older nodes, it closes after the first notice,
+  /// because the peer would use the connection for its own messages.
+  NoticeLink(Clock& clock, const LinkHandshake::Env& env, const LinkIdentity& self,
+             LinkHandshake::Target target);
+  NoticeLink(const NoticeLink&) = delete;
+  NoticeLink& operator=(const NoticeLink&) = delete;
+
+  /// Sends `notice` as soon as possible, in place of one that still waits. Empty: none.
+  void Send(std::string notice);
+  /// Whether the connection has failed, and must be replaced.
+  [[nodiscard]] bool is_lost() const { return is_lost_; }
+
+ private:
+  // MessageLinkEvents
+  void Received(std::string_view /*message*/) override {}
+  void Ready(MessageLink& /*link*/) override {}
+  void Lost(MessageLink& link, std::string_view reason) override;
+
+  void Connected(Result<NodeConnection> made);
+
+  Clock& clock_;
+  const LinkUse use_;
+  LinkHandshake handshake_;
+  std::array<char, 64> space_{};  // for pongs
+  std::unique_ptr<MessageLink> link_;
+  std::string waiting_;
+  bool is_lost_ = false;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,158 @@
+#include "tests/sim/cluster/busy_nodes.h"
+
+#include <string>
+#include <vector>
+
+#include "redis_compat/migrate/command_text.h"
+#include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/world.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kToleratedMs = 4500;  // less than 5 s by a fast clock, too
+
+enum class Scenario : uint8_t {
+  kPrimary,
+  kAllButPrimary,
+  kLargeRecord,
+  kAnyNodes,
+  kSlowNetwork,
+  kKilled,
+  kFrozen,
+  kCutOff,
+  kEndless,
+  kLongerTimeout,
+  kCount,
+};
+
+class BusyNodes {
+ public:
+  BusyNodes(World& world, Scenario scenario) : world_(world), scenario_(scenario) {}
+
+  void Run() {
+    Bootstrap(world_, 3 + world_.random().Below(5));
+    for (uint64_t version = 0; world_.good() && version != world_.topology().version;) {
+      version = world_.topology().version;
+      world_.Sleep(2500);
+    }
+    if (!world_.good()) return;
+    primary_ = world_.PrimaryOf("k");
+    others_ = world_.Members();
+    std::erase(others_, primary_);
+    changes_ = world_.primary_changes();
+    if (scenario_ <= Scenario::kSlowNetwork) return Tolerate();
+    if (scenario_ == Scenario::kLongerTimeout) return WaitLonger();
+    LosePrimary();
+  }
+
+ private:
+  void LogInAndOut(const Host& host) {
+    RespClient client(world_);
+    client.patience_ms = 15'000;
+    client.GoTo(host);
+    for (; world_.is_open(); world_.SleepUpTo(40)) {
+      RespValue reply = client.Ask({"SESSION.CREATE", "safe", std::to_string(world_.now_ms())});
+      if (reply.ok()) reply = client.Ask({"SESSION.DESTROY", reply.At(1).text});
+      if (!reply.ok()) world_.Problem("a client of host {} gets '{}'", host.number, reply.text);
+    }
+  }
+
+  void Stall(const std::vector<Host*>& hosts) {
+    for (Host* const host : hosts) {
+      world_.Trace("FAULT busy: host {}", host->number);
+      host->is_busy = true;
+    }
+    world_.SleepUpTo(world_.Chance(30) ? 900 : kToleratedMs);
+    for (Host* const host : hosts) host->is_busy = false;
+  }
+
+  /// Gives all nodes the round-trip time that the manual allows, with a jitter of 50 %.
+  void SlowDown() {
+    for (const Host* const from : world_.Members())
+      for (const Host* const to : world_.Members())
+        world_.network().direction(from->number, to->number).delay_us = 25'000;
+    world_.Sleep(2000);
+  }
+
+  void Tolerate() {
+    for (const Host* const host : world_.Members())
+      world_.Spawn([this, host] { LogInAndOut(*host); });
+    if (scenario_ == Scenario::kSlowNetwork) SlowDown();
+    const uint64_t version = world_.topology().version;
+    for (int round = 0; round < 2; ++round) {
+      world_.Sleep(500);
+      world_.SleepUpTo(100);
+      if (scenario_ == Scenario::kAnyNodes)
+        Stall(world_.Hosts([this](Host& host) { return host.runs() && world_.Chance(60); }));
+      else
+        Stall(scenario_ == Scenario::kAllButPrimary ? others_ : std::vector{primary_});
+      if (scenario_ == Scenario::kLargeRecord) Stall(others_);
+    }
+    world_.Sleep(1000);
+    world_.closes = true;
+    if (world_.primary_changes() != changes_) world_.Problem("a busy node has cost a failover");
+    if (scenario_ == Scenario::kPrimary && world_.topology().version != version)
+      world_.Problem("a busy primary has changed the topology");
+  }
+
+  void ExpectSuccessor(int64_t within_ms) {
+    const auto has_successor = [this] {
+      Host* const next = world_.PrimaryOf("k");
+      return next != nullptr && next != primary_ && next->serves();
+    };
+    if (world_.primary_changes() != changes_) world_.Problem("the primary is replaced too early");
+    if (!world_.Await(within_ms, has_successor)) world_.Problem("the primary is not replaced");
+  }
+
+  void LosePrimary() {
+    std::string large_read;
+    AppendCommand(large_read, {"HGETALL", "k"});
+    primary_->server().control().cluster->SetRunningRequest(large_read);
+    primary_->is_busy = true;
+    world_.Spawn([this] {
+      RespClient client(world_);
+      client.GoTo(*world_.Any(others_));
+      const auto replies = client.AskAll({{"HGETALL", "k"}, {"HGETALL", "{k}small"}});
+      if (!replies[0].Says("UNCERTAIN")) world_.Problem("the large read is sent to the successor");
+      if (!replies[1].ok()) world_.Problem("a small read gets '{}'", replies[1].text);
+    });
+    if (scenario_ == Scenario::kEndless) {
+      primary_->drift = 0;
+      world_.Sleep(5000);
+    } else {
+      world_.Sleep(500);
+      world_.SleepUpTo(3000);
+    }
+    if (scenario_ == Scenario::kKilled) primary_->Kill();
+    if (scenario_ == Scenario::kFrozen) primary_->hangs_until_ms = Host::kNever;
+    if (scenario_ == Scenario::kCutOff)
+      for (const Host* const other : others_) world_.Cut(*primary_, *other, 10'000);
+    ExpectSuccessor(1000);
+  }
+
+  void WaitLonger() {
+    RespClient(world_).Insist({"CLUSTER", "SET", "FAILOVER-TIMEOUT", "3000"});
+    for (const Host* const other : others_) world_.Cut(*primary_, *other, 10'000);
+    world_.Sleep(400);
+    if (primary_->serves()) world_.Problem("the failover timeout has extended a lease");
+    world_.Sleep(2100);
+    ExpectSuccessor(1200);
+  }
+
+  World& world_;
+  const Scenario scenario_;
+  Host* primary_ = nullptr;
+  std::vector<Host*> others_;
+  uint64_t changes_ = 0;  // World::primary_changes before the first stall
+};
+
+}  // namespace
+
+ClusterSimulation SimulateBusyNodes(uint64_t seed, bool trace) {
+  World world(seed, World::Weather::kCalm, World::Outages::kNone, trace);
+  BusyNodes run(world, static_cast<Scenario>(seed % static_cast<uint64_t>(Scenario::kCount)));
+  return world.Run([&run] { run.Run(); });
+}
+
+}  // namespace cloakroom
