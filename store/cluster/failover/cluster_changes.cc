@@ -19,6 +19,7 @@ namespace {
 constexpr TimeMs kCalmTickMs = 100;
 constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica that can take over
 constexpr TimeMs kHandOverAgainMs = 5000;
+constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
 
 /// Whether `next` respects the epochs of `before`. An epoch never goes back and has one primary,
 /// which alone changes its in-sync replicas.
@@ -165,6 +166,12 @@ bool ClusterMember::ChangeMembers(Topology& next) {
     const bool places = led_epoch_ != 0 && !AllSupport(next, Feature::kPlacement);
     return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
   }
+  const int64_t now_us = env_.clock.BootUs();
+  std::erase_if(plan_.draining_until_us,
+                [now_us](const auto& each) { return each.second < now_us; });
+  for (const TopologyShard& shard : next.shards)
+    if (shard.leaves && HasSlots(next, shard.id))
+      plan_.draining_until_us[shard.id] = now_us + kDrainMs * 1000;
   // With a node that has just died, there would seem to be enough for a further shard.
   if (std::ranges::any_of(next.nodes, [this](const TopologyNode& other) {
         return other.id != node() && attendance_.IsInDoubt(other.id, SilentMs(other.id));

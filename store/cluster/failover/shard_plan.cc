@@ -124,9 +124,9 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
 }
 
 /// Removes a shard that has handed over all its slots.
-bool RemoveEmpty(Topology& next) {
-  const auto empty = std::ranges::find_if(next.shards, [&next](const TopologyShard& shard) {
-    return shard.leaves && !IsUsed(next, shard.id);
+bool RemoveEmpty(Topology& next, const PlanState& state) {
+  const auto empty = std::ranges::find_if(next.shards, [&](const TopologyShard& shard) {
+    return shard.leaves && !IsUsed(next, shard.id) && !state.draining_until_us.contains(shard.id);
   });
   if (empty == next.shards.end()) return false;
   Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", empty->id);
@@ -202,7 +202,7 @@ bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
         Staying(next), next.shards.size());
     return true;
   }
-  const bool has_removed = RemoveEmpty(next);
+  const bool has_removed = RemoveEmpty(next, state);
   const auto id = static_cast<ShardId>(
       std::max<size_t>(NumberIn(next, kMadeSetting, 0), next.shards.back().id + size_t{1}));
   const bool grows = Staying(next) == next.shards.size() && HasNodesForAnother(next, silent_ms);

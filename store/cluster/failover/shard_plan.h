@@ -45,6 +45,9 @@ struct ShardRules {
 
 /// What a node keeps between its plans.
 struct PlanState {
+  /// Leaving shards that had slots a moment ago, and until when they stay. Their primaries may
+  /// still hold replies that wait for other shards.
+  std::map<ShardId, int64_t> draining_until_us{};
   bool expects_more = false;  // see Attendance::expects_more
   size_t turn = 0;            // see PlaceNodes
 };
