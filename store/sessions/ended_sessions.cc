@@ -30,24 +30,23 @@ std::optional<std::string> RecordOfDead(const SessionSpace& space, const Entry& 
   const SessionView session = space.View(entry);
   const std::optional<SessionEnding> ending = space.EndOf(entry, session, now);
   if (!ending) return std::nullopt;
-  return RecordOf(space.namespaces(), space.table(), session, *ending, now);
+  return RecordOf(space, session, *ending, now);
 }
 
 }  // namespace
 
-std::optional<std::string> RecordOf(const Namespaces& namespaces, const Table& table,
-                                    const SessionView& session, const SessionEnding& ending,
-                                    TimeMs now) {
-  const Namespace& ns = namespaces.At(session.ns);
-  const TimeMs history_ms = namespaces.PolicyOf(&ns).history_ms;
-  if (history_ms == 0 || session.anonymous() || ending.at + history_ms <= now) return std::nullopt;
-  const std::string tokens = TokensOf(table, session);
-  std::string meta;
-  ForEachMeta(session, *ns.names, [&meta](const SessionItem& item) {
-    AppendSized(meta, item.name);
-    AppendSized(meta, item.value);
-  });
-  return EncodeEnded({.key = SessionKey::FromBytes(session.key),
+std::optional<std::string> RecordOf(const SessionTable& sessions, const SessionView& session,
+                                    const SessionEnding& ending, TimeMs now) {
+  const Namespace& ns = sessions.NamespaceOf(session);
+  return RecordOf(ns, {sessions.PolicyOf(&ns).history_ms, ns.policy_id(), &sessions.history_cuts()},
+                  sessions.table(), session, ending, now);
+}
+
+std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retention,
+                                    const Table& table, const SessionView& session,
+                                    const SessionEnding& ending, TimeMs now) {
+  if (retention.history_ms == 0 || session.anonymous()) return std::nullopt;
+  EndedSession record{.key = SessionKey::FromBytes(session.key),
                       .ns = ns.name,
                       .user = session.user,
                       .handle = session.handle(),
@@ -56,10 +55,22 @@ std::optional<std::string> RecordOf(const Namespaces& namespaces, const Table& t
                       .created = session.created,
                       .seen = session.seen,
                       .ended = ending.at,
-                      .until = std::min(ending.at + history_ms, kDeadlineMax),
                       .serial = ending.serial,
-                      .tokens = tokens,
-                      .meta = meta});
+                      .tokens = {},
+                      .meta = {}};
+  const TimeMs history_ms =
+      std::min(retention.history_ms, retention.cuts->LimitMs(ns.id, retention.policy_id, record));
+  if (history_ms == 0 || ending.at + history_ms <= now) return std::nullopt;
+  record.until = std::min(ending.at + history_ms, kDeadlineMax);
+  const std::string tokens = TokensOf(table, session);
+  std::string meta;
+  ForEachMeta(session, *ns.names, [&meta](const SessionItem& item) {
+    AppendSized(meta, item.name);
+    AppendSized(meta, item.value);
+  });
+  record.tokens = tokens;
+  record.meta = meta;
+  return EncodeEnded(record);
 }
 
 void KeepNewest(std::vector<std::string>& records) {
@@ -80,7 +91,6 @@ std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view
     for (const SessionKey& key : space.users().DeadOf(*found, user, now)) {
       if (auto record = RecordOfDead(space, *space.At(key), now))
         records.push_back(*std::move(record));
-      if (records.size() == 4 * SessionHistory::kUserRecordsMax) KeepNewest(records);
     }
   }
   KeepNewest(records);

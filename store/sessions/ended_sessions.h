@@ -15,13 +15,23 @@ class SessionSpace;
 // So these functions also make the records of sessions that have ended and are still in memory.
 // Records are the bytes of EncodeEnded.
 
-/// The record of a session in `table` that has ended. No value: it has none at `now`.
-[[nodiscard]] std::optional<std::string> RecordOf(const Namespaces& namespaces, const Table& table,
+/// What decides how long the records of a namespace are kept.
+struct Retention {
+  TimeMs history_ms = 0;
+  uint32_t policy_id = 0;
+  const HistoryCuts* cuts = nullptr;
+};
+
+/// The record of a session that has ended. No value: it has none at `now`.
+[[nodiscard]] std::optional<std::string> RecordOf(const SessionTable& sessions,
                                                   const SessionView& session,
+                                                  const SessionEnding& ending, TimeMs now);
+/// The record of an ended session in `table`, under the retention of an earlier moment.
+[[nodiscard]] std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retention,
+                                                  const Table& table, const SessionView& session,
                                                   const SessionEnding& ending, TimeMs now);
 
 /// The records of a user in the shard's own slots, the newest first.
-///   cost  O(the user's ended sessions that are not freed yet)
 [[nodiscard]] std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view ns,
                                                    std::string_view user, TimeMs now);
 /// The records to which a token leads, the newest first.

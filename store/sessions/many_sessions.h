@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "store/base/function_ref.h"
+#include "store/base/slot_set.h"
 #include "store/base/time.h"
 #include "store/op/session_key.h"
 #include "store/sessions/user_index.h"
@@ -12,9 +13,17 @@
 
 namespace cloakroom {
 
-/// The sessions of a user who has many, by handle and by last use. Every call is O(log n). B-trees
-/// are used because a million sessions are scattered over memory. So a call reads a few places, and
-/// not forty.
+/// Selects sessions. The default selects all.
+struct SessionFilter {
+  TimeMs live_at = 0;              // only those with a later deadline
+  const SlotSet* slots = nullptr;  // only those in these slots
+
+  [[nodiscard]] bool Has(uint32_t slot) const { return slots == nullptr || (*slots)[slot]; }
+};
+
+/// The sessions of a user who has many, by handle and by last use. More than 1024 are also indexed
+/// by deadline, so that queries stay cheap when millions have expired and are not freed yet. A
+/// change is O(log n). B-trees are used because a million sessions are scattered over memory.
 class ManySessions {
  public:
   /// `made_at` is the newest serial at this moment. A later revocation of the namespace covers all
@@ -29,25 +38,36 @@ class ManySessions {
   /// Adds a session. False: there is one with the same handle or order.
   [[nodiscard]] bool Add(const UserSession& session);
   [[nodiscard]] bool Remove(const SessionHandle& handle);
-  /// Records that a session was last used at `seen`.
-  void SetSeen(const SessionHandle& handle, TimeMs seen);
+  /// Records a session's last use and its deadline.
+  void SetTimes(const SessionHandle& handle, TimeMs seen, TimeMs deadline);
   [[nodiscard]] const SessionKey* Find(const SessionHandle& handle) const;
-  /// Takes out any session in O(1), for sessions that were set aside.
-  ///   precondition  not empty; after the first call, only this and size() are called
+  /// Return any session. TakeAny also removes it. Precondition: not empty.
+  [[nodiscard]] UserSession Any() const;
   SessionKey TakeAny();
   [[nodiscard]] size_t size() const;
+  /// O(distinct deadlines that have passed + slots). If the filter has only some of the sessions'
+  /// slots, O(expired sessions + slots).
+  [[nodiscard]] size_t Count(const SessionFilter& filter) const;
   /// The bytes that the sessions count for. Who adds, removes or changes one must call AddBytes.
   [[nodiscard]] uint64_t bytes() const { return bytes_; }
   void AddBytes(uint64_t added, uint64_t removed) { bytes_ += added - removed; }
 
   /// Visit sessions while `visit` returns true: from the last seen on, or from the least recently
   /// seen on. `after` is where NewestFirst continues: it skips that session and those before it in
-  /// its order.
-  void NewestFirst(const SeenSerial* after, FunctionRef<bool(const UserSession&)> visit) const;
-  void OldestFirst(FunctionRef<bool(const UserSession&)> visit) const;
+  /// its order. Sessions that the filter excludes are skipped about a hundred at a time.
+  void NewestFirst(const SeenSerial* after, const SessionFilter& filter,
+                   FunctionRef<bool(const UserSession&)> visit) const;
+  void OldestFirst(const SessionFilter& filter, FunctionRef<bool(const UserSession&)> visit) const;
 
-  /// About how many bytes one session takes in the two trees.
-  static constexpr size_t kBytesEach = 112;
+  using VisitKey = FunctionRef<void(const SessionKey&)>;
+  /// Of the sessions that have expired by `time`, visits the last `count` by EndedSession::order.
+  void LastExpired(TimeMs time, size_t count, VisitKey visit) const;
+  /// Of the sessions that a revocation at `time` ends, visits the last `count` by
+  /// EndedSession::order. Returns how many it has visited. O(sqrt(count * n)) at worst.
+  size_t LastRevoked(TimeMs time, size_t count, VisitKey visit) const;
+
+  /// About how much memory the indexes take.
+  [[nodiscard]] size_t memory_bytes() const;
 
  private:
   struct Trees;

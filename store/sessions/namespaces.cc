@@ -7,11 +7,9 @@
 namespace cloakroom {
 namespace {
 
-const Revocation* FirstOf(const std::vector<Revocation>& revocations, const SeenSerial& order) {
-  auto it = std::upper_bound(
-      revocations.begin(), revocations.end(), order.second,
-      [](uint64_t serial, const Revocation& revocation) { return serial < revocation.serial; });
-  while (it != revocations.end() && it->last < order) ++it;
+const Revocation* FirstOf(const std::vector<Revocation>& revocations, uint64_t serial) {
+  auto it = std::ranges::upper_bound(revocations, serial, {}, &Revocation::serial);
+  while (it != revocations.end() && std::ranges::binary_search(it->spared, serial)) ++it;
   return it == revocations.end() ? nullptr : &*it;
 }
 
@@ -30,13 +28,13 @@ SessionCounters& SessionCounters::operator+=(const SessionCounters& other) {
   return *this;
 }
 
-const Revocation* Namespace::Covering(std::string_view user, const SeenSerial& order) const {
+const Revocation* Namespace::Covering(std::string_view user, uint64_t serial) const {
   if (revocations.empty() && user_revocations.empty()) [[likely]]
     return nullptr;
-  const Revocation* first = FirstOf(revocations, order);
+  const Revocation* first = FirstOf(revocations, serial);
   const auto it = user_revocations.find(user);
   if (it == user_revocations.end()) return first;
-  const Revocation* const of_user = FirstOf(it->second, order);
+  const Revocation* const of_user = FirstOf(it->second, serial);
   if (first == nullptr || (of_user != nullptr && of_user->serial < first->serial)) return of_user;
   return first;
 }

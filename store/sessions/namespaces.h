@@ -16,6 +16,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/hash.h"
 #include "store/base/time.h"
+#include "store/op/session_history_op.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/field_names.h"
 #include "store/sessions/session_counts.h"
@@ -45,18 +46,17 @@ struct SessionCounters {
   SessionCounters& operator+=(const SessionCounters& other);
 };
 
-/// Ends many sessions at once. A revocation covers the sessions that have a lower serial and come
-/// at or before `last` in the order of use. Covered sessions are not used any more. The others can
-/// only be used later. So the set of covered sessions never grows. A revocation is kept while
+/// Ends many sessions at once. A revocation covers the sessions that have a lower serial, except
+/// those that it spares. So the set of covered sessions never grows. A revocation is kept while
 /// sessions that it covers are still in memory.
 struct Revocation {
-  static constexpr SeenSerial kAll = {kDeadlineMax, UINT64_MAX};
-
   uint64_t serial = 0;
   TimeMs time = 0;
   TimeMs tombstone_until = 0;
-  SeenSerial last = kAll;
-  std::string by{};  // the account, for the history
+  EndCause cause = EndCause::kRevoked;
+  std::string by{};                // the account, for the history
+  std::vector<uint64_t> spared{};  // serials, ascending
+  bool counts_when_freed = false;  // SessionCounters::revoked does not include its sessions yet
 };
 
 /// What a process has found out about a namespace for its quota. None of it is state.
@@ -89,6 +89,7 @@ struct Namespace {
 
   // Sessions in memory that no revocation covers. They include dead ones that are not freed yet.
   SessionCounts counts;
+  TimeMs earliest_deadline = 0;  // none of the counted sessions expires before this time
   mutable SessionCounters counters;
   uint64_t strays = 0;  // sessions in memory that have a user, and are not in that user's slot
 
@@ -106,8 +107,13 @@ struct Namespace {
 
   mutable QuotaNotes quota_notes;
 
-  /// The first revocation that covers a session of `user` with this order, or nullptr.
-  [[nodiscard]] const Revocation* Covering(std::string_view user, const SeenSerial& order) const;
+  /// The first revocation that covers a session of `user` with this serial, or nullptr.
+  [[nodiscard]] const Revocation* Covering(std::string_view user, uint64_t serial) const;
+  /// The id of the namespace whose policy holds in this one.
+  [[nodiscard]] uint32_t policy_id() const { return policy ? id : 0; }
+  [[nodiscard]] bool MayHaveExpired(TimeMs now) const {
+    return counts.live > 0 && earliest_deadline <= now;
+  }
 };
 
 /// The namespaces by name and by id. The first session or policy makes a namespace. It stays,

@@ -32,12 +32,20 @@ uint32_t SlotOfSession(const SessionView& session) {
 
 // Counts
 
+bool QuotaLedger::CountsAsForeign(const SessionView& session) const {
+  if (counted_ == nullptr) return false;
+  const Position at = SessionKey::FromBytes(session.key).position();
+  return !(at.Prefix() < counted_->boundary ? counted_->to : counted_->from)[at.slot];
+}
+
 uint64_t QuotaLedger::Count(const Entry& entry, const SessionView& session) {
   if (sessions_.Covered(session)) return 0;
   Namespace& ns = sessions_.namespaces().At(session.ns);
   const SessionCounts one = sessions_.CountsOfOne(entry, session);
+  if (ns.counts.live == 0 || entry.deadline() < ns.earliest_deadline)
+    ns.earliest_deadline = entry.deadline();
   ns.counts += one;
-  if (noted_slots_ != nullptr && !(*noted_slots_)[SlotOfSession(session)]) [[unlikely]]
+  if (CountsAsForeign(session)) [[unlikely]]
     ns.quota_notes.foreign += one;
   return one.bytes;
 }
@@ -50,18 +58,21 @@ uint64_t QuotaLedger::Uncount(const Entry& entry, const SessionView& session) {
   DCHECK(ns.counts.Includes(one));
   ns.counts -= one;
   QuotaNotes& notes = ns.quota_notes;
-  if (noted_slots_ != nullptr && !(*noted_slots_)[SlotOfSession(session)]) [[unlikely]]
+  if (CountsAsForeign(session)) [[unlikely]]
     notes.foreign -= one;
   else if (entry.deadline() <= notes.due_at && notes.due.Includes(one)) [[unlikely]]
     notes.due -= one;
   return one.bytes;
 }
 
-void QuotaLedger::UncountCovered(Namespace& ns, const SessionCounts& covered) {
-  CHECK(ns.counts.Includes(covered));
-  ns.counts -= covered;
+void QuotaLedger::UncountCovered(Namespace& ns, const ManySessions& covered) {
+  const SessionCounts counts{.live = covered.size(), .bytes = covered.bytes()};
+  CHECK(ns.counts.Includes(counts));
+  ns.counts -= counts;
   ns.quota_notes.due_until = 0;
-  if (ns.quota_notes.foreign.live > 0) noted_slots_.reset();  // some of them may be covered
+  if (counted_ == nullptr || ns.quota_notes.foreign.live == 0) return;
+  const SlotSet own = counted_->from & counted_->to;
+  if (covered.Count({.slots = &own}) != covered.size()) counted_.reset();
 }
 
 void QuotaLedger::UncountAll(Namespace& ns) {
@@ -69,57 +80,96 @@ void QuotaLedger::UncountAll(Namespace& ns) {
 }
 
 void QuotaLedger::NoteSlots() const {
-  const SlotSet* const own_slots = sessions_.own_slots();
-  if (own_slots == nullptr ? noted_slots_ == nullptr
-                           : noted_slots_ != nullptr && *noted_slots_ == *own_slots)
-    return;
-  sessions_.namespaces().ForEach([](Namespace& ns) {
-    ns.quota_notes.foreign = {};
+  static const SlotSet kAll = ~SlotSet();
+  if (sessions_.OwnsAll() && counted_ == nullptr) return;
+  const SlotSet& own = sessions_.OwnsAll() ? kAll : *sessions_.own_slots();
+  if (counted_ != nullptr && counted_->boundary != 0 && !ContinueRecount()) return;
+  if (counted_ != nullptr && counted_->from == own) return;
+  BeginRecount(own);
+  ContinueRecount();
+}
+
+void QuotaLedger::BeginRecount(const SlotSet& own) const {
+  uint64_t foreign = 0;
+  uint64_t changed = 0;
+  for (uint32_t slot = 0; counted_ != nullptr && slot < kSlotCount; ++slot) {
+    if (!own[slot]) foreign += sessions_.SlotSize(slot);
+    if (own[slot] != counted_->from[slot]) changed += sessions_.SlotSize(slot);
+  }
+  const bool starts_over = foreign <= changed;  // whichever reads fewer entries
+  if (starts_over) counted_ = std::make_unique<CountedSlots>();
+  counted_->to = own;
+  sessions_.namespaces().ForEach([starts_over](Namespace& ns) {
+    if (starts_over) ns.quota_notes.foreign = {};
     ns.quota_notes.due_until = 0;
   });
-  noted_slots_.reset();
-  if (own_slots == nullptr) return;
-  noted_slots_ = std::make_unique<SlotSet>(*own_slots);
-  noted_slot_count_ = KeySlotsOf(*own_slots).count();
-  sessions_.ForEachForeign([&](const Entry& entry, const SessionView& view) {
-    if (!sessions_.Covered(view))
-      sessions_.NamespaceOf(view).quota_notes.foreign += sessions_.CountsOfOne(entry, view);
-  });
+}
+
+bool QuotaLedger::ContinueRecount() const {
+  constexpr size_t kSegmentUnits = 512;
+  CountedSlots& counted = *counted_;
+  const SlotSet changed = counted.from ^ counted.to;
+  do {
+    if (!sessions_.work().Spend(kSegmentUnits)) return false;
+    counted.boundary =
+        sessions_.table().ScanSegment(changed, counted.boundary, [&](const Entry& entry) {
+          if (entry.type() != ValueType::kSession) return;
+          const SessionView view = sessions_.View(entry);
+          if (sessions_.Covered(view)) return;
+          SessionCounts& foreign = sessions_.NamespaceOf(view).quota_notes.foreign;
+          const SessionCounts one = sessions_.CountsOfOne(entry, view);
+          if (counted.to[SlotOfSession(view)]) {
+            DCHECK(foreign.Includes(one));
+            foreign -= one;
+          } else {
+            foreign += one;
+          }
+        });
+  } while (counted.boundary != 0);
+  counted.from = counted.to;
+  return true;
 }
 
 void QuotaLedger::NoteDue(const Namespace& ns, TimeMs now) const {
   QuotaNotes& notes = ns.quota_notes;
   if (now < notes.due_until) return;
   notes.due = {};
-  size_t entries = 0;
-  sessions_.table().ForEachDue(now, [&](const Entry& entry) {
-    ++entries;
-    if (entry.type() != ValueType::kSession) return;
-    const SessionView view = sessions_.View(entry);
-    if (view.ns == ns.id && sessions_.Owns(SlotOfSession(view)) && !sessions_.Covered(view))
-      notes.due += sessions_.CountsOfOne(entry, view);
+  sessions_.ForEachUnswept(&ns, now, [&](const Entry& entry, const SessionView& view) {
+    if (sessions_.Owns(SlotOfSession(view))) notes.due += sessions_.CountsOfOne(entry, view);
   });
   notes.due_at = now;
-  notes.due_until = entries > kFewDue ? now + kManyDueMs : 0;
+  const bool was_slow = !sessions_.work().exceeded() && ns.MayHaveExpired(now) &&
+                        sessions_.table().CountDue(now, kFewDue) > kFewDue;
+  notes.due_until = was_slow ? now + kManyDueMs : 0;
 }
 
 SessionQuota QuotaLedger::PartOf(const SessionQuota& quota) const {
   if (sessions_.OwnsAll() || !quota.any()) return quota;
-  NoteSlots();
-  const uint64_t slots = std::max<uint64_t>(noted_slot_count_, 1);
+  if (part_slots_ != *sessions_.own_slots()) {
+    part_slots_ = *sessions_.own_slots();
+    part_slot_count_ = KeySlotsOf(part_slots_).count();
+  }
+  const uint64_t slots = std::max<uint64_t>(part_slot_count_, 1);
   const auto part = [slots](uint64_t all) { return (all * slots + kSlotCount - 1) / kSlotCount; };
   return {part(quota.sessions), part(quota.bytes)};
 }
 
-SessionCounts QuotaLedger::StoredCountsOf(const Namespace& ns) const {
+SessionCounts QuotaLedger::StoredCountsOf(const Namespace* ns) const {
   NoteSlots();
-  SessionCounts counts = ns.counts;
-  if (!sessions_.OwnsAll()) counts -= ns.quota_notes.foreign;
+  SessionCounts counts;
+  const auto add = [&](const Namespace& each) {
+    counts += each.counts;
+    if (counted_ != nullptr) counts -= each.quota_notes.foreign;
+  };
+  if (ns != nullptr)
+    add(*ns);
+  else
+    std::as_const(sessions_).namespaces().ForEach(add);
   return counts;
 }
 
 SessionCounts QuotaLedger::LiveCountsOf(const Namespace& ns, TimeMs now) const {
-  SessionCounts counts = StoredCountsOf(ns);
+  SessionCounts counts = StoredCountsOf(&ns);
   const TimeMs due = sessions_.table().NextDue();
   if (due == kNoDeadline || due > now) return counts;
   NoteDue(ns, now);
@@ -173,14 +223,14 @@ void QuotaLedger::OldestVisitors(const Namespace& ns, TimeMs now,
                                  FunctionRef<bool(const SessionKey&)> visit) const {
   const auto find_more = [this] {
     size_t steps = kListedStepsEach;
-    (void)FindVisitors(steps);
+    if (visitor_cursor_ && sessions_.work().Spend(WorkLimit::kUnits / 2)) FindVisitors(steps);
   };
   const auto is_open = [this](uint32_t slot) { return sessions_.IsOpen(slot); };
   find_more();
   std::set<uint64_t> visited;  // their serials
   VisitorOrder::Place after{.ns = ns.id};
   std::optional<VisitorOrder::Visitor> oldest;  // of those met since the last visit
-  for (size_t moves_left = kFirstMovesMax;;) {
+  for (size_t moves_left = kFirstMovesMax; !sessions_.work().exceeded();) {
     std::optional<VisitorOrder::Visitor> next = visitors_->Next(after, is_open);
     if (!next) {
       if (!visitor_cursor_) return;
@@ -192,7 +242,7 @@ void QuotaLedger::OldestVisitors(const Namespace& ns, TimeMs now,
     if (visited.contains(after.serial)) continue;
     const Entry* const entry = sessions_.FindLive(next->key, now);
     if (entry == nullptr || !sessions_.View(*entry).anonymous()) {
-      visitors_->Remove(after);
+      if (sessions_.work().Spend(1)) visitors_->Remove(after);
       continue;
     }
     const TimeMs used = sessions_.LastUse(*entry, sessions_.View(*entry), now);
@@ -235,8 +285,10 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     SessionDraft draft;
     draft.Load(view, *sessions_.NamespaceOf(view).names);
     const SessionCounts one = SessionCounts::OfOne(view.anonymous(), draft.CountedBytes());
+    if (entry.deadline() < sessions_.NamespaceOf(view).earliest_deadline)
+      wrong.emplace_back("a deadline before the earliest of its namespace");
     sums[view.ns] += one;
-    if (noted_slots_ != nullptr && !(*noted_slots_)[SlotOfSession(view)]) foreign[view.ns] += one;
+    if (CountsAsForeign(view)) foreign[view.ns] += one;
   });
   std::as_const(sessions_).namespaces().ForEach([&](const Namespace& ns) {
     const SessionCounts& sum = sums[ns.id];
@@ -244,7 +296,7 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
       wrong.push_back(fmt::format("{}: live {} ({}), anonymous {} ({}), bytes {} ({})", ns.name,
                                   ns.counts.live, sum.live, ns.counts.anonymous, sum.anonymous,
                                   ns.counts.bytes, sum.bytes));
-    if (noted_slots_ != nullptr && foreign[ns.id] != ns.quota_notes.foreign)
+    if (counted_ != nullptr && foreign[ns.id] != ns.quota_notes.foreign)
       wrong.push_back(ns.name + ": the counts of other shards' slots");
   });
   if (visitors_->size() != visitors)

@@ -13,6 +13,7 @@
 #include "store/op/session_key.h"
 #include "store/op/session_op.h"
 #include "store/op/session_policy.h"
+#include "store/sessions/many_sessions.h"
 #include "store/sessions/session_counts.h"
 #include "store/sessions/session_table.h"
 #include "store/sessions/visitor_order.h"
@@ -20,8 +21,8 @@
 namespace cloakroom {
 
 /// Keeps what the quota of a namespace needs to know: its counts, and its least recently used
-/// visitors (anonymous sessions). The first call after the shard's slots have changed costs
-/// O(namespaces + sessions that are on their way between shards).
+/// visitors (anonymous sessions). After the shard's slots have changed, it recounts the sessions of
+/// the slots concerned. That and the other reads of a backlog are subject to SessionTable::work.
 class QuotaLedger {
  public:
   explicit QuotaLedger(SessionTable& sessions) : sessions_(sessions) {}
@@ -30,8 +31,9 @@ class QuotaLedger {
   [[nodiscard]] bool any() const;
   /// The part of a quota that this shard keeps: that of its slots, rounded up.
   [[nodiscard]] SessionQuota PartOf(const SessionQuota& quota) const;
-  /// The sessions in the shard's own slots, with those that have expired and are not freed. O(1).
-  [[nodiscard]] SessionCounts StoredCountsOf(const Namespace& ns) const;
+  /// The sessions in the shard's own slots, with those that have expired and are not freed. O(1)
+  /// for one namespace. nullptr: of all.
+  [[nodiscard]] SessionCounts StoredCountsOf(const Namespace* ns) const;
   /// As SessionSpace::OwnCountsOf, in O(1 + entries that have expired and are not freed yet). If
   /// there are thousands of those, it pays for them once a second, and counts what has expired
   /// since.
@@ -54,7 +56,7 @@ class QuotaLedger {
   uint64_t Count(const Entry& entry, const SessionView& session);
   uint64_t Uncount(const Entry& entry, const SessionView& session);
   /// Take out the sessions that a new revocation covers: some of a namespace, or all.
-  void UncountCovered(Namespace& ns, const SessionCounts& covered);
+  void UncountCovered(Namespace& ns, const ManySessions& covered);
   static void UncountAll(Namespace& ns);
 
   /// Keep the order of visitors up to date. The session is anonymous.
@@ -71,8 +73,19 @@ class QuotaLedger {
   void AddInconsistencies(std::vector<std::string>& wrong) const;
 
  private:
-  /// Counts the sessions in slots of other shards anew, if the shard's slots have changed.
+  /// The own slots by which QuotaNotes::foreign is counted. A recount changes them from `from` to
+  /// `to`, in the order of Position::Prefix.
+  struct CountedSlots {
+    SlotSet from = ~SlotSet();
+    SlotSet to = from;
+    uint64_t boundary = 0;  // `to` holds below this prefix
+  };
+  [[nodiscard]] bool CountsAsForeign(const SessionView& session) const;
+  /// Brings QuotaNotes::foreign up to date with the shard's slots, as far as the limit allows.
   void NoteSlots() const;
+  void BeginRecount(const SlotSet& own) const;
+  /// False: the limit is exceeded.
+  bool ContinueRecount() const;
   /// Counts the sessions of `ns` that have expired and are not freed yet.
   void NoteDue(const Namespace& ns, TimeMs now) const;
 
@@ -80,8 +93,9 @@ class QuotaLedger {
   // None of this is state, so readers may change it.
   std::unique_ptr<VisitorOrder> visitors_ = std::make_unique<VisitorOrder>();
   mutable std::optional<uint64_t> visitor_cursor_;  // of FindVisitors; no value: all are found
-  mutable std::unique_ptr<SlotSet> noted_slots_;    // by which QuotaNotes::foreign is counted
-  mutable uint64_t noted_slot_count_ = 0;
+  mutable std::unique_ptr<CountedSlots> counted_;   // nullptr: QuotaNotes::foreign is not kept
+  mutable SlotSet part_slots_;                      // the own slots at the last PartOf
+  mutable uint64_t part_slot_count_ = 0;
   mutable const Namespace* crowded_ = nullptr;
   mutable TimeMs crowded_until_ = 0;
 };

@@ -5,7 +5,6 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
-#include "store/sessions/ended_sessions.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
@@ -18,11 +17,14 @@ SessionCapture::SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& si
       table_(&space.table()),
       expected_(table_->size()),
       history_(&space.history()),
+      cuts_(space.history_cuts()),
       session_sink_(*this),
       user_sink_(*this) {
   sink.OnSerial(serial_);
   std::as_const(space).namespaces().ForEach([&](const Namespace& ns) {
     sink.OnNamespace(ns.id, ns.name, ns.policy ? &*ns.policy : nullptr);
+    retentions_.resize(ns.id + 1);
+    retentions_[ns.id] = {space.PolicyOf(&ns).history_ms, ns.policy_id(), &cuts_};
   });
   sessions_ = std::make_unique<TableCapture>(space.table(), session_sink_);
   users_ = space.users().index().Capture(user_sink_);
@@ -56,7 +58,8 @@ void SessionCapture::TakeEntry(const Entry& entry) {
   const Namespaces& namespaces = space_.NamespacesOf(*table_);
   const SessionView view = ViewSession(entry, namespaces.shapes(), space_.compressed());
   if (const auto ending = EndingOf(namespaces, entry, view, time_, serial_)) {
-    if (const auto record = RecordOf(namespaces, *table_, view, *ending, time_))
+    if (const auto record =
+            RecordOf(namespaces.At(view.ns), retentions_[view.ns], *table_, view, *ending, time_))
       sink_.OnEnded(*record);
     if (ending->tombstone_until <= time_ || InjectBug(Bug::kLosesTombstones)) return;
     sink_.OnTombstone(key, ending->tombstone_until);

@@ -3,8 +3,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "store/sessions/capture_sink.h"
+#include "store/sessions/ended_sessions.h"
 #include "store/sessions/session_space.h"
 #include "store/table/table_capture.h"
 
@@ -55,6 +57,8 @@ class SessionCapture {
   const Table* table_;  // the space's, or one that was flushed since
   size_t expected_;
   SessionHistory* history_;  // as table_; nullptr once it is done
+  const HistoryCuts cuts_;
+  std::vector<Retention> retentions_;  // by namespace, as of the start
   SessionSink session_sink_;
   UserSink user_sink_;
   std::unique_ptr<TableCapture> sessions_;  // nullptr once it is done

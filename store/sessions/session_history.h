@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
@@ -18,6 +19,7 @@ namespace cloakroom {
 
 /// The records of ended sessions that have been freed: the newest few of each user. It knows
 /// nothing of sessions. Readers get the bytes of EncodeEnded, also of records whose time has come.
+/// The bytes are valid during the visit only.
 class SessionHistory {
  public:
   static constexpr size_t kUserRecordsMax = 20;
@@ -43,9 +45,11 @@ class SessionHistory {
   /// Erases the records of a user, or the one with `handle`.
   void Forget(const SessionForgetOp& op);
   /// Has the records of the namespaces for which `applies` is true end `history_ms` after their
-  /// sessions at the latest. O(all).
-  void Shorten(TimeMs history_ms, FunctionRef<bool(std::string_view ns)> applies);
-  /// Erases up to `budget` records that are due at `now`. False: more are due.
+  /// sessions at the latest. Readers see that at once, and Sweep rewrites the records. `applies`
+  /// is kept until then, and its answers must not change.
+  void Shorten(TimeMs history_ms, std::function<bool(std::string_view ns)> applies);
+  /// Erases records that are due at `now`, and rewrites shortened ones: up to `budget` in all.
+  /// False: more is left.
   bool Sweep(TimeMs now, size_t budget);
 
   /// Hands out each record that is there now, once: in StepCapture, or before it is erased.
@@ -58,11 +62,24 @@ class SessionHistory {
  private:
   using Number = uint64_t;  // counts the records as they are added, from 1
   using User = std::pair<std::string_view, std::string_view>;  // namespace and name, in a record
+  struct Shortening {
+    Number last = 0;  // the newest record that it concerns
+    TimeMs history_ms = 0;
+    std::function<bool(std::string_view ns)> applies;
+  };
+  using Shortenings = std::vector<Shortening>;
   struct Capture {
     std::function<void(std::string_view record)> take;
     Number next = 0;  // those before it are handed out
     Number last = 0;
+    Shortenings shortenings;  // as they were at its start
   };
+  /// A record with `shortenings` applied. Its `until` is 0 if one of them erases it.
+  [[nodiscard]] EndedSession Shortened(Number number, const Shortenings& shortenings) const;
+  /// Visits a record with `shortenings` applied, unless one of them erases it.
+  void Read(Number number, const Shortenings& shortenings, Visit visit) const;
+  /// Applies the shortenings to up to `budget` records. False: more is left.
+  bool Rewrite(size_t budget);
   /// Adds a record to the indexes, or takes it out of them.
   void Index(Number number, std::string_view bytes, bool adds);
   void Erase(Number number);
@@ -74,7 +91,52 @@ class SessionHistory {
   std::map<std::string, size_t> strays_;
   Number last_ = 0;
   size_t bytes_ = 0;
+  Shortenings shortenings_;  // those that are not applied to all records yet, oldest first
+  size_t in_pass_ = 0;       // how many of them the current pass of Rewrite completes
+  Number rewritten_ = 0;     // the last record that this pass has visited
   std::optional<Capture> capture_;
+};
+
+/// Limits the records of sessions that had ended before a change of the history, and are not freed
+/// yet. So they get the same records as on a node that had freed them before the change.
+class HistoryCuts {
+ public:
+  struct Cut {
+    TimeMs time = 0;        // of the change
+    uint64_t serial = 0;    // the newest one at the change
+    TimeMs history_ms = 0;  // how long the records are kept at most
+    uint64_t number = 0;    // counts the cuts; set when one is added
+  };
+
+  [[nodiscard]] bool empty() const { return newest_.number == 0; }
+  /// Adds a cut for all namespaces with this Namespace::policy_id.
+  void AddForPolicy(uint32_t policy_id, const Cut& cut);
+  /// Gives the cuts of the default policy to a namespace that gets a policy of its own.
+  void Inherit(uint32_t ns);
+  /// Denies a record to the sessions of a user that have ended by `time` and `serial`.
+  void AddForUser(uint32_t ns, std::string_view user, TimeMs time, uint64_t serial);
+  /// Call this when an op sets a deadline. One that is not after the cuts exempts the session from
+  /// them, because it was live when they were added.
+  void NoteDeadline(const SessionKey& key, TimeMs deadline);
+  /// Call this when a session leaves memory.
+  void NoteRemoved(const SessionKey& key) { exempt_.erase(key); }
+  void ForEachExempt(FunctionRef<void(const SessionKey&)> visit) const;
+  /// Call this when all sessions that have ended by `now` are freed.
+  void NoteSwept(TimeMs now) {
+    if (!empty() && newest_.time <= now) *this = {};
+  }
+
+  /// How long a record of the namespace `ns` may be kept at most. Reads its key, user, end and
+  /// serial.
+  [[nodiscard]] TimeMs LimitMs(uint32_t ns, uint32_t policy_id, const EndedSession& record) const;
+
+ private:
+  const Cut& Numbered(Cut cut);
+
+  std::map<uint32_t, std::vector<Cut>> of_policies_;
+  std::map<std::pair<uint32_t, std::string>, Cut> of_users_;
+  std::map<SessionKey, uint64_t> exempt_;  // from the cuts up to this number
+  Cut newest_{0, 0, 0, 0};
 };
 
 }  // namespace cloakroom

@@ -1,6 +1,7 @@
 #include "store/sessions/session_revoker.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "store/base/check.h"
@@ -30,15 +31,12 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
     }
   } else {
     if (op.has_except) {
-      const Entry& spared = *sessions_.At(op.except);
-      const SessionHandle handle = sessions_.View(spared).handle();
-      CHECK(users_.index().RemoveOrdered(ns.id, op.user, op.except, handle));
-      users_.index().AddBytes(ns.id, op.user, 0, sessions_.BytesOf(spared));
+      TakeOutOfOrder(op.except);
       writer_.Renumber(op.except);
     }
     ns.counters.revoked += RevokeMany(
         ns, op.user,
-        {serial, header.time_ms, op.tombstone_until, Revocation::kAll, std::string(op.by)}, {});
+        {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
     if (op.has_except) CHECK(writer_.AddToIndex(op.except, sessions_.At(op.except)));
   }
   users_.index().NoteRevoked(ns.id, op.user, header.time_ms, op.until);
@@ -60,34 +58,33 @@ void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserO
     return;
   }
   // Few sessions stay. They are taken out of the order and put into a new one.
-  many->NewestFirst(nullptr, [&](const UserSession& session) {
+  Revocation revocation{serial, header.time_ms, op.tombstone_until, EndCause::kCap};
+  many->NewestFirst(nullptr, {header.time_ms}, [&](const UserSession& session) {
     if (session.order() <= last) return false;
     keys.push_back(session.key);
+    revocation.spared.push_back(session.serial);
     return true;
   });
-  SessionCounts spared;
-  for (const SessionKey& key : keys) {
-    const Entry& entry = *sessions_.At(key);
-    spared += sessions_.CountsOfOne(entry, sessions_.View(entry));
-  }
-  ns.counters.evicted +=
-      RevokeMany(ns, op.user, {serial, header.time_ms, op.tombstone_until, last}, spared);
+  std::ranges::sort(revocation.spared);
+  for (const SessionKey& key : keys) TakeOutOfOrder(key);
+  ns.counters.evicted += RevokeMany(ns, op.user, revocation);
   for (const SessionKey& key : keys) CHECK(writer_.AddToIndex(key, sessions_.At(key)));
 }
 
+void SessionRevoker::TakeOutOfOrder(const SessionKey& key) {
+  const Entry& entry = *sessions_.At(key);
+  const SessionView session = sessions_.View(entry);
+  CHECK(users_.index().RemoveOrdered(session.ns, session.user, key, session.handle()));
+  users_.index().AddBytes(session.ns, session.user, 0, sessions_.CountsOfOne(entry, session).bytes);
+}
+
 size_t SessionRevoker::RevokeMany(Namespace& ns, std::string_view user,
-                                  const Revocation& revocation, const SessionCounts& spared) {
-  size_t dead = 0;
-  sessions_.ForEachUnswept(revocation.time, [&](const Entry&, const SessionView& session) {
-    if (session.ns == ns.id && session.user == user && session.order() <= revocation.last) ++dead;
-  });
+                                  const Revocation& revocation) {
   const ManySessions& many = *users_.ManyOf(ns, user);
-  const SessionCounts covered = {.live = many.size() - spared.live,
-                                 .bytes = many.bytes() - spared.bytes};
-  CHECK(covered.live >= dead);
-  quotas_.UncountCovered(ns, covered);
+  const size_t ended = many.Count({revocation.time});
+  quotas_.UncountCovered(ns, many);
   users_.SetAside(ns, user, revocation);
-  return covered.live - dead;
+  return ended;
 }
 
 void SessionRevoker::End(const SessionKey& key, const SessionEnding& ending, TimeMs now) {
@@ -101,14 +98,18 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   const uint64_t serial = sessions_.NextSerial();
   if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
-  uint64_t dead = 0;
-  sessions_.ForEachUnswept(header.time_ms, [&](const Entry&, const SessionView& session) {
-    if (session.ns == ns.id) ++dead;
-  });
-  ns.counters.revoked += ns.counts.live - dead;
+  Revocation revocation{serial, header.time_ms, op.tombstone_until, EndCause::kRevoked,
+                        std::string(op.by)};
+  // A replica cannot postpone the op until it is cheap to tell how many sessions had expired.
+  revocation.counts_when_freed =
+      ns.MayHaveExpired(header.time_ms) && sessions_.HasExpiryBacklog(header.time_ms);
+  if (!revocation.counts_when_freed) {
+    ns.counters.revoked += ns.counts.live;
+    sessions_.ForEachUnswept(&ns, header.time_ms,
+                             [&ns](const Entry&, const SessionView&) { --ns.counters.revoked; });
+  }
   QuotaLedger::UncountAll(ns);
-  ns.revocations.push_back(
-      {serial, header.time_ms, op.tombstone_until, Revocation::kAll, std::string(op.by)});
+  ns.revocations.push_back(std::move(revocation));
   if (walking_) return;  // the present walk starts the next at its end
   walking_ = true;
   walk_cursor_ = 0;

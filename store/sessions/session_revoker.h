@@ -37,11 +37,11 @@ class SessionRevoker {
  private:
   /// Ends the session at `key` as `ending` says, unless it has ended before.
   void End(const SessionKey& key, const SessionEnding& ending, TimeMs now);
-  /// Has `revocation` cover ordered sessions of a user, and sets their order aside. `spared` are
-  /// those that it does not cover. Returns how many sessions ended. O(1 + sessions that have
-  /// expired and are not freed yet).
-  size_t RevokeMany(Namespace& ns, std::string_view user, const Revocation& revocation,
-                    const SessionCounts& spared);
+  /// Has `revocation` cover the ordered sessions of a user, and sets their order aside. Returns how
+  /// many sessions ended.
+  size_t RevokeMany(Namespace& ns, std::string_view user, const Revocation& revocation);
+  /// Takes a session that a revocation spares out of its user's order. AddToIndex must follow.
+  void TakeOutOfOrder(const SessionKey& key);
   bool Walk(TimeMs now, size_t& budget);
 
   SessionTable& sessions_;

@@ -17,8 +17,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kFreedAtOnce = 4096;
-
 std::string SessionLine(const SessionKey& key, const Entry& entry, const SessionView& view,
                         const Namespace& ns) {
   std::string line = fmt::format(
@@ -128,22 +126,31 @@ void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
 }
 
 void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
-  const TimeMs before_ms = PolicyOf(FindNamespace(op.ns)).history_ms;
-  if (op.policy.history_ms != before_ms) {
-    NoteStoreForm();
-    while (!FreeDue(time, kFreedAtOnce)) continue;
-    FreeRevoked(time);
-  }
+  const Namespace& ns = namespaces().Make(op.ns);
+  const TimeMs before_ms = PolicyOf(&ns).history_ms;
+  if (!ns.policy) history_cuts().Inherit(ns.id);
   quotas_.SetPolicy(op, time);
-  if (op.policy.history_ms >= before_ms) return;
-  const SessionPolicy& changed = PolicyOf(FindNamespace(op.ns));
-  history().Shorten(op.policy.history_ms,
-                    [&](std::string_view ns) { return &PolicyOf(FindNamespace(ns)) == &changed; });
+  if (op.policy.history_ms == before_ms) return;
+  NoteStoreForm();
+  if (op.policy.history_ms > before_ms)
+    return history_cuts().AddForPolicy(ns.id, {time, serial(), before_ms});
+  if (op.ns != kDefaultNamespace)
+    return history().Shorten(op.policy.history_ms,
+                             [name = ns.name](std::string_view other) { return other == name; });
+  std::vector<std::string> exempt;
+  namespaces().ForEachByName([&exempt](const Namespace& each) {
+    if (each.policy_id() != 0) exempt.push_back(each.name);
+    return true;
+  });
+  history().Shorten(op.policy.history_ms, [names = std::move(exempt)](std::string_view other) {
+    return !std::ranges::binary_search(names, other, std::less());
+  });
 }
 
 void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now) {
   const Namespace* const found = FindNamespace(ns);
   if (found == nullptr || PolicyOf(found).history_ms == 0) return;
+  const bool was_ordered = users_.HasOrdered(*found, user);
   for (const SessionKey& key : users_.DeadOf(*found, user, now)) {
     Entry* const entry = At(key);
     const std::optional<SessionEnding> ending = EndOf(*entry, View(*entry), now);
@@ -151,13 +158,8 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
     writer_.Free(key.ref(), entry, *ending, now);
   }
   EndSpentTokens(now);
-}
-
-void SessionSpace::FreeRevoked(TimeMs now) {
-  for (bool done = false; !done; EndSpentTokens(now)) {
-    size_t budget = kFreedAtOnce;
-    done = revoker_.Sweep(now, budget);
-  }
+  // The sessions that DeadOf has left out must not take the place of a record that is erased.
+  if (was_ordered) history_cuts().AddForUser(found->id, user, now, serial());
 }
 
 void SessionSpace::FlushAll() {
@@ -194,6 +196,7 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   size_t left = budget;
   const bool done = revoker_.Sweep(now, left) && SweepFlushed(left) && quotas_.FindVisitors(left);
   EndSpentTokens(now);
+  if (fired && !revoker_.busy()) history_cuts().NoteSwept(now);
   if (!fired || !forgotten || !done) return false;
   const bool packed_sessions = table().Compact(budget);
   const bool packed_users = users_.index().Compact(budget);
@@ -303,17 +306,16 @@ SessionCounts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) const {
     add(*ns);
   else
     namespaces().ForEach(add);
-  ForEachUnswept(now, [&](const Entry& entry, const SessionView& dead) {
-    if (ns == nullptr || dead.ns == ns->id) counts -= CountsOfOne(entry, dead);
+  ForEachUnswept(ns, now, [&](const Entry& entry, const SessionView& dead) {
+    counts -= CountsOfOne(entry, dead);
   });
   return counts;
 }
 
 SessionCounts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
-  SessionCounts counts = CountsOf(ns, now);
-  ForEachForeign([&](const Entry& entry, const SessionView& session) {
-    if ((ns == nullptr || session.ns == ns->id) && !EndOf(entry, session, now))
-      counts -= CountsOfOne(entry, session);
+  SessionCounts counts = quotas_.StoredCountsOf(ns);
+  ForEachUnswept(ns, now, [&](const Entry& entry, const SessionView& dead) {
+    if (Owns(SessionKey::FromBytes(dead.key).slot())) counts -= CountsOfOne(entry, dead);
   });
   return counts;
 }
@@ -328,7 +330,7 @@ SessionCounters SessionSpace::CountersOf(const Namespace* ns) const {
 std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now,
                                                                       size_t limit) const {
   std::unordered_map<uint32_t, SessionCounts> dead;  // by namespace
-  ForEachUnswept(now, [&](const Entry& entry, const SessionView& session) {
+  ForEachUnswept(nullptr, now, [&](const Entry& entry, const SessionView& session) {
     dead[session.ns] += CountsOfOne(entry, session);
   });
   std::vector<CountedNamespace> out;
@@ -410,7 +412,7 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
 void SessionSpace::DescribeHistory(TimeMs now,
                                    FunctionRef<void(std::string_view line)> emit) const {
   if (!had_store_forms()) return;
-  std::set<std::pair<std::string_view, std::string_view>> users;
+  std::set<std::pair<std::string, std::string>> users;
   ForEachEntry([&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView session = View(entry);

@@ -79,7 +79,7 @@ class SessionSpace final : public SessionTable {
   ///   returns  how many buckets were visited
   size_t WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor, VisitAnonymous visit) const;
 
-  // Statistics.
+  // Statistics. The counts are subject to work().
 
   /// The sessions of one namespace, or of all (nullptr). O(namespaces + sessions that have expired
   /// and are not freed yet).
@@ -123,13 +123,12 @@ class SessionSpace final : public SessionTable {
   bool FreeDue(TimeMs now, size_t budget);
 
   // Roles differ in which ended sessions they have freed, and so in the records that they have. An
-  // op that changes records first frees the sessions that would add to them.
+  // op that changes records first frees the sessions that would add to them, or adds a cut.
 
   void ApplyToHistory(TimeMs time, const Op& op);
   void Place(TimeMs time, const SessionPlaceOp& op);
   void SetPolicy(TimeMs time, const SessionPolicyOp& op);
   void FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now);
-  void FreeRevoked(TimeMs now);
   void DescribeHistory(TimeMs now, FunctionRef<void(std::string_view line)> emit) const;
 
   UserSessions users_{*this};

@@ -34,16 +34,17 @@ PlacedToken PlacedTokenOf(const SessionKey& key, const SpentToken& spent) {
 std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry& entry,
                                       const SessionView& session, TimeMs now, uint64_t serial_max) {
   const Namespace& ns = namespaces.At(session.ns);
-  const Revocation* const revocation = ns.Covering(session.user, session.order());
+  const Revocation* const revocation = ns.Covering(session.user, session.serial);
   const TimeMs deadline = entry.deadline();
   // Whatever came first has ended the session. It may have expired before the revocation.
   if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
     return SessionEnding{SessionEnd::kRevoked,
                          revocation->tombstone_until,
-                         revocation->last == Revocation::kAll ? EndCause::kRevoked : EndCause::kCap,
+                         revocation->cause,
                          revocation->time,
                          revocation->serial,
-                         revocation->by};
+                         revocation->by,
+                         revocation->counts_when_freed};
   if (now < deadline) [[likely]]
     return std::nullopt;
   return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline),
@@ -58,6 +59,8 @@ SessionTable::SessionTable(uint64_t hash_seed, CompressedValues* compressed)
 
 SessionTable::Flushed SessionTable::Flush() {
   tombstones_ = 0;
+  history_cuts_ = {};
+  departing_.clear();
   return {std::exchange(table_, MakeSessionTable(compressed_)), namespaces_.Flush(),
           std::exchange(history_, std::make_unique<SessionHistory>())};
 }
@@ -197,22 +200,19 @@ uint64_t SessionTable::ScanSlots(const SlotSet& slots, uint64_t cursor,
                            [&visit](Entry& entry) { visit(SessionKey::FromBytes(entry.key())); });
 }
 
-void SessionTable::ForEachForeign(VisitSession visit) const {
-  if (own_slots_ == nullptr) return;
-  const SlotSet foreign = ~*own_slots_;
-  uint64_t cursor = 0;
-  do {
-    cursor = table_->ScanSlots(foreign, false, seed_, cursor, [&](const Entry& entry) {
-      if (entry.type() == ValueType::kSession) visit(entry, View(entry));
-    });
-  } while (cursor != 0);
-}
-
-void SessionTable::ForEachUnswept(TimeMs now, VisitSession visit) const {
+void SessionTable::ForEachUnswept(const Namespace* ns, TimeMs now, VisitSession visit) const {
+  const size_t timers = table_->CountDue(now, WorkLimit::kUnits);
+  // The timers may all belong to tombstones, or to other namespaces.
+  bool may_find = ns == nullptr || ns->MayHaveExpired(now);
+  if (ns == nullptr && timers > namespaces_.size()) {
+    may_find = false;
+    namespaces_.ForEach([&](const Namespace& each) { may_find |= each.MayHaveExpired(now); });
+  }
+  if (!may_find || !work_.Spend(timers)) return;
   table_->ForEachDue(now, [&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView view = View(entry);
-    if (!Covered(view)) visit(entry, view);
+    if ((ns == nullptr || view.ns == ns->id) && !Covered(view)) visit(entry, view);
   });
 }
 
@@ -316,7 +316,13 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
 void SessionTable::AddSpent(const SessionKey& key, const SpentToken& spent) {
   spent.Write(
       *table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, SpentToken::kBytes));
-  if (spent.nonce.chosen()) NoteStoreForm();
+  NoteSpent(spent);
+}
+
+void SessionTable::NoteSpent(const SpentToken& spent) {
+  if (!spent.nonce.chosen()) return;
+  NoteStoreForm();
+  if (spent.nonce.leaves()) departing_.insert(spent.session);
 }
 
 void SessionTable::AddTombstone(const SessionKey& key, TimeMs until, const SpentToken* spent) {

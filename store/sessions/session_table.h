@@ -24,6 +24,7 @@
 #include "store/sessions/session_history.h"
 #include "store/sessions/session_value.h"
 #include "store/sessions/spent_token.h"
+#include "store/sessions/work_limit.h"
 #include "store/table/table.h"
 
 namespace cloakroom {
@@ -37,6 +38,7 @@ struct SessionEnding {
   TimeMs at = 0;
   uint64_t serial = 0;
   std::string_view by{};
+  bool counts_when_freed = false;  // see Revocation
 };
 
 /// How the session in `entry` has ended by `now`. Without a value, it is live. Ignores revocations
@@ -117,7 +119,7 @@ class SessionTable {
   }
   /// Whether a revocation covers a session.
   [[nodiscard]] bool Covered(const SessionView& session) const {
-    return NamespaceOf(session).Covering(session.user, session.order()) != nullptr;
+    return NamespaceOf(session).Covering(session.user, session.serial) != nullptr;
   }
   /// What a session counts for in its namespace.
   [[nodiscard]] SessionCounts CountsOfOne(const Entry& entry, const SessionView& session) const {
@@ -150,6 +152,10 @@ class SessionTable {
 
   /// The records of the sessions that have been freed. See ended_sessions.h for all of them.
   [[nodiscard]] const SessionHistory& history() const { return *history_; }
+  [[nodiscard]] const HistoryCuts& history_cuts() const { return history_cuts_; }
+
+  /// The limit of the command that is running. It is not state, so readers may change it.
+  [[nodiscard]] WorkLimit& work() const { return work_; }
 
   // Slots.
 
@@ -179,11 +185,15 @@ class SessionTable {
   /// Visits the keys of some entries of `slots`, dead or alive, and returns the next cursor.
   uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
                      FunctionRef<void(const SessionKey& key)> visit) const;
-  /// Visits the sessions in slots of other shards, dead or alive: those that arrive, or have left.
-  void ForEachForeign(VisitSession visit) const;
-  /// Visits the sessions that have expired by `now` and are not freed, unless a revocation covers
-  /// them.
-  void ForEachUnswept(TimeMs now, VisitSession visit) const;
+  /// Visits the sessions of `ns` (nullptr: of all) that have expired by `now` and are not freed,
+  /// unless a revocation covers them. O(due timers of all namespaces), subject to work().
+  void ForEachUnswept(const Namespace* ns, TimeMs now, VisitSession visit) const;
+  /// Whether more timers are due than one command may read.
+  [[nodiscard]] bool HasExpiryBacklog(TimeMs now) const {
+    return table_->CountDue(now, WorkLimit::kUnits) > WorkLimit::kUnits;
+  }
+  /// The keys of sessions that may be leaving for another shard under a chosen token.
+  [[nodiscard]] const std::set<SessionKey>& departing() const { return departing_; }
   /// Visits every entry in memory, including dead ones.
   void ForEachEntry(FunctionRef<void(const Entry&)> visit) const;
 
@@ -216,6 +226,7 @@ class SessionTable {
   [[nodiscard]] const Table& table() const { return *table_; }
   [[nodiscard]] Namespaces& namespaces() { return namespaces_; }
   [[nodiscard]] SessionHistory& history() { return *history_; }
+  [[nodiscard]] HistoryCuts& history_cuts() { return history_cuts_; }
   [[nodiscard]] CompressedValues* compressed() const { return compressed_; }
   [[nodiscard]] uint64_t hash_seed() const { return seed_; }
 
@@ -230,6 +241,14 @@ class SessionTable {
   /// without kSessionStores cannot read those.
   [[nodiscard]] bool had_store_forms() const { return had_store_forms_; }
   void NoteStoreForm() { had_store_forms_ = true; }
+
+  /// Call this for each spent token that its session lists, unless AddSpent has made it.
+  void NoteSpent(const SpentToken& spent);
+  /// Call this when the session at `key` leaves memory, or gets another key.
+  void NoteRemoved(const SessionKey& key) {
+    if (!departing_.empty()) departing_.erase(key);
+    if (!history_cuts_.empty()) history_cuts_.NoteRemoved(key);
+  }
 
   /// Adds a spent token that its session lists. Precondition: `key` is absent.
   void AddSpent(const SessionKey& key, const SpentToken& spent);
@@ -271,6 +290,9 @@ class SessionTable {
   std::vector<std::pair<SessionKey, TimeMs>> ended_spent_;  // key, tombstone's end
   Namespaces namespaces_;
   std::unique_ptr<SessionHistory> history_ = std::make_unique<SessionHistory>();
+  HistoryCuts history_cuts_;
+  std::set<SessionKey> departing_;
+  mutable WorkLimit work_;
   mutable std::set<Reuse> reused_elsewhere_;  // no state, so that readers may change it
 };
 

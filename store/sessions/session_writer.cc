@@ -87,6 +87,9 @@ Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
     bytes_before = quotas_.Uncount(*entry, old);
     kept = HeadBytes(old, *entry);
   }
+  if (HistoryCuts& cuts = sessions_.history_cuts(); !cuts.empty()) [[unlikely]]
+    if (entry == nullptr || entry->deadline() != draft_.head.deadline())
+      cuts.NoteDeadline(key, draft_.head.deadline());
   value_.clear();
   const size_t head_bytes = draft_.Encode(sessions_.namespaces().shapes(), *ns.names, value_);
   if (entry == nullptr) return Insert(key, value_, draft_.head.deadline());
@@ -134,6 +137,7 @@ bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
 bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
                              const SessionView& session) {
   const uint64_t bytes = quotas_.Uncount(entry, session);
+  sessions_.NoteRemoved(key);
   sessions_.namespaces().CountStray(session, -1);
   if (session.anonymous())
     quotas_.RemoveVisitor(session);
@@ -143,7 +147,7 @@ bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
 }
 
 void SessionWriter::Remember(const SessionView& session, const SessionEnding& ending, TimeMs now) {
-  if (auto record = RecordOf(sessions_.namespaces(), sessions_.table(), session, ending, now))
+  if (auto record = RecordOf(sessions_, session, ending, now))
     sessions_.history().Add(*std::move(record));
 }
 
@@ -166,7 +170,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
-  else if (counted) {  // revocations have counted what they cover
+  else if (counted || ending.counts_when_freed) {  // otherwise its revocation has counted it
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
     if (ending.reason == SessionEnd::kDestroyed && !session.anonymous()) ++ns.counters.logouts;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
@@ -251,13 +255,13 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   head.abs_ms = op.abs_ms;
   head.version = op.version;
   draft_.SetItems(op);
-  const bool slid = entry != nullptr && !new_owner && old.seen != op.seen &&
-                    (old.flags & SessionView::kOrdered) != 0;
+  const bool slid = entry != nullptr && !new_owner && (old.flags & SessionView::kOrdered) != 0 &&
+                    (old.seen != op.seen || entry->deadline() != head.deadline());
   const bool gets_user = entry != nullptr && new_owner;
   entry = Store(op.key, entry);
   if (gets_user) sessions_.namespaces().CountStray(sessions_.View(*entry), +1);
   if (new_owner) CHECK(AddToIndex(op.key, entry));
-  if (slid) users_.index().SetSeen(ns.id, op.user, op.handle, op.seen);
+  if (slid) users_.index().SetTimes(ns.id, op.user, op.handle, op.seen, entry->deadline());
   if (is_event && observer_ != nullptr) [[unlikely]]
     Report(sessions_.View(*entry), change);
 }
@@ -265,10 +269,11 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
 void SessionWriter::Slide(const SessionSlideOp& op) {
   Entry* const entry = sessions_.At(op.key);
   const SessionView session = sessions_.View(*entry);
-  if ((session.flags & SessionView::kOrdered) != 0)
-    users_.index().SetSeen(session.ns, session.user, session.handle(), op.seen);
   const TimeMs deadline = op.seen + op.idle_ms;
-  if (op.idle_ms == session.idle_ms && deadline <= session.abs() &&
+  if ((session.flags & SessionView::kOrdered) != 0)
+    users_.index().SetTimes(session.ns, session.user, session.handle(), op.seen,
+                            std::min(deadline, session.abs()));
+  if (op.idle_ms == session.idle_ms && op.seen >= session.seen && deadline <= session.abs() &&
       (session.flags & SessionView::kSeen) == 0) [[likely]] {
     sessions_.table().SetDeadline(op.key.ref(), entry, deadline);
     return;
@@ -352,7 +357,6 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   }
   head.flags = static_cast<uint8_t>((head.flags & ~SessionView::kByPut) |
                                     (op.nonce.chosen() ? SessionView::kByPut : 0));
-  if (op.nonce.chosen()) sessions_.NoteStoreForm();
   head.user = op.user;
   head.seen = op.seen;
   head.auth_at = op.auth_at;
@@ -369,7 +373,9 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   sessions_.table().WillReplace(op.key.ref(), *old_entry);
   old_entry = sessions_.table().Resize(op.key.ref(), old_entry, SpentToken::kBytes);
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
-  SpentToken{op.next, op.nonce, op.grace_until, header.time_ms}.Write(*old_entry);
+  const SpentToken newest{op.next, op.nonce, op.grace_until, header.time_ms};
+  newest.Write(*old_entry);
+  sessions_.NoteSpent(newest);
   sessions_.table().SetDeadline(op.key.ref(), old_entry, kNoDeadline);
 }
 

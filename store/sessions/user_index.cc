@@ -141,7 +141,7 @@ std::vector<SessionKey> UserIndex::Unorder(uint32_t ns, std::string_view user) {
   const Value value = ReadValue(*entry);
   if (value.many == nullptr || value.many->size() > kFewMax / 2) return {};
   std::vector<SessionKey> keys;
-  value.many->OldestFirst([&](const UserSession& session) {
+  value.many->OldestFirst({}, [&](const UserSession& session) {
     keys.push_back(session.key);
     refs_.Add(key.position, session.key.position());
     return true;
@@ -171,13 +171,13 @@ bool UserIndex::RemoveOrdered(uint32_t ns, std::string_view user, const SessionK
   return many->Remove(handle);
 }
 
-void UserIndex::SetSeen(uint32_t ns, std::string_view user, const SessionHandle& handle,
-                        TimeMs seen) {
+void UserIndex::SetTimes(uint32_t ns, std::string_view user, const SessionHandle& handle,
+                         TimeMs seen, TimeMs deadline) {
   const Entry* const entry = table_.Find(Ref(ns, user));
   CHECK(entry != nullptr);
   ManySessions* const many = ReadValue(*entry).many;
   CHECK(many != nullptr);
-  many->SetSeen(handle, seen);
+  many->SetTimes(handle, seen, deadline);
 }
 
 void UserIndex::AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed) {

@@ -26,6 +26,7 @@ struct UserSession {
   uint64_t serial = 0;
   SessionHandle handle;
   SessionKey key;
+  TimeMs deadline = kDeadlineMax;
 
   [[nodiscard]] SeenSerial order() const { return {seen, serial}; }
 };
@@ -79,8 +80,9 @@ class UserIndex {
   /// Removes an ordered session. False: it is not there, because a revocation has set it aside.
   bool RemoveOrdered(uint32_t ns, std::string_view user, const SessionKey& key,
                      const SessionHandle& handle);
-  /// Records that an ordered session was last used at `seen`.
-  void SetSeen(uint32_t ns, std::string_view user, const SessionHandle& handle, TimeMs seen);
+  /// Records the last use and the deadline of an ordered session.
+  void SetTimes(uint32_t ns, std::string_view user, const SessionHandle& handle, TimeMs seen,
+                TimeMs deadline);
   /// Records that the ordered sessions of a user count for more or fewer bytes.
   void AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed);
   /// Takes away the ordered sessions of a user in O(1). nullptr: the user has none. The caller must

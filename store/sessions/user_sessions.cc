@@ -17,6 +17,11 @@ namespace {
 /// The order of lists: last seen first. Of sessions seen in one millisecond, the newest is first.
 bool SeenLater(const UserSession& a, const UserSession& b) { return a.order() > b.order(); }
 
+UserSession Indexed(const Entry& entry, const SessionView& session) {
+  return {session.seen, session.serial, session.handle(), SessionKey::FromBytes(session.key),
+          entry.deadline()};
+}
+
 }  // namespace
 
 UserSessions::UserSessions(SessionTable& sessions)
@@ -54,25 +59,21 @@ std::vector<UserSessions::LiveSession> UserSessions::LiveFew(const Namespace& ns
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
     const SessionKey key = SessionKey::FromBytes(session.key);
     if (sessions_.Owns(key.slot()) && !sessions_.EndOf(entry, session, now))
-      out.push_back({{session.seen, session.serial, session.handle(), key}, &entry});
+      out.push_back({Indexed(entry, session), &entry});
   });
   return out;
 }
 
+SessionFilter UserSessions::LiveFilter(const Namespace& ns, std::string_view user,
+                                       TimeMs now) const {
+  const bool owns_all = ns.strays == 0 && sessions_.Owns(SlotOf(user));
+  return {now, owns_all ? nullptr : sessions_.own_slots()};
+}
+
 size_t UserSessions::Count(const Namespace& ns, std::string_view user, TimeMs now) const {
-  const ManySessions* const many = ManyOf(ns, user);
+  if (const ManySessions* const many = ManyOf(ns, user))
+    return many->Count(LiveFilter(ns, user, now));
   size_t count = 0;
-  if (many != nullptr) {
-    count = many->size();
-    sessions_.ForEachUnswept(now, [&](const Entry& /*entry*/, const SessionView& dead) {
-      if (dead.ns == ns.id && dead.user == user) --count;
-    });
-    sessions_.ForEachForeign([&](const Entry& entry, const SessionView& session) {
-      if (session.ns == ns.id && session.user == user && !sessions_.EndOf(entry, session, now))
-        --count;
-    });
-    return count;
-  }
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
     if (sessions_.Owns(SessionKey::FromBytes(session.key).slot()) &&
         !sessions_.EndOf(entry, session, now))
@@ -89,9 +90,8 @@ std::vector<UserSessions::LiveSession> UserSessions::Newest(const Namespace& ns,
   const ManySessions* const many = ManyOf(ns, user);
   if (many != nullptr) {
     if (limit > 0)
-      many->NewestFirst(after, [&](const UserSession& session) {
-        if (const Entry* const entry = sessions_.FindLive(session.key, now))
-          out.push_back({session, entry});
+      many->NewestFirst(after, LiveFilter(ns, user, now), [&](const UserSession& session) {
+        out.push_back({session, sessions_.At(session.key)});
         return out.size() < limit;
       });
     return out;
@@ -115,9 +115,8 @@ std::vector<UserSessions::LiveSession> UserSessions::Oldest(const Namespace& ns,
     return except == nullptr || session.key != *except;
   };
   if (many != nullptr) {
-    many->OldestFirst([&](const UserSession& session) {
-      const Entry* const entry = wanted(session) ? sessions_.FindLive(session.key, now) : nullptr;
-      if (entry != nullptr) out.push_back({session, entry});
+    many->OldestFirst(LiveFilter(ns, user, now), [&](const UserSession& session) {
+      if (wanted(session)) out.push_back({session, sessions_.At(session.key)});
       return out.size() < limit;
     });
     return out;
@@ -162,22 +161,39 @@ std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view 
     if (session.ns == ns.id && session.user == user && sessions_.EndOf(entry, session, now))
       dead.insert(SessionKey::FromBytes(session.key));
   };
-  const auto take_all = [&](const ManySessions& many) {
-    many.OldestFirst([&](const UserSession& session) {
-      const Entry* const entry = sessions_.table().Find(session.key.ref());
-      if (entry != nullptr && entry->type() == ValueType::kSession)
-        take(*entry, sessions_.View(*entry));
+  const auto take_key = [&](const SessionKey& key) {
+    const Entry* const entry = sessions_.table().Find(key.ref());
+    if (entry != nullptr && entry->type() == ValueType::kSession)
+      take(*entry, sessions_.View(*entry));
+  };
+  // Returns true if the records of this order displace those of all earlier ones.
+  const auto take_newest = [&](const ManySessions& many) {
+    constexpr size_t kCount = SessionHistory::kUserRecordsMax;
+    if (many.size() == 0) return false;
+    // One revocation covers a whole order, except the small ones that OrderMany sets aside.
+    if (many.made_at() == 0) {
+      many.LastExpired(kDeadlineMax, many.size(), take_key);
+      return false;
+    }
+    const Revocation* const revocation = ns.Covering(user, many.Any().serial);
+    if (revocation != nullptr && many.LastRevoked(revocation->time, kCount, take_key) == kCount)
       return true;
-    });
+    many.LastExpired(revocation != nullptr ? revocation->time : now, kCount, take_key);
+    return false;
   };
   ForEachFew(ns, user, take);
-  if (ManyOf(ns, user) != nullptr)
-    sessions_.ForEachUnswept(now, take);
-  else if (const ManySessions* const covered = index_->Find(ns.id, user).many)
-    take_all(*covered);
-  for (const Detached& aside : set_aside_)
-    if (aside.ns == ns.id && aside.user == user) take_all(*aside.sessions);
+  sessions_.history_cuts().ForEachExempt(take_key);
+  if (const ManySessions* const many = index_->Find(ns.id, user).many) take_newest(*many);
+  for (auto aside = set_aside_.rbegin(); aside != set_aside_.rend(); ++aside)
+    if (aside->ns == ns.id && aside->user == user && take_newest(*aside->sessions)) break;
   return dead;
+}
+
+bool UserSessions::HasOrdered(const Namespace& ns, std::string_view user) const {
+  return index_->Find(ns.id, user).many != nullptr ||
+         std::ranges::any_of(set_aside_, [&](const Detached& aside) {
+           return aside.ns == ns.id && aside.user == user;
+         });
 }
 
 TimeMs UserSessions::RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const {
@@ -219,8 +235,7 @@ bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& s
   StoreOrdered(entry, ordered);
   if (ordered) {
     index_->AddBytes(ns.id, session.user, sessions_.CountsOfOne(entry, session).bytes, 0);
-    return index_->AddOrdered(ns.id, session.user,
-                              {session.seen, session.serial, session.handle(), key});
+    return index_->AddOrdered(ns.id, session.user, Indexed(entry, session));
   }
   return index_->AddFew(ns.id, session.user, key) <= UserIndex::kFewMax ||
          OrderMany(ns, session.user);
@@ -231,8 +246,7 @@ bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
   std::vector<UserSession> covered;
   uint64_t bytes = 0;
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
-    const UserSession found{session.seen, session.serial, session.handle(),
-                            SessionKey::FromBytes(session.key)};
+    const UserSession found = Indexed(entry, session);
     if (sessions_.Covered(session)) return covered.push_back(found);
     living.push_back(found);
     bytes += sessions_.CountsOfOne(entry, session).bytes;
@@ -311,8 +325,7 @@ bool UserSessions::SweepSetAside(size_t& budget,
 
 size_t UserSessions::SetAsideBytes() const {
   size_t bytes = 0;
-  for (const Detached& aside : set_aside_)
-    bytes += aside.sessions->size() * ManySessions::kBytesEach;
+  for (const Detached& aside : set_aside_) bytes += aside.sessions->memory_bytes();
   return bytes;
 }
 
@@ -402,10 +415,10 @@ void UserSessions::AddInconsistencies(std::vector<std::string>& wrong) const {
   index_->ForEach([&](uint32_t ns_id, std::string_view user, const UserIndex::User&) {
     const ManySessions* const many = ManyOf(sessions_.namespaces().At(ns_id), user);
     if (many == nullptr) return;
-    many->OldestFirst([&](const UserSession& session) {
+    many->OldestFirst({}, [&](const UserSession& session) {
       const Entry* const entry = sessions_.table().Find(session.key.ref());
       if (entry != nullptr && entry->type() == ValueType::kSession &&
-          (sessions_.View(*entry).seen != session.seen ||
+          (sessions_.View(*entry).seen != session.seen || entry->deadline() != session.deadline ||
            sessions_.View(*entry).serial != session.serial))
         wrong.push_back("out of order: " + HexText(session.key.view()));
       check(ns_id, user, session.key);

@@ -29,8 +29,7 @@ class UserSessions {
  public:
   explicit UserSessions(SessionTable& sessions);
 
-  // A user's live sessions in the shard's own slots. Each call costs O(results + log n). Count
-  // costs O(sessions that have expired and are not freed yet, or are on their way between shards).
+  // A user's live sessions in the shard's own slots. ManySessions states the costs.
 
   [[nodiscard]] size_t Count(const Namespace& ns, std::string_view user, TimeMs now) const;
   struct LiveSession : UserSession {
@@ -50,9 +49,12 @@ class UserSessions {
   /// The indexed sessions with this handle, dead or alive, in any slot.
   [[nodiscard]] std::vector<SessionKey> KeysOfHandle(const Namespace& ns, std::string_view user,
                                                      const SessionHandle& handle) const;
-  /// The sessions of a user that have ended and are still in memory, in any slot.
+  /// Sessions of a user that have ended and are still in memory, in any slot. Of ordered sessions,
+  /// it leaves out those whose records would be displaced by newer ones.
   [[nodiscard]] std::set<SessionKey> DeadOf(const Namespace& ns, std::string_view user,
                                             TimeMs now) const;
+  /// Whether a user has ordered sessions, including those that were set aside.
+  [[nodiscard]] bool HasOrdered(const Namespace& ns, std::string_view user) const;
 
   /// When all sessions of the user were last revoked. 0: never, or longer ago than is kept.
   [[nodiscard]] TimeMs RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const;
@@ -116,6 +118,9 @@ class UserSessions {
   void AddInconsistencies(std::vector<std::string>& wrong) const;
 
  private:
+  /// Selects the live sessions in the shard's own slots.
+  [[nodiscard]] SessionFilter LiveFilter(const Namespace& ns, std::string_view user,
+                                         TimeMs now) const;
   /// The live sessions of a user who has few, in the shard's own slots.
   [[nodiscard]] std::vector<LiveSession> LiveFew(const Namespace& ns, std::string_view user,
                                                  TimeMs now) const;

@@ -177,32 +177,36 @@ bool ExpiryWheel::HasDue(TimeMs now) {
   return next_due_ <= now;
 }
 
-void ExpiryWheel::ForEachDue(TimeMs now, FunctionRef<void(WheelTimer)> visit) const {
+void ExpiryWheel::ForEachDueList(TimeMs now, FunctionRef<void(Chunk*)> visit) const {
   if (size_ == 0 || next_due_ > now) return;
-  const auto visit_chunks = [&](Chunk* chunk) {
+  visit(late_);
+  visit(late_taken_);
+  if (checked_from_ <= now) visit(checked_);
+  for (uint32_t level = 0; level < kLevels; ++level) {
+    const uint64_t last =
+        std::min(static_cast<uint64_t>(now) >> kShift[level], Base(level) + kBuckets[level] - 1);
+    for (uint64_t tick = FirstUsed(level); tick <= last; ++tick)
+      visit(levels_[level].heads[tick & (kBuckets[level] - 1)]);
+  }
+}
+
+void ExpiryWheel::ForEachDue(TimeMs now, FunctionRef<void(WheelTimer)> visit) const {
+  ForEachDueList(now, [&](Chunk* chunk) {
     for (; chunk != nullptr; chunk = chunk->next)
       for (size_t i = 0; i < chunk->count; ++i) {
         WheelTimer timer = 0;
         std::memcpy(&timer, chunk->At(i), kTimerBytes);
         visit(timer);
       }
-  };
-  visit_chunks(late_);
-  visit_chunks(late_taken_);
-  visit_chunks(checked_);
-  for (uint32_t level = 0; level < kLevels; ++level) {
-    const Level& l = levels_[level];
-    if (!l.heads) continue;
-    const uint64_t base = Base(level);
-    for (uint32_t bucket = 0; bucket < kBuckets[level]; ++bucket) {
-      if (l.used[bucket / 64] == 0) {
-        bucket |= 63;
-        continue;
-      }
-      const uint64_t tick = base + ((bucket - base) & (kBuckets[level] - 1));
-      if (tick <= static_cast<uint64_t>(now) >> kShift[level]) visit_chunks(l.heads[bucket]);
-    }
-  }
+  });
+}
+
+size_t ExpiryWheel::CountDue(TimeMs now, size_t limit) const {
+  size_t count = 0;
+  ForEachDueList(now, [&](const Chunk* chunk) {
+    for (; chunk != nullptr && count <= limit; chunk = chunk->next) count += chunk->count;
+  });
+  return count;
 }
 
 void ExpiryWheel::StartPass() {

@@ -121,6 +121,10 @@ class Table {
   ///   hash_seed  tells apart tables whose keys have different positions
   uint64_t ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                      FunctionRef<void(Entry&)> visit) const;
+  /// Visits exactly the entries of `slots` whose Position::Prefix is at least `from` and below the
+  /// result. Reads one segment. A result of 0 means the end of the table. Needs `count_slots`.
+  uint64_t ScanSegment(const SlotSet& slots, uint64_t from,
+                       FunctionRef<void(const Entry&)> visit) const;
   /// The cursor of the first slot from `cursor` on that is not among `slots`. 0: there is none.
   [[nodiscard]] static uint64_t CursorAfterRun(const SlotSet& slots, uint64_t cursor);
 
@@ -145,6 +149,8 @@ class Table {
   /// Visits the entries that FireDue(now) would expire, and changes nothing. O(timers that are due
   /// or nearly due).
   void ForEachDue(TimeMs now, FunctionRef<void(const Entry&)> visit) const;
+  /// How many timers ForEachDue reads. Stops counting once there are more than `limit`.
+  [[nodiscard]] size_t CountDue(TimeMs now, size_t limit) const;
 
   /// The earliest time at which FireDue may have work. kNoDeadline: no entry has a timer.
   [[nodiscard]] TimeMs NextDue() const;

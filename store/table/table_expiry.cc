@@ -103,12 +103,20 @@ void Table::ForEachDue(TimeMs now, FunctionRef<void(const Entry&)> visit) const 
   impl_->wheel->ForEachDue(now, [&](WheelTimer timer) { timers.push_back(timer); });
   std::sort(timers.begin(), timers.end());
   timers.erase(std::unique(timers.begin(), timers.end()), timers.end());
-  for (const WheelTimer timer : timers)
+  for (size_t i = 0; i < timers.size(); ++i) {
+    if (i % kExpiryBatch == 0)
+      impl_->PrefetchTimers(&timers[i], std::min(kExpiryBatch, timers.size() - i));
+    const WheelTimer timer = timers[i];
     impl_->ForTimer(timer, [&](const Entry* entry) {
       if (entry->armed() && !entry->LiveAt(now) && TimerOf(impl_->Locate(*entry)) == timer)
         visit(*entry);
       return false;
     });
+  }
+}
+
+size_t Table::CountDue(TimeMs now, size_t limit) const {
+  return impl_->wheel ? impl_->wheel->CountDue(now, limit) : 0;
 }
 
 TimeMs Table::NextDue() const { return impl_->wheel ? impl_->wheel->NextDue() : kNoDeadline; }

@@ -133,6 +133,24 @@ uint64_t StepInSlot(const SegmentIndex& index, uint32_t slot, uint64_t tag, uint
   return CursorAt(slot) | (next >> kOwnShift) << kShift | tag << kPlaceBits | (next & kPlaceMask);
 }
 
+/// Visits the entries of the segment of `word` and of its chain, with their positions.
+template <typename Visit>
+void VisitSegment(const SegmentIndex& index, IndexWord word, Visit visit) {
+  if (!word.IsSegment()) return;
+  for (; word.bits != 0; word.bits = word.segment().header().next) {
+    // Only an entry tells its slot, and the entries are far apart in memory.
+    std::array<Entry*, Segment::kPlacesMax> entries;
+    size_t count = 0;
+    word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
+      entries[count++] = EntryOf(place.Load());
+    });
+    for (size_t i = 0; i < count; ++i) {
+      if (i + kEntriesAhead < count) Prefetch(entries[i + kEntriesAhead]);
+      visit(*entries[i], index.locator()(*entries[i]));
+    }
+  }
+}
+
 }  // namespace
 
 uint64_t Table::Scan(uint64_t cursor, FunctionRef<void(Entry&)> visit) const {
@@ -160,7 +178,7 @@ uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, 
   for (; first < kSlotCount && (!slots[first] || (counts && SlotSize(first) == 0)); ++first)
     if (stops && !slots[first]) return CursorAt(first);
   if (first == kSlotCount) return 0;
-  IndexWord word = impl_->index.Lookup(uint64_t{first} << kSlotShift);
+  const IndexWord word = impl_->index.Lookup(uint64_t{first} << kSlotShift);
   if (word.depth() > kSlotBits) return StepInSlot(impl_->index, first, tag, CursorAt(first), visit);
 
   const uint32_t segment_end = (first | ((kSlotCount >> word.depth()) - 1)) + 1;
@@ -169,21 +187,23 @@ uint64_t Table::ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, 
     if (stops && !slots[end]) break;
     if (slots[end] && counts) entries += SlotSize(end);
   }
-  if (!word.IsSegment()) return CursorAt(end);
-  for (; word.bits != 0; word.bits = word.segment().header().next) {
-    // Only an entry tells its slot, and the entries are far apart in memory.
-    std::array<Entry*, Segment::kPlacesMax> entries;
-    size_t count = 0;
-    word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
-      entries[count++] = EntryOf(place.Load());
-    });
-    for (size_t i = 0; i < count; ++i) {
-      if (i + kEntriesAhead < count) Prefetch(entries[i + kEntriesAhead]);
-      const uint32_t slot = impl_->index.locator()(*entries[i]).slot;
-      if (slot >= first && slot < end && slots[slot]) visit(*entries[i]);
-    }
-  }
+  VisitSegment(impl_->index, word, [&](Entry& entry, const Position& at) {
+    if (at.slot >= first && at.slot < end && slots[at.slot]) visit(entry);
+  });
   return CursorAt(end);
+}
+
+uint64_t Table::ScanSegment(const SlotSet& slots, uint64_t from,
+                            FunctionRef<void(const Entry&)> visit) const {
+  auto slot = static_cast<uint32_t>(from >> kSlotShift);
+  while (slot < kSlotCount && (!slots[slot] || SlotSize(slot) == 0)) ++slot;
+  if (slot == kSlotCount) return 0;
+  from = std::max(from, uint64_t{slot} << kSlotShift);
+  const IndexWord word = impl_->index.Lookup(from);
+  VisitSegment(impl_->index, word, [&](const Entry& entry, const Position& at) {
+    if (at.Prefix() >= from && slots[at.slot]) visit(entry);
+  });
+  return PrefixRange::After(RangeStart(from, word.depth()), word.depth());
 }
 
 Entry* Table::Pick(DrawBits draw) const {

@@ -83,6 +83,12 @@ tl::unexpected<Error> Refusal(const SessionQuota& whole, const SessionQuota& par
               here == limit ? "" : " in this shard, whose part is " + std::to_string(here));
 }
 
+/// Fails if the command has exceeded its WorkLimit. No client sees this error.
+Result<void> CheckWork(const SessionSpace& space) {
+  if (space.work().exceeded()) return Fail(Code::kUnavailable, "the quota is being recounted");
+  return {};
+}
+
 /// `bytes` tells what the session of `user` counts for after the change.
 Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                  FunctionRef<uint64_t()> bytes, TimeMs now, WriteBatch& batch) {
@@ -97,15 +103,19 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
     need.bytes = static_cast<int64_t>(bytes()) - static_cast<int64_t>(old_bytes);
   if (!need.any()) return {};
   const SessionQuota quota = space.quotas().PartOf(whole);
-  SessionCounts counts = ns == nullptr ? SessionCounts() : space.quotas().StoredCountsOf(*ns);
+  // These counts include the sessions of other shards, so they are an upper bound.
+  SessionCounts counts = ns == nullptr ? SessionCounts() : ns->counts;
   if (!Excess(quota, counts.live, counts.bytes, need).any()) [[likely]]
     return {};
   if (ns == nullptr) return Refusal(whole, quota, Excess(quota, 0, 0, need));
+  counts = space.quotas().StoredCountsOf(ns);
+  if (!Excess(quota, counts.live, counts.bytes, need).any()) return CheckWork(space);
 
   for (const SessionHandle& handle : change.evicted)
     if (const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, handle, now))
       need.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
   counts = space.quotas().LiveCountsOf(*ns, now);
+  TRY_VOID(CheckWork(space));
   const Amount excess = Excess(quota, counts.live, counts.bytes, need);
   if (!excess.any()) return {};
   space.quotas().NoteCrowded(*ns, now);
@@ -119,7 +129,7 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
     return Refusal(whole, quota, lacking);
   }
   EndVisitors(space, change, need, excess, now, batch);
-  return {};
+  return CheckWork(space);
 }
 
 /// Fit for an op that sets meta and fields.

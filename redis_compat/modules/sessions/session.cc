@@ -5,6 +5,7 @@
 #include "redis_compat/command/registry.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_backlog.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "store/types/token.h"
 
@@ -86,19 +87,19 @@ constexpr CommandSpec kSession[] = {
                "ns user [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
                "[MAX n <EVICT | REJECT>] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
-               SessionCreate)
+               Limited<SessionCreate>)
         .With(SessionCreateFootprint),
     SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys,
                "Creates a session for a visitor who is not logged in",
                "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
-               SessionAnon),
+               Limited<SessionAnon>),
     TokenRow("session.put", -4, kGrow, kSecond,
              "Creates or replaces a session under an id of the application's own",
              "ns token user [NX | XX] [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
              "[IFVER version] [META n name value [name value ...]] "
              "[FIELDS n field value [field value ...]]",
-             SessionPut)
+             Limited<SessionPut>)
         .With(SessionPutFootprint),
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
@@ -110,10 +111,10 @@ constexpr CommandSpec kSession[] = {
         "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] [NS ns]",
-        SessionSet)
+        Limited<SessionSet>)
         .With(SessionSetFootprint),
     TokenRow("session.incr", -4, kGrow, kFirstKey, "Adds to an integer field of a session",
-             "token field increment [NS ns]", SessionIncr)
+             "token field increment [NS ns]", Limited<SessionIncr>)
         .With(SessionIncrFootprint),
     TokenRow("session.touch", -2, kShrink, kFirstKey,
              "Keeps a session alive, and returns the milliseconds that are left",
@@ -125,7 +126,7 @@ constexpr CommandSpec kSession[] = {
         "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [NS ns]",
-        SessionRotate)
+        Limited<SessionRotate>)
         .With(SessionRotateFootprint),
     DestroyRow(),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
@@ -139,18 +140,19 @@ constexpr CommandSpec kSession[] = {
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke,
                ReplyMerge::kSumOfAttempts),
-    Dangerous(SessionRow(
-        "session.revokeall", 2, kEnd | kAsksAllShards | kCountsSessions | kShowsKey, kNoKeys,
-        "Ends all sessions of a namespace", "ns", SessionRevokeAll, ReplyMerge::kSumOfAttempts)),
+    Dangerous(SessionRow("session.revokeall", 2,
+                         kEnd | kAsksAllShards | kCountsSessions | kShowsKey, kNoKeys,
+                         "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
+                         ReplyMerge::kSumOfAttempts)),
     SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards | kShowsKey,
                kNoKeys, "Shows or sets the rules of a namespace",
                "ns [SET name value [name value ...]]", SessionPolicyCommand,
                ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
-               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces,
-               ReplyMerge::kSortedUnion),
+               "Lists the namespaces that have sessions or a policy", "",
+               Limited<SessionNamespaces>, ReplyMerge::kSortedUnion),
     SessionRow("session.stats", -1, kReadonly | kAsksAllShards | kCountsSessions, kNoKeys,
-               "Counts the sessions of one namespace, or of all", "[ns]", SessionStats,
+               "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,
                ReplyMerge::kEachSum),
     Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
                    "Tells why the session of a token has ended", "token [NS ns]", SessionWhy)),

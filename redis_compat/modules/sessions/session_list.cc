@@ -161,6 +161,7 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   } else {
     // A namespace may have few of all sessions, so a call looks at a limited number of them.
     constexpr size_t kPlacesPerResult = 10;
+    constexpr size_t kPlacesPerSegment = 16;
     constexpr size_t kPlacesMax = 10'000;
     size_t places = std::min(options.count * kPlacesPerResult, kPlacesMax);
     const auto take = [&](const Entry& entry, const SessionView& view) {
@@ -171,7 +172,10 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
       before = next;
       next = ctx.client.cluster_aware ? space.Scan(next, ctx.now, take)
                                       : space.ScanOwnRun(next, ctx.now, take);
-    } while (next != 0 && next != before && --places > 0 && found.size() < options.count);
+      // In a shard, a step that ends a slot may have read a whole segment, and not one bucket.
+      const bool ends_slot = !space.OwnsAll() && (next ^ before) >> Table::kSlotOfCursorShift != 0;
+      places -= std::min(places, ends_slot ? kPlacesPerSegment : 1);
+    } while (next != 0 && next != before && places > 0 && found.size() < options.count);
   }
   const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
   std::erase_if(found, [&](const Listed& each) {

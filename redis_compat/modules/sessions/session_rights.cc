@@ -26,9 +26,10 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
   if (ctx.client.wait.has_call() || ctx.shard.following()) return;
-  for (const auto& [ns, counts] : space.CountByName(ctx.now, SIZE_MAX))
-    if ((only_ns.empty() || only_ns == ns->name) && MayUseNamespace(rights, ctx.command, ns->name))
-      space.NoteReuseElsewhere(*found.elsewhere, ns->name);
+  space.namespaces().ForEach([&](const Namespace& ns) {
+    if ((only_ns.empty() || only_ns == ns.name) && MayUseNamespace(rights, ctx.command, ns.name))
+      space.NoteReuseElsewhere(*found.elsewhere, ns.name);
+  });
 }
 
 Result<void> CheckMayChangeQuota(const CommandContext& ctx) {

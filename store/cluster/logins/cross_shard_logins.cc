@@ -426,12 +426,10 @@ void CrossShardLogins::Undo(Job& job) {
 }
 
 bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user, uint64_t client) {
-  const SessionSpace& sessions = rpc_.sessions();
-  if (const Namespace* const found =
-          cursor_ && !user.empty() ? sessions.FindNamespace(ns) : nullptr)
-    for (const auto& each :
-         sessions.users().Oldest(*found, user, shard_.now(), nullptr, UINT32_MAX))
-      IsParked(each.key);
+  // The search may not have reached the user's sessions yet.
+  if (cursor_ && !user.empty())
+    for (const SessionKey& key : rpc_.sessions().departing())
+      if (rpc_.sessions().Find(key, shard_.now()).view.user == user) IsParked(key);
   return AwaitOldestParked(client, [&](const Job& job) {
     return (ns.empty() || job.request.ns == ns) && (user.empty() || job.user() == user);
   });

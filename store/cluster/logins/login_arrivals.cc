@@ -189,7 +189,12 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   else if (message.auth)
     request.auth_at =
         AuthTime(ShiftedTime(message.auth->at, shift), ShiftedTime(message.auth->earliest, shift));
-  return AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
+  WorkLimit& work = rpc_.sessions().work();
+  work.Begin(shard_.now());
+  Result<MintedSession> made =
+      AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
+  if (!work.End()) return std::nullopt;
+  return made;
 }
 
 }  // namespace cloakroom

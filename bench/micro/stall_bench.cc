@@ -1,0 +1,261 @@
+// Question: for how long can one SESSION.*, USER.* or FRIEND.* command hold the event loop?
+// Each benchmark builds an unfavourable state, changes it in steps, and runs every command after
+// each step. Its time is the CPU time of the longest turn, and its label names that turn. Its
+// counters are the longest turn of each command and of the sweep, in milliseconds.
+// Arg: sessions, history records or rows.
+
+#include <benchmark/benchmark.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/modules/all_modules.h"
+#include "tests/support/harness.h"
+
+namespace cloakroom {
+namespace {
+
+// `ana` is the user with the most data. {0} is an id that no earlier round has used.
+constexpr std::string_view kRound[] = {
+    "session.list web ana",
+    "session.ended web ana",
+    "session.create web ana MAX 1000000000 EVICT",
+    "session.create web ana MAX 1000 EVICT",
+    "session.anon web",
+    "session.put web {0} ana",
+    "session.get {0}",
+    "session.set {0} FIELDS 1 cart 1",
+    "session.incr {0} cart 1",
+    "session.touch {0} IDLE 100",
+    "session.list web ana CURRENT {0}",
+    "session.rotate {0} TO {0}x MAX 1000 EVICT",
+    "session.revoke web ana HANDLE 1 AAAAAAAAAAAAAAAA EXCEPT {0}x",
+    "session.destroy {0}x",
+    "session.why {0}x",
+    "session.scan web",
+    "session.policy web SET grace-ms 0",
+    "session.create small ana",
+    "session.scan small",
+    "session.stats small",
+    "session.revoke small ana ALL",
+    "session.revokeall small",
+    "session.stats web",
+    "session.stats",
+    "session.namespaces",
+    "session.help",
+    "user.create web {0} FIELDS 1 email {0}@example.com",
+    "user.get web {0}",
+    "user.find web email {0}@example.com",
+    "user.id web email {0}@example.com",
+    "user.set web {0} FIELDS 1 email {0}@example.org",
+    "user.repair web {0}",
+    "user.scan web",
+    "user.scan small",
+    "user.delete web {0}",
+    "friend.add web ana {0}",
+    "friend.check web ana {0}",
+    "friend.list web ana",
+    "friend.count web ana",
+    "friend.repair web ana {0}",
+    "friend.remove web ana {0}",
+    "friend.scan web",
+    "friend.scan small",
+    "friend.clear web ana",
+};
+
+double CpuMs() {
+  timespec now{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<double>(now.tv_sec) * 1e3 + static_cast<double>(now.tv_nsec) / 1e6;
+}
+
+/// A shard that times each turn, and sweeps only when it is told to.
+class TimedShard {
+ public:
+  explicit TimedShard(int64_t size) : size_(size) { Run("session.policy web SET history 7d"); }
+
+  [[nodiscard]] int64_t size() const { return size_; }
+
+  /// Runs a command. One that is still postponed after `turns` is dropped.
+  void Run(std::string_view line, int turns = 1) {
+    std::vector<std::string_view> words;
+    for (size_t at = 0; at < line.size(); at += words.back().size() + 1)
+      words.push_back(line.substr(at, line.find(' ', at) - at));
+    for (std::string reply; reply.empty() && turns-- > 0;) {
+      const double began_ms = CpuMs();
+      reply = h_.RunAs(h_.client(), words);
+      Note(words[0], began_ms);
+      if (reply.empty()) h_.clock.Advance(1);
+      if (reply.starts_with("-ERR")) error_ = fmt::format("{}: {}", line, reply);
+    }
+    h_.client().wait.End();
+  }
+
+  /// Runs `pattern` `count` times, a thousand a millisecond. {0} counts, and {1} is one of two
+  /// lifetimes in turn.
+  void Fill(std::string_view pattern, int64_t count) {
+    step_ = "filling";
+    for (int64_t i = 0; i < count; ++i) {
+      Run(fmt::format(fmt::runtime(pattern), i, i % 2 == 0 ? 3600 : 10800));
+      if (i % 1000 == 0) h_.clock.Advance(1);
+    }
+  }
+
+  /// Runs every command.
+  void Round(std::string_view step) {
+    constexpr int kTurns = 1000;
+    step_ = step;
+    const std::string id = fmt::format("{{ana}}{:022}", ++rounds_);
+    for (const std::string_view pattern : kRound)
+      Run(fmt::format(fmt::runtime(pattern), id), kTurns);
+  }
+  void RoundAfter(std::string_view command) {
+    step_ = command;
+    Run(command);
+    Round(command);
+  }
+  void RoundAfterTwoHours() {
+    h_.clock.Advance(120 * kMinuteMs);
+    Round("expired");
+  }
+  /// Gives away one half of the slots, then the other half instead, and takes all back.
+  void RoundsWithMovedSlots() {
+    for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
+      own_[slot] = slot % kSlotCount < kSlotCount / 2;
+    h_.shard.keys().SetOwnSlots(&own_, &held_);
+    Round("slots moved");
+    own_.flip();
+    Round("slots moved");
+    h_.shard.keys().SetOwnSlots(nullptr, nullptr);
+  }
+
+  void Sweep() {
+    constexpr size_t kUnits = 128;  // the server checks the time after far fewer
+    h_.shard.BeginTurn();
+    for (bool done = false; !done;) {
+      const double began_ms = CpuMs();
+      done = h_.shard.Sweep(kUnits);
+      Note("sweep", began_ms);
+    }
+    Round("swept");
+  }
+
+  /// Fails if a command was malformed, or if the command table has one that was not run.
+  void Report(benchmark::State& state) {
+    for (const auto& command : h_.registry.commands())
+      if (const std::string_view group = command->spec->group;
+          (group == "session" || group == "user" || group == "friend") &&
+          !longest_.contains(command->spec->name))
+        error_ = fmt::format("kRound lacks {}", command->spec->name);
+    for (const auto& [name, ms] : longest_) state.counters[name] = ms;
+    state.SetIterationTime(worst_ms_ / 1e3);
+    state.SetLabel(worst_);
+    if (!error_.empty()) state.SkipWithError(error_.c_str());
+  }
+
+ private:
+  void Note(std::string_view name, double began_ms) {
+    const double ms = CpuMs() - began_ms;
+    double& longest = longest_[std::string(name)];
+    longest = std::max(longest, ms);
+    if (ms <= worst_ms_) return;
+    worst_ms_ = ms;
+    worst_ = fmt::format("{} ({})", name, step_);
+  }
+
+  const int64_t size_;
+  SlotSet own_;
+  SlotSet held_;
+  Harness h_{RegisterAllModules};
+  int rounds_ = 0;
+  std::string_view step_;
+  std::map<std::string, double, std::less<>> longest_;
+  double worst_ms_ = 0;
+  std::string worst_;
+  std::string error_;
+};
+
+void OneUserRevoked(TimedShard& shard) {
+  shard.Fill("session.create web ana", shard.size());
+  shard.Round("live");
+  shard.RoundsWithMovedSlots();
+  shard.Run("session.put web 0123456789012345678901 ana");
+  shard.RoundAfter("session.revoke web ana ALL EXCEPT 0123456789012345678901");
+  shard.RoundAfter("session.policy web SET history 14d");
+  shard.RoundAfter("user.delete web ana");
+  shard.Sweep();
+  shard.RoundAfterTwoHours();  // all tombstones are due
+}
+
+void OneUserExpired(TimedShard& shard) {
+  shard.Fill("session.create web ana IDLE {1}", shard.size());
+  shard.RoundAfterTwoHours();
+  shard.RoundAfter("session.policy web SET preset aal3");
+  shard.Run("session.policy web SET preset none");
+  shard.Fill("session.create web ana IDLE 86400", 2000);
+  shard.RoundAfterTwoHours();
+  shard.RoundAfter("session.create web ana MAX 5 EVICT");
+  shard.RoundAfter("user.delete web ana");
+}
+
+void ManyUsers(TimedShard& shard) {
+  shard.Fill("session.create web user{0}", shard.size());
+  shard.Fill("session.create app{0} ana", shard.size() / 500);
+  shard.Round("live");
+  shard.RoundsWithMovedSlots();
+  shard.RoundAfterTwoHours();
+  shard.RoundAfter("session.policy default SET history 1d tombstone 10");
+  shard.Sweep();  // each session leaves a record
+  shard.RoundAfter("session.policy default SET history 0");
+  shard.RoundAfter("session.policy web SET history 1d");
+  shard.RoundAfter("session.policy web SET history 0");
+  shard.Sweep();
+}
+
+void Visitors(TimedShard& shard) {
+  shard.Fill("session.anon web IDLE {1}", shard.size());
+  shard.Run("session.anon small");
+  shard.RoundAfter("session.policy small SET max-sessions 1");
+  shard.RoundAfter("session.policy web SET max-sessions 10");
+  shard.Sweep();
+  shard.RoundsWithMovedSlots();
+  shard.RoundAfter("session.revokeall web");
+  shard.Fill("session.anon web", 20);
+  shard.RoundAfterTwoHours();
+  shard.Sweep();
+}
+
+void UsersAndFriends(TimedShard& shard) {
+  shard.Fill("user.create web user{0} FIELDS 1 email {0}@example.com", shard.size());
+  shard.Fill("friend.add web ana user{0}", shard.size());
+  shard.Round("live");
+  shard.Fill("friend.clear web ana", shard.size() / 1000);
+  shard.Sweep();
+}
+
+template <void (*kScenario)(TimedShard&)>
+void BM_Stall(benchmark::State& state) {
+  for (auto _ : state) {
+    TimedShard shard(state.range(0));
+    kScenario(shard);
+    shard.Report(state);
+  }
+}
+
+void Sizes(benchmark::internal::Benchmark* bench) {
+  bench->Arg(1024)->Arg(500'000)->Arg(5'000'000)->Iterations(1);
+  bench->UseManualTime()->Unit(benchmark::kMillisecond);
+}
+BENCHMARK(BM_Stall<OneUserRevoked>)->Apply(Sizes);
+BENCHMARK(BM_Stall<OneUserExpired>)->Apply(Sizes);
+BENCHMARK(BM_Stall<ManyUsers>)->Apply(Sizes);
+BENCHMARK(BM_Stall<Visitors>)->Apply(Sizes);
+BENCHMARK(BM_Stall<UsersAndFriends>)->Apply(Sizes);
+
+}  // namespace
+}  // namespace cloakroom
