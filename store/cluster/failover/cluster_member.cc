@@ -162,7 +162,7 @@ void ClusterMember::DiscountStall() {
   if (stall_us == 0) return;
   has_stalled_ = true;
   leases_.DiscountStall(stall_us);
-  if (replicas_) replicas_->ResetLagTimerOfNew();
+  if (replicas_) replicas_->OnOwnStall(stall_us);
 }
 
 /// Whether the primary has sent this node anything just now, and is not busy. No detour helps
@@ -404,12 +404,11 @@ bool ClusterMember::IsLeaseDelayed() const {
 }
 
 bool ClusterMember::WereAcksDelayed(TimeMs span_ms) const {
-  const TopologyShard* const shard = leads() ? topology()->FindShard(shard_) : nullptr;
-  if (shard == nullptr) return false;
+  if (!leads()) return false;
   span_ms = std::max(span_ms, Liveness::kNoticeMs);
   const auto was_busy = [&](NodeId id) { return liveness_.WasBusy(id, span_ms); };
   return liveness_.HasStalled(span_ms) || std::ranges::any_of(topology()->voters, was_busy) ||
-         std::ranges::any_of(shard->replicas, was_busy, &ShardReplica::node);
+         replicas_->WasAnyBusy(span_ms);
 }
 
 std::optional<uint64_t> ClusterMember::CommitIndex() {

@@ -72,11 +72,24 @@ std::vector<NodeId> ReplicasInStep::Awaited() const {
   return nodes;
 }
 
-void ReplicasInStep::ResetLagTimerOfNew() {
+void ReplicasInStep::OnOwnStall(int64_t stall_us) {
   const int64_t now_us = clock_.BootUs();
   for (Sample& sample : samples_)
     if (sample.at_us > lag_reset_of_new_us_) sample.at_us = now_us;
   lag_reset_of_new_us_ = now_us;
+  const int64_t sent_us = now_us + std::min(stall_us, Liveness::kBusyMaxMs * 1000);
+  for (auto& [node, replica] : replicas_) replica.busy_us = std::max(replica.busy_us, sent_us);
+}
+
+void ReplicasInStep::OnBusy(NodeId node) {
+  if (const auto found = replicas_.find(node); found != replicas_.end())
+    found->second.busy_us = std::max(found->second.busy_us, clock_.BootUs());
+}
+
+bool ReplicasInStep::WasAnyBusy(TimeMs span_ms) const {
+  const int64_t from_us = std::max<int64_t>(0, clock_.BootUs() - span_ms * 1000);
+  return std::ranges::any_of(replicas_,
+                             [from_us](const auto& each) { return each.second.busy_us > from_us; });
 }
 
 std::optional<uint64_t> ReplicasInStep::CommitIndex() {
@@ -118,7 +131,8 @@ bool ReplicasInStep::IsLate(const Replica& replica, bool is_last) const {
   const bool hurries = awaited_ > replica.confirmed && !is_last;
   const TimeMs patience_ms = hurries ? kLateWhileAwaitedMs : kLateMs;
   int64_t since_us = std::max(lacking->at_us, lag_reset_us_);
-  if (!hurries)
+  // A busy replica is awaited, unless an answer waits and another replica is ahead.
+  if (!hurries || !Has(kNoNode, replica.confirmed + 1))
     since_us = std::clamp(replica.busy_us, since_us, since_us + Liveness::kBusyMaxMs * 1000);
   return clock_.BootUs() - since_us > patience_ms * 1000;
 }

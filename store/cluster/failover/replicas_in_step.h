@@ -34,10 +34,14 @@ class ReplicasInStep {
   void Wrote(uint64_t newest);
   /// The primary could not send records until now, so no replica is late because of them.
   void ResetLagTimer() { lag_reset_us_ = clock_.BootUs(); }
-  /// Resets the lag only of the records that were made since the last call.
-  void ResetLagTimerOfNew();
+  /// The primary's loop has stalled. That resets the lag of the records since the last call. The
+  /// stall may have made a large record, so all replicas count as busy for `stall_us` while that is
+  /// sent.
+  void OnOwnStall(int64_t stall_us);
+  /// Whether any replica has counted as busy within `span_ms`.
+  [[nodiscard]] bool WasAnyBusy(TimeMs span_ms) const;
   /// A replica has sent a busy notice.
-  void OnBusy(NodeId node) { replicas_[node].busy_us = clock_.BootUs(); }
+  void OnBusy(NodeId node);
   /// A replica has confirmed all records up to `sequence`, in its present `incarnation`. `sequence`
   /// is of this epoch's history.
   void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
@@ -67,7 +71,7 @@ class ReplicasInStep {
     uint64_t incarnation = 0;  // 0: it has not confirmed anything in this epoch
     uint64_t confirmed = 0;
     int64_t heard_us = 0;
-    int64_t busy_us = 0;  // when its last busy notice arrived
+    int64_t busy_us = 0;  // until when it counts as busy; 0: never
   };
   struct Sample {
     int64_t at_us;
@@ -86,7 +90,7 @@ class ReplicasInStep {
   uint64_t promised_;  // the newest record that an answer may have promised
   uint64_t awaited_ = 0;
   int64_t lag_reset_us_ = 0;         // when ResetLagTimer was called last
-  int64_t lag_reset_of_new_us_ = 0;  // when ResetLagTimerOfNew was called last
+  int64_t lag_reset_of_new_us_ = 0;  // when OnOwnStall was called last
   std::map<NodeId, Replica> replicas_;
   std::deque<Sample> samples_;   // when records were made; the oldest ones that matter first
   std::vector<NodeId> in_step_;  // of the newest topology, with the primary

@@ -66,6 +66,18 @@ TEST_F(ReplicasInStepTest, ABusyReplicaGetsFiveSecondsMore) {
   EXPECT_TRUE(Change());
 }
 
+TEST_F(ReplicasInStepTest, TheRecordOfALongCommandMayTakeAsLongToArrive) {
+  Pass(10, {2, 3});
+  replicas->OnOwnStall(3'000'000);
+  Pass(3000, {});
+  replicas->SetAwaited(newest);
+  EXPECT_FALSE(Change());
+  EXPECT_TRUE(replicas->WasAnyBusy(1000));
+  Pass(1100, {});
+  EXPECT_FALSE(replicas->WasAnyBusy(1000));
+  EXPECT_TRUE(Change());
+}
+
 TEST_F(ReplicasInStepTest, AReplicaIsStruckOutSoonerWhileAnAnswerWaits) {
   replicas->Confirmed(2, 12, newest);
   replicas->Confirmed(3, 13, newest);
@@ -182,7 +194,7 @@ TEST_F(ReplicasInStepTest, ADelayedReplicaIsNeverInStep) {
 TEST_F(ReplicasInStepTest, TheLagTimerCanBeResetForNewRecordsAlone) {
   for (int command = 0; command < 5; ++command) {
     Pass(300, {});
-    replicas->ResetLagTimerOfNew();
+    replicas->OnOwnStall(200'000);
   }
   EXPECT_TRUE(Change()) << "the first records are old by now";
 }
