@@ -99,14 +99,14 @@ TEST_F(LeaseTest, HoldsWhileAQuorumGrantsIt) {
 // The process may only have stood still. Its clients wait for that long.
 TEST_F(LeaseTest, AnEndedLeaseIsRenewableForAMoment) {
   lease.Begin(0, 5);
-  EXPECT_FALSE(lease.IsRenewable(0)) << "there was none yet";
+  EXPECT_FALSE(lease.WasHeld(0, Lease::kRenewMs)) << "there was none yet";
   Pass(5);
   answering = 0;
   Pass(Lease::kHoldMs);
   EXPECT_FALSE(lease.Holds(0));
-  EXPECT_TRUE(lease.IsRenewable(0));
+  EXPECT_TRUE(lease.WasHeld(0, Lease::kRenewMs));
   Pass(Lease::kRenewMs);
-  EXPECT_FALSE(lease.IsRenewable(0));
+  EXPECT_FALSE(lease.WasHeld(0, Lease::kRenewMs));
 }
 
 // By the slowest clock of a primary that time services make, the lease must end before the grants
