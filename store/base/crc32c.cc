@@ -6,6 +6,8 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
 #endif
 
 namespace cloakroom {
@@ -47,6 +49,22 @@ __attribute__((target("sse4.2"))) uint32_t ByInstruction(std::string_view bytes,
 }
 
 const bool kHasInstruction = __builtin_cpu_supports("sse4.2") != 0;
+#elif defined(__aarch64__)
+// In assembly, because g++ and clang enable the intrinsics for one function in different ways.
+uint32_t ByInstruction(std::string_view bytes, uint32_t crc) {
+  const char* at = bytes.data();
+  const char* const end = at + bytes.size();
+  uint32_t sum = ~crc;
+  for (; end - at >= 8; at += 8)
+    asm volatile(".arch_extension crc\ncrc32cx %w0, %w0, %x1"
+                 : "+r"(sum)
+                 : "r"(LoadInt<uint64_t>(at)));
+  for (; at != end; ++at)
+    asm volatile(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(sum) : "r"(*at));
+  return ~sum;
+}
+
+const bool kHasInstruction = (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
 #endif
 
 }  // namespace
@@ -68,7 +86,7 @@ uint32_t Crc32cByTable(std::string_view bytes, uint32_t crc) {
 }
 
 uint32_t Crc32c(std::string_view bytes, uint32_t crc) {
-#if defined(__x86_64__)
+#if defined(__x86_64__) || defined(__aarch64__)
   if (kHasInstruction) return ByInstruction(bytes, crc);
 #endif
   return Crc32cByTable(bytes, crc);
