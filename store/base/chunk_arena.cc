@@ -1,6 +1,7 @@
 #include "store/base/chunk_arena.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <bit>
@@ -71,7 +72,8 @@ struct ChunkArena::Region {
   [[nodiscard]] uint32_t count() const { return static_cast<uint32_t>(std::popcount(used)); }
 };
 
-ChunkArena::ChunkArena() = default;
+// The kernel takes back only whole pages, so chunks must not share one.
+ChunkArena::ChunkArena() { CHECK(kChunkBytes % static_cast<size_t>(getpagesize()) == 0); }
 
 ChunkArena::~ChunkArena() {
   for (const auto& [base, region] : regions_) munmap(region->base, kRegionBytes);

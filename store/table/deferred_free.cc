@@ -1,6 +1,7 @@
 #include "store/table/deferred_free.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -9,13 +10,15 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPageBytes = 4096;
+constexpr size_t kBudgetPageBytes = 4096;
 
-/// Returns the whole pages in [at, at + bytes) to the kernel, while malloc still holds the block.
-void GiveBackPages(char* at, size_t bytes) {
+/// Returns to the kernel those whole pages of the block `at` that end within bytes (from, to] of
+/// it. malloc still holds the block.
+void GiveBackPages(char* at, size_t from, size_t to) {
+  const auto page = static_cast<size_t>(getpagesize());
   const auto start = reinterpret_cast<uintptr_t>(at);
-  const uintptr_t first = (start + kPageBytes - 1) / kPageBytes * kPageBytes;
-  const uintptr_t last = (start + bytes) / kPageBytes * kPageBytes;
+  const uintptr_t first = (start + std::max(from, page - 1)) / page * page;
+  const uintptr_t last = (start + to) / page * page;
   // If the kernel refuses, free() returns the pages later.
   if (first < last) (void)madvise(at + (first - start), last - first, MADV_DONTNEED);
 }
@@ -35,9 +38,9 @@ size_t DeferredFree::Step(size_t budget) {
   while (budget > 0 && !blocks_.empty()) {
     Block& block = blocks_.back();
     const size_t left = block.bytes - block.given_back;
-    const size_t pages = std::min(budget, (left + kPageBytes - 1) / kPageBytes);
-    const size_t bytes = std::min(left, pages * kPageBytes);
-    GiveBackPages(block.at + block.given_back, bytes);
+    const size_t pages = std::min(budget, (left + kBudgetPageBytes - 1) / kBudgetPageBytes);
+    const size_t bytes = std::min(left, pages * kBudgetPageBytes);
+    GiveBackPages(block.at, block.given_back, block.given_back + bytes);
     block.given_back += bytes;
     bytes_ -= bytes;
     budget -= pages;

@@ -1,7 +1,9 @@
 #include "store/table/page_arena.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <bit>
 
 #include "store/base/check.h"
@@ -13,8 +15,8 @@ namespace {
 constexpr size_t kChunkBytes = ChunkArena::kChunkBytes;
 constexpr size_t kWholeHeadBytes = 8;
 constexpr size_t kCutHeadBytes = 32;
-constexpr size_t kKernelPageBytes = 4096;
-constexpr size_t kWhole = 2;  // index in kSpans of a whole chunk
+constexpr size_t kAlwaysUsedBytes = PageArena::kSpans[0];  // of a cut chunk, for its head
+constexpr size_t kWhole = 2;                               // index in kSpans of a whole chunk
 
 char* ChunkOf(const void* inside) {
   const auto at = reinterpret_cast<uintptr_t>(inside);
@@ -32,10 +34,20 @@ struct PageArena::Head {
 
   [[nodiscard]] uint32_t all() const { return (uint32_t{1} << (kChunkBytes / span)) - 1; }
   [[nodiscard]] size_t Number() const { return span == kSpans[0] ? 0 : 1; }
-  /// How many bytes page `number` returns to the kernel when it is free. The kernel's page with the
-  /// head stays.
-  [[nodiscard]] size_t Returnable(size_t number) const {
-    return number == 0 ? span - kKernelPageBytes : span;
+  /// How many bytes count as unused while page `number` is free, with any kernel page size.
+  [[nodiscard]] size_t FreeBytes(size_t number) const {
+    return number == 0 ? span - kAlwaysUsedBytes : span;
+  }
+  /// Returns the kernel pages under the free page `number`, except one that also holds the head or
+  /// a page in use. A kernel page can be larger than a span.
+  void GiveBack(size_t number) {
+    const auto kernel_page = static_cast<size_t>(getpagesize());
+    const size_t bytes = std::max<size_t>(span, kernel_page);
+    const size_t begin = number * span / bytes * bytes;
+    const uint32_t sharing = ((uint32_t{1} << (bytes / span)) - 1) << (begin / span);
+    const size_t kept = begin == 0 ? kernel_page : 0;
+    if ((used & sharing) != 0 || kept == bytes) return;
+    (void)madvise(reinterpret_cast<char*>(this) + begin + kept, bytes - kept, MADV_DONTNEED);
   }
 };
 
@@ -64,7 +76,7 @@ PageArena::Page PageArena::Allocate(size_t span) {
   Head* const head = with_room_[span] != nullptr ? with_room_[span] : NewCutChunk(span);
   const auto number = static_cast<size_t>(std::countr_one(head->used));
   head->used |= uint32_t{1} << number;
-  ChunkArena::Get().TakeFreeParts(head->Returnable(number));
+  ChunkArena::Get().TakeFreeParts(head->FreeBytes(number));
   if (head->used == head->all()) Unlink(head);
   char* const chunk = reinterpret_cast<char*>(head);
   if (number == 0) return {chunk + kCutHeadBytes, kSpans[span] - kCutHeadBytes};
@@ -79,22 +91,20 @@ void PageArena::Free(char* at) {
   CHECK((head->used >> number & 1) != 0);
   if (head->used == head->all()) Link(head);
   head->used &= ~(uint32_t{1} << number);
-  ChunkArena::Get().AddFreeParts(head->Returnable(number));
+  ChunkArena::Get().AddFreeParts(head->FreeBytes(number));
   if (head->used == 0) {
     Unlink(head);
-    ChunkArena::Get().TakeFreeParts(kChunkBytes - kKernelPageBytes);
+    ChunkArena::Get().TakeFreeParts(kChunkBytes - kAlwaysUsedBytes);
     return ChunkArena::Get().Free(chunk);
   }
-  const size_t bytes = head->Returnable(number);
-  char* const end = chunk + (number + 1) * head->span;
-  if (bytes > 0) (void)madvise(end - bytes, bytes, MADV_DONTNEED);
+  head->GiveBack(number);
 }
 
 PageArena::Head* PageArena::NewCutChunk(size_t span) {
   auto* const head = static_cast<Head*>(ChunkArena::Get().Allocate(ChunkArena::Use::kCut));
   head->span = static_cast<uint32_t>(kSpans[span]);
   head->used = 0;
-  ChunkArena::Get().AddFreeParts(kChunkBytes - kKernelPageBytes);
+  ChunkArena::Get().AddFreeParts(kChunkBytes - kAlwaysUsedBytes);
   Link(head);
   return head;
 }

@@ -2,6 +2,7 @@
 
 #include <sched.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <fstream>
 #include <utility>
@@ -14,14 +15,14 @@ namespace {
 
 // How long to wait after the kernel has refused a huge page.
 constexpr TimeMs kRefusedMs = 5000;
-constexpr size_t kSmallPageBytes = 4096;
+constexpr size_t kSmallPageBytes = 4096;  // the smallest that a kernel or its host has
 
 // Whether the kernel has made a huge page. Then the last small page is present, although only the
-// first byte was touched.
+// first byte was touched. With pages of 16 or 64 KiB, few kernels have huge pages of this size.
 bool IsHuge(char* page) {
   unsigned char there = 0;
-  constexpr size_t kLast = ChunkArena::kRegionBytes - kSmallPageBytes;
-  return mincore(page + kLast, kSmallPageBytes, &there) == 0 && (there & 1) != 0;
+  char* const last = page + ChunkArena::kRegionBytes - getpagesize();
+  return mincore(last, 1, &there) == 0 && (there & 1) != 0;
 }
 
 // How many mappings the system allows a process. 0: unknown.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <cstring>
 #include <random>
@@ -200,8 +201,8 @@ TEST(ChunkArenaTest, SplitPagesCountAsMappingsToo) {
 class MappingsTaken {
  public:
   MappingsTaken() : at_(mmap(nullptr, kBytes, PROT_READ, kFlags, -1, 0)) {
-    for (size_t page = 1; page < kBytes / 4096 && !all_; page += 2)
-      all_ = mprotect(static_cast<char*>(at_) + page * 4096, 4096, PROT_NONE) != 0;
+    for (size_t page = 1; page < kBytes / kPage && !all_; page += 2)
+      all_ = mprotect(static_cast<char*>(at_) + page * kPage, kPage, PROT_NONE) != 0;
   }
   ~MappingsTaken() { munmap(at_, kBytes); }
   MappingsTaken(const MappingsTaken&) = delete;
@@ -210,7 +211,8 @@ class MappingsTaken {
   [[nodiscard]] bool all() const { return all_; }
 
  private:
-  static constexpr size_t kBytes = size_t{4096} << 17;
+  static inline const auto kPage = static_cast<size_t>(getpagesize());
+  static inline const size_t kBytes = kPage << 17;
   static constexpr int kFlags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
   void* at_;
   bool all_ = false;
