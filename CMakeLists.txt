@@ -74,13 +74,14 @@ elseif(CLOAKROOM_PROFILE STREQUAL use)
   add_link_options(-flto=auto -w)
 endif()
 find_program(CLOAKROOM_MOLD mold)
-if(CLOAKROOM_MOLD AND NOT CLOAKROOM_PROFILE)  # g++'s own linker optimizes across units
+# g++'s own linker optimizes across units. A cross compiler does not find mold this way.
+if(CLOAKROOM_MOLD AND NOT CLOAKROOM_PROFILE AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
 
 find_package(PkgConfig REQUIRED)
 find_package(absl REQUIRED)
-find_package(Boost 1.74 REQUIRED COMPONENTS context)
+find_package(Boost 1.74 CONFIG REQUIRED COMPONENTS context)
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(nlohmann_json REQUIRED)
@@ -89,11 +90,11 @@ pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LIBRARIES REQUIRED IMPORTED_TARGET
                   libuv libxxhash libzstd liblzf libutf8proc libssl libcrypto)
 # Lua's code is called many times a command: as a part of the program it costs less than from a
-# shared library.
-find_path(LUA_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 REQUIRED)
-find_library(LUA_CJSON liblua5.1-cjson.a REQUIRED)
-find_library(LUA_BITOP liblua5.1-bitop.a REQUIRED)
-find_library(LUA liblua5.1.a REQUIRED)
+# shared library. Distributions other than Debian may have only shared libraries and modules.
+find_path(LUA_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 lua-5.1 REQUIRED)
+find_library(LUA_CJSON NAMES liblua5.1-cjson.a cjson.so PATH_SUFFIXES lua/5.1 REQUIRED)
+find_library(LUA_BITOP NAMES liblua5.1-bitop.a bit.so PATH_SUFFIXES lua/5.1 REQUIRED)
+find_library(LUA NAMES liblua5.1.a lua5.1 lua-5.1 REQUIRED)
 add_library(cloakroom_dependencies INTERFACE)
 target_include_directories(cloakroom_dependencies INTERFACE ${PROJECT_SOURCE_DIR})
 target_include_directories(cloakroom_dependencies SYSTEM INTERFACE ${LUA_INCLUDE})

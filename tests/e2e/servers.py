@@ -3,6 +3,7 @@
 import collections
 import os
 import pathlib
+import shlex
 import shutil
 import socket
 import subprocess
@@ -14,6 +15,7 @@ from resp import Connection
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release"))
+EMULATOR = shlex.split(os.environ.get("CLOAKROOM_EMULATOR", ""))  # runs a cross-compiled server
 PORTS_HELD = 200
 _holders: collections.deque[int] = collections.deque()  # descriptors, oldest first
 
@@ -106,7 +108,8 @@ def cloakroom(*arguments, folder=None, port=None, under=(), host="127.0.0.1"):
     own = folder is None
     folder = folder or tempfile.mkdtemp(prefix="cloakroom-test-")
     port = port or free_port()
-    command = [*under, str(BUILD / "cloakroom-server"), "--port", str(port), *map(str, arguments)]
+    command = [*under, *EMULATOR, str(BUILD / "cloakroom-server"), "--port", str(port),
+               *map(str, arguments)]
     return Server(command, port, folder, own, host)
 
 

@@ -94,6 +94,33 @@ class DevTest(unittest.TestCase):
         self.assertNotIn("ruby-railties", packages)
 
 
+class WithoutAptTest(unittest.TestCase):
+    def dev(self, command, **stubs):
+        """Runs ./dev where PATH has only these programs and dirname."""
+        with tempfile.TemporaryDirectory() as folder:
+            shutil.copy(ROOT / "dev", folder)
+            os.symlink(shutil.which("dirname"), f"{folder}/dirname")
+            for name, body in stubs.items():
+                pathlib.Path(folder, name).write_text(f"#!/bin/sh\n{body}\n")
+                pathlib.Path(folder, name).chmod(0o755)
+            return subprocess.run([shutil.which("bash"), "./dev", command], cwd=folder, timeout=60,
+                                  env={"PATH": folder}, capture_output=True, text=True)
+
+    def test_it_builds_if_cmake_finds_the_libraries(self):
+        done = self.dev("build", cmake='echo "cmake $*"', ninja="")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("cmake --build build/release", done.stderr)
+
+    def test_otherwise_it_lists_them_and_points_to_the_image(self):
+        for command in ("run", "demo", "test"):
+            for stubs in ({}, {"cmake": "exit 1", "ninja": ""}):
+                with self.subTest(command, **stubs):
+                    done = self.dev(command, **stubs)
+                    self.assertEqual(done.returncode, 1)
+                    self.assertRegex(done.stderr, r"(?s)libuv.*libedit.*\./dev image")
+                    self.assertNotIn("not found", done.stderr)
+
+
 class CiTest(unittest.TestCase):
     def summary(self, *scripts, expected="tests/t.* all always any reason"):
         """The last line of .ci/run, if its seven other steps pass and ctest runs these scripts."""
