@@ -42,7 +42,7 @@ class Authority:
 
     def sign(self, name: str, other_names: str = "", days: int = 2,
              more: tuple[str, ...] = ()) -> Identity:
-        """A certificate with this common name. With negative `days` it has expired."""
+        """A certificate with this common name. With 0 `days` it has expired."""
         stem = tempfile.mkdtemp(dir=self.folder)
         made = Identity(f"{stem}/own.crt", f"{stem}/own.key")
         extensions = [*more, *([f"subjectAltName={other_names}"] if other_names else [])]

@@ -98,7 +98,7 @@ class Connection:
         """Whether the server has closed: waits for bytes or the end."""
         try:
             return self.socket.recv(1) == b""
-        except ConnectionResetError:
+        except (ConnectionResetError, BrokenPipeError):  # OpenSSL answers an end with an alert
             return True
 
 

@@ -46,7 +46,7 @@ class Clients(ClientsCase):
     def test_tls_auth_clients_says_who_gets_in(self) -> None:
         server = self.start()
         admin = self.connect(server)
-        shown = (self.ca.client, None, self.stranger.client, self.ca.sign("late", days=-1))
+        shown = (self.ca.client, None, self.stranger.client, self.ca.sign("late", days=0))
         for choice, expected in (("yes", [True, False, False, False]), ("no", [True] * 4),
                                  ("optional", [True, True, False, False])):
             admin.call("CONFIG", "SET", "tls-auth-clients", choice)
@@ -220,7 +220,7 @@ class Certificates(ClientsCase):
         server = self.start()
         admin = self.connect(server)
         serial, before = self.serial_at(server), admin.call("CONFIG", "GET", "*")
-        late = self.ca.sign("late", THIS_MACHINE, days=-1)
+        late = self.ca.sign("late", THIS_MACHINE, days=0)
         locked, cut, pipe = (self.folder / name for name in ("locked.key", "cut.crt", "pipe"))
         openssl("pkey", "-in", self.ca.server.key, "-aes128", "-passout", "pass:pw", "-out", locked)
         cut.write_text(pathlib.Path(self.ca.cert).read_text()[:300])

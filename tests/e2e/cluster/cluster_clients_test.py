@@ -47,6 +47,8 @@ class ClusterClientsTest(ShardsCase):
             primary.call("PUBLISH", "news", "probe")
             return listener.call("PING")[0] == b"message"
         wait_for(is_heard)
+        while listener.read()[0] != b"pong":
+            pass
         primary.call("PUBLISH", "news", "first")
         primary.call("EVAL", "return redis.call('PUBLISH', 'news', 'second')", 0)
         witness.call("PUBLISH", "news", "third")

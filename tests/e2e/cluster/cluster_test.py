@@ -68,6 +68,7 @@ def plain(part, ids):
 
 class ClusterTest(unittest.TestCase):
     def setUp(self):
+        servers.need_model()
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
         self.link_ports = [servers.free_port() for _ in range(2)]

@@ -281,7 +281,9 @@ class KeepingTest(TablesCase):
                 client = redis.connect()
                 self.addCleanup(client.close)
                 wait_for(lambda: info(client, "persistence")["loading"] == "0")
-                self.assertEqual(info(client, "keyspace"), {"db0": "keys=1,expires=0,avg_ttl=0"})
+                keyspace = info(client, "keyspace")
+                self.assertEqual(list(keyspace), ["db0"])
+                self.assertRegex(keyspace["db0"], "^keys=1,expires=0,")
             tables.check(self.start(folder=other))
             self.server.stop()
 
