@@ -32,8 +32,11 @@ set(CLOAKROOM_COVERAGE "" CACHE STRING "The folders whose line coverage is measu
 set(CLOAKROOM_PROFILE "" CACHE STRING "With g++: the server is to `record` a profile, or to `use` it")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror=switch -fno-exceptions -fno-rtti)
+# Nodes on x86-64 and on arm64 must compute the same. By default, arm64 has an unsigned char, and
+# fuses a multiplication and an addition, which rounds differently.
+add_compile_options(-fsigned-char -ffp-contract=off)
 # A newer compiler may warn of more. That must not keep anybody from building.
-if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13))
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   add_compile_options(-Werror)
 endif()
 if(CLOAKROOM_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
@@ -43,6 +46,10 @@ endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.
   add_compile_options(-mstringop-strategy=libcall)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13 AND NOT CLOAKROOM_PROFILE)
+    # -O2 implies these. Without them, units with -O1 could not use the precompiled headers.
+    add_compile_options(-munroll-only-small-loops -mvzeroupper)
+  endif()
 endif()
 if(CLOAKROOM_SANITIZE)
   add_compile_options(-fsanitize=${CLOAKROOM_SANITIZE} -fno-sanitize-recover=all
