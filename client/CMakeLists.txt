@@ -9,9 +9,10 @@ if(NOT TARGET tl::expected)
   find_package(tl-expected REQUIRED)
 endif()
 add_library(cloakroom_client STATIC
-            link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
+            dialer.cc link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
 # The session and row clients have names that the store has too, so cloakroom-cli must not link them.
-set_source_files_properties(link.cc tls_socket.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(dialer.cc link.cc tls_socket.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)

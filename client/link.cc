@@ -1,17 +1,21 @@
 #include "client/link.h"
 
 #include <poll.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "client/dialer.h"
 #include "client/tls_socket.h"
 #include "store/base/result.h"
 
@@ -19,6 +23,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kPartBytes = size_t{16} << 10;  // a record of TLS
+constexpr std::chrono::milliseconds kProbeTimeout{1000};
 
 const char* SocketError() {
   return errno == EAGAIN ? "the server has not answered in time" : std::strerror(errno);
@@ -28,69 +33,193 @@ timeval ToTimeval(std::chrono::milliseconds span) {
   return {.tv_sec = span.count() / 1000, .tv_usec = span.count() % 1000 * 1000};
 }
 
-// Sends a command and fails if the reply is an error.
-Result<void> CallChecked(Link& link, const std::vector<std::string>& words) {
-  TRY(const ReplyPtr reply, link.Call(words));
-  if (reply->type == REDIS_REPLY_ERROR)
-    return Fail(Code::kVerbatim, "{}", std::string_view(reply->str, reply->len));
-  return {};
+bool IsAnyOf(std::string_view command, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [command](std::string_view name) {
+    return command.size() == name.size() &&
+           strncasecmp(command.data(), name.data(), name.size()) == 0;
+  });
+}
+
+/// Whether a second execution of the command does no harm.
+bool IsRepeatable(std::string_view command) {
+  return IsAnyOf(command, {"PING", "GET", "SESSION.GET", "SESSION.LIST", "SESSION.WHY",
+                           "SESSION.ENDED", "USER.GET", "USER.FIND", "USER.SCAN", "FRIEND.CHECK",
+                           "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"});
+}
+
+/// Whether the reply is an error that another node might not give.
+bool IsNodeUnavailable(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_ERROR) return false;
+  const std::string_view error(reply.str, reply.len);
+  return error.starts_with("LOADING") || error.starts_with("CLUSTERDOWN");
+}
+
+/// Whether the targets lead to one server, such as the IPv4 and IPv6 addresses of localhost.
+bool IsOneServer(const std::vector<DialTarget>& targets) {
+  return targets.size() == 1 || (targets.size() == 2 && targets[0].host == targets[1].host &&
+                                 targets[0].family != targets[1].family);
+}
+
+redisContext* ConnectUnix(const Endpoint& endpoint) {
+  const char* const path = endpoint.socket.c_str();
+  return endpoint.timeout.count() > 0
+             ? redisConnectUnixWithTimeout(path, ToTimeval(endpoint.timeout))
+             : redisConnectUnix(path);
 }
 
 }  // namespace
 
 std::string Endpoint::Address() const {
-  return socket.empty() ? fmt::format("{}:{}", host, port) : socket;
+  if (!socket.empty()) return socket;
+  if (nodes.empty()) return fmt::format("{}:{}", host, port);
+  std::string all;
+  for (const Node& node : nodes)
+    all += fmt::format("{}{}:{}", all.empty() ? "" : ", ", node.host, node.port);
+  return all;
 }
 
-Result<Link> Link::Connect(const Endpoint& endpoint) {
-  const bool by_path = !endpoint.socket.empty();
-  const std::string where = endpoint.Address();
-  const timeval timeout = ToTimeval(endpoint.timeout);
-  const bool bounded = endpoint.timeout.count() > 0;
-  redisContext* context = nullptr;
-  if (by_path) {
-    context = bounded ? redisConnectUnixWithTimeout(endpoint.socket.c_str(), timeout)
-                      : redisConnectUnix(endpoint.socket.c_str());
-  } else {
-    context = bounded ? redisConnectWithTimeout(endpoint.host.c_str(), endpoint.port, timeout)
-                      : redisConnect(endpoint.host.c_str(), endpoint.port);
+// Connecting
+
+Result<Link> Link::Connect(const Endpoint& endpoint) { return Connect(endpoint, {}); }
+
+/// `last_peer` is tried after all other addresses.
+Result<Link> Link::Connect(const Endpoint& endpoint, std::string_view last_peer) {
+  Result<Link> link = endpoint.socket.empty() ? ConnectTcp(endpoint, last_peer)
+                                              : Adopt(ConnectUnix(endpoint), endpoint, nullptr);
+  if (link) return link;
+  return Fail(link.error().code, "cannot connect to {}: {}", endpoint.Address(),
+              link.error().message);
+}
+
+Result<Link> Link::ConnectTcp(const Endpoint& endpoint, std::string_view last_peer) {
+  TRY(std::vector<DialTarget> targets, ResolveTargets(endpoint));
+  if (!IsOneServer(targets)) {
+    const auto last = std::ranges::find(targets, last_peer, &DialTarget::address);
+    if (last != targets.end()) std::rotate(targets.begin(), std::next(last), targets.end());
+    // The kernel accepts connections for a frozen server too, so one that responds goes first.
+    Endpoint brief = endpoint;
+    if (brief.timeout.count() == 0 || brief.timeout > kProbeTimeout) brief.timeout = kProbeTimeout;
+    std::span<const DialTarget> left = targets;
+    while (const Result<Dialed> dialed = DialAny(left, brief.timeout)) {
+      left = left.subspan(dialed->index);
+      Result<Link> probe = Adopt(redisConnectFd(dialed->fd), brief, &left.front());
+      // QUIT needs no account, and an HTTP port responds to it too.
+      if (probe && probe->Write("QUIT\r\n\r\n") && probe->Receive()) {
+        std::rotate(targets.begin(), targets.end() - std::ssize(left), targets.end());
+        break;
+      }
+      left = left.subspan(1);
+    }
   }
-  if (context == nullptr) return Fail(Code::kUnavailable, "cannot connect to {}: no memory", where);
+  TRY(const Dialed dialed, DialAny(targets, endpoint.timeout));
+  return Adopt(redisConnectFd(dialed.fd), endpoint, &targets[dialed.index]);
+}
+
+/// Sets up a new connection. `target` is nullptr for a unix socket.
+Result<Link> Link::Adopt(redisContext* context, const Endpoint& endpoint,
+                         const DialTarget* target) {
+  if (context == nullptr) return Fail(Code::kUnavailable, "no memory");
   Link link(context);
-  if (context->err != 0)
-    return Fail(Code::kUnavailable, "cannot connect to {}: {}", where, context->errstr);
-  if (bounded) redisSetTimeout(context, timeout);
-  if (bounded) link.timeout_ms_ = static_cast<int>(endpoint.timeout.count());
-  if (endpoint.tls && !by_path) {
-    auto tls = TlsSocket::Open(context->fd, endpoint.host, *endpoint.tls);
-    if (!tls) return Fail(tls.error().code, "cannot connect to {}: {}", where, tls.error().message);
-    link.tls_.reset(tls->release());
+  if (context->err != 0) return Fail(Code::kUnavailable, "{}", context->errstr);
+  link.endpoint_ = std::make_unique<Endpoint>(endpoint);
+  if (endpoint.timeout.count() > 0) {
+    redisSetTimeout(context, ToTimeval(endpoint.timeout));
+    link.timeout_ms_ = static_cast<int>(endpoint.timeout.count());
+  }
+  if (target == nullptr) return link;
+  link.peer_ = target->address;
+  if (endpoint.tls) {
+    TRY(std::unique_ptr<TlsSocket> tls, TlsSocket::Open(context->fd, target->host, *endpoint.tls));
+    link.tls_.reset(tls.release());
   }
   return link;
 }
 
-Result<Link> Link::Open(const Endpoint& endpoint) {
-  TRY(Link link, Connect(endpoint));
+Result<void> Link::LogIn() {
+  const auto call = [this](const std::vector<std::string>& words) -> Result<void> {
+    TRY(const ReplyPtr reply, Exchange(words));
+    if (reply->type != REDIS_REPLY_ERROR) return {};
+    return Fail(Code::kVerbatim, "{}", std::string_view(reply->str, reply->len));
+  };
+  const Endpoint& endpoint = *endpoint_;
   if (!endpoint.password.empty() || !endpoint.user.empty()) {
     std::vector<std::string> words = {"AUTH"};
     if (!endpoint.user.empty()) words.push_back(endpoint.user);
     words.push_back(endpoint.password);
-    if (const auto done = CallChecked(link, words); !done)
+    if (const auto done = call(words); !done)
       return Fail(done.error().code, "{}: {}", endpoint.Address(), done.error().message);
   }
-  if (endpoint.database != 0)
-    TRY_VOID(CallChecked(link, {"SELECT", std::to_string(endpoint.database)}));
+  if (endpoint.database == 0) return {};
+  return call({"SELECT", std::to_string(endpoint.database)});
+}
+
+Result<Link> Link::Open(const Endpoint& endpoint) {
+  TRY(Link link, Connect(endpoint));
+  TRY_VOID(link.LogIn());
   return link;
 }
 
 Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
 
+// Reconnecting
+
+Result<void> Link::Reconnect() {
+  if (endpoint_ == nullptr) return Fail(Code::kUnavailable, "cannot reconnect without an address");
+  TRY(Link next, Connect(*endpoint_, peer_));
+  peer_ = next.peer_;  // if this node refuses the login, the next attempt goes to another
+  TRY_VOID(next.LogIn());
+  std::swap(*this, next);
+  return {};
+}
+
+/// Also detects a connection that the server has closed while it was idle.
+bool Link::IsBroken() const {
+  pollfd file{.fd = socket(), .events = POLLRDHUP, .revents = 0};
+  return lost_ || poll(&file, 1, 0) > 0;
+}
+
+void Link::TrackTransaction(std::string_view command) {
+  if (IsAnyOf(command, {"EXEC", "DISCARD", "RESET"})) transaction_ = Transaction::kNone;
+  if (transaction_ == Transaction::kQueuing) return;
+  if (IsAnyOf(command, {"MULTI"})) transaction_ = Transaction::kQueuing;
+  if (IsAnyOf(command, {"WATCH"})) transaction_ = Transaction::kWatching;
+  if (IsAnyOf(command, {"UNWATCH"})) transaction_ = Transaction::kNone;
+}
+
+/// Keeps the account or database that a successful command has chosen.
+void Link::TrackLogin(std::span<const std::string> words) {
+  const std::string& last = words.back();
+  if (IsAnyOf(words[0], {"SELECT"}))
+    std::from_chars(last.data(), last.data() + last.size(), endpoint_->database);
+  if (!IsAnyOf(words[0], {"AUTH"})) return;
+  endpoint_->user = words.size() > 2 ? words[1] : "";
+  endpoint_->password = last;
+}
+
+// Commands
+
 Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
+  if (endpoint_ == nullptr || words.empty()) return Exchange(words);
+  // On a new connection, the rest of a transaction would run unguarded.
+  const bool reconnects = endpoint_->reconnect && transaction_ == Transaction::kNone;
+  TrackTransaction(words[0]);  // even if no connection can be made
+  for (bool repeats = reconnects && IsRepeatable(words[0]);; repeats = false) {
+    if (reconnects && IsBroken()) TRY_VOID(Reconnect());
+    Result<ReplyPtr> reply = Exchange(words);
+    if (reply && (*reply)->type == REDIS_REPLY_STATUS && transaction_ != Transaction::kQueuing)
+      TrackLogin(words);
+    if (reply && reconnects && IsNodeUnavailable(**reply)) static_cast<void>(Lose((*reply)->str));
+    if (!lost_ || !repeats) return reply;
+  }
+}
+
+Result<ReplyPtr> Link::Exchange(std::span<const std::string> words) {
   TRY_VOID(Send(words));
   return Next();
 }
 
 Result<void> Link::Send(std::span<const std::string> words) {
+  if (!words.empty()) TrackTransaction(words[0]);
   std::string request = fmt::format("*{}\r\n", words.size());
   for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
   return Write(request);
@@ -108,7 +237,8 @@ Result<void> Link::Transmit(std::string_view bytes, bool receives) {
       if (const Result<void> sent = tls_->Write(part); !sent) return Lose(sent.error().message);
       bytes.remove_prefix(part.size());
     } else {
-      const ssize_t size = send(file.fd, bytes.data(), bytes.size(), receives ? MSG_DONTWAIT : 0);
+      const ssize_t size =
+          send(file.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL | (receives ? MSG_DONTWAIT : 0));
       if (size < 0 && errno != EINTR && !(receives && errno == EAGAIN)) return Lose(SocketError());
       if (size > 0) bytes.remove_prefix(static_cast<size_t>(size));
     }

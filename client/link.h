@@ -9,12 +9,14 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "store/base/result_type.h"
 
 namespace cloakroom {
 
 class TlsSocket;
+struct DialTarget;
 
 /// How a connection speaks TLS. Files are in PEM format.
 struct TlsOptions {
@@ -36,8 +38,13 @@ struct TlsOptions {
   Check check = Check::kAuthorityAndName;
 };
 
-/// The address of a server, and how to log in.
+/// The address of a server or of several nodes, and how to log in.
 struct Endpoint {
+  struct Node {
+    std::string host;
+    int port = 6379;
+  };
+
   std::string host = "127.0.0.1";
   int port = 6379;
   std::string socket{};    // path of a unix socket, which replaces host and port
@@ -46,8 +53,10 @@ struct Endpoint {
   int database = 0;
   std::chrono::milliseconds timeout{5000};  // for connecting, and for each reply; 0: no limit
   std::optional<TlsOptions> tls{};          // nothing: in the clear, as a unix socket always is
+  std::vector<Node> nodes{};  // replace host and port; the first that responds is used
+  bool reconnect = false;     // see Link::Call
 
-  /// "host:port", or the path of the socket.
+  /// "host:port" of each node, or the path of the socket.
   [[nodiscard]] std::string Address() const;
 };
 
@@ -57,23 +66,32 @@ struct FreeReply {
 using ReplyPtr = std::unique_ptr<redisReply, FreeReply>;
 
 /// A blocking connection, for one thread at a time. When it is broken, every call fails with
-/// kUnavailable. The process should ignore SIGPIPE.
+/// kUnavailable, unless Endpoint::reconnect is set. The process should ignore SIGPIPE.
 class Link {
  public:
-  /// Connects, authenticates and selects the database.
+  /// Connects, authenticates and selects the database. Tries all addresses of all nodes.
   ///   errors  kUnavailable  no connection; the message has the address and the reason
   ///           kInvalid      a file of TLS cannot be used; the message names it
   ///           kVerbatim     the server has refused AUTH or SELECT; the message is its error line
   [[nodiscard]] static Result<Link> Open(const Endpoint& endpoint);
-  /// Connects and shakes hands for TLS, but sends no command. Fails as Open does.
+  /// Connects and shakes hands for TLS, but does not log in. Fails as Open does.
   [[nodiscard]] static Result<Link> Connect(const Endpoint& endpoint);
 
   /// Uses a connected socket.
   [[nodiscard]] static Link OnSocket(int fd);
 
   /// Sends a command and waits for its reply, which may be an error reply. words[0] is the name.
+  ///
+  /// With Endpoint::reconnect, it first replaces a broken connection. If the connection breaks
+  /// during the call, only a read of the typed clients is sent again: a write may have been
+  /// executed. After MULTI or WATCH, calls fail up to the EXEC, DISCARD or UNWATCH that ends it.
   ///   errors  kUnavailable  the connection is broken, or there was no reply in time
   [[nodiscard]] Result<ReplyPtr> Call(std::span<const std::string> words);
+
+  /// Replaces the connection, preferably by one to another node. Restores TLS, and the account and
+  /// database of the endpoint or of later calls of AUTH and SELECT. Outstanding replies and all
+  /// other connection state are lost. Fails as Open does, and always for a link of OnSocket.
+  [[nodiscard]] Result<void> Reconnect();
 
   /// The first half of Call. Next returns the reply.
   [[nodiscard]] Result<void> Send(std::span<const std::string> words);
@@ -107,7 +125,19 @@ class Link {
   struct FreeTls {
     void operator()(TlsSocket* tls) const;
   };
+  enum class Transaction : uint8_t { kNone, kWatching, kQueuing };
+
   explicit Link(redisContext* context) : context_(context) {}
+  [[nodiscard]] static Result<Link> Connect(const Endpoint& endpoint, std::string_view last_peer);
+  [[nodiscard]] static Result<Link> ConnectTcp(const Endpoint& endpoint,
+                                               std::string_view last_peer);
+  [[nodiscard]] static Result<Link> Adopt(redisContext* context, const Endpoint& endpoint,
+                                          const DialTarget* target);
+  [[nodiscard]] Result<void> LogIn();
+  [[nodiscard]] Result<ReplyPtr> Exchange(std::span<const std::string> words);
+  [[nodiscard]] bool IsBroken() const;
+  void TrackTransaction(std::string_view command);
+  void TrackLogin(std::span<const std::string> words);
   [[nodiscard]] Result<void> Transmit(std::string_view bytes, bool receives);
   [[nodiscard]] Result<void> Receive();
   [[nodiscard]] tl::unexpected<Error> Lose(std::string_view reason,
@@ -117,6 +147,9 @@ class Link {
   std::unique_ptr<TlsSocket, FreeTls> tls_;  // nullptr: in the clear
   int timeout_ms_ = -1;                      // for poll
   std::optional<Error> lost_;                // why the link is broken
+  std::unique_ptr<Endpoint> endpoint_;       // nullptr: made by OnSocket
+  std::string peer_;                         // see DialTarget::address
+  Transaction transaction_ = Transaction::kNone;
 };
 
 }  // namespace cloakroom

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "store/base/host_name.h"
 #include "store/uv/uv_stream.h"
@@ -10,15 +11,21 @@
 namespace cloakroom {
 namespace {
 
+// An address that is silent for so long gets the next one as a competitor.
+constexpr TimeMs kNextAddressMs = 250;
+
 class UvConnecting final : public Connecting {
  public:
-  UvConnecting(UvLoop& loop, UvResolver& resolver, uint16_t port,
+  UvConnecting(UvLoop& loop, UvResolver& resolver, PeerAddress peer,
                std::function<void(Result<StreamPtr>)> done)
-      : loop_(loop), resolver_(resolver), port_(port), done_(std::move(done)) {
-    connect_.data = this;
-  }
+      : loop_(loop),
+        resolver_(resolver),
+        peer_(std::move(peer)),
+        done_(std::move(done)),
+        next_timer_(loop.MakeTimer([this] { TryNext(); })) {}
 
-  void Resolve(const std::string& host) {
+  void Resolve() {
+    const std::string& host = peer_.host;
     if (const std::string_view fault = HostNameFault(host); !fault.empty())
       return ResolvedSoon(Fail(Code::kUnavailable, fault));
     if (const auto numeric = NumericAddress(host)) return ResolvedSoon(HostAddresses{*numeric});
@@ -28,15 +35,22 @@ class UvConnecting final : public Connecting {
     ticket_ = *ticket;
   }
 
-  // The running call of libuv ends with a callback, which then deletes this object.
+  // Each running attempt ends with a callback. The last one then deletes this object.
   void Close() override {
     closed_ = true;
     if (ticket_ != 0) resolver_.Cancel(ticket_);
-    stream_.reset();
-    if (!pending_) delete this;
+    CancelAttempts();
+    if (pending_ == 0) delete this;
   }
 
  private:
+  struct Attempt {
+    UvConnecting* owner;
+    sockaddr_storage address;
+    uv_connect_t request{};
+    StreamPtr stream{};  // nullptr: not begun, ended or cancelled
+  };
+
   ~UvConnecting() = default;
 
   /// Goes on from the loop, because `done` must not be called within Connect.
@@ -48,48 +62,65 @@ class UvConnecting final : public Connecting {
   void Resolved(const Result<HostAddresses>& found) {
     ticket_ = 0;
     if (!found) return Complete(tl::unexpected(found.error()));
-    found_ = *found;
-    TryNext("no address");
+    for (const sockaddr_storage& address : resolver_.InTurn(peer_.host, *found))
+      attempts_.push_back({this, address});
+    TryNext();
   }
 
-  void TryNext(std::string reason) {
-    while (next_ < found_.size()) {
-      const sockaddr_storage where = WithPort(found_[next_++], port_);
+  void TryNext() {
+    while (next_ < attempts_.size()) {
+      Attempt& attempt = attempts_[next_++];
+      attempt.request.data = &attempt;
+      const sockaddr_storage where = WithPort(attempt.address, peer_.port);
       const auto* const address = reinterpret_cast<const sockaddr*>(&where);
-      Result<StreamPtr> stream = UvStream::Connect(loop_.raw(), address, &connect_, Connected);
+      Result<StreamPtr> stream =
+          UvStream::Connect(loop_.raw(), address, &attempt.request, Connected);
       if (stream) {
-        stream_ = *std::move(stream);
-        pending_ = true;
-        return;
+        attempt.stream = *std::move(stream);
+        ++pending_;
+        return next_timer_->Start(kNextAddressMs);
       }
-      reason = stream.error().message;
+      reason_ = stream.error().message;
     }
-    Complete(Fail(Code::kUnavailable, std::move(reason)));
+    if (pending_ == 0) Complete(Fail(Code::kUnavailable, std::move(reason_)));
   }
 
   static void Connected(uv_connect_t* request, int status) {
-    auto* self = static_cast<UvConnecting*>(request->data);
-    self->pending_ = false;
-    if (self->closed_) return delete self;
-    if (status == 0) return self->Complete(std::move(self->stream_));
-    self->stream_.reset();
-    self->TryNext(uv_strerror(status));
+    Attempt& attempt = *static_cast<Attempt*>(request->data);
+    UvConnecting* const self = attempt.owner;
+    if (--self->pending_ == 0 && self->closed_) return delete self;
+    StreamPtr stream = std::move(attempt.stream);
+    if (stream == nullptr) return;
+    if (status != 0) {
+      self->reason_ = uv_strerror(status);
+      return self->TryNext();
+    }
+    if (self->attempts_.size() > 1) self->resolver_.NoteUsed(self->peer_.host, attempt.address);
+    self->Complete(std::move(stream));
+  }
+
+  void CancelAttempts() {
+    next_timer_->Stop();
+    for (Attempt& attempt : attempts_) attempt.stream.reset();
   }
 
   /// `done` may close this object.
-  void Complete(Result<StreamPtr> result) { std::exchange(done_, nullptr)(std::move(result)); }
+  void Complete(Result<StreamPtr> result) {
+    CancelAttempts();
+    std::exchange(done_, nullptr)(std::move(result));
+  }
 
   UvLoop& loop_;
   UvResolver& resolver_;
-  const uint16_t port_;
+  const PeerAddress peer_;
   std::function<void(Result<StreamPtr>)> done_;
   uint64_t ticket_ = 0;  // of the resolver, while it is asked
-  uv_connect_t connect_{};
   std::unique_ptr<Timer> soon_;
-  HostAddresses found_;
+  std::unique_ptr<Timer> next_timer_;
+  std::vector<Attempt> attempts_;  // one for each address; libuv points into it
   size_t next_ = 0;
-  StreamPtr stream_;
-  bool pending_ = false;  // a call of libuv is running
+  size_t pending_ = 0;  // attempts whose callback is still to come
+  std::string reason_ = "no address";
   bool closed_ = false;
 };
 
@@ -97,9 +128,9 @@ class UvConnecting final : public Connecting {
 
 ConnectingPtr ConnectToPeer(UvLoop& loop, UvResolver& resolver, const PeerAddress& peer,
                             std::function<void(Result<StreamPtr>)> done) {
-  auto* connecting = new UvConnecting(loop, resolver, peer.port, std::move(done));
+  auto* connecting = new UvConnecting(loop, resolver, peer, std::move(done));
   ConnectingPtr owner(connecting);
-  connecting->Resolve(peer.host);
+  connecting->Resolve();
   return owner;
 }
 

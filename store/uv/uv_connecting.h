@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// Implements UvNetwork::Connect.
+/// Implements UvNetwork::Connect. Tries all addresses of a name, and keeps the first that accepts.
 [[nodiscard]] ConnectingPtr ConnectToPeer(UvLoop& loop, UvResolver& resolver,
                                           const PeerAddress& peer,
                                           std::function<void(Result<StreamPtr>)> done);

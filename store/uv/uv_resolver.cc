@@ -3,6 +3,7 @@
 #include <netdb.h>
 #include <pthread.h>
 
+#include <algorithm>
 #include <cstring>
 #include <iterator>
 #include <memory>
@@ -117,6 +118,17 @@ Result<uint64_t> UvResolver::Resolve(const std::string& host, Done done) {
     TRY_VOID(Begin(host));
   waiting_.emplace(++tickets_, Waiting{host, std::move(done)});
   return tickets_;
+}
+
+HostAddresses UvResolver::InTurn(const std::string& host, HostAddresses found) const {
+  const auto used = used_.find(host);
+  if (used == used_.end()) return found;
+  const auto bytes = [](const sockaddr_storage& address) {
+    return std::string_view(reinterpret_cast<const char*>(&address), sizeof address);
+  };
+  const auto last = std::ranges::find(found, bytes(used->second), bytes);
+  if (last != found.end()) std::rotate(found.begin(), std::next(last), found.end());
+  return found;
 }
 
 Result<void> UvResolver::Begin(const std::string& host) {

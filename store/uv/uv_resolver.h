@@ -51,6 +51,11 @@ class UvResolver {
   /// The `done` of this ticket is not called any more.
   void Cancel(uint64_t ticket) { waiting_.erase(ticket); }
 
+  /// Orders the addresses of `host` so that the one which was used last comes last. A caller that
+  /// reconnects thus gets past a peer which accepts connections but is frozen, or is the wrong one.
+  [[nodiscard]] HostAddresses InTurn(const std::string& host, HostAddresses found) const;
+  void NoteUsed(const std::string& host, const sockaddr_storage& address) { used_[host] = address; }
+
  private:
   struct Lookup;
   struct Waiting {
@@ -66,6 +71,7 @@ class UvResolver {
   std::multimap<std::string, Lookup*> running_;  // those of a name in the order of their beginning
   std::map<uint64_t, Waiting> waiting_;          // by ticket
   uint64_t tickets_ = 0;
+  std::map<std::string, sockaddr_storage> used_;
 };
 
 }  // namespace cloakroom

@@ -3,19 +3,16 @@
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "store/base/result.h"
-#include "store/uv/uv_resolver.h"
 
 namespace cloakroom::console {
 namespace {
 
 constexpr std::chrono::seconds kReplyTimeout{15};  // a node takes less to answer PARTIAL
-constexpr std::chrono::seconds kProbeTimeout{2};
 constexpr int kRedirectionsMax = 3;
 constexpr size_t kIdleLinksMax = 4;
 constexpr size_t kStuckQuestions = 4;
@@ -23,30 +20,6 @@ constexpr int64_t kStuckUs = 1'000'000;
 
 bool IsMoved(const redisReply& reply) {
   return reply.type == REDIS_REPLY_ERROR && TextIn(reply).starts_with("MOVED ");
-}
-
-/// Replaces a host name that has several addresses by the first one that answers, if any does.
-/// hiredis gives up after the first address.
-Endpoint WithLiveAddress(const Endpoint& named) {
-  if (!named.socket.empty()) return named;
-  const HostAddresses addresses = LookUpNow(named.host).value_or(HostAddresses());
-  if (addresses.size() < 2) return named;
-  Endpoint one = named;
-  one.timeout = kProbeTimeout;
-  if (one.tls && one.tls->server_name.empty()) one.tls->server_name = named.host;
-  for (const int family : {AF_INET, AF_INET6}) {  // the order of hiredis
-    for (const sockaddr_storage& address : addresses) {
-      if (address.ss_family != family) continue;
-      std::array<char, INET6_ADDRSTRLEN> text{};
-      uv_ip_name(reinterpret_cast<const sockaddr*>(&address), text.data(), text.size());
-      one.host = text.data();
-      Result<Link> probe = Link::Open(one);
-      if (!probe || !probe->Call(Words{"QUIT"})) continue;  // QUIT needs no account
-      one.timeout = named.timeout;
-      return one;
-    }
-  }
-  return named;
 }
 
 }  // namespace
@@ -66,7 +39,7 @@ struct NodeLinks::Exchange {
   /// Runs on a thread of the pool.
   Result<void> Talk() {
     if (!link || link->HasReply({})) {  // an idle connection has input only if it has ended
-      TRY(link, Link::Open(WithLiveAddress(node->endpoint_)));
+      TRY(link, Link::Open(node->endpoint_));
     }
     TRY_VOID(LogIn(*link));
     for (const Words& words : commands) {
