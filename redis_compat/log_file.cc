@@ -1,35 +1,45 @@
 #include "redis_compat/log_file.h"
 
 #include <fcntl.h>
-#include <spdlog/details/null_mutex.h>
-#include <spdlog/sinks/base_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
-#include <spdlog/spdlog.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 #include <syslog.h>
 #include <unistd.h>
 
+#include <array>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <memory>
 #include <utility>
 
 #include "store/base/log.h"
+#include "store/uv/line_writer.h"
+#include "store/uv/uv_clock.h"
 
 namespace cloakroom {
 namespace {
 
-/// The path is checked again only after a pause of this length between two lines. Nobody can move
-/// the file and cause another line so quickly.
-constexpr std::chrono::microseconds kCheckPause{10};
+/// Gives up at an error, because there is no place to report it.
+void WriteLines(int file, std::string_view lines) {
+  while (!lines.empty()) {
+    const ssize_t written = write(file, lines.data(), lines.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) return;
+    lines.remove_prefix(static_cast<size_t>(written));
+  }
+}
 
 /// Appends lines to the file at a path. If the file was moved or removed, the next line begins a
 /// new one there.
-class LogFile final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
+class LogFile {
  public:
   explicit LogFile(std::string path) : path_(std::move(path)) {}
-  ~LogFile() override {
+  ~LogFile() {
     if (file_ >= 0) close(file_);
   }
   LogFile(const LogFile&) = delete;
@@ -50,20 +60,12 @@ class LogFile final : public spdlog::sinks::base_sink<spdlog::details::null_mute
     return true;
   }
 
- private:
-  void sink_it_(const spdlog::details::log_msg& message) override {
-    // Of a burst of lines, only the first one checks the path.
-    if (std::chrono::abs(message.time - examined_) > kCheckPause) {
-      examined_ = message.time;
-      if (WasReplaced()) static_cast<void>(Open());
-    }
-    spdlog::memory_buf_t line;
-    formatter_->format(message, line);
-    static_cast<void>(
-        !write(file_, line.data(), line.size()));  // there is no place to report an error
+  void Append(std::string_view lines) {
+    if (WasReplaced()) static_cast<void>(Open());
+    WriteLines(file_, lines);
   }
-  void flush_() override {}
 
+ private:
   [[nodiscard]] bool WasReplaced() const {
     struct stat found {};
     return stat(path_.c_str(), &found) != 0 || found.st_ino != opened_.st_ino ||
@@ -73,13 +75,29 @@ class LogFile final : public spdlog::sinks::base_sink<spdlog::details::null_mute
   std::string path_;
   int file_ = -1;
   struct stat opened_ {};
-  spdlog::log_clock::time_point examined_{};  // the time of the last check of the path
 };
+
+LineWriter* line_writer = nullptr;
+std::atomic<size_t> dropped_lines = 0;
 
 void WriteLine(LogLevel level, std::string_view line) {
   constexpr std::string_view kMarks = ".-*#";
-  spdlog::default_logger_raw()->log(spdlog::level::info, "{} {}",
-                                    kMarks[static_cast<size_t>(level)], line);
+  const TimeMs now_ms = UvClock().WallMs();
+  const time_t seconds = now_ms / 1000;
+  tm local{};
+  localtime_r(&seconds, &local);
+  std::array<char, 32> date{};
+  std::strftime(date.data(), date.size(), "%d %b %Y %H:%M:%S", &local);
+  fmt::memory_buffer lines;
+  const auto append = [&](char mark, std::string_view text) {
+    fmt::format_to(fmt::appender(lines), "{}:M {}.{:03} {} {}\n", getpid(), date.data(),
+                   now_ms % 1000, mark, text);
+  };
+  const size_t dropped = dropped_lines.exchange(0);
+  if (dropped > 0) append('#', fmt::format("{} lines were dropped: the log was blocked", dropped));
+  append(kMarks[static_cast<size_t>(level)], line);
+  std::fflush(stdout);  // what a tool has printed comes first
+  if (!line_writer->Write({lines.data(), lines.size()})) dropped_lines += dropped + 1;
 }
 
 void WriteLineAndSyslog(LogLevel level, std::string_view line) {
@@ -101,19 +119,15 @@ void OpenSyslog(const Settings& settings) {
 
 Result<void> OpenLog(const Settings& settings) {
   const std::string& path = settings.log_file;
-  spdlog::sink_ptr sink;
   if (path.empty()) {
-    sink = std::make_shared<spdlog::sinks::stdout_sink_st>();
+    line_writer = new LineWriter(std::bind_front(WriteLines, STDOUT_FILENO));
   } else {
     auto file = std::make_shared<LogFile>(path);
     if (!file->Open())
       return Fail(Code::kInvalid, "Can't open the log file '{}': {}", path, std::strerror(errno));
-    sink = std::move(file);
+    line_writer = new LineWriter(std::bind_front(&LogFile::Append, std::move(file)));
   }
-  auto logger = std::make_shared<spdlog::logger>("", std::move(sink));
-  logger->set_pattern("%P:M %d %b %Y %H:%M:%S.%e %v");
-  logger->flush_on(spdlog::level::trace);
-  spdlog::set_default_logger(std::move(logger));
+  std::atexit([] { line_writer->Flush(std::chrono::seconds(1)); });
   if (settings.syslog) OpenSyslog(settings);
   SetLogSink(settings.syslog ? WriteLineAndSyslog : WriteLine);
   return {};

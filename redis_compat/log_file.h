@@ -9,7 +9,7 @@ namespace cloakroom {
 /// syslog-enabled also to syslog. A new file can be read by its owner only (0600). A line has the
 /// form
 ///   4711:M 24 Dec 2025 18:00:00.000 * text
-/// where . - * # stand for debug, verbose, notice and warning.
+/// where . - * # stand for debug, verbose, notice and warning. Any thread may log. Call it once.
 [[nodiscard]] Result<void> OpenLog(const Settings& settings);
 
 }  // namespace cloakroom

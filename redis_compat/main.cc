@@ -177,7 +177,6 @@ Result<void> PrepareProcess(const Settings& settings, const DataRequest& request
   TRY_VOID(lock.Take(settings, request));
   TRY_VOID(OpenLog(settings));
   SetLogLevel(settings.log_level);
-  std::signal(SIGPIPE, SIG_IGN);  // write() reports a closed connection
   std::signal(SIGHUP, SIG_IGN);
   return {};
 }
@@ -333,6 +332,9 @@ int Main(std::vector<std::string> arguments) {
 }  // namespace cloakroom
 
 int main(int argc, char** argv) {
+  // A write to a closed pipe, or beyond the file size limit, returns an error instead.
+  std::signal(SIGPIPE, SIG_IGN);
+  std::signal(SIGXFSZ, SIG_IGN);
   cloakroom::KeepHeapOutOfCoreDumps();
   std::vector<std::string> arguments(argv + 1, argv + argc);
   cloakroom::HideSecretArguments({argv + 1, argv + argc});

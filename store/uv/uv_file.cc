@@ -13,7 +13,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kPageBytes = 4096;
 // A write into the kernel's cache takes microseconds, unless it is large or the disk is in trouble.
 constexpr size_t kQuickWriteBytesMax = size_t{64} << 10;
 constexpr uint64_t kQuickWriteNsMax = 200'000;
@@ -40,7 +39,7 @@ bool IsRefusal(int error) {
 
 tl::unexpected<Error> FileFailure(const char* verb, const std::string& path, int error) {
   Code code = Code::kIo;
-  if (error == ENOSPC || error == EDQUOT) code = Code::kNoSpace;
+  if (error == ENOSPC || error == EDQUOT || error == EFBIG) code = Code::kNoSpace;
   if (error == ENOENT || error == ENOTDIR) code = Code::kNotFound;
   return Fail(code, "cannot {} {}: {}", verb, path, std::strerror(error));
 }
@@ -90,7 +89,7 @@ void UvFile::Sync(Done done) {
 void UvFile::Forget(uint64_t begin, uint64_t end) {
   // The kernel first writes the unsynced bytes in that range, and reports no failure. So the last
   // page stays, because it may have bytes that were not synced.
-  end -= end % kPageBytes;
+  end -= end % static_cast<uint64_t>(getpagesize());
   if (end <= begin) return;
   const auto forget = [this, begin, end] {
     return posix_fadvise(fd_, static_cast<off_t>(begin), static_cast<off_t>(end - begin),

@@ -93,6 +93,7 @@ MAY_INCLUDE = {
                             "redis_compat/acl", "store/persistence", "store/shard", "store/env"],
     "redis_compat/cluster": ["redis_compat/config", "redis_compat/command",
                              "redis_compat/script/sha1_text.h",
+                             "store/persistence/persistence_status.h",
                              "store/cluster/failover", "store/cluster/links",
                              "store/cluster/logins", "store/cluster/rows", "store/cluster/slots",
                              "store/cluster/topology", "store/replication", "store/shard",
@@ -119,7 +120,8 @@ MAY_INCLUDE = {
                             "redis_compat/script/script_engine.h",
                             "store/cluster/topology", "store/persistence", "store/replication",
                             "store/cluster/rows", "store/shard", "store/env"],
-    "redis_compat": ["redis_compat/config/settings.h"],
+    "redis_compat": ["redis_compat/config/settings.h", "store/uv/line_writer.h",
+                     "store/uv/uv_clock.h"],
     "client": [],
     "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
                    "client/cli/copy_in", "redis_compat/migrate/redis_url.h",
@@ -151,7 +153,6 @@ LIBRARY_HOME = {
     r"CLI/.*": ["client/cli"],
     r"nlohmann/.*": ["client/cli", "client/cli/talk",
                      "client/cli/table", "redis_compat/modules/cluster"],
-    r"spdlog/.*": ["redis_compat"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],
 }

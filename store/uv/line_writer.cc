@@ -1,0 +1,59 @@
+#include "store/uv/line_writer.h"
+
+#include <uv.h>
+
+#include <utility>
+
+namespace cloakroom {
+namespace {
+
+constexpr std::chrono::milliseconds kLineWait{50};  // far less than a lease
+constexpr size_t kWriterStackBytes = size_t{256} << 10;
+
+}  // namespace
+
+LineWriter::LineWriter(std::function<void(std::string_view lines)> write)
+    : write_(std::move(write)) {
+  queued_.reserve(kQueueBytesMax);
+  writing_.reserve(kQueueBytesMax);
+  const uv_thread_options_t options{UV_THREAD_HAS_STACK_SIZE, kWriterStackBytes};
+  const auto run = [](void* self) { static_cast<LineWriter*>(self)->Run(); };
+  uv_thread_t thread{};
+  has_thread_ = uv_thread_create_ex(&thread, &options, run, this) == 0;
+}
+
+bool LineWriter::Write(std::string_view line) {
+  if (!has_thread_) {
+    write_(line);
+    return true;
+  }
+  std::unique_lock lock(mutex_);
+  if (!queued_.empty() && queued_.size() + line.size() > kQueueBytesMax) return false;
+  const bool was_idle = is_idle();
+  queued_.append(line);
+  lock.unlock();
+  changed_.notify_all();
+  if (was_idle) Flush(kLineWait);
+  return true;
+}
+
+void LineWriter::Flush(std::chrono::milliseconds limit) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, limit, [this] { return is_idle(); });
+}
+
+void LineWriter::Run() {
+  for (;;) {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return !queued_.empty(); });
+    writing_.swap(queued_);
+    lock.unlock();
+    write_(writing_);
+    lock.lock();
+    writing_.clear();
+    lock.unlock();
+    changed_.notify_all();
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <string_view>
+
+namespace cloakroom {
+
+/// Writes log lines on its own thread, so that a hung disk or a full pipe does not stop the loop.
+/// It is never destroyed, because its thread may never return.
+class LineWriter {
+ public:
+  static constexpr size_t kQueueBytesMax = size_t{64} << 10;
+
+  /// `write` may block. If the system refuses a thread, the caller of Write runs it.
+  explicit LineWriter(std::function<void(std::string_view lines)> write);
+  ~LineWriter() = delete;
+
+  /// Queues `line`, and waits briefly until it is written, so that a crash does not lose it. Does
+  /// not wait while earlier lines are overdue. Allocates only for a line above kQueueBytesMax.
+  ///   returns  false: the queue is full, and the line was dropped
+  [[nodiscard]] bool Write(std::string_view line);
+  /// Waits up to `limit` until all lines are written.
+  void Flush(std::chrono::milliseconds limit);
+
+ private:
+  [[noreturn]] void Run();
+  [[nodiscard]] bool is_idle() const { return queued_.empty() && writing_.empty(); }
+
+  const std::function<void(std::string_view lines)> write_;
+  bool has_thread_ = false;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::string queued_;
+  std::string writing_;
+};
+
+}  // namespace cloakroom
