@@ -59,7 +59,7 @@ Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
   if (file.empty() || file.starts_with('.') || file.size() > kFileNameMax)
     return refused("a name has 1 to 200 bytes, and no '.' at its beginning");
   if (Persistence::IsOwnName(file)) return refused("the server itself uses such names");
-  TRY_VOID(MakeDirectoryDurably(disk, directory));
+  TRY_VOID(disk.MakeDirectoryNow(directory));  // the backup job syncs its parent
   std::string path = Normal(directory, std::string(file));
   const Result<DiskFilePtr> found = disk.OpenNow(path, Disk::Mode::kRead);
   if (found) return refused("a file of this name is there already");

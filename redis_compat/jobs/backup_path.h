@@ -11,7 +11,7 @@ namespace cloakroom {
 
 /// Checks the name that a client gives a backup, and returns the absolute path of its file. The
 /// name is that of a file in backup-dir, alone or with its path. Creates backup-dir if it is
-/// missing, durably. Blocks.
+/// missing. Blocks, but does not sync.
 ///   working_directory  absolute; relative paths of `settings` begin there
 ///   errors  kUnavailable  backup-dir is not set, or is where the server keeps images or its log
 ///           kInvalid      the name is not allowed, is like those of the server's own files, or is

@@ -7,6 +7,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
+#include "store/env/disk_path.h"
 #include "store/image/image_files.h"
 #include "store/image/image_saver.h"
 
@@ -30,6 +31,8 @@ struct ImageJobs::Job {
   uint64_t sequence = 0;
   int64_t log_awaited_us = 0;  // since when the job has waited for the log
   size_t memory_peak_bytes = 0;
+  /// Set while the name of the backup directory is being synced. The disk has a weak reference.
+  std::shared_ptr<bool> syncs_directory;
   std::unique_ptr<ImageSaver> saver;  // nullptr: the image has not begun
 };
 
@@ -65,8 +68,22 @@ Result<uint64_t> ImageJobs::Begin(std::string path, bool backup) {
   job_->backup = backup;
   job_->image.path = std::move(path);
   job_->image.began_us = job_->log_awaited_us = clock_.MonotonicUs();
+  if (backup) SyncBackupDirectory();
   events_.changed();
   return job_->id;
+}
+
+/// The directory may be new, and must survive a power cut along with the backup.
+void ImageJobs::SyncBackupDirectory() {
+  job_->syncs_directory = std::make_shared<bool>(true);
+  disk_.SyncDirectory(
+      DirectoryOf(DirectoryOf(job_->image.path)),
+      [this, alive = std::weak_ptr(job_->syncs_directory)](const Result<void>& synced) {
+        if (alive.expired()) return;
+        if (!synced) return End(tl::unexpected(synced.error()));
+        job_->syncs_directory.reset();
+        events_.changed();
+      });
 }
 
 Result<bool> ImageJobs::ScheduleImage() {
@@ -94,7 +111,7 @@ bool ImageJobs::Step() {
   }
   // The image must not get ahead of the log on disk. After a crash, the log would have a gap there,
   // and a start could not fall back to the image before this one.
-  if (!log_.Has(job.sequence)) return false;
+  if (!log_.Has(job.sequence) || job.syncs_directory) return false;
   return job.saver->Step(kStepUnits);
 }
 

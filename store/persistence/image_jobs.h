@@ -99,6 +99,7 @@ class ImageJobs {
 
   [[nodiscard]] bool HasState() const;
   [[nodiscard]] Result<uint64_t> Begin(std::string path, bool backup);
+  void SyncBackupDirectory();
   void BeginScheduled();
   [[nodiscard]] bool MayCapture(Job& job);
   void BeginCapture(Job& job);

@@ -77,15 +77,5 @@ TEST_F(BackupPathTest, BackupsLieApartFromTheData) {
   }
 }
 
-// The reply to BACKUP promises that the file is safe. So its directory must be safe, too.
-TEST_F(BackupPathTest, TheDirectorySurvivesAPowerCut) {
-  for (int i = 0; i < 30; ++i) {
-    settings.backup_dir = "backups" + std::to_string(i);
-    ASSERT_EQ(Prepare("a"), "/srv/" + settings.backup_dir + "/a");
-    disk.Crash();
-    EXPECT_TRUE(disk.ListNow("/srv/" + settings.backup_dir)) << i;
-  }
-}
-
 }  // namespace
 }  // namespace cloakroom

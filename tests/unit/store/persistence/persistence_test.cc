@@ -305,6 +305,21 @@ TEST_F(PersistenceTest, ABackupIsNoImageOfTheDirectory) {
   EXPECT_THAT(node.Files(), ElementsAre("mine.img"));
 }
 
+// The reply to BACKUP promises that the file is safe. So its directory must be safe, too.
+TEST_F(PersistenceTest, ANewBackupDirectorySurvivesAPowerCut) {
+  SimDisk& disk = node.machine.disk;
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(node.Start());
+    const std::string directory = "/backups" + std::to_string(i);
+    ASSERT_TRUE(disk.MakeDirectoryNow(directory));
+    ASSERT_TRUE(node.persistence->BeginBackup(directory + "/a"));
+    node.Pass(200);
+    node.End();
+    disk.Crash();
+    EXPECT_TRUE(disk.OpenNow(directory + "/a", Disk::Mode::kRead)) << i;
+  }
+}
+
 // With save rules, writes are refused after a failed image. The image is tried again even without
 // changes. Its success ends the refusal.
 TEST_F(PersistenceTest, AFailedImageStopsWritesUntilAGoodOne) {
