@@ -20,6 +20,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write its log, and refuses writes"
+      - alert: CloakroomDiskHung
+        expr: cloakroom_disk_hung == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is hung"
+      - alert: CloakroomDiskFull
+        expr: cloakroom_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full or failing; /readyz has the error"
       - alert: CloakroomImageFailed
         expr: cloakroom_last_image_ok == 0
         labels: {severity: critical}

@@ -16,6 +16,12 @@ void AddClusterMetrics(const MetricsSource& source, MetricsText& text) {
   const ClusterHealth health = cluster->Health();
   text.Gauge("cluster_nodes", "Nodes of the cluster.", topology.nodes.size());
   text.Gauge("cluster_silent_nodes", "Nodes that this one does not hear.", health.silent_nodes);
+  const auto disks = [&health](DiskState state) {
+    return std::ranges::count_if(health.disk_faults,
+                                 [state](const auto& fault) { return fault.second == state; });
+  };
+  text.Gauge("cluster_hung_disks", "Nodes whose disk is hung.", disks(DiskState::kHung));
+  text.Gauge("cluster_full_disks", "Nodes whose disk is full or failing.", disks(DiskState::kFull));
   text.Gauge("cluster_voters", "Nodes that vote.", topology.voters.size());
   text.Gauge("cluster_voters_heard", "Voters that this node hears, or is.", health.voters_heard);
   text.Gauge("cluster_has_quorum", "Whether this node hears a majority of the voters.",

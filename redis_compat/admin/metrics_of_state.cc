@@ -140,6 +140,12 @@ void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {
 void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
   const PersistenceStatus status = source.server.persistence.status();
   text.Gauge("loading", "Whether the server is loading its data.", status.loading ? 1 : 0);
+  text.Gauge("disk_hung", "1 while the disk does not finish a write or sync.",
+             status.disk_state == DiskState::kHung ? 1 : 0);
+  text.Gauge("disk_full", "1 while the disk is full, or fails writes for another reason.",
+             status.disk_state == DiskState::kFull ? 1 : 0);
+  text.Gauge("disk_wait_seconds", "Age of the oldest unfinished write or sync.",
+             SecondsOfMs(status.disk_wait_ms));
   text.Gauge("log_enabled", "Whether there is a log on disk.", status.log ? 1 : 0);
   text.Gauge("log_ok", "0 while the log cannot be written, and writes are refused.",
              status.log_refuses ? 0 : 1);

@@ -27,8 +27,13 @@ std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& disp
 std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
   if (server.process.metrics().stopping) return "the server is stopping";
   const Shard& shard = dispatcher.shard();
+  const PersistenceStatus status = server.persistence.status();
+  if (status.disk_state == DiskState::kHung)
+    return fmt::format("the disk is hung: a write or sync has not finished in {} s",
+                       status.disk_wait_ms / 1000);
+  if (status.disk_state == DiskState::kFull)
+    return "the disk is full or failing: " + status.disk_error;
   if (shard.loading()) {
-    const PersistenceStatus status = server.persistence.status();
     if (!status.loading) return "this replica is receiving the data of its primary";
     return fmt::format("loading the data: {} of {} bytes", status.loaded_bytes, status.total_bytes);
   }

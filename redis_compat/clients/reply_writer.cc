@@ -110,6 +110,11 @@ void ReplyWriter::CloseUnanswered() {
   }
 }
 
+void ReplyWriter::CloseHeld() {
+  for (Connection* const connection : flushing_)
+    if (connection->output.held()) queues_.Close(*connection);
+}
+
 void ReplyWriter::Answered(Connection& connection, bool continues) {
   if (connection.queue == Queue::kClosed) return;
   meter_.Wake();

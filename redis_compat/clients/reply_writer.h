@@ -76,6 +76,8 @@ class ReplyWriter {
   /// This node does not execute commands for the primary any more. Closes the clients that wait for
   /// replies to such commands, unless it may still answer them.
   void CloseUnanswered();
+  /// Closes the connections whose output waits for the log.
+  void CloseHeld();
   /// Called after replies of the primary were appended to the output of a connection.
   ///   continues  whether its next request needs to wait no longer
   void Answered(Connection& connection, bool continues);

@@ -33,6 +33,11 @@ bool MayStallNextPrimary(const Command* command) {
   return IsRepeatable(*command->spec) || (command->spec->flags & kAsksAllShards) != 0;
 }
 
+/// A replica's clients add nothing to the log, so they go on while its disk is behind.
+bool WaitsForLog(const Shard& shard) {
+  return shard.durability().Congested() && !shard.following();
+}
+
 }  // namespace
 
 Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
@@ -66,7 +71,7 @@ bool Turn::Run() {
   if (blocked_.any_ready() && !pauses_) [[unlikely]]
     ServeBlocked();
   bool flushed = false;
-  while (!late_ && !stopped_ && !pauses_ && !dispatcher_.shard().durability().Congested()) {
+  while (!late_ && !stopped_ && !pauses_ && !WaitsForLog(dispatcher_.shard())) {
     if (!flushed && executed_ > 0 && queues_.Empty(Queue::kFresh) &&
         !queues_.Empty(Queue::kBacklog)) {
       replies_.FlushIdle();
@@ -95,7 +100,7 @@ bool Turn::Run() {
   ReportMemory();
   arena_.Reset();
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
-  return !stopped_ && !dispatcher_.shard().durability().Congested() &&
+  return !stopped_ && !WaitsForLog(dispatcher_.shard()) &&
          (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) ||
           waiters_.AnyAwaitsMemory() || blocked_.any_ready());
 }

@@ -27,7 +27,6 @@ constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for anothe
 constexpr TimeMs kRowsSoonMs = 20;  // what is due later waits for any turn
 constexpr int64_t kLeaveMaxUs = 1'700'000;
 constexpr TimeMs kLeaveStepMs = 5;
-constexpr int64_t kGiveUpAgainUs = 10'000'000;
 constexpr size_t kFailoverVotersMin = 3;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
 constexpr std::string_view kKeptOut =
@@ -138,6 +137,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                  return (requests_ && requests_->Change(next)) || moves || tells;
                },
            .wind_down = [this] { return logins_->cross_shard().WindDown(!rows_->is_awaited()); },
+           .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -165,6 +165,10 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
   relay_ = std::make_unique<PrimaryRelay>(*links_);
   requests_ = std::make_unique<NodeRequests>(
       NodeRequests::Parts{env_.clock, *this, *member_, *links_, admission_}, is_witness_);
+  disks_ = std::make_unique<DiskReports>(env_.clock, self(),
+                                         [this](NodeId to, std::string_view payload) {
+                                           Post(to, NodeMessageKind::kDiskHealth, payload);
+                                         });
   admission_.Ask(seeds_);
   return links_->Start();
 }
@@ -193,6 +197,7 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
 
 Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool state_is_whole) {
   shard_ = &shard;
+  disk_watch_ = &replication.persistence()->disk_watch();
   if (is_witness_ && IsWorthKeeping(shard.keys(), shard.now()))
     return Fail(Code::kUnavailable,
                 "a witness keeps no data, and this node has some. Start it without "
@@ -308,6 +313,8 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   if (topology() != nullptr) event_relay_.OnMessage(message, *topology());
   scripts_.OnMessage(message);
   if (message.kind == NodeMessageKind::kForecast) events_.forecast(message.from, message.payload);
+  if (message.kind == NodeMessageKind::kDiskHealth)
+    disks_->OnMessage(message.from, message.payload);
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   moves_->OnMessage(message);
@@ -358,12 +365,11 @@ bool ClusterNode::BeginTurn() {
 }
 
 bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
-  // If the disk takes no more, another node may have space. If none has, the role must not wander.
   const int64_t now_us = env_.clock.MonotonicUs();
-  if (member_->leads() && shard_ != nullptr && shard_->durability().Refuses() &&
-      now_us >= gives_up_from_us_) {
-    gives_up_from_us_ = now_us + kGiveUpAgainUs;
-    member_->HandOver();
+  if (const Topology* const known = topology(); known != nullptr && disk_watch_ != nullptr) {
+    disks_->Update(*known, {disk_watch_->state(), disk_watch_->recent_stall_ms()},
+                   disk_watch_->wait_ms());
+    if (member_->leads() && disks_->TakeHandOver(*known)) member_->HandOver();
   }
   if (now_us >= health_due_us_) static_cast<void>(Health());
   requests_->Step();
@@ -436,6 +442,7 @@ ClusterHealth ClusterNode::Health() {
                       .incarnation = member_->incarnation(),
                       .has_fresh_copy = has_fresh_copy_,
                       .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },
+                      .disk_state = [this](NodeId node) { return disks_->Of(node).state; },
                       .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
   if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
     health.why_not_ready = std::move(why);
@@ -476,9 +483,6 @@ std::vector<std::string> ClusterNode::Warnings() const {
         "A second process with the id of node {:016x} is kept out: it is at {}:{}, and runs with a "
         "copy of that node's directory. Stop it",
         node, at.host, at.port));
-  if (shard_ != nullptr && shard_->durability().Refuses())
-    warnings.emplace_back(
-        "This node cannot write to its disk, so its copy takes no writes. Its log tells why");
   if (member_->topology() == nullptr) return warnings;
   for (const TopologyShard& shard : topology()->shards)
     if (const std::optional<PeerAddress>& via = shard_links_->To(shard.id).detour())

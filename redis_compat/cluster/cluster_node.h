@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "redis_compat/cluster/admission.h"
+#include "redis_compat/cluster/disk_reports.h"
 #include "redis_compat/cluster/event_relay.h"
 #include "redis_compat/cluster/health_watch.h"
 #include "redis_compat/cluster/node_requests.h"
@@ -226,10 +227,12 @@ class ClusterNode final : public ClusterControl {
   Admission admission_{env_.clock,
                        [this](const PeerAddress& to) { return links_->TroubleWith(to); }};
   std::unique_ptr<NodeRequests> requests_;
+  std::unique_ptr<DiskReports> disks_;
   HealthWatch health_{env_.clock};
   int64_t health_due_us_ = 0;  // when it is to look next
 
   Shard* shard_ = nullptr;  // nullptr: it is loading
+  const DiskWatch* disk_watch_ = nullptr;
   std::unique_ptr<ClusterReplica> copy_;
   SlotMoves::Options move_options_;
   std::unique_ptr<SlotMoves> moves_;                     // nullptr: the shard is loading
@@ -244,10 +247,9 @@ class ClusterNode final : public ClusterControl {
   bool is_here_ = false;                   // what the server was told last
   bool holds_replies_ = false;             // may_answer has last said no
   bool has_fresh_copy_ = false;
-  int64_t gives_up_from_us_ = 0;  // before, a refusing disk is no reason to hand over
-  size_t voters_ = 0;             // how many the topology has
-  std::string stranger_;          // a warning: see NoteStranger
-  int64_t stranger_us_ = 0;       // when that was
+  size_t voters_ = 0;        // how many the topology has
+  std::string stranger_;     // a warning: see NoteStranger
+  int64_t stranger_us_ = 0;  // when that was
 
   std::unique_ptr<Timer> leaving_;  // asks whether the role is handed over; see LeaveBeforeStop
   int64_t leaves_until_us_ = 0;

@@ -70,6 +70,8 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
       ++health.silent_nodes;
     else if (HasNode(topology.voters, node.id))
       ++health.voters_heard;
+    if (const DiskState state = facts.disk_state(node.id); state != DiskState::kOk)
+      health.disk_faults[node.id] = state;
   }
   health.has_quorum = facts.serves || 2 * health.voters_heard > topology.voters.size();
   health.copies_wanted = ShardRules::Of(topology).replication_factor();

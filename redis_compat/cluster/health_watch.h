@@ -38,6 +38,7 @@ class HealthWatch {
     uint64_t incarnation;  // of its copy
     bool has_fresh_copy;   // the copy was level with a primary a moment ago
     SilenceOf silent_ms;
+    FunctionRef<DiskState(NodeId node)> disk_state;
     FunctionRef<bool(ShardId shard)> has_link;  // for forwarding clients to the primary
   };
 

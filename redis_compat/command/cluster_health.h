@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "store/cluster/topology/topology.h"
+#include "store/persistence/persistence_status.h"
 
 namespace cloakroom {
 
@@ -23,6 +25,7 @@ struct ClusterHealth {
   bool has_quorum = false;
   size_t copies_wanted = 0;   // of each shard
   std::vector<Shard> shards;  // those that have slots
+  std::map<NodeId, DiskState> disk_faults;
 };
 
 }  // namespace cloakroom

@@ -45,6 +45,11 @@ Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
   return {.postponed = true};
 }
 
+bool UsesData(const Command* command) {
+  return command != nullptr &&
+         (NeedsPrimary(*command->spec) || (command->spec->flags & kRunsQueue) != 0);
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
@@ -221,6 +226,7 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   }
   // The reply to a read does not depend on what the read records, such as a session's new deadline.
   const bool reads = command != nullptr && (command->spec->flags & kReadonly) != 0;
+  uint64_t depends_on = reads ? newest : shard_.last_change();
   AckLevel level = shard_.durability().promised();
   bool awaits = false;
   if (executor_.acks().asks()) [[unlikely]] {
@@ -228,8 +234,11 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
     level = executor_.acks().Level(level);
     if (level == AckLevel::kDisk || level == AckLevel::kSafe)
       shard_.durability().NeedDisk(shard_.last_change());
+  } else if (!UsesData(command) && newest == shard_.last_change()) {
+    // AUTH, INFO and the like work while the disk hangs. They confirm only the client's own writes.
+    depends_on = shard_.following() ? 0 : std::min(newest, client.written);
   }
-  return {.depends_on = reads ? newest : shard_.last_change(),
+  return {.depends_on = depends_on,
           .level = level,
           .duration_us = executor_.last_reading_us() - began_reading_us_,
           .awaits_replicas = awaits};

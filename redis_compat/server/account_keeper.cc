@@ -62,6 +62,7 @@ AccountKeeper::AccountKeeper(const ServerEnv& env, ServerControl& server, Dispat
                              const Config& config, const std::string& directory,
                              std::function<void()> changed)
     : clock_(env.clock),
+      server_(server),
       dispatcher_(dispatcher),
       config_(config),
       directory_(directory),
@@ -200,8 +201,10 @@ void AccountKeeper::FollowCluster() {
     shared_by_ = topology->cluster;
     shared_version_ = topology->version;
     Learn(news);
-    StoreShared();
+    is_unsaved_ = true;
   }
+  // Saving blocks, which would freeze a node whose disk is hung.
+  if (is_unsaved_ && server_.persistence.status().disk_state != DiskState::kHung) StoreShared();
   Offer(*topology);
 }
 
@@ -264,6 +267,7 @@ Result<void> AccountKeeper::LoadShared() {
 }
 
 void AccountKeeper::StoreShared() {
+  is_unsaved_ = false;
   if (disk_ == nullptr) return;
   std::string bytes;
   AppendInt(bytes, shared_by_);

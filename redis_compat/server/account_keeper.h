@@ -76,6 +76,7 @@ class AccountKeeper final : public UserControl {
   void StoreShared();
 
   Clock& clock_;
+  ServerControl& server_;
   Dispatcher& dispatcher_;
   const Config& config_;
   const std::string& directory_;
@@ -87,6 +88,7 @@ class AccountKeeper final : public UserControl {
   Rules shared_;
   ClusterId shared_by_ = kNoCluster;  // the topology from which `shared_` is
   uint64_t shared_version_ = 0;
+  bool is_unsaved_ = false;  // the file lacks a change of `shared_`
   bool has_warned_ = false;  // of users that do not fit into the cluster
   TimeMs offered_ms_ = 0;    // by the steady clock; 0: never
 };

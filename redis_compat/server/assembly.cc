@@ -30,6 +30,11 @@ Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, ServerSet
   self->persistence_ = std::make_unique<Persistence>(env.clock, env.random, env.scheduler, disk,
                                                      *self->shard_, std::move(kept));
   self->persistence_->SetClaim(std::move(directory.claim));
+  // An idle disk is probed only if other nodes or a monitor can act on the result.
+  if (settings.cluster.enabled)
+    self->persistence_->disk_watch().set_probing(DiskWatch::Probing::kAlways);
+  else if (settings.admin_port != 0 || !settings.admin_socket.empty())
+    self->persistence_->disk_watch().set_probing(DiskWatch::Probing::kWithLog);
   Network* to_primary = env.tls == nullptr ? &env.network : &env.tls->to_primary();
   if (settings.cluster.enabled) {
     TRY(self->cluster_, ClusterNode::Start({env.clock, env.scheduler, env.network, disk, env.random,

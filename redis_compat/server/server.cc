@@ -478,6 +478,9 @@ void ServerImpl::Housekeep() {
   process_.Sample(now_us);
   shard_.keys().MarkStablePages();
   if (persistence_ != nullptr && !stop_.began()) persistence_->Housekeep();
+  // Another node can serve the readers and subscribers that wait for a replica's hung disk.
+  if (cluster_ != nullptr && !cluster_->may_answer() && persistence_->disk_watch().is_hung())
+    turn_.replies().CloseHeld();
   role_.Housekeep();
   clients_.Housekeep();
   users_.Housekeep(now_us);

@@ -155,6 +155,15 @@ void DiskLog::ApplyOptions() {
   shard_.durability().set_promised(Promised());
 }
 
+void DiskLog::FollowMemoryLimit() {
+  if (!log_) return;
+  constexpr uint64_t kShare = 32;
+  constexpr uint64_t kBytesMin = uint64_t{4} << 20;
+  const uint64_t share = shard_.budget().limited() ? shard_.budget().limit() / kShare : UINT64_MAX;
+  log_->set_pending_bytes_max(
+      std::clamp(share, kBytesMin, GroupCommit::Options().pending_bytes_max));
+}
+
 bool DiskLog::Has(uint64_t sequence) const {
   return !log_ || log_->Reached(AckLevel::kDisk) >= sequence;
 }

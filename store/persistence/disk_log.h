@@ -66,6 +66,9 @@ class DiskLog {
   void Stop(std::function<void(Result<void> result)> done);
   /// Applies changed options to the present log. Whether there is a log at all is left to Switch.
   void ApplyOptions();
+  /// Scales the memory for unwritten records to the shard's limit, so that a hung disk cannot
+  /// exhaust a small container.
+  void FollowMemoryLimit();
 
   // The log and the images.
 

@@ -16,6 +16,7 @@ Persistence::Persistence(Clock& clock, Random& random, Scheduler& scheduler, Dis
       disk_(disk),
       shard_(shard),
       options_(std::move(options)),
+      disk_watch_(clock, disk, shard.durability(), options_.directory),
       directory_(clock, random, disk, shard, options_),
       images_(disk, options_, [this](uint64_t oldest) { log_.DropBefore(oldest + 1); }),
       log_(clock, scheduler, disk, shard, directory_, options_,
@@ -174,13 +175,16 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
 // While the shard serves
 
 bool Persistence::Step() {
-  if (log_.Switch()) static_cast<void>(ScheduleImage());
+  if (!disk_watch_.stalls() && log_.Switch()) static_cast<void>(ScheduleImage());
   directory_.SaveClockIfChanged();
   return jobs_.Step();
 }
 
 void Persistence::Housekeep() {
-  if (loading() || !jobs_.Housekeep()) return;
+  if (loading()) return;
+  disk_watch_.Sample();
+  log_.FollowMemoryLimit();
+  if (!jobs_.Housekeep()) return;
   const bool is_needed =
       directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.image_bytes());
   if (!rules_.IsDue(is_needed)) return;
@@ -205,7 +209,7 @@ void Persistence::ImageEnded(const ImageAttempt& attempt, const Result<ImageInfo
 
 PersistenceStatus Persistence::status() const {
   PersistenceStatus status{loading() ? loading_->status() : loaded_, jobs_.status(),
-                           rules_.status(), log_.status()};
+                           rules_.status(), log_.status(), disk_watch_.status()};
   status.loading = loading();
   return status;
 }

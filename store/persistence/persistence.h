@@ -16,6 +16,7 @@
 #include "store/env/scheduler.h"
 #include "store/image/image_files.h"
 #include "store/persistence/disk_log.h"
+#include "store/persistence/disk_watch.h"
 #include "store/persistence/image_jobs.h"
 #include "store/persistence/image_rules.h"
 #include "store/persistence/kept_images.h"
@@ -34,6 +35,7 @@ namespace cloakroom {
 ///
 ///     StateLoading     what a start loads
 ///     DiskLog          the log
+///     DiskWatch        whether the disk is hung or full
 ///     ImageJobs        images and backups that are being taken
 ///     ImageRules       when an image is due
 ///     KeptImages       the images that are there
@@ -119,7 +121,7 @@ class Persistence {
   /// Takes a slice of the image that is being taken. Called each turn.
   ///   returns  whether there is more to do now
   bool Step();
-  /// Begins an image if one is due. Called some ten times a second.
+  /// Checks the disk, and begins an image if one is due. Called some ten times a second.
   void Housekeep();
 
   // Images and backups that are asked for: see ImageJobs.
@@ -152,6 +154,7 @@ class Persistence {
   /// Writes and syncs the log to its end, then calls `done`. Nothing may be committed any more.
   void Stop(std::function<void(Result<void> result)> done) { log_.Stop(std::move(done)); }
 
+  [[nodiscard]] DiskWatch& disk_watch() { return disk_watch_; }
   [[nodiscard]] PersistenceStatus status() const;
   /// CONFIG RESETSTAT: images are counted from 0 again.
   void ResetCounters() { rules_.ResetCounters(); }
@@ -170,6 +173,7 @@ class Persistence {
   Events events_;
   CommandImport import_commands_;
 
+  DiskWatch disk_watch_;
   StateDirectory directory_;
   KeptImages images_;
   DiskLog log_;

@@ -59,7 +59,28 @@ struct LogStatus {
   size_t log_segments = 0;
 };
 
+/// The state of the disk that holds the data directory. Nodes send these values to each other.
+enum class DiskState : uint8_t {
+  kOk = 0,
+  kHung = 1,
+  kFull = 2,  // or it fails writes for another reason
+};
+
+[[nodiscard]] constexpr const char* DiskStateName(DiskState state) {
+  return state == DiskState::kOk ? "ok" : state == DiskState::kHung ? "hung" : "full";
+}
+
+struct DiskStatus {
+  DiskState disk_state = DiskState::kOk;
+  TimeMs disk_wait_ms = 0;  // age of the oldest unfinished write or sync
+  std::string disk_error;   // why the state is kFull
+};
+
 /// What INFO persistence shows.
-struct PersistenceStatus : LoadingStatus, ImageJobStatus, SavedImageStatus, LogStatus {};
+struct PersistenceStatus : LoadingStatus,
+                           ImageJobStatus,
+                           SavedImageStatus,
+                           LogStatus,
+                           DiskStatus {};
 
 }  // namespace cloakroom

@@ -119,9 +119,14 @@ uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
 bool ClusterReplica::HasAnswered() const {
   const Durability& durability = shard_.durability();
   if (durability.Refuses()) return true;  // what the disk has not taken by now may never be there
+  if (!shard_.HasReached(durability.promised(), shard_.newest().sequence)) return HasHungDisk();
   const ReplicaAcks& acks = shard_.replica_acks();
-  return acks.IsCommitted(acks.awaited()) &&
-         shard_.HasReached(durability.promised(), shard_.newest().sequence);
+  return acks.IsCommitted(acks.awaited());
+}
+
+bool ClusterReplica::HasHungDisk() const {
+  Persistence* const persistence = replication_.persistence();
+  return persistence != nullptr && persistence->disk_watch().is_hung();
 }
 
 // While it follows
@@ -145,7 +150,7 @@ void ClusterReplica::CompleteGreeting(Hello& hello) const {
 
 bool ClusterReplica::IsFresh(int64_t now_us) {
   constexpr int64_t kFreshUs = 3'000'000;  // longer than a failover takes
-  if (replication_.syncing()) return false;
+  if (replication_.syncing() || (HasHungDisk() && !member_->leads())) return false;
   const ReplicaLink* const link = replication_.primary_link();
   if (member_->leads())
     level_us_ = now_us;

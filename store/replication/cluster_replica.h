@@ -47,7 +47,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   /// Up to which record another node has confirmed everything, as far as this node knows.
   [[nodiscard]] uint64_t ConfirmedBy(NodeId node) const;
   /// Whether the state is that which the primary had a moment ago, or longer ago if the replica is
-  /// to be delayed. Called in each turn.
+  /// to be delayed. False while reads would wait for a hung disk. Called in each turn.
   [[nodiscard]] bool IsFresh(int64_t now_us);
   /// Whether the state is that of one moment. During a full sync it is not.
   [[nodiscard]] bool is_whole() const { return !replication_.syncing(); }
@@ -57,7 +57,9 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   [[nodiscard]] std::string_view origin() const override { return shard_.keys().origin(); }
   [[nodiscard]] bool IsBusy() const override { return events_.is_busy(); }
   [[nodiscard]] bool WasCurrent() const override { return was_fresh_; }
-  [[nodiscard]] bool CanWrite() const override { return !shard_.durability().Refuses(); }
+  [[nodiscard]] bool CanWrite() const override {
+    return !shard_.durability().Refuses() && !HasHungDisk();
+  }
   [[nodiscard]] bool HasAnswered() const override;
   [[nodiscard]] bool Lead(uint64_t epoch) override;
   void Follow(NodeId primary, const PeerAddress& address, uint64_t epoch) override;
@@ -77,6 +79,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
 
   [[nodiscard]] Result<void> BeginHistory(uint64_t epoch);
   void LeaveRole();
+  [[nodiscard]] bool HasHungDisk() const;
   [[nodiscard]] bool IsOfAnotherShard(uint64_t epoch) const;
   [[nodiscard]] bool MayGiveUpRecords();
   [[nodiscard]] Result<void> RewindInstead(const Welcome& welcome);

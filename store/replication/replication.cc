@@ -165,6 +165,9 @@ bool Replication::Step() {
 
 /// Takes what the primary has sent, and applies what is due. True: there is more.
 bool Replication::Receive() {
+  // The start of a link writes files with blocking calls, which would freeze the whole node.
+  if (!link_->online() && persistence_ != nullptr && persistence_->disk_watch().stalls())
+    return false;
   // Records for which the disk has no space wait at the primary.
   const bool reads = !delay_.promoting() && (syncing_ || link_->found_redis() || delay_.CanTake());
   const bool more = reads && link_->Step(kSliceUs);

@@ -159,15 +159,16 @@ bool ReplicationFeeds::Step(int64_t slice_us) {
   return more;
 }
 
-/// Keeps records in memory that replicas have not been sent yet, unless there is a log on disk. The
+/// Keeps records in memory that replicas have not been sent yet, and that no log on disk has. The
 /// backlog is not enough, because one turn may write more than it holds. client-output-buffer-limit
-/// limits that memory.
+/// limits that memory. Replicas can wait for the log's next write, except in-sync replicas of a
+/// cluster: they must take over if that write hangs.
 void ReplicationFeeds::HoldRecords() {
   uint64_t first = OpLog::kHoldNone;
-  if (persistence_ == nullptr || persistence_->log() == nullptr)
+  if (!shard_.durability().has_journal() || shard_.replica_acks().commit_index())
     for (const auto& feed : feeds_)
       if (feed->feed.state() >= PrimaryFeed::State::kImage)
-        first = std::min(first, feed->feed.sent() + 1);
+        first = std::min(first, std::max(feed->feed.sent(), Written()) + 1);
   shard_.log().HoldFrom(first, options_.image_bytes_max);
 }
 

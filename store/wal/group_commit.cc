@@ -97,7 +97,7 @@ void GroupCommit::Advance() {
     return;
   }
   WriteIfPossible();
-  if (!writer_.full()) writer_.Reserve(PendingBytes(), asked_);
+  if (!writer_.full()) Reserve(asked_);
   SyncIfDue();
   StopIfDone();
 }
@@ -125,9 +125,10 @@ void GroupCommit::WritePending(bool and_sync) {
   batch_last_ = appended_;
   std::string batch = std::exchange(pending_, std::move(spare_));
   spare_ = std::string();
+  write_began_us_ = clock_.MonotonicUs();
   if (and_sync) {
     syncing_ = true;
-    sync_began_us_ = clock_.MonotonicUs();
+    sync_began_us_ = write_began_us_;
   }
   writer_.Write(std::move(batch), and_sync ? DiskFile::Then::kSync : DiskFile::Then::kNothing,
                 [this, and_sync](Result<void> result, std::string bytes) {
@@ -163,6 +164,7 @@ void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync)
 }
 
 void GroupCommit::NextSegment() {
+  write_began_us_ = clock_.MonotonicUs();
   writer_.NextSegment(written_ + 1, synced_, appended_time_, pending_.size(),
                       [this](const Result<void>& result) {
                         // After an error the old segment continues for as long as it has space.
@@ -174,6 +176,12 @@ void GroupCommit::NextSegment() {
                         Advance();
                         events_.changed();
                       });
+}
+
+void GroupCommit::Reserve(uint64_t asked) {
+  const bool was_reserving = writer_.reserving();
+  writer_.Reserve(PendingBytes(), asked);
+  if (!was_reserving && writer_.reserving()) reserve_began_us_ = clock_.MonotonicUs();
 }
 
 void GroupCommit::SyncIfDue() {
@@ -255,12 +263,13 @@ void GroupCommit::Retry() {
   if (dead_ || refusal_.empty()) return;
   retry_timer_->Start(kRetryMs);
   if (write_failing_ && !failed_.empty() && !writer_.busy()) {
+    write_began_us_ = clock_.MonotonicUs();
     writer_.Write(std::exchange(failed_, std::string()), DiskFile::Then::kNothing,
                   [this](Result<void> result, std::string bytes) {
                     Written(std::move(result), std::move(bytes), false);
                   });
   }
-  writer_.Reserve(PendingBytes());
+  Reserve(0);
 }
 
 bool GroupCommit::CanAccept(uint64_t bytes) const {
@@ -335,6 +344,13 @@ void GroupCommit::set_policy(SyncPolicy policy) {
 
 std::optional<int64_t> GroupCommit::SyncingSinceUs() const {
   return syncing_ ? std::optional(sync_began_us_) : std::nullopt;
+}
+
+std::optional<int64_t> GroupCommit::WaitingSinceUs() const {
+  const int64_t since_us =
+      std::min({syncing_ ? sync_began_us_ : INT64_MAX, writer_.busy() ? write_began_us_ : INT64_MAX,
+                writer_.reserving() ? reserve_began_us_ : INT64_MAX});
+  return since_us == INT64_MAX ? std::nullopt : std::optional(since_us);
 }
 
 }  // namespace cloakroom

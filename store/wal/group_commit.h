@@ -96,6 +96,7 @@ class GroupCommit {
   void Stop(std::function<void(Result<void> result)> done);
 
   void set_policy(SyncPolicy policy);
+  void set_pending_bytes_max(uint64_t bytes) { options_.pending_bytes_max = bytes; }
   /// The files of the log: their sizes, and which may be dropped.
   [[nodiscard]] WalWriter& writer() { return writer_; }
   [[nodiscard]] const WalWriter& writer() const { return writer_; }
@@ -107,6 +108,8 @@ class GroupCommit {
   }
   /// When the present sync began, by the monotonic clock. No value: there is none.
   [[nodiscard]] std::optional<int64_t> SyncingSinceUs() const;
+  /// When the oldest running write, sync or reservation began. No value: none is running.
+  [[nodiscard]] std::optional<int64_t> WaitingSinceUs() const;
 
  private:
   void Advance();
@@ -114,6 +117,7 @@ class GroupCommit {
   void WritePending(bool and_sync);
   void Written(Result<void> result, std::string bytes, bool and_sync);
   void NextSegment();
+  void Reserve(uint64_t asked);
   void SyncIfDue();
   void BeginSync();
   void Synced(Result<void> result, uint64_t up_to);
@@ -153,6 +157,8 @@ class GroupCommit {
 
   bool syncing_ = false;
   int64_t sync_began_us_ = 0;
+  int64_t write_began_us_ = 0;  // also of the creation of a segment
+  int64_t reserve_began_us_ = 0;
   int64_t segment_retry_us_ = 0;  // no new segment is begun before this
   bool write_failing_ = false;
   std::string refusal_;

@@ -20,19 +20,21 @@ tl::unexpected<Error> Missing(const char* verb, const std::string& path) {
 
 }  // namespace
 
-void SimDisk::Begin(std::function<void()> end, std::function<void()> kill) {
+void SimDisk::Begin(std::function<void()> end, std::function<void()> kill, uint8_t kinds) {
   int64_t due_us = clock_.MonotonicUs();
   if (Chance(faults.slow)) {
     due_us += static_cast<int64_t>(random_.Below(static_cast<uint64_t>(faults.slow_ms) * 1000));
     ++counts_.slow;
   }
-  calls_.push_back({next_number_++, due_us, random_.Draw(), std::move(end), std::move(kill)});
+  calls_.push_back(
+      {next_number_++, due_us, random_.Draw(), kinds, std::move(end), std::move(kill)});
 }
 
 bool SimDisk::Poll() {
   const int64_t now_us = clock_.MonotonicUs();
-  const auto later = std::stable_partition(
-      calls_.begin(), calls_.end(), [now_us](const Call& call) { return call.due_us <= now_us; });
+  const auto later = std::stable_partition(calls_.begin(), calls_.end(), [&](const Call& call) {
+    return call.due_us + ((call.kinds & stalled) != 0 ? stall_ms * 1000 : 0) <= now_us;
+  });
   std::vector<Call> due(std::move_iterator(calls_.begin()), std::move_iterator(later));
   calls_.erase(calls_.begin(), later);
   std::sort(due.begin(), due.end(), [](const Call& a, const Call& b) {
@@ -261,7 +263,8 @@ void SimDisk::SyncDirectory(std::string directory, Done done) {
   Begin([this, directory, done = std::move(done)] { done(SyncDirectoryNow(directory)); },
         [this, directory] {
           if (Chance(500)) std::ignore = SyncDirectoryNow(directory);
-        });
+        },
+        kSyncs);
 }
 
 // Contents

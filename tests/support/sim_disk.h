@@ -28,6 +28,8 @@ class SimDisk final : public Disk {
     uint32_t sync_fails = 0;   // fails, and the unwritten data is forgotten
     TimeMs slow_ms = 30;
   };
+  /// Kinds of operations, as bits.
+  enum Kind : uint8_t { kWrites = 1, kSyncs = 2, kOthers = 4, kAll = 7 };
 
   SimDisk(ManualClock& clock, uint64_t seed) : clock_(clock), random_(seed) {}
   ~SimDisk() override = default;
@@ -54,6 +56,12 @@ class SimDisk final : public Disk {
   void FlipBit(const std::string& path, uint64_t bit);
 
   Faults faults;
+  /// Operations of these kinds take `stall_ms` longer, until this is reset. Blocking calls cannot
+  /// wait in a simulation, so blocking syncs are only counted.
+  uint8_t stalled = 0;
+  TimeMs stall_ms = kHangs;
+  static constexpr TimeMs kHangs = INT32_MAX;
+  uint64_t blocking_syncs = 0;
   /// Files whose bytes cannot be read, although they can be listed and opened.
   std::set<std::string> unreadable;
   /// How many more blocking changes take effect. Then the power is off, and every operation fails
@@ -92,6 +100,7 @@ class SimDisk final : public Disk {
     uint64_t number;
     int64_t due_us;
     uint64_t tie;
+    uint8_t kinds;
     std::function<void()> end;   // takes effect and calls back
     std::function<void()> kill;  // may take effect, and does not call back
   };
@@ -114,7 +123,7 @@ class SimDisk final : public Disk {
     }
   };
 
-  void Begin(std::function<void()> end, std::function<void()> kill);
+  void Begin(std::function<void()> end, std::function<void()> kill, uint8_t kinds = kOthers);
   template <typename Make, typename Callback>
   void BeginChange(const std::string& from, const std::string& to, Make make, Callback done);
   void FinishChangesOf(const std::string& path);

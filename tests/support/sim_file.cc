@@ -44,7 +44,8 @@ void SimFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone don
       result = this_disk->EndSync(*inode, path, inode->BeginSync(), true);
     if (*open) done(std::move(result), std::move(*shared));
   };
-  disk_.Begin(end, some);
+  disk_.Begin(end, some,
+              then == Then::kSync ? SimDisk::kWrites | SimDisk::kSyncs : SimDisk::kWrites);
 }
 
 void SimFile::Read(uint64_t offset, size_t size_bytes, ReadDone done) {
@@ -68,7 +69,8 @@ void SimFile::Sync(Done done) {
       },
       [sync, this_disk = &disk_] {
         if (this_disk->Chance(500)) std::ignore = sync(false);
-      });
+      },
+      SimDisk::kSyncs);
 }
 
 void SimFile::Allocate(uint64_t end, Fill /*fill*/, Done done) {
@@ -110,6 +112,7 @@ Result<void> SimFile::WriteNow(uint64_t offset, std::string_view bytes) {
 }
 
 Result<void> SimFile::SyncNow() {
+  ++disk_.blocking_syncs;
   TRY_VOID(disk_.UsePower());
   return disk_.EndSync(*inode_, path_, inode_->BeginSync(), false);
 }

@@ -24,6 +24,8 @@ CAUSES = {
     "CloakroomDown": {'up{job="cloakroom"}': "1 0x20"},
     "CloakroomNotReady": {"cloakroom_ready": "1 0x20"},
     "CloakroomLogFails": {"cloakroom_log_ok": "1x15 0x5"},
+    "CloakroomDiskHung": {"cloakroom_disk_hung": "0x15 1x5"},
+    "CloakroomDiskFull": {"cloakroom_disk_full": "0x15 1x5"},
     "CloakroomImageFailed": {"cloakroom_last_image_ok": "1x15 0x5"},
     "CloakroomBackupFailed": {"cloakroom_last_backup_ok": "1x15 0x5"},
     "CloakroomMemoryAlmostFull": {"cloakroom_memory_used_bytes": "80 91x20",

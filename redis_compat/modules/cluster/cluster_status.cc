@@ -73,24 +73,27 @@ bool IsInStep(const Topology& topology, NodeId node) {
   return has_replica;
 }
 
-Json NodeJson(const ClusterView& view, const TopologyNode& node) {
+Json NodeJson(const ClusterView& view, const ClusterHealth& health, const TopologyNode& node) {
+  const auto fault = health.disk_faults.find(node.id);
   const TopologyShard* const shard = view.ShardOf(node.id);
   const TimeMs silent_ms = view.SilentMs(node.id);
   const uint64_t newest = view.NewestOf(node.id);
-  return {{"id", JsonId(node.id)},
-          {"host", JsonText(node.host)},
-          {"port", node.port},
-          {"cluster_client_port", node.cluster_client_port},
-          {"cluster_port", node.link_port},
-          {"role", RoleOf(view, node)},
-          {"shard", shard == nullptr ? Json() : Json(shard->id)},
-          {"voter", HasNode(view.topology().voters, node.id)},
-          {"in_step", IsInStep(view.topology(), node.id)},
-          {"silent_ms", silent_ms < 0 ? Json() : Json(silent_ms)},
-          {"newest", newest == 0 && node.id != view.control().self() ? Json() : Json(newest)},
-          {"newest_epoch", view.control().HeardOf(node.id).epoch},
-          {"zone", JsonText(node.zone)},
-          {"no_failover", node.no_failover}};
+  return {
+      {"id", JsonId(node.id)},
+      {"host", JsonText(node.host)},
+      {"port", node.port},
+      {"cluster_client_port", node.cluster_client_port},
+      {"cluster_port", node.link_port},
+      {"role", RoleOf(view, node)},
+      {"shard", shard == nullptr ? Json() : Json(shard->id)},
+      {"voter", HasNode(view.topology().voters, node.id)},
+      {"in_step", IsInStep(view.topology(), node.id)},
+      {"silent_ms", silent_ms < 0 ? Json() : Json(silent_ms)},
+      {"newest", newest == 0 && node.id != view.control().self() ? Json() : Json(newest)},
+      {"newest_epoch", view.control().HeardOf(node.id).epoch},
+      {"disk", DiskStateName(fault == health.disk_faults.end() ? DiskState::kOk : fault->second)},
+      {"zone", JsonText(node.zone)},
+      {"no_failover", node.no_failover}};
 }
 
 Json ShardJson(const Topology& topology, const TopologyShard& shard) {
@@ -170,6 +173,16 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
   }
 }
 
+void WarnOfDisks(const ClusterView& view, const ClusterHealth& health,
+                 std::vector<std::string>& warnings) {
+  for (const auto& [node, state] : health.disk_faults)
+    AppendFormat(warnings.emplace_back(), "Node {} cannot write to its disk: {}",
+                 NodeName(*view.topology().Find(node)),
+                 state == DiskState::kHung
+                     ? "the disk is hung. Repair it, or replace the node"
+                     : "the disk is full or failing. The node's log has the error");
+}
+
 void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
                   std::vector<std::string>& warnings) {
   for (const TopologyShard& shard : view.topology().shards) {
@@ -209,7 +222,8 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
   text += ". `ACL LOAD` gives all nodes the users of the file, and `ACL SAVE` rewrites the file";
 }
 
-std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server) {
+std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& health,
+                                  ServerControl& server) {
   std::vector<std::string> warnings = view.control().Warnings();
   // A node outside of the cluster is not talked to, so it would take all others for silent.
   const NodeId self = view.control().self();
@@ -218,7 +232,8 @@ std::vector<std::string> Warnings(const ClusterView& view, ServerControl& server
     return warnings;
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);
-  WarnOfShards(view, server.cluster->Health(), warnings);
+  WarnOfDisks(view, health, warnings);
+  WarnOfShards(view, health, warnings);
   WarnOfUserFile(server, warnings);
   return warnings;
 }
@@ -229,6 +244,7 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ClusterView view(ctx);
   const Topology& topology = view.topology();
   const ClusterControl::Moves moves = view.control().moves();
+  const ClusterHealth health = ctx.server.cluster->Health();
   Json status = {
       {"cluster",
        topology.cluster == kNoCluster ? Json() : Json(fmt::format("{:016x}", topology.cluster))},
@@ -255,10 +271,11 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
     if (name.starts_with(kScatteredSetting))
       status["scattered"].push_back(JsonText(name.substr(kScatteredSetting.size())));
   for (const NodeId id : topology.voters) status["voters"].push_back(JsonId(id));
-  for (const TopologyNode& node : topology.nodes) status["nodes"].push_back(NodeJson(view, node));
+  for (const TopologyNode& node : topology.nodes)
+    status["nodes"].push_back(NodeJson(view, health, node));
   for (const TopologyShard& shard : topology.shards)
     status["shards"].push_back(ShardJson(topology, shard));
-  for (const std::string& warning : Warnings(view, ctx.server))
+  for (const std::string& warning : Warnings(view, health, ctx.server))
     status["warnings"].push_back(JsonText(warning));
   return reply.Bulk(JsonBytes(status));
 }

@@ -95,6 +95,7 @@ void InfoPersistence(CommandContext& ctx, const Facts& /*facts*/, InfoText& info
   info.Field("async_loading", 0);
   WriteImages(status, info);
   WriteLog(status, info);
+  info.Field("disk_status", DiskStateName(status.disk_state));
   if (status.loading) WriteLoading(status, info);
 }
 

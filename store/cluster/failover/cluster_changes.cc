@@ -112,7 +112,7 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
   const std::vector<NodeId> released = ReleasedReplicas(next, *shard, silent_ms);
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
-  const bool wishes = (hands_over_ || HasNode(released, node())) && !HeirsOf(next, *shard).empty();
+  const bool wishes = (hands_over_ || HasNode(released, node())) && !FitHeirs(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
   if ((is_asked || wishes) && now_us >= leaving_until_us_ && events_.wind_down()) {
     Log(LogLevel::kNotice, "Commands wait until a copy has everything and can take over");
@@ -127,10 +127,18 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   return replicas_->Change(next.version + 1, *shard, released, delayed) || added;
 }
 
+/// The preferred successors among the replicas that may take over.
+std::vector<NodeId> ClusterMember::FitHeirs(const Topology& next, TopologyShard shard) const {
+  for (ShardReplica& replica : shard.replicas)
+    replica.in_step = replica.in_step && events_.may_take_over(replica.node);
+  return HeirsOf(next, shard);
+}
+
 /// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
-  for (const NodeId heir : is_asked ? std::vector{shard.wanted} : HeirsOf(next, shard)) {
+  for (const NodeId heir : is_asked ? std::vector{shard.wanted} : FitHeirs(next, shard)) {
+    if (!events_.may_take_over(heir)) continue;
     if (!host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence)) continue;
     DCHECK(!Serves());  // otherwise the successor could lack a later record
     ++shard.epoch;

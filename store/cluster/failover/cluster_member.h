@@ -67,6 +67,8 @@ class ClusterMember {
     /// This primary is about to hand over. Called again and again, until it returns that nothing
     /// is under way which only this node could finish.
     std::function<bool()> wind_down = [] { return true; };
+    /// Whether this primary may hand its role to the replica on `node`.
+    std::function<bool(NodeId node)> may_take_over = [](NodeId /*node*/) { return true; };
     /// Whether another process may be this node. This one then changes nothing.
     std::function<bool()> may_be_second = [] { return false; };
     /// The disk has failed to sync. The process must stop at once.
@@ -211,6 +213,7 @@ class ClusterMember {
   [[nodiscard]] bool IsCalm();
   void Propose(Topology next);
   [[nodiscard]] bool ChangeReplicas(Topology& next);
+  [[nodiscard]] std::vector<NodeId> FitHeirs(const Topology& next, TopologyShard shard) const;
   [[nodiscard]] bool Leave(const Topology& next, TopologyShard& shard);
   [[nodiscard]] bool ChangeMembers(Topology& next);
 

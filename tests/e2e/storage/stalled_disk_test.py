@@ -3,20 +3,22 @@
 import contextlib
 import fcntl
 import pathlib
+import resource
 import select
 import unittest
 import urllib.request
 
 import servers
-from clusters import Node, ShardsCase, is_level
+from clusters import Node, ShardsCase, is_level, is_whole, primary_of
 from on_disk import InFolder, info, wait_for
+from resp import ReplyError
 
 PRELOAD = ("env", f"LD_PRELOAD={servers.BUILD / 'stalled_disk.so'}")
 
 
 @contextlib.contextmanager
 def stalled(server, calls):
-    """Stalls the "writes" or the "syncs". Yields what tells the ids of the threads that wait."""
+    """Stalls "writes", "syncs" or log "lines". Yields what tells the ids of waiting threads."""
     gate = pathlib.Path(server.folder, calls)
     with gate.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -92,8 +94,42 @@ class OneServerTest(InFolder):
         self.assertEqual(self.server.process.wait(60), 0)
         self.assertEqual(self.restart().call("GET", "key"), b"new")
 
+    def test_an_idle_server_reports_a_hung_disk_that_also_has_its_log_lines(self):
+        with stalled(self.server, "syncs"), stalled(self.server, "lines") as waiting:
+            wait_for(lambda: "cloakroom_disk_hung 1" in self.page("/metrics") and waiting())
+            self.assertEqual(info(self.client, "disk_status"), "hung")
+        wait_for(lambda: "The disk responds again" in self.server.log())
+        self.assertIn("The disk is hung", self.server.log())
+        self.assertEqual(self.page("/readyz"), "ok\n")
+
+    def test_the_file_size_limit_is_a_full_disk_and_no_signal(self):
+        pid = self.server.process.pid
+        limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (0, limits[1]))
+        self.assertRaises(ReplyError, self.client.call, "SAVE")
+        wait_for(lambda: info(self.client, "disk_status") == "full")
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, limits)
+        wait_for(lambda: info(self.client, "disk_status") == "ok")
+        self.assertEqual(self.client.call("SET", "key", "value"), b"OK")
+
 
 class ClusterTest(ShardsCase):
+    def test_a_replica_takes_over_from_a_primary_whose_disk_hangs(self):
+        nodes = [Node() for _ in range(3)]
+        for node in nodes:
+            node.under = PRELOAD
+            self.addCleanup(self.end, node)
+        self.join(nodes)
+        hung = primary_of(nodes)
+        other = next(node for node in nodes if node is not hung)
+        with stalled(hung.server, "writes"), stalled(hung.server, "lines"):
+            other.insist("SET", "key", "new")
+            self.assertEqual(hung.insist("GET", "key"), b"new")
+            for node in nodes:
+                self.assertIn(f"{hung.port} cannot write to its disk: the disk is hung",
+                              str(node.status()["warnings"]))
+        wait_for(lambda: is_whole(other, 3) and "hung" not in str(other.status()))
+
     def test_reads_of_other_shards_pass_a_node_whose_write_stalls(self):
         first, = self.grow(1, 0)
         node = Node()

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/sim/cluster/clients.h"
+#include "tests/sim/cluster/disk_faults.h"
 #include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {
@@ -29,7 +30,7 @@ class Nemesis {
         {"sync", &Nemesis::FailSync},    {"tail", &Nemesis::LoseTail},
         {"wipe", &Nemesis::Wipe},        {"put back", &Nemesis::PutBack},
         {"clone", &Nemesis::Clone},      {"mute", &Nemesis::Mute},
-        {"pause", &Nemesis::Pause}};
+        {"pause", &Nemesis::Pause},      {"stall", &Nemesis::StallDisk}};
     std::vector<Act> acts;
     if (only.empty()) acts.push_back(&Nemesis::Stop);
     // A run has some kinds, so that each of them is met often and by itself.
@@ -220,6 +221,13 @@ class Nemesis {
     host.disk.capacity_bytes = host.disk.UsedBytes();
     world_.Sleep(Span());
     host.disk.capacity_bytes = UINT64_MAX;
+  }
+
+  /// Sometimes for long enough that a primary hands over.
+  void StallDisk(Host& host) {
+    HangDisk(world_, host);
+    world_.Sleep(Span() + (world_.Chance(30) ? 4000 : 0));
+    host.disk.stalled = 0;
   }
 
   // Faults after which a node lacks what it had confirmed.

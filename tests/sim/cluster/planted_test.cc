@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "tests/sim/cluster/busy_nodes.h"
+#include "tests/sim/cluster/disk_faults.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/sim/plant_search.h"
 
@@ -170,6 +171,17 @@ INSTANTIATE_TEST_SUITE_P(Pipelines, WorkloadPlantedTest,
                          kName);
 INSTANTIATE_TEST_SUITE_P(Memory, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kDeleteNeedsMemory, "DeleteNeedsMemory")),
+                         kName);
+
+using DiskPlantedTest = PlantSearch;
+
+TEST_P(DiskPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateDiskFault(seed).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(Disks, DiskPlantedTest,
+                         testing::Values(std::pair(Bug::kIgnoresHungDisk, "IgnoresHungDisk"),
+                                         std::pair(Bug::kFlapsOnSlowDisks, "FlapsOnSlowDisks")),
                          kName);
 
 using HistoryPlantedTest = PlantSearch;

@@ -15,6 +15,7 @@
 #include <tuple>
 
 #include "tests/sim/cluster/busy_nodes.h"
+#include "tests/sim/cluster/disk_faults.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/support/seeds.h"
 
@@ -28,7 +29,7 @@ constexpr const char* kExpected[] = {
     "one-way cut", "partial cut", "split", "broken connections", "slow name", "full disk",
     "stop after a failed sync", "power cut", "lost tail", "wiped disk", "old directory", "clone",
     "new addresses for all", "late replies", "CLIENT PAUSE ALL", "CLIENT PAUSE WRITE", "maxmemory",
-    "outage of a shard", "outage of all nodes", "outage of a new owner", "busy loop",
+    "outage of a shard", "outage of all nodes", "outage of a new owner", "busy loop", "hung disk",
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",
@@ -129,6 +130,13 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "Caps", "Pipelines", "Atomic", "Memory", "Pauses",
                                          "Outages", "Pages", "Reuse", "Connections"),
                          kWorkloadName);
+
+TEST(ClusterSimTest, ARoleLeavesAFaultyDiskOnlyForABetterOne) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(36)); ++seed)
+    EXPECT_EQ(SimulateDiskFault(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+}
 
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {
   EXPECT_EQ(SimulateCluster(2).hash, SimulateCluster(2).hash);

@@ -91,6 +91,15 @@ TEST_F(AdminPagesTest, AReplicaIsReadyAsLongAsItMayBeReadFrom) {
   EXPECT_EQ(Get("/readyz").status, 200);
 }
 
+TEST_F(AdminPagesTest, AHungOrFullDiskIsNamed) {
+  h.server.persisted.disk_state = DiskState::kHung;
+  ExpectNotReady("the disk is hung");
+  EXPECT_EQ(ValueOf(Metrics(), "disk_hung"), "1");
+  h.server.persisted.disk_state = DiskState::kFull;
+  ExpectNotReady("the disk is full");
+  EXPECT_EQ(ValueOf(Metrics(), "disk_full"), "1");
+}
+
 // A spare follows nobody, so alerts must not take it for a replica that has lost its primary.
 TEST_F(AdminPagesTest, InAClusterItTellsWhatTheNodeKnows) {
   FakeClusterControl cluster;

@@ -36,6 +36,7 @@ class HealthWatchTest : public testing::Test {
          .incarnation = incarnation,
          .has_fresh_copy = is_fresh,
          .silent_ms = [this](NodeId id) { return silent.contains(id) ? 60'000 : TimeMs{10}; },
+         .disk_state = [](NodeId) { return DiskState::kOk; },
          .has_link = [this](ShardId) { return has_links; }});
   }
   /// Why the node is not ready after that time.

@@ -351,6 +351,7 @@ TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
                                 {"newest", 71},
                                 {"newest_epoch", 2},
                                 {"zone", ""},
+                                {"disk", "ok"},
                                 {"no_failover", false}};
   EXPECT_EQ(status["nodes"][0], first);
   EXPECT_EQ(status["nodes"][1]["host"], "a\"b\\c");
