@@ -21,7 +21,8 @@ constexpr size_t kListedMax = 100;
 // among them.
 constexpr std::string_view kFirstWords =
     "acl active allocator aof arch async atomicvar backup blocked cgroup client clients cloakroom "
-    "cluster cmdstat config configured connected copy current db dump errorstat eventloop evicted "
+    "cluster cmdstat config configured connected copy current db disk dump errorstat eventloop "
+    "evicted "
     "executable expire expired gcc hz image instantaneous io keyspace last latency latest lazyfree "
     "lazyfreed loading log lru master maxclients maxmemory mem migrate min module monotonic "
     "multiplexing namespaces number os pack packed process pubsub pubsubshard rdb redis rejected "
