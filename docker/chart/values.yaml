@@ -1,6 +1,6 @@
 # docs/kubernetes.md explains these values.
 
-shards: 2
+shards: 2  # the largest tested cluster has 256 pods
 replicas: 1  # of each shard, besides its primary. There are shards * (1 + replicas) pods, at least 3
 maxmemory: 1gb  # of each pod, in mb or gb
 

@@ -126,6 +126,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .changed = [this] { TopologyChanged(); },
            .detour = [this](ShardId shard, const PeerAddress& via) { TakeDetour(shard, via); },
            .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
+           .was_used = [this](ShardId shard) { return shard_links_->To(shard).TakeUsed(); },
            .received = [this](const PeerAddress& /*from*/,
                               const NodeMessage& message) { TakeMessage(message); },
            .answered = [this] { events_.answered(); },

@@ -26,8 +26,14 @@ void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
   node_ = node;
   address_ = address;
   Retire();
-  if (node_ != kNoNode) Connect();
+  if (node_ != kNoNode && is_needed_) Connect();
 }
+
+void PrimaryLink::KeepConnected() {
+  if (!std::exchange(is_needed_, true) && node_ != kNoNode) Connect();
+}
+
+bool PrimaryLink::TakeUsed() { return channels_ ? channels_->TakeUsed() : is_needed_; }
 
 /// Opens no more channels on the present way.
 void PrimaryLink::Retire() {
@@ -47,6 +53,7 @@ void PrimaryLink::SetDetour(const PeerAddress& via) {
       "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
       address_.host, address_.port, via.host, via.port);
   detour_ = via;
+  is_needed_ = true;
   retry_->Stop();
   channels_.reset();
   Connect();
@@ -104,6 +111,7 @@ void PrimaryLink::Lost(const std::string& reason) {
 }
 
 StreamPtr PrimaryLink::Open(std::string_view greeting) {
+  KeepConnected();
   return channels_ ? channels_->Open(greeting) : nullptr;
 }
 

@@ -16,7 +16,7 @@
 namespace cloakroom {
 
 /// This node's connection to the primary of a shard, which carries a channel for each forwarded
-/// client. When it ends, a new one is made.
+/// client. It is made when it is first needed, and again whenever it ends.
 class PrimaryLink {
  public:
   struct Events {
@@ -37,7 +37,12 @@ class PrimaryLink {
   void TryDirect();
   /// The node through which clients are forwarded. No value: they take the direct way.
   [[nodiscard]] const std::optional<PeerAddress>& detour() const { return detour_; }
-  [[nodiscard]] bool is_up() const { return channels_ != nullptr; }
+  /// Keeps a connection from now on. Open implies it.
+  void KeepConnected();
+  /// Whether there is a connection, or none was needed yet.
+  [[nodiscard]] bool is_up() const { return channels_ != nullptr || !is_needed_; }
+  /// Whether clients have sent requests since the last call, or lack a connection.
+  [[nodiscard]] bool TakeUsed();
   /// Opens a channel. nullptr: there is no connection now.
   [[nodiscard]] StreamPtr Open(std::string_view greeting);
 
@@ -53,6 +58,7 @@ class PrimaryLink {
   const Events events_;
   std::unique_ptr<Timer> retry_;
   std::unique_ptr<Timer> farewell_;
+  bool is_needed_ = false;
   NodeId node_ = kNoNode;
   PeerAddress address_;
   std::optional<PeerAddress> detour_;  // the node through which the primary is reached

@@ -6,6 +6,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
+#include "store/cluster/topology/heartbeats.h"
 
 namespace cloakroom {
 namespace {
@@ -28,8 +29,13 @@ void ScriptExchange::Attach(uint64_t run, JobTable& jobs, Events events) {
 void ScriptExchange::Learn(const Topology& newest, NodeId self) {
   const bool is_on = newest.Find(self) != nullptr && AllSupport(newest, Feature::kSharedScripts);
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
-  for (const TopologyNode& node : newest.nodes)
-    if (is_on && node.id != self) peers_.try_emplace(node.id);
+  for (const TopologyNode& node : newest.nodes) {
+    if (!is_on || node.id == self || !peers_.try_emplace(node.id).second) continue;
+    // The lists of the voters have nearly all scripts, so the others can be read one by one.
+    if (HasNode(newest.voters, node.id) || IsFullMesh(newest)) continue;
+    const auto turn = static_cast<int64_t>((node.id ^ self) % newest.nodes.size());
+    peers_[node.id].ask_us = clock_.MonotonicUs() + turn * kPollUs;
+  }
   DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // older builds are sent nothing
   due_us_ = 0;
 }

@@ -2,10 +2,13 @@
 
 #include <utility>
 
+#include "store/cluster/topology/heartbeats.h"
+
 namespace cloakroom {
 
 void ShardLinks::Learn(const Topology& newest, NodeId self) {
   for (const TopologyShard& shard : newest.shards) shards_.try_emplace(shard.id);
+  const bool is_full_mesh = IsFullMesh(newest);
   for (auto& [id, entry] : shards_) {
     const TopologyShard* const shard = newest.FindShard(id);
     const NodeId now = shard == nullptr ? kNoNode : shard->primary;
@@ -18,6 +21,7 @@ void ShardLinks::Learn(const Topology& newest, NodeId self) {
       entry.link->SetPrimary(kNoNode, {});
     else
       entry.link->SetPrimary(primary->id, primary->link_address());
+    if (is_full_mesh) entry.link->KeepConnected();
     if (std::exchange(entry.primary, now) != now) events_.changed(id);
   }
 }

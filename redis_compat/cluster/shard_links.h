@@ -25,11 +25,12 @@ class ShardLinks {
   ShardLinks(Scheduler& scheduler, NodeLinks& links, Events events)
       : scheduler_(scheduler), links_(links), events_(std::move(events)) {}
 
-  /// Connects to the primaries that the newest topology names, except `self`.
+  /// Notes the primaries that the newest topology names, except `self`. In a full mesh it connects
+  /// to them at once, otherwise for the first client.
   void Learn(const Topology& newest, NodeId self);
   /// The link to the primary of a shard that Learn was told of.
   [[nodiscard]] PrimaryLink& To(ShardId shard) const { return *shards_.at(shard).link; }
-  /// Whether there is a connection to the primary of `shard`, directly or through another node.
+  /// See PrimaryLink::is_up.
   [[nodiscard]] bool IsUp(ShardId shard) const {
     const auto found = shards_.find(shard);
     return found != shards_.end() && found->second.link->is_up();

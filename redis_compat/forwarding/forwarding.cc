@@ -58,8 +58,7 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
 void Forwarding::TellTurn() {
   const ClusterControl* const cluster = control_.cluster;
   held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
-  for (uint32_t slot = 0; held_ != nullptr && slot < kAllSlotCount; ++slot)
-    owned_[slot] = router_.OwnerOf(slot) == router_.own();
+  if (held_ != nullptr) owned_ = router_.own_slots();
   if (!is_here() || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
 }
 

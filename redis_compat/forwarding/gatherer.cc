@@ -160,7 +160,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
 
 /// Whether a shard has no primary, or one that has missed its last messages.
 bool Gatherer::SeemsDead(ShardId shard) const {
-  constexpr TimeMs kSilentMsMax = 500;
+  constexpr TimeMs kSilentMsMax = 1250;  // an idle primary is heard once a second
   const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr || found->primary == kNoNode) return true;

@@ -12,6 +12,7 @@ namespace cloakroom {
 bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   const TopologyShard* const own = newest.ShardWith(self);
   own_ = own == nullptr ? kNoShard : own->id;
+  own_slots_ = SlotsOwnedBy(newest, own_);
   shards_.clear();
   for (const TopologyShard& shard : newest.shards) shards_.push_back(shard.id);
   if (shards_.empty()) shards_ = {0};

@@ -36,6 +36,7 @@ class SlotRouter {
   }
   /// The shard of which this node has a copy; kNoShard: none.
   [[nodiscard]] ShardId own() const { return own_; }
+  [[nodiscard]] const SlotSet& own_slots() const { return own_slots_; }
   /// The own shard. If there is none, the first.
   [[nodiscard]] ShardId home() const { return own_ != kNoShard ? own_ : shards_.front(); }
   /// Where commands go that concern no key: home(), unless that shard has no slots. Such a command
@@ -77,6 +78,7 @@ class SlotRouter {
   uint64_t moves_ = 0;
   bool splits_ = false;
   TopologySettings settings_;
+  SlotSet own_slots_;
 };
 
 }  // namespace cloakroom

@@ -1,13 +1,20 @@
 #include "store/cluster/failover/attendance.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+
+#include "store/base/log.h"
+#include "store/cluster/failover/placement_warnings.h"
 
 namespace cloakroom {
 
 bool Attendance::Learn(const Topology& newest) {
   const std::optional<uint64_t> before = std::exchange(version_, newest.version);
   if (before == newest.version) return false;
+  if (const std::string text = SizeWarning(newest);
+      !text.empty() && nodes_.size() <= kTestedNodesMax)
+    Log(LogLevel::kWarning, "{}", text);
   bool has_joined = false;
   const int64_t now_us = clock_.BootUs();
   std::erase_if(nodes_, [&newest](const auto& each) { return !newest.Find(each.first); });
@@ -26,6 +33,13 @@ bool Attendance::Learn(const Topology& newest) {
 
 bool Attendance::expects_more() const {
   return joined_us_ && clock_.BootUs() - *joined_us_ < kJoinsMs * 1000;
+}
+
+bool Attendance::is_growing() const {
+  constexpr TimeMs kPausePerNodeMs = 30;
+  const TimeMs pause_ms =
+      std::min(static_cast<TimeMs>(nodes_.size()) * kPausePerNodeMs, kJoinsMs / 2);
+  return joined_us_ && clock_.BootUs() - *joined_us_ < pause_ms * 1000;
 }
 
 std::optional<TimeMs> Attendance::SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const {

@@ -43,6 +43,9 @@ class Attendance {
   bool Learn(const Topology& newest);
   /// Whether a node has joined within kJoinsMs, so that more may follow.
   [[nodiscard]] bool expects_more() const;
+  /// Whether nodes are joining in quick succession, so that new shards should wait for the rest.
+  /// The pause that ends this grows with the cluster, as the cost of a rebalancing does.
+  [[nodiscard]] bool is_growing() const;
 
   /// The silence of a node, for SilenceOf. One that was never heard is silent since this process
   /// knows of it. One in whose place another has come is lost at once: that is a node with its

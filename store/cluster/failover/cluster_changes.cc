@@ -50,7 +50,8 @@ void ClusterMember::Tick() {
   }
   if (role_is_due_ && !host_->IsBusy()) Direct();
   const Topology* const newest = topology();
-  if (newest != nullptr && attendance_.Learn(*newest) && HasNode(newest->voters, node())) {
+  if (newest != nullptr && attendance_.Learn(*newest) &&
+      DecidesForAll(*newest, node(), [this](NodeId id) { return AbsentMs(id); })) {
     // Plans wait until all have been heard since the join. Every node answers this at once.
     for (const TopologyNode& other : newest->nodes)
       if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
@@ -72,10 +73,9 @@ void ClusterMember::Tick() {
 bool ClusterMember::IsCalm() {
   const Topology* const newest = topology();
   if (newest == nullptr || newest->shards.empty() || leaving_ != Leaving::kNo) return false;
-  const bool votes = HasNode(newest->voters, node());  // only voters replace a primary
+  if (!HasNode(newest->voters, node())) return true;  // only voters replace a primary
   return std::all_of(newest->shards.begin(), newest->shards.end(), [&](const auto& shard) {
-    return shard.primary != kNoNode &&
-           (!votes || leases_.QuietMs(shard.id) < Lease::kHoldMs - kCalmTickMs);
+    return shard.primary != kNoNode && leases_.QuietMs(shard.id) < Lease::kHoldMs - kCalmTickMs;
   });
 }
 
@@ -170,6 +170,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   const bool entered = (is_member || joins) && EnterNode(next, self);
   const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
   plan_.expects_more = attendance_.expects_more();
+  plan_.is_growing = attendance_.is_growing();
   if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, silent_ms)) {
     const bool places = led_epoch_ != 0 && !AllSupport(next, Feature::kPlacement);
     return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;

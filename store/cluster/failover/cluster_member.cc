@@ -156,6 +156,12 @@ Result<void> ClusterMember::Recover() {
   return register_->ForceNewCluster(std::move(first));
 }
 
+std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {
+  const std::optional<TimeMs> direct_ms = liveness_.SilentMs(node);
+  const std::optional<TimeMs> reported_ms = register_->heartbeats().ReportedSilentMs(node);
+  return !direct_ms || (reported_ms && reported_ms < direct_ms) ? reported_ms : direct_ms;
+}
+
 /// Keeps a stall of this node's loop from counting against other nodes.
 void ClusterMember::DiscountStall() {
   const int64_t stall_us = liveness_.OnRunning();
@@ -171,7 +177,7 @@ bool ClusterMember::HearsPrimary(ShardId id) const {
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
   return shard != nullptr &&
-         SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs &&
+         liveness_.SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs &&
          !liveness_.WasBusy(shard->primary);
 }
 
@@ -187,7 +193,8 @@ void ClusterMember::FindDetours(const Topology& newest) {
             if (const TopologyNode* const found = topology()->Find(via))
               events_.detour(id, found->link_address());
           });
-    finder->Step(newest, shard, SilentMs(shard.primary));
+    if (events_.was_used(shard.id)) finder->OnUsed();
+    finder->Step(newest, shard, liveness_.SilentMs(shard.primary));
     if (HearsPrimary(shard.id)) events_.direct(shard.id);
   }
 }
@@ -258,7 +265,8 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
         if (const auto finder = detours_.find(entry.id);
             finder != detours_.end() && entry.yes && !HearsPrimary(entry.id))
           finder->second->OnPrimaryHeardBy(from);
-      return tick_->Start(0);
+      if (topology() != nullptr && HasNode(topology()->voters, node())) tick_->Start(0);
+      return;
     case NodeMessageKind::kFence:
       for (const ShardEntry& entry : message.shards)
         if (entry.id == shard_) OnFence(from, address, entry);

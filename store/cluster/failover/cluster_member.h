@@ -53,6 +53,8 @@ class ClusterMember {
         [](ShardId /*shard*/, const PeerAddress& /*via*/) {};
     /// The primary of `shard` is heard here. Called again and again.
     std::function<void(ShardId shard)> direct = [](ShardId /*shard*/) {};
+    /// Whether clients of this node have sent requests to `shard` since the last call.
+    std::function<bool(ShardId shard)> was_used = [](ShardId /*shard*/) { return false; };
     /// Another node has sent a message that is not for this object.
     std::function<void(const PeerAddress& from, const NodeMessage& message)> received =
         [](const PeerAddress& /*from*/, const NodeMessage& /*message*/) {};
@@ -100,10 +102,9 @@ class ClusterMember {
   [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version) {
     return register_->AskIfPrimariesKnow(version);
   }
-  /// For how long nothing was heard of a node. No value: it was never heard.
-  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const {
-    return liveness_.SilentMs(node);
-  }
+  /// For how long nothing was heard of a node, here or by the reports of the voters. No value: it
+  /// was never heard.
+  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
   /// The silence by which nodes are placed: see Attendance::SilentMs. That of this node is 0.
   [[nodiscard]] std::optional<TimeMs> AbsentMs(NodeId node) const;
 

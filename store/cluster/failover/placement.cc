@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
+#include <map>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -132,6 +134,15 @@ class Placer {
     for (Member& member : members_)
       if (member.may_move && (member.group == nullptr || CanSpare(*member.group)))
         spares_.push_back(&member);
+    // Of equal moves the first is taken. If the places with the most free nodes give first, the
+    // nodes that are left for the last shard are not all in one place.
+    std::map<uint64_t, int64_t> free_nodes;  // by zone, and by machine
+    for (const Member* const member : spares_)
+      for (const uint64_t place : {member->place.zone, ~member->place.machine})
+        free_nodes[place] += member->group == nullptr ? 1 : 0;
+    std::ranges::stable_sort(spares_, std::greater(), [&free_nodes](const Member* member) {
+      return std::pair(free_nodes[member->place.zone], free_nodes[~member->place.machine]);
+    });
   }
 
   /// `has` and `replica` are those of the node now, or nullptr.

@@ -151,11 +151,20 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedica
 
 }  // namespace
 
+std::string SizeWarning(const Topology& topology) {
+  if (topology.nodes.size() <= kTestedNodesMax) return {};
+  return fmt::format(
+      "The cluster has {} nodes, and the largest tested cluster has {}. Failovers may take longer. "
+      "Use fewer nodes with more memory",
+      topology.nodes.size(), kTestedNodesMax);
+}
+
 std::vector<std::string> PlacementWarnings(const Topology& topology, SilenceOf silent_ms) {
   std::vector<std::string> warnings;
   for (const bool of_zones : {false, true}) Review(topology, silent_ms, of_zones).Warn(warnings);
   WarnOfDrained(topology, silent_ms,
                 std::ranges::any_of(topology.shards, &TopologyShard::dedicated), warnings);
+  if (const std::string text = SizeWarning(topology); !text.empty()) warnings.push_back(text);
   return warnings;
 }
 

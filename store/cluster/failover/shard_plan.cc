@@ -17,6 +17,8 @@ namespace {
 
 /// How many shards the cluster has had. Each id is used once.
 constexpr std::string_view kMadeSetting = "shards-made";
+/// Limits how long one call of PlanShards holds the loop.
+constexpr size_t kGrowthStepsMax = 100;
 
 size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwise) {
   const auto found = topology.settings.find(std::string(name));
@@ -148,6 +150,14 @@ bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
   return changes;
 }
 
+/// The id of the next shard, if there are nodes for one. Otherwise kNoShard.
+ShardId ComingShard(const Topology& topology, SilenceOf silent_ms) {
+  if (Staying(topology) < topology.shards.size() || !HasNodesForAnother(topology, silent_ms))
+    return kNoShard;
+  return static_cast<ShardId>(
+      std::max<size_t>(NumberIn(topology, kMadeSetting, 0), topology.shards.back().id + size_t{1}));
+}
+
 /// Makes the shard `id`, once the nodes that are meant for it are free.
 bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
@@ -203,18 +213,24 @@ bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
     return true;
   }
   const bool has_removed = RemoveEmpty(next, state);
-  const auto id = static_cast<ShardId>(
-      std::max<size_t>(NumberIn(next, kMadeSetting, 0), next.shards.back().id + size_t{1}));
-  const bool grows = Staying(next) == next.shards.size() && HasNodesForAnother(next, silent_ms);
-  const ShardId coming = grows ? id : kNoShard;
+  ShardId coming = ComingShard(next, silent_ms);
   if (FreeNodes(next, coming, silent_ms) || has_removed) return true;
-  const Placing placing = PlaceNodes(
-      next, silent_ms,
-      {.coming = coming, .further_replicas = WantsFurtherReplicas(next, silent_ms, state)},
-      state.turn);
-  if (placing != Placing::kRests) return placing == Placing::kMoved;
+  if (state.is_growing && std::ranges::count(next.nodes, coming, &TopologyNode::shard) == 0)
+    coming = kNoShard;
   const bool are_served = std::ranges::count(next.shards, kNoNode, &TopologyShard::primary) == 0;
-  return grows && are_served && MakeShard(next, id, silent_ms);
+  for (size_t step = 0; step < kGrowthStepsMax; ++step) {
+    const Placing placing = PlaceNodes(
+        next, silent_ms,
+        {.coming = coming, .further_replicas = WantsFurtherReplicas(next, silent_ms, state)},
+        state.turn);
+    if (placing != Placing::kMoved) {
+      const bool is_due = placing == Placing::kRests && coming != kNoShard && are_served;
+      if (!is_due || !MakeShard(next, coming, silent_ms)) return step > 0;
+      coming = ComingShard(next, silent_ms);
+    }
+    if (coming == kNoShard) break;
+  }
+  return true;
 }
 
 bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state) {

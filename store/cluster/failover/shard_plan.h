@@ -49,11 +49,13 @@ struct PlanState {
   /// still hold replies that wait for other shards.
   std::map<ShardId, int64_t> draining_until_us{};
   bool expects_more = false;  // see Attendance::expects_more
+  bool is_growing = false;    // see Attendance::is_growing
   size_t turn = 0;            // see PlaceNodes
 };
 
 /// Takes one step: makes a shard if there are nodes for it, removes one if there are too few, or
-/// places a node. Only the node that decides for all may do it: see DecidesForAll.
+/// places a node. While the cluster gains shards, it takes many steps at once. Only the node that
+/// decides for all may do it: see DecidesForAll.
 ///   returns  whether `next` has changed
 [[nodiscard]] bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state);
 

@@ -15,6 +15,7 @@ void ChannelCarrier::Break() {
 }
 
 void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_view payload) {
+  used_ = used_ || kind == ChannelFrameKind::kData;
   if (broken()) return;
   if (out_.empty()) timer_->Start(0);
   AppendChannelFrame(out_, kind, number, payload);

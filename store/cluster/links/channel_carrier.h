@@ -33,6 +33,8 @@ class ChannelCarrier {
   void Put(ChannelFrameKind kind, uint32_t number, std::string_view payload);
   /// Writes the frames that were put, as far as the stream takes them.
   void Flush();
+  /// Whether data was put since the last call.
+  [[nodiscard]] bool TakeUsed() { return std::exchange(used_, false); }
   /// Whether data may be put.
   [[nodiscard]] bool HasRoom();
 
@@ -51,6 +53,7 @@ class ChannelCarrier {
   std::string out_;               // frames that are yet to be written
   std::vector<uint32_t> later_;
   std::vector<uint32_t> blocked_;
+  bool used_ = false;
 };
 
 }  // namespace cloakroom

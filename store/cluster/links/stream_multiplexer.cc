@@ -134,7 +134,9 @@ void StreamMultiplexer::Watch() {
   if (carrier_.broken()) return;
   watch_->Start(kAskMs);
   if (silent_asks_ * kAskMs >= kGoneMs) return Break("the peer does not answer");
-  if (++silent_asks_ > 1) carrier_.Put(ChannelFrameKind::kPing, 0, {});
+  // The side that has accepted channels waits longer, so that the two do not ping at once.
+  const int patience = places_[1].empty() ? 1 : 2;
+  if (++silent_asks_ > patience) carrier_.Put(ChannelFrameKind::kPing, 0, {});
 }
 
 void StreamMultiplexer::Received(size_t size_bytes) {

@@ -53,6 +53,9 @@ class StreamMultiplexer final : private StreamEvents {
   /// present turn.
   void Flush() { carrier_.Flush(); }
 
+  /// Whether a channel has written anything since the last call.
+  [[nodiscard]] bool TakeUsed() { return carrier_.TakeUsed(); }
+
   /// How many channels are open here.
   [[nodiscard]] size_t channels() const { return channels_; }
 

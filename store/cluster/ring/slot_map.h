@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <span>
@@ -34,6 +35,10 @@ class SlotMap {
   /// Precondition: slot < kSlotCount.
   [[nodiscard]] ShardId OwnerOf(uint16_t slot) const { return owners_[slot]; }
   void Assign(uint16_t slot, ShardId shard) { owners_[slot] = shard; }
+  /// Precondition: first + count <= kSlotCount.
+  void AssignRange(uint32_t first, uint32_t count, ShardId shard) {
+    std::fill_n(owners_.begin() + first, count, shard);
+  }
 
   /// Carries out `moves`. Each `from` must be the owner at that moment.
   void Apply(std::span<const SlotMove> moves);

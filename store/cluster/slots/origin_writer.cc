@@ -22,7 +22,8 @@ bool NeedsOrigin(const Topology& topology) {
 /// What a recovery takes from the origin of shard `self`.
 auto FactsOfOrigin(const Topology& origin, ShardId self) {
   SlotSet arrived;
-  for (const TopologyShard& shard : origin.shards) arrived |= SlotsOf(origin, shard.transfer);
+  for (const TopologyShard& shard : origin.shards)
+    if (shard.transfer.to != kNoShard) arrived |= SlotsOf(origin, shard.transfer);
   return std::tuple(origin.cluster, SlotsOwnedBy(origin, self), arrived, origin.settings);
 }
 

@@ -16,6 +16,8 @@ constexpr size_t kManyChanges = 100'000;  // so many are a reason for haste duri
 constexpr int64_t kHasteUs = 250'000;     // from one level of haste to the next
 constexpr int64_t kHasteMax = 4;
 constexpr int64_t kRepeatUs = 300'000;
+// The first message is dropped if it overtakes the topology that announces the transfer.
+constexpr int64_t kFirstRepeatUs = 10'000;
 // A hold includes a sync. Its limit doubles after each timeout, until a slow disk fits in.
 constexpr int64_t kHoldFirstUs = 300'000;
 constexpr int64_t kHoldMaxUs = 16 * kHoldFirstUs;
@@ -28,12 +30,17 @@ SlotExport::SlotExport(const RpcContext& context, const Options& options, Send s
       options_(options),
       send_(std::move(send)),
       sender_(shard_.keys(), options_.slots, options.hash_seed, options.with_policies),
+      first_repeat_us_(kFirstRepeatUs),
       hold_max_us_(kHoldFirstUs),
       heard_us_(clock_.MonotonicUs()) {}
 
 bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& pace) {
   const int64_t began_us = clock_.MonotonicUs();
   if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
+  if (!sent_.empty() && first_repeat_us_ != 0 && began_us - heard_us_ > first_repeat_us_) {
+    first_repeat_us_ *= 2;
+    send_(sent_.front().payload);
+  }
   if (!behind_us_ && (sender_.walked() || sender_.waiting() > kManyChanges)) behind_us_ = began_us;
   if (behind_us_)
     haste_ = static_cast<int>(std::min((began_us - *behind_us_) / kHasteUs, kHasteMax));
@@ -130,6 +137,7 @@ void SlotExport::SendAgain() {
 
 void SlotExport::Answered(const SlotsAnswer& answer) {
   if (answer.attempt != options_.attempt || committed_) return;
+  first_repeat_us_ = 0;
   full_ = answer.state == SlotsAnswer::State::kFull;
   if (answer.state == SlotsAnswer::State::kAnew) failed_ = true;
   if (answer.safe > safe_) heard_us_ = clock_.MonotonicUs();

@@ -88,6 +88,7 @@ class SlotExport {
   uint64_t safe_ = 0;
   uint64_t awaited_ = 0;              // the message that must be safe before the owner changes
   uint64_t record_ = 0;               // the last change of this shard when that message was sent
+  int64_t first_repeat_us_;           // until the first message is repeated; 0: it was answered
   int64_t hold_max_us_;               // how long the next hold may last
   int64_t heard_us_ = 0;              // when the other shard made progress last
   int64_t held_us_ = 0;               // when the hold began; then, when the next one may begin

@@ -21,6 +21,9 @@ constexpr uint64_t kSmallerForClients = 4;
 // Revocations at the receiver void attempts. If they are frequent, only short ones get through.
 constexpr size_t kSmallerAfterFailure = 4;
 constexpr size_t kSweepStepsMax = 16;  // in one turn
+// In a large cluster each report goes to some nodes, and all have one before their last expires.
+constexpr size_t kReportedMin = 8;
+constexpr size_t kReportRounds = 8;
 
 }  // namespace
 
@@ -209,7 +212,7 @@ bool SlotMoves::Sweep(int64_t until_us) {
   return true;
 }
 
-/// Tells all nodes how much is left.
+/// Tells other nodes how much is left.
 void SlotMoves::Report() {
   const Topology& newest = *member_.topology();
   const SlotTransfer& transfer = newest.FindShard(member_.shard())->transfer;
@@ -229,8 +232,9 @@ void SlotMoves::Report() {
                            .bytes_per_second = reports_.RateBy(sent_bytes_),
                            .is_full = export_ && export_->is_full()};
   reports_.Take(report);
-  for (const TopologyNode& node : newest.nodes)
-    if (node.id != member_.node())
+  const size_t nodes = newest.nodes.size();
+  for (size_t left = std::min(nodes, kReportedMin + nodes / kReportRounds); left > 0; --left)
+    if (const TopologyNode& node = newest.nodes[reported_++ % nodes]; node.id != member_.node())
       member_.Post(node.id, NodeMessageKind::kSlotsReport, Encode(report));
 }
 

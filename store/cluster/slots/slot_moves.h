@@ -107,6 +107,7 @@ class SlotMoves {
   int64_t begins_from_us_ = 0;     // when the next attempt may begin
   size_t slots_max_ = kSlotCount;  // of one transfer
   uint64_t sent_bytes_ = 0;
+  size_t reported_ = 0;         // counts the receivers of reports, which take turns
   int64_t sent_us_ = 0;         // when a slice was too short for what could be sent
   uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over
   uint64_t swept_epoch_ = 0;    // in which all slots of other shards were given to the sweeper

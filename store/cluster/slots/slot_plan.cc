@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -73,21 +74,14 @@ std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Tr
   return moves;
 }
 
-/// As AssignOwners, for ranges. Joins neighbouring ranges of one shard.
-void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first,
-                  const std::vector<SlotSpan>& slots, ShardId shard) {
-  SlotMap owners = OwnersOf(ranges);
-  AssignOwners(owners, first, slots, shard);
-  ranges.clear();
-  for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-    const auto at = static_cast<uint16_t>(first + slot);
-    const ShardId owner = owners.OwnerOf(static_cast<uint16_t>(slot));
-    if (owner == kNoShard) continue;
-    if (!ranges.empty() && ranges.back().shard == owner && ranges.back().last + 1U == at)
-      ranges.back().last = at;
-    else
-      ranges.push_back({at, at, owner});
-  }
+/// Whether `shard` owns more than its share, rounded down. Far cheaper than a plan.
+bool MayHaveSurplus(const Topology& topology, ShardId shard, bool of_friends) {
+  const uint64_t owned = CountSlots(of_friends ? topology.friend_slots : topology.slots, shard);
+  if (owned == 0) return false;
+  const std::vector<uint64_t> shares = SharesOf(topology, of_friends).exact;
+  const auto index = static_cast<size_t>(topology.FindShard(shard) - topology.shards.data());
+  const uint64_t total = std::reduce(shares.begin(), shares.end());
+  return total > 0 && owned > kSlotCount * shares[index] / total;
 }
 
 }  // namespace
@@ -95,14 +89,8 @@ void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first,
 SlotMap OwnersOf(std::span<const SlotRange> ranges) {
   SlotMap owners;
   for (const SlotRange& range : ranges)
-    for (uint32_t slot = range.first; slot <= range.last; ++slot)
-      owners.Assign(static_cast<uint16_t>(slot % kSlotCount), range.shard);
+    owners.AssignRange(range.first % kSlotCount, range.last - range.first + 1U, range.shard);
   return owners;
-}
-
-void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard) {
-  AssignRanges(topology.slots, 0, slots, shard);
-  if (!topology.friend_slots.empty()) AssignRanges(topology.friend_slots, kSlotCount, slots, shard);
 }
 
 ShardShares SharesOf(const Topology& topology, bool of_friends) {
@@ -172,6 +160,8 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
                                            uint64_t size_max, size_t slots_max) {
   moves_.clear();
   if (topology.shards.size() < 2) return std::nullopt;
+  if (!MayHaveSurplus(topology, from, false) && !MayHaveSurplus(topology, from, true))
+    return std::nullopt;
   // Each transfer is planned anew, with those under way counted as done. So shards that plan at
   // different times never give a taker more than it needs.
   moves_ = MovesOf(topology, Transfers::kDone);

@@ -15,9 +15,6 @@ namespace cloakroom {
 
 /// The owners of all key slots, or of all friend slots by the numbers of their key slots.
 [[nodiscard]] SlotMap OwnersOf(std::span<const SlotRange> ranges);
-/// Gives slots to `shard`, which has none of them yet. Ignores friend slots while they go with
-/// their key slots.
-void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard);
 
 /// What each shard is to get of the slots.
 struct ShardShares {

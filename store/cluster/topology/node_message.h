@@ -26,6 +26,7 @@ enum class NodeMessageKind : uint8_t {
   kChosen = 6,
   kNews = 7,
   kAddresses = 25,
+  kSubmit = 37,
   // Who serves a shard: see store/cluster/failover/shard_message.h.
   kLease = 8,
   kGranted = 9,

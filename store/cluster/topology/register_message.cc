@@ -30,6 +30,7 @@ std::string EncodeRegisterPayload(const RegisterMessage& message) {
   AppendVarint(out, message.version);
   AppendInt(out, message.author);
   AppendSized(out, message.document ? message.document->bytes : std::string());
+  out += message.report;
   return out;
 }
 
@@ -42,12 +43,14 @@ Result<RegisterMessage> DecodeRegisterPayload(NodeMessageKind kind, std::string_
   message.version = in.Varint();
   message.author = in.Int<uint64_t>();
   const std::string_view document = in.Sized();
-  const bool needs_document = kind == NodeMessageKind::kAccept || kind == NodeMessageKind::kChosen;
-  const bool needs_ballot = kind != NodeMessageKind::kNews;
+  const bool needs_document = kind == NodeMessageKind::kAccept ||
+                              kind == NodeMessageKind::kChosen || kind == NodeMessageKind::kSubmit;
+  const bool needs_ballot = kind != NodeMessageKind::kNews && kind != NodeMessageKind::kSubmit;
   if (!in.ok() || (needs_document && document.empty()) ||
       (needs_ballot && message.ballot.counter == 0))
     return Fail(Code::kDamaged, "a message of kind {} that is not of its form",
                 static_cast<int>(kind));
+  if (kind == NodeMessageKind::kNews) message.report = in.Bytes(in.left());
   if (!document.empty()) {
     TRY(message.document, DecodeTopology(std::string(document)));
   }

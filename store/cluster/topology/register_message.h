@@ -20,9 +20,10 @@ namespace cloakroom {
 ///   kRefused   ballot; other: the promised ballot, which is higher
 ///   kAccept    ballot, document
 ///   kAccepted  ballot
-///   kChosen    ballot: the one in which the document was chosen; document
-///   kNews      version: the newest one that the sender knows as chosen, or 0
-///              UINT64_MAX only asks for that of the receiver
+///   kChosen    ballot: the one in which the document was chosen; document; version: 1 asks to
+///   relay it kNews      version: the newest one that the sender knows as chosen, or 0
+///              UINT64_MAX only asks for that of the receiver; report: see Heartbeats
+///   kSubmit    document: a change that the receiver shall propose together with others
 struct RegisterMessage {
   NodeMessageKind kind{};
   Ballot ballot{};
@@ -30,6 +31,7 @@ struct RegisterMessage {
   uint64_t version = 0;
   uint64_t author = 0;
   TopologyDocumentPtr document = nullptr;
+  std::string report{};
 };
 
 /// The payload of the NodeMessage that carries `message`.

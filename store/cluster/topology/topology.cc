@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "store/base/coding.h"
 #include "store/base/hash.h"
@@ -15,6 +16,12 @@ bool Ascends(const Range& range, Id id) {
   return std::adjacent_find(range.begin(), range.end(), [&id](const auto& a, const auto& b) {
            return id(a) >= id(b);
          }) == range.end();
+}
+
+const SlotRange* RangeWith(const Topology& topology, uint32_t slot) {
+  const std::vector<SlotRange>& ranges = slot < kSlotCount ? topology.slots : topology.friend_slots;
+  const auto after = std::ranges::upper_bound(ranges, slot, {}, &SlotRange::first);
+  return after == ranges.begin() || std::prev(after)->last < slot ? nullptr : &*std::prev(after);
 }
 
 Result<void> CheckVoters(const Topology& topology, const std::vector<NodeId>& voters,
@@ -36,7 +43,8 @@ Result<void> CheckNodes(const Topology& topology) {
     if (node.id == kNoNode) return Fail(Code::kInvalid, "a node has no id");
     if (const std::string_view fault = HostNameFault(node.host); !fault.empty())
       return Fail(Code::kInvalid, "the host of node {:016x} cannot be one: {}", node.id, fault);
-    if (const std::string_view fault = HostNameFault(node.link_address().host); !fault.empty())
+    if (const std::string_view fault = HostNameFault(node.link_host);
+        !fault.empty() && !node.link_host.empty())
       return Fail(Code::kInvalid, "the address of node {:016x} cannot be one: {}", node.id, fault);
     if (node.link_port == 0)
       return Fail(Code::kInvalid, "node {:016x} has no port for other nodes", node.id);
@@ -52,12 +60,16 @@ Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard)
   if (transfer.to == shard.id || topology.FindShard(transfer.to) == nullptr)
     return Fail(Code::kInvalid, "shard {} hands over slots to shard {}, which cannot be", shard.id,
                 transfer.to);
-  const SlotSet own = SlotsOwnedBy(topology, shard.id);
   const uint32_t end = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;
   uint32_t next = 0;
   for (const SlotSpan& span : transfer.slots) {
     bool owned = span.first >= next && span.last >= span.first && span.last < end;
-    for (next = span.first; owned && next <= span.last; ++next) owned = own[next];
+    for (uint32_t slot = span.first; owned && slot <= span.last;) {
+      const SlotRange* const range = RangeWith(topology, slot);
+      owned = range != nullptr && range->shard == shard.id;
+      if (owned) slot = range->last + 1U;
+    }
+    next = span.last + 1U;
     if (!owned)
       return Fail(Code::kInvalid, "shard {} hands over slots {} to {}, which are not its own",
                   shard.id, span.first, span.last);
@@ -103,13 +115,41 @@ Result<void> CheckSlots(const Topology& topology, std::span<const SlotRange> ran
   return {};
 }
 
-void AddSpan(SlotSet& slots, uint32_t first, uint32_t last) {
-  for (uint32_t slot = first; slot <= last; ++slot) slots.set(slot);
+/// Adds the slots from `first` to `last`, and the friend slots that go with them.
+void AddSpan(const Topology& topology, uint32_t first, uint32_t last, SlotSet& slots) {
+  constexpr uint32_t kShiftedMin = 512;  // from here on, shifts cost less than single bits
+  const uint32_t count = last - first + 1;
+  const uint32_t step = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;
+  for (uint32_t begin = first; begin + count <= kAllSlotCount; begin += step) {
+    if (count >= kShiftedMin)
+      slots |= (SlotSet().set() >>= kAllSlotCount - count) <<= begin;
+    else
+      for (uint32_t slot = begin; slot < begin + count; ++slot) slots.set(slot);
+  }
 }
 
-/// `slots`, and the friend slots that go with them.
-SlotSet WithFollowers(const Topology& topology, const SlotSet& slots) {
-  return topology.friend_slots.empty() ? slots | slots << kSlotCount : slots;
+/// AssignSlots for the `ranges` that cover the kSlotCount slots from `first` on.
+void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first, std::span<const SlotSpan> slots,
+                  ShardId shard) {
+  const std::vector<SlotRange> before = std::exchange(ranges, {});
+  auto old = before.begin();
+  auto span = slots.begin();
+  for (uint32_t slot = first, end = 0; slot < first + kSlotCount; slot = end) {
+    end = first + kSlotCount;
+    // Advances `at` to `slot`, and lowers `end` to where the answer changes.
+    const auto covers = [&](auto& at, auto last) {
+      while (at != last && at->last < slot) ++at;
+      if (at == last) return false;
+      end = std::min(end, at->first <= slot ? at->last + 1U : at->first);
+      return at->first <= slot;
+    };
+    ShardId owner = covers(old, before.end()) ? old->shard : kNoShard;
+    if (covers(span, slots.end())) owner = shard;
+    if (owner == kNoShard) continue;
+    if (ranges.empty() || ranges.back().shard != owner || ranges.back().last + 1U != slot)
+      ranges.push_back({.first = static_cast<uint16_t>(slot), .shard = owner});
+    ranges.back().last = static_cast<uint16_t>(end - 1);
+  }
 }
 
 /// Appends the friend slots of the key slots in `from` to `to`, which may be the same.
@@ -147,11 +187,8 @@ const TopologyShard* Topology::ShardWith(NodeId node) const {
 }
 
 const TopologyShard* Topology::OwnerOf(uint32_t slot) const {
-  if (friend_slots.empty()) slot %= kSlotCount;
-  const std::vector<SlotRange>& ranges = slot < kSlotCount ? slots : friend_slots;
-  const auto after = std::ranges::upper_bound(ranges, slot, {}, &SlotRange::first);
-  if (after == ranges.begin() || std::prev(after)->last < slot) return nullptr;
-  return FindShard(std::prev(after)->shard);
+  const SlotRange* const range = RangeWith(*this, friend_slots.empty() ? slot % kSlotCount : slot);
+  return range == nullptr ? nullptr : FindShard(range->shard);
 }
 
 bool MayMoveSlots(const Topology& topology) {
@@ -161,16 +198,21 @@ bool MayMoveSlots(const Topology& topology) {
 
 SlotSet SlotsOf(const Topology& topology, const SlotTransfer& transfer) {
   SlotSet slots;
-  for (const SlotSpan& span : transfer.slots) AddSpan(slots, span.first, span.last);
-  return WithFollowers(topology, slots);
+  for (const SlotSpan& span : transfer.slots) AddSpan(topology, span.first, span.last, slots);
+  return slots;
 }
 
 SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard) {
   SlotSet slots;
   for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
     for (const SlotRange& range : *ranges)
-      if (range.shard == shard) AddSpan(slots, range.first, range.last);
-  return WithFollowers(topology, slots);
+      if (range.shard == shard) AddSpan(topology, range.first, range.last, slots);
+  return slots;
+}
+
+void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard) {
+  AssignRanges(topology.slots, 0, slots, shard);
+  if (!topology.friend_slots.empty()) AssignRanges(topology.friend_slots, kSlotCount, slots, shard);
 }
 
 uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard) {

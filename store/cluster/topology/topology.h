@@ -179,6 +179,9 @@ inline constexpr std::string_view kMovesSetting = "slots-move";
 
 [[nodiscard]] SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard);
 
+/// Makes `shard` the owner of `slots`, which ascend. Joins adjacent ranges of one shard.
+void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard);
+
 /// How many slots of `ranges` belong to `shard`.
 [[nodiscard]] uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard);
 /// Fills Topology::friend_slots, if it is empty. No slot changes its owner or its transfer.

@@ -6,12 +6,14 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
 #include "store/cluster/topology/node_message.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kNewsMs = 500;
+constexpr int64_t kLeaderUs = 1'000'000;  // for so long, the last proposer is taken to be alive
+constexpr TimeMs kLeaderTimeoutMs = 100;  // up to as much, and 4 ms a node, are added at random
 constexpr int64_t kAskPrimariesUs = 10'000;
 // How long a node that has just started waits for others to tell it the newest document, before it
 // asks the voters itself. Up to kHearMs are added at random.
@@ -27,6 +29,7 @@ constexpr TimeMs kSettleSpreadMs = 200;
 // finishes that document itself. Up to kHearMs are added at random.
 constexpr TimeMs kFinishMs = 500;
 constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
+constexpr uint64_t kPleaseRelay = 1;                // as the version of a Chosen
 
 bool ChangesVoters(const Topology& topology) { return topology.list == topology.version; }
 
@@ -65,10 +68,21 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
                  if (nothing_found && !refreshes_) upkeep_due_ = false;
                  Advance();
                }}),
+      batch_(scheduler,
+             [this](Topology merged) {
+               const auto document = SuccessorOf(*newest(), std::move(merged), DrawId(random_));
+               if (document) Enqueue({.document = *document, .done = [](Outcome /*outcome*/) {}});
+             }),
+      heartbeats_(clock, node()),
       loop_(scheduler.MakeTimer([this] { Loop(); })),
       news_(scheduler.MakeTimer([this] {
         AskForNews();
         Loop();
+      })),
+      leader_timeout_(scheduler.MakeTimer([this] {
+        awaits_leader_ = false;
+        leader_ = kNoNode;
+        Advance();
       })),
       upkeep_(scheduler.MakeTimer([this] {
         upkeep_due_ = true;
@@ -137,9 +151,11 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
     return Fail(Code::kRefused, "a message of cluster {:016x}; this node is of cluster {:016x}",
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
+  if (!asks) heartbeats_.Heard(frame.from);
   if (events_.received && !asks && !joins) events_.received(from, frame);
   if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
-  if (frame.kind > NodeMessageKind::kNews) return {};  // not the register's own
+  if (frame.kind > NodeMessageKind::kNews && frame.kind != NodeMessageKind::kSubmit)
+    return {};  // not the register's own
   TRY(const RegisterMessage read, DecodeRegisterPayload(frame.kind, frame.payload));
   if (read.document && read.document->topology.cluster != frame.cluster)
     return Fail(Code::kDamaged, "cluster {:016x} has sent a document of cluster {:016x}",
@@ -163,9 +179,13 @@ void TopologyRegister::Handle(NodeId from, const PeerAddress& address,
     case NodeMessageKind::kAccept:
       return OnAccept(from, address, message);
     case NodeMessageKind::kAccepted:
+      last_acceptor_ = from;
       return proposer_.Accepted(from, message);
     case NodeMessageKind::kChosen:
-      return Learn(message.ballot, message.document);
+      if (message.version == kPleaseRelay) return Announce(message.ballot, message.document);
+      return Learn(from, message.ballot, message.document);
+    case NodeMessageKind::kSubmit:
+      return OnSubmit(from, address, message.document->topology);
     case NodeMessageKind::kNews:
       return OnNews(from, address, message);
     default:
@@ -212,11 +232,22 @@ bool TopologyRegister::HasNewerVote() const {
 void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
                               const RegisterMessage& message) {
   TellAddresses(from, address);
+  if (newest_ && !message.report.empty()) heartbeats_.TakeReport(*newest(), message.report);
   if (message.version != kAboveAllVersions) versions_[from] = message.version;
   const RegisterMessage own = News();
   if (own.version < message.version) return Send(from, address, own);
-  if (own.version == message.version) return;
-  Send(from, address,
+  if (own.version > message.version) SendNewest(from, address);
+}
+
+void TopologyRegister::OnSubmit(NodeId from, const PeerAddress& address, const Topology& change) {
+  if (newest_ == nullptr) return;
+  if (change.version == newest()->version + 1) return batch_.Add(*newest(), from, change);
+  // Members were told when the version was chosen.
+  if (newest()->Find(from) == nullptr) SendNewest(from, address);
+}
+
+void TopologyRegister::SendNewest(NodeId to, const PeerAddress& address) {
+  Send(to, address,
        {.kind = NodeMessageKind::kChosen, .ballot = newest_ballot_, .document = newest_});
 }
 
@@ -268,10 +299,11 @@ void TopologyRegister::SetSeeds(std::vector<PeerAddress> seeds) {
   news_->Start(0);
 }
 
-/// At the start asks everybody, and later half of the others in turn. So each node hears each other
-/// one about once a second, and knows who is there.
+/// At the start asks everybody, and later, in a full mesh, half of the others in turn. So each node
+/// hears each other one about once a second, and knows who is there.
 void TopologyRegister::AskForNews() {
-  news_->StartRound(kNewsMs);
+  news_->StartRound(Heartbeats::kRoundMs);
+  if (asked_all_ && newest_ && !IsFullMesh(*newest())) return SendHeartbeats(*newest());
   struct Other {
     NodeId id;
     PeerAddress address;
@@ -291,6 +323,18 @@ void TopologyRegister::AskForNews() {
   }
 }
 
+void TopologyRegister::SendHeartbeats(const Topology& topology) {
+  const Heartbeats::Round round = heartbeats_.NextRound(topology);
+  RegisterMessage news = News();
+  if (!round.hears_voter)
+    for (const PeerAddress& seed : options_.seeds) Send(kNoNode, seed, news);
+  if (HasNode(topology.voters, node())) news.report = heartbeats_.Report(topology);
+  for (const NodeId id : round.neighbours) Send(id, topology.Find(id)->link_address(), news);
+  for (const NodeId id : round.overdue)
+    Send(id, topology.Find(id)->link_address(),
+         {.kind = NodeMessageKind::kNews, .version = kAboveAllVersions});
+}
+
 // The newest document
 
 const Topology* TopologyRegister::newest_heard() const {
@@ -303,13 +347,18 @@ std::optional<ReplicaMark> TopologyRegister::ReplicaOf(ShardId shard) const {
   return std::nullopt;
 }
 
-void TopologyRegister::Learn(Ballot ballot, const TopologyDocumentPtr& document) {
+void TopologyRegister::Learn(NodeId from, Ballot ballot, const TopologyDocumentPtr& document) {
   // Who hears that a document was chosen may not have heard that it was proposed. So this counts as
   // a late Accept, to which nobody waits for an answer.
   if (ballot > voter_.vote().accepted) static_cast<void>(voter_.Accept(ballot, document, [] {}));
   if (newest_ && newest_->topology.version >= document->topology.version) return;
   newest_ = document;
   newest_ballot_ = ballot;
+  leader_ = from;
+  learned_us_ = clock_.MonotonicUs();
+  leader_timeout_->Stop();
+  for (const NodeId id : batch_.Reset())
+    if (newest()->Find(id) == nullptr) SendNewest(id, {});  // nobody else tells a joining node
   for (Change& change : changes_)
     if (change.document && change.document->Is(*document)) change.chosen = true;
   if (!HasNewerVote()) {
@@ -327,11 +376,25 @@ void TopologyRegister::Chosen(Ballot ballot, const TopologyDocumentPtr& document
   // For each version at most one document is chosen.
   DCHECK(!newest_ || newest_->topology.version != document->topology.version ||
          newest_->Is(*document));
+  const Topology& topology = document->topology;
+  const TopologyNode* const relay = topology.Find(last_acceptor_);
+  if (IsFullMesh(topology) || HasNode(topology.voters, node()) || relay == nullptr)
+    return Announce(ballot, document);
+  // Only voters have connections to all nodes. If the relay fails, heartbeats spread the document.
+  Send(relay->id, relay->link_address(),
+       {.kind = NodeMessageKind::kChosen,
+        .ballot = ballot,
+        .version = kPleaseRelay,
+        .document = document});
+  Learn(relay->id, ballot, document);
+}
+
+void TopologyRegister::Announce(Ballot ballot, const TopologyDocumentPtr& document) {
   for (const TopologyNode& each : document->topology.nodes)
     if (each.id != node())
       Send(each.id, each.link_address(),
            {.kind = NodeMessageKind::kChosen, .ballot = ballot, .document = document});
-  Learn(ballot, document);
+  Learn(node(), ballot, document);
 }
 
 Result<void> TopologyRegister::Bootstrap(Topology first) {
@@ -356,8 +419,8 @@ Result<void> TopologyRegister::Write(Topology first, uint64_t version) {
   const Ballot ballot{.counter = voter_.vote().promised.counter + 1, .run = run_};
   proposer_.Saw(ballot);
   // The only voter accepts the document. So it is chosen once that is on disk.
-  const auto refused =
-      voter_.Accept(ballot, document, [this, ballot, document] { Learn(ballot, document); });
+  const auto refused = voter_.Accept(ballot, document,
+                                     [this, ballot, document] { Learn(node(), ballot, document); });
   CHECK(!refused);
   return {};
 }
@@ -371,11 +434,30 @@ Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done don
   if (version == newest_->topology.version) {
     TRY(document, SuccessorOf(newest_->topology, std::move(next), DrawId(random_)));
   }
-  changes_.push_back({.document = std::move(document),
-                      .deadline_us = clock_.MonotonicUs() + options_.patience_ms * 1000,
-                      .done = std::move(done)});
-  loop_->Start(0);
+  const bool submitted = document && Submit(document);
+  Enqueue({.document = std::move(document), .done = std::move(done), .submitted = submitted});
   return {};
+}
+
+/// While the topology changes often, proposers would refuse each other. So they send their changes
+/// to the last successful one. Returns false if this node must propose `document` itself.
+bool TopologyRegister::Submit(const TopologyDocumentPtr& document) {
+  const Topology& next = document->topology;
+  const TopologyNode* const leader = next.Find(leader_);
+  if (leader == nullptr || clock_.MonotonicUs() - learned_us_ > kLeaderUs ||
+      !AllSupport(next, Feature::kLargeClusters) || !IsMergeable(*newest(), next))
+    return false;
+  Send(leader_, leader->link_address(), {.kind = NodeMessageKind::kSubmit, .document = document});
+  awaits_leader_ = true;
+  leader_timeout_->Start(kLeaderTimeoutMs + static_cast<TimeMs>(random_.Below(
+                                                kLeaderTimeoutMs + 4 * next.nodes.size())));
+  return true;
+}
+
+void TopologyRegister::Enqueue(Change change) {
+  change.deadline_us = clock_.MonotonicUs() + options_.patience_ms * 1000;
+  changes_.push_back(std::move(change));
+  loop_->Start(0);
 }
 
 void TopologyRegister::Refresh() {
@@ -409,7 +491,7 @@ void TopologyRegister::EndChanges() {
                            InjectBug(Bug::kConfirmsVotersAtOnce);
       if (settled) return end(Outcome::kOk);
     } else if (newest.version >= wanted.version) {
-      const bool missed = change.proposed && newest.version > wanted.version;
+      const bool missed = change.submitted || (change.proposed && newest.version > wanted.version);
       return end(missed ? Outcome::kUnknown : Outcome::kConflict);
     }
     return now_us >= change.deadline_us && end(Outcome::kUnknown);
@@ -423,12 +505,13 @@ void TopologyRegister::EndChanges() {
 void TopologyRegister::Advance() {
   if (proposer_.busy()) return;
   TopologyDocumentPtr next;
-  const auto change = std::find_if(changes_.begin(), changes_.end(), [](const Change& each) {
-    return each.document && !each.chosen;
+  const auto waits = [this](const Change& each) { return each.submitted && awaits_leader_; };
+  const auto change = std::ranges::find_if(changes_, [&waits](const Change& each) {
+    return each.document && !each.chosen && !waits(each);
   });
   if (change != changes_.end()) {
     next = change->document;
-  } else if (changes_.empty() && !upkeep_due_) {
+  } else if (std::ranges::all_of(changes_, waits) && !upkeep_due_) {
     return proposer_.Rest();
   } else if (newest_ && !newest_->topology.IsSettled()) {
     const auto same = SuccessorOf(newest_->topology, newest_->topology, DrawId(random_));

@@ -12,6 +12,8 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/topology/change_batch.h"
+#include "store/cluster/topology/heartbeats.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/cluster/topology/proposer.h"
 #include "store/cluster/topology/register_message.h"
@@ -59,7 +61,8 @@ class TopologyRegister {
     /// later document names it again.
     kOk,
     kConflict,  // another one was chosen instead, and this one never will be
-    /// The voters did not answer in time, or the outcome was missed. The document may be chosen, or
+    /// The voters did not answer in time, the outcome was missed, or the change went into a batch.
+    /// The document may be chosen, or
     /// still be chosen later. The caller looks at the next newest().
     kUnknown,
   };
@@ -114,6 +117,8 @@ class TopologyRegister {
   /// The newest document that this node has heard of, whether it is chosen or not. nullptr: none.
   [[nodiscard]] const Topology* newest_heard() const;
 
+  [[nodiscard]] const Heartbeats& heartbeats() const { return heartbeats_; }
+
   /// Whether the primaries of all shards have said that they know `version`. The others are asked,
   /// and get newest(). Precondition: there is one.
   [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version);
@@ -141,6 +146,7 @@ class TopologyRegister {
     Done done;
     bool proposed = false;  // then it may be chosen, whatever this node hears
     bool chosen = false;
+    bool submitted = false;  // to the leader, whose batch may have it
   };
 
   TopologyRegister(Clock& clock, Scheduler& scheduler, Random& random, Options options,
@@ -151,19 +157,25 @@ class TopologyRegister {
   void OnPrepare(NodeId from, const PeerAddress& address, const RegisterMessage& message);
   void OnAccept(NodeId from, const PeerAddress& address, const RegisterMessage& message);
   void OnNews(NodeId from, const PeerAddress& address, const RegisterMessage& message);
+  void OnSubmit(NodeId from, const PeerAddress& address, const Topology& change);
+  void SendNewest(NodeId to, const PeerAddress& address);
   [[nodiscard]] RegisterMessage News() const;
   void TellAddresses(NodeId to, const PeerAddress& address);
   [[nodiscard]] Result<void> OnAddresses(std::string_view payload);
   [[nodiscard]] bool HasNewerVote() const;
-  void Learn(Ballot ballot, const TopologyDocumentPtr& document);
+  void Learn(NodeId from, Ballot ballot, const TopologyDocumentPtr& document);
+  void Announce(Ballot ballot, const TopologyDocumentPtr& document);
   void Chosen(Ballot ballot, const TopologyDocumentPtr& document);
 
   [[nodiscard]] Result<void> Write(Topology first, uint64_t version);
 
+  [[nodiscard]] bool Submit(const TopologyDocumentPtr& document);
+  void Enqueue(Change change);
   void Loop();
   void EndChanges();
   void Advance();
   void AskForNews();
+  void SendHeartbeats(const Topology& topology);
 
   Clock& clock_;
   Random& random_;
@@ -172,9 +184,15 @@ class TopologyRegister {
   const uint64_t run_;
   Voter voter_;
   Proposer proposer_;
+  ChangeBatch batch_;
+  Heartbeats heartbeats_;
 
   TopologyDocumentPtr newest_;
-  Ballot newest_ballot_;  // in which it was chosen
+  Ballot newest_ballot_;        // in which it was chosen
+  NodeId leader_ = kNoNode;     // who has announced newest_
+  int64_t learned_us_ = 0;      // and when
+  bool awaits_leader_ = false;  // this node leaves its submitted changes to the leader
+  NodeId last_acceptor_ = kNoNode;
   std::vector<Change> changes_;
   bool asked_all_ = false;                  // for news, at the start
   size_t asked_ = 0;                        // counts whom it has asked
@@ -185,8 +203,9 @@ class TopologyRegister {
   int64_t asks_primaries_us_ = 0;           // they are not asked again before
   std::vector<RegisterMessage> to_itself_;  // messages of this node to itself
 
-  std::unique_ptr<Timer> loop_;    // runs Loop soon
-  std::unique_ptr<Timer> news_;    // asks for news
+  std::unique_ptr<Timer> loop_;  // runs Loop soon
+  std::unique_ptr<Timer> news_;  // asks for news
+  std::unique_ptr<Timer> leader_timeout_;
   std::unique_ptr<Timer> upkeep_;  // sets upkeep_due_
 };
 

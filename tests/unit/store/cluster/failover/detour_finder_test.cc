@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "tests/support/manual_clock.h"
@@ -64,6 +65,25 @@ TEST_F(DetourFinderTest, ANodeWithoutAVoteAsksThePrimary) {
   topology.voters = {1, 3, 4};
   Step(0);
   EXPECT_EQ(asked, std::vector<NodeId>{1});
+}
+
+TEST_F(DetourFinderTest, ProbesQuicklyOnlyWhileUsedOrUnanswered) {
+  topology.voters = {1, 3, 4};
+  for (ShardId id = 1; id < 10; ++id) topology.shards.push_back({.id = id});
+  const auto probes_in_two_seconds = [this](TimeMs silent_ms) {
+    asked.clear();
+    for (int tick = 0; tick < 20; ++tick) {
+      clock.Advance(100);
+      finder.Step(topology, topology.shards[0], silent_ms);
+    }
+    return std::ranges::count(asked, NodeId{1});
+  };
+  EXPECT_LE(probes_in_two_seconds(99), 2);
+  finder.OnUsed();
+  EXPECT_GE(probes_in_two_seconds(99), 19);
+  EXPECT_LE(probes_in_two_seconds(99), 2);
+  EXPECT_GE(probes_in_two_seconds(5000), 1);
+  EXPECT_EQ(probes_in_two_seconds(5000), 20);
 }
 
 }  // namespace

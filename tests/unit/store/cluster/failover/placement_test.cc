@@ -11,8 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/topology/features.h"
 #include "tests/support/seeds.h"
+#include "tests/unit/store/cluster/failover/cluster_topology.h"
 #include "tests/unit/store/cluster/failover/model_cluster.h"
 
 namespace cloakroom {
@@ -302,6 +304,12 @@ TEST(PlacementTest, AnyHistoryEndsWithTheBestSpread) {
       }
     }
   }
+}
+
+TEST(SizeWarningTest, BeginsAboveTheLargestTestedCluster) {
+  const auto alive = [](NodeId /*node*/) { return std::optional<TimeMs>(0); };
+  EXPECT_TRUE(PlacementWarnings(ClusterTopology(kTestedNodesMax), alive).empty());
+  EXPECT_EQ(PlacementWarnings(ClusterTopology(kTestedNodesMax + 1), alive).size(), 1U);
 }
 
 }  // namespace

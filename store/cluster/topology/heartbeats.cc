@@ -1,0 +1,87 @@
+#include "store/cluster/topology/heartbeats.h"
+
+#include <algorithm>
+
+#include "store/base/coding.h"
+#include "store/cluster/topology/features.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kReportUnitUs = 10'000;
+constexpr int64_t kNotHeardLately = UINT8_MAX;
+
+/// Identifies the list of nodes, whose ids are random.
+uint64_t SumOfNodeIds(const Topology& topology) {
+  uint64_t sum = 0;
+  for (const TopologyNode& node : topology.nodes) sum += node.id;
+  return sum;
+}
+
+}  // namespace
+
+bool IsFullMesh(const Topology& topology) {
+  return topology.nodes.size() <= kFullMeshNodesMax ||
+         !AllSupport(topology, Feature::kLargeClusters);
+}
+
+bool Heartbeats::IsNeighbour(const Topology& topology, const TopologyShard* own,
+                             NodeId node) const {
+  return HasNode(topology.voters, self_) || HasNode(topology.voters, node) ||
+         (own != nullptr && std::ranges::count(own->replicas, node, &ShardReplica::node) > 0);
+}
+
+Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
+  std::erase_if(peers_, [&topology](const auto& each) { return !topology.Find(each.first); });
+  const int64_t now_us = clock_.BootUs();
+  const int64_t overdue_us = now_us - kOverdueMs * 1000;
+  const TopologyShard* const own = topology.ShardWith(self_);
+  Round round;
+  for (const TopologyNode& node : topology.nodes) {
+    if (node.id == self_) continue;
+    Peer& peer = peers_[node.id];
+    if (!peer.listed_us) peer.listed_us = now_us;
+    if (IsNeighbour(topology, own, node.id))
+      round.neighbours.push_back(node.id);
+    else if (std::max({peer.heard_us, peer.reported_us, peer.listed_us}) < overdue_us)
+      round.overdue.push_back(node.id);
+    if (HasNode(topology.voters, node.id) && peer.heard_us >= overdue_us) round.hears_voter = true;
+  }
+  return round;
+}
+
+std::string Heartbeats::Report(const Topology& topology) const {
+  const int64_t now_us = clock_.BootUs();
+  std::string report;
+  AppendInt(report, SumOfNodeIds(topology));
+  for (const TopologyNode& node : topology.nodes) {
+    const auto peer = peers_.find(node.id);
+    const auto heard_us = peer == peers_.end() ? std::nullopt : peer->second.heard_us;
+    const int64_t units = heard_us ? (now_us - *heard_us) / kReportUnitUs : kNotHeardLately;
+    AppendInt(report, static_cast<uint8_t>(std::min(units, kNotHeardLately)));
+  }
+  return report;
+}
+
+void Heartbeats::TakeReport(const Topology& topology, std::string_view report) {
+  ByteReader in(report);
+  if (in.Int<uint64_t>() != SumOfNodeIds(topology) || !in.ok() || in.left() < topology.nodes.size())
+    return;
+  const int64_t now_us = clock_.BootUs();
+  const TopologyShard* const own = topology.ShardWith(self_);
+  for (const TopologyNode& node : topology.nodes) {
+    const int64_t units = in.Int<uint8_t>();
+    if (units == kNotHeardLately || IsNeighbour(topology, own, node.id)) continue;
+    std::optional<int64_t>& reported_us = peers_[node.id].reported_us;
+    reported_us = std::max(reported_us, std::optional(now_us - units * kReportUnitUs));
+  }
+}
+
+std::optional<TimeMs> Heartbeats::ReportedSilentMs(NodeId node) const {
+  const auto peer = peers_.find(node);
+  const auto reported_us = peer == peers_.end() ? std::nullopt : peer->second.reported_us;
+  if (!reported_us) return std::nullopt;
+  return (clock_.BootUs() - *reported_us) / 1000;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,60 @@
+#include "store/cluster/topology/heartbeats.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "store/cluster/topology/features.h"
+#include "tests/support/manual_clock.h"
+#include "tests/unit/store/cluster/failover/cluster_topology.h"
+
+namespace cloakroom {
+namespace {
+
+/// Nodes 1 to 3 vote, and nodes 4 and 5 share a shard.
+class HeartbeatsTest : public testing::Test {
+ protected:
+  using Ids = std::vector<NodeId>;
+  HeartbeatsTest() { topology.shards.push_back({.id = 1, .replicas = {{.node = 4}, {.node = 5}}}); }
+
+  ManualClock clock;
+  Topology topology = ClusterTopology(9);
+  Heartbeats voter{clock, 1};
+  Heartbeats node{clock, 4};
+};
+
+TEST_F(HeartbeatsTest, OneOlderNodeKeepsTheFullMesh) {
+  for (TopologyNode& each : topology.nodes) each.build = kNodeBuild;
+  EXPECT_FALSE(IsFullMesh(topology));
+  topology.nodes.back().build = 7;
+  EXPECT_TRUE(IsFullMesh(topology));
+}
+
+TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
+  EXPECT_EQ(voter.NextRound(topology).neighbours.size(), 8U);
+  EXPECT_EQ(node.NextRound(topology).neighbours, (Ids{1, 2, 3, 5}));
+  clock.Advance(Heartbeats::kOverdueMs);
+  for (const NodeId id : Ids{2, 6, 7}) voter.Heard(id);
+  node.Heard(8);
+  clock.Advance(200);
+  node.TakeReport(topology, voter.Report(topology));
+  EXPECT_EQ(node.NextRound(topology).overdue, Ids{9});
+  EXPECT_EQ(node.ReportedSilentMs(6), 200);
+  EXPECT_FALSE(node.ReportedSilentMs(2)) << "a quorum must be heard directly";
+  clock.Advance(Heartbeats::kOverdueMs);
+  EXPECT_EQ(node.NextRound(topology).overdue, (Ids{6, 7, 8, 9})) << "the voters are gone";
+}
+
+TEST_F(HeartbeatsTest, IgnoresAReportThatIsTruncatedOrAboutOtherNodes) {
+  voter.Heard(6);
+  const std::string report = voter.Report(topology);
+  for (size_t size = 0; size < report.size(); ++size)
+    node.TakeReport(topology, report.substr(0, size));
+  topology.nodes.back().id = 10;
+  node.TakeReport(topology, report);
+  EXPECT_FALSE(node.ReportedSilentMs(6));
+}
+
+}  // namespace
+}  // namespace cloakroom
