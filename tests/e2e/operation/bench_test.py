@@ -458,7 +458,7 @@ class Orchestrator(unittest.TestCase):
         self.assertEqual([(peer.name, peer.binary) for peer in found[1:]], [("redis", "/bin/true")])
 
     def test_the_rows_of_tables_have_all_their_figures(self):
-        rows = [row for row in bench.ROWS if re.match("ids|users|friend|rss-friend", row.name)]
+        rows = [row for row in bench.ROWS if re.match("ids|users|friend|rss-friend|many", row.name)]
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "figures.md")
             done = self.run_bench(*(row.name for row in rows), "--runs", 1, "--scale", 0.0001,

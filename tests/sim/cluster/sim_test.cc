@@ -14,8 +14,10 @@
 #include <string_view>
 #include <tuple>
 
+#include "store/cluster/failover/placement_warnings.h"
 #include "tests/sim/cluster/busy_nodes.h"
 #include "tests/sim/cluster/disk_faults.h"
+#include "tests/sim/cluster/large_cluster.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/support/seeds.h"
 
@@ -53,14 +55,15 @@ constexpr const char* kExpected[] = {
     "WATCH conflicts", "deep pipelines", "messages heard", "writes of accounts"};
 
 /// Prints the seed if it fails, also by an assertion of the server.
-ClusterSimulation RunSeed(uint64_t seed, std::string_view workload = {}) {
+ClusterSimulation RunSeed(uint64_t seed, std::string_view workload = {}, size_t more_nodes = 0) {
   static std::string label;
   label = fmt::format("CLOAKROOM_SIM_SEED={} {}", seed, workload);
   std::signal(SIGABRT, [](int /*signal*/) {
     std::ignore = write(STDERR_FILENO, label.data(), label.size());
   });
   const bool trace = OneSeed() && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
-  ClusterSimulation run = SimulateCluster(seed, {.trace = trace, .workload = workload});
+  ClusterSimulation run =
+      SimulateCluster(seed, {.trace = trace, .workload = workload, .more_nodes = more_nodes});
   if (!run.problem.empty()) fmt::print(stderr, "{}: {}\n", label, run.problem);
   return run;
 }
@@ -137,6 +140,27 @@ TEST(ClusterSimTest, ARoleLeavesAFaultyDiskOnlyForABetterOne) {
   for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(36)); ++seed)
     EXPECT_EQ(SimulateDiskFault(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
+
+// Beyond a full mesh, nodes hear of each other through the voters, and connect on demand.
+TEST(ManyNodesTest, PromisesHoldWithoutAFullMesh) {
+  const std::optional<uint64_t> one = OneSeed();
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(8)); ++seed)
+    EXPECT_EQ(RunSeed(seed, {}, 8).problem, "");
+}
+
+void RunLargeCluster(size_t nodes, uint64_t seeds) {
+  const std::optional<uint64_t> one = OneSeed();
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed) {
+    const ClusterSimulation run =
+        SimulateLargeCluster(seed, nodes, one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr);
+    EXPECT_EQ(run.problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+    for (const auto& [what, count] : run.counts) fmt::print("{} {}; ", count, what);
+    fmt::print("{} nodes\n", nodes);
+  }
+}
+
+TEST(ManyNodesTest, ThirtyNodesFormAndSurviveAZone) { RunLargeCluster(30, SeedCount(3)); }
+TEST(ManyNodesTest, TheLargestClusterFormsAndSurvivesAZone) { RunLargeCluster(kTestedNodesMax, 1); }
 
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {
   EXPECT_EQ(SimulateCluster(2).hash, SimulateCluster(2).hash);

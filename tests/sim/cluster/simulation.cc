@@ -145,7 +145,7 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   const Workload& workload = WorkloadNamed(options.workload);
   const bool has_episodes = !workload.stories.empty();
   const size_t nodes_min = has_episodes ? 2 * (world.replicas + 1) : 3;
-  Bootstrap(world, nodes_min + world.random().Below(7 - nodes_min));
+  Bootstrap(world, nodes_min + world.random().Below(7 - nodes_min) + options.more_nodes);
   if (!world.good()) return;
   if (has_episodes) {
     world.Await(5000, [&world] { return world.topology().slots.size() > 1; });
@@ -203,7 +203,8 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
     weather = seed % 8 == 1 ? Weather::kCalm : Weather::kRestarts;
   Outages outages = Outages::kNone;
   if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
-  World world(seed, weather, outages, options.trace);
+  World world(seed, weather, outages, options.trace,
+              {.hosts = WorldLayout().hosts + options.more_nodes});
   return world.Run([&] { Direct(world, seed, options); });
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -27,6 +28,7 @@ struct ClusterOptions {
   std::string_view fault{};
   /// The only kind of clients, by its name in simulation.cc. Empty: the seed mixes them.
   std::string_view workload{};
+  size_t more_nodes = 0;  // besides the usual three to six
 };
 
 /// Runs a cluster of whole servers, which are made by the same code as those of the program.

@@ -29,18 +29,19 @@ const std::string& SecretFile() {
 
 }  // namespace
 
-World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace)
+World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace,
+             WorldLayout layout)
     : SimRun(seed * 7919 + 1, trace),
       weather(its_weather),
       outages(its_outages),
       has_log(Chance(75) || outages != Outages::kNone),
       replicas(Chance(80) ? 1 : 2),
-      network_(random_.Draw(), kHosts + 1, kBufferBytes),
-      cut_until_ms_(kHosts * kHosts),
-      has_names_(Chance(3)),
-      zones_(Chance(25) ? 2 + random_.Below(2) : 0) {
+      network_(random_.Draw(), layout.hosts + 1, kBufferBytes),
+      cut_until_ms_(layout.hosts * layout.hosts),
+      has_names_(Chance(3) && layout.hosts == WorldLayout().hosts),
+      zones_(layout.zones == 0 && Chance(25) ? 2 + random_.Below(2) : layout.zones) {
   network_.all_loopback = true;
-  for (size_t i = 0; i < kHosts; ++i) {
+  for (size_t i = 0; i < layout.hosts; ++i) {
     Host& host =
         *hosts_.emplace_back(std::make_unique<Host>(network_.machine(i), i, random_.Draw()));
     GiveAddress(host);
@@ -63,7 +64,7 @@ World::~World() {
 
 std::vector<Words> World::OptionsOf(const Host& host) {
   std::vector<Words> options = {
-      {"bind", fmt::format("127.0.0.{}", host.number + 1)},
+      {"bind", fmt::format("127.0.0.{}", host.number % 255 + 1)},
       {"databases", "3"},
       {"appendonly", has_log ? "yes" : "no"},
       {"appendfsync", outages == Outages::kSyncAlways ? "always" : "everysec"},
@@ -126,7 +127,7 @@ void World::Step() {
     if (cut_until_ms_[i] == 0 || cut_until_ms_[i] > now_ms_) continue;
     cut_until_ms_[i] = 0;
     --cuts_;
-    network_.direction(i / kHosts, i % kHosts).blocked = false;
+    network_.direction(i / hosts_.size(), i % hosts_.size()).blocked = false;
   }
   for (const auto& host : hosts_) StepHost(*host);
   if (outside().IsDue()) outside().Poll();
@@ -212,9 +213,11 @@ bool World::IsMoving(std::string_view name) const {
 }
 
 void World::GiveAddress(Host& host) {
-  if (!host.address.empty()) network_.names[host.address] = {.machine = kHosts};
-  host.address = fmt::format(fmt::runtime(has_names_ ? "pod-{}.set-{}" : "127.0.{}.{}"),
-                             ++addresses_, host.number + 1);
+  if (!host.address.empty()) network_.names[host.address] = {.machine = hosts_.size()};
+  ++addresses_;
+  host.address = has_names_ ? fmt::format("pod-{}.set-{}", addresses_, host.number + 1)
+                            : fmt::format("127.{}.{}.{}", addresses_ / 256, addresses_ % 256,
+                                          host.number % 255 + 1);
   network_.names[host.address] = {.machine = host.number};
   // A node that has not joined yet may know only the old address. The operator tells it the new
   // one.
@@ -227,14 +230,14 @@ void World::GiveAddress(Host& host) {
 
 void World::Cut(const Host& from, const Host& to, int64_t span_ms) {
   if (&from == &to) return;
-  int64_t& until_ms = cut_until_ms_[from.number * kHosts + to.number];
+  int64_t& until_ms = cut_until_ms_[from.number * hosts_.size() + to.number];
   if (until_ms == 0) ++cuts_;
   until_ms = std::max(until_ms, now_ms_ + span_ms);
   network_.direction(from.number, to.number).blocked = true;
 }
 
 void World::EndCut(const Host& from, const Host& to) {
-  int64_t& until_ms = cut_until_ms_[from.number * kHosts + to.number];
+  int64_t& until_ms = cut_until_ms_[from.number * hosts_.size() + to.number];
   until_ms = std::min(until_ms, now_ms_);
 }
 

@@ -16,6 +16,11 @@
 
 namespace cloakroom {
 
+struct WorldLayout {
+  size_t hosts = 9;
+  size_t zones = 0;  // 0: the seed decides
+};
+
 /// The machines of one run, and those who act on them. Each actor is a function on a fiber of its
 /// own, so it reads like a script. Time passes while all actors sleep.
 class World : public SimRun {
@@ -39,7 +44,8 @@ class World : public SimRun {
     int64_t wakes_ms = 0;
   };
 
-  World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace);
+  World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace,
+        WorldLayout layout = {});
   ~World();
 
   /// Runs `script`, and the actors that it spawns, to their ends.
@@ -57,7 +63,8 @@ class World : public SimRun {
   void SleepUpTo(uint64_t span_ms) { Sleep(1 + static_cast<int64_t>(random_.Below(span_ms))); }
   /// Sleeps until `holds`, and returns whether that was within `span_ms`.
   bool Await(int64_t span_ms, const std::function<bool()>& holds);
-  void Count(const std::string& what) { ++counts_[what]; }
+  void Count(const std::string& what, uint64_t times = 1) { counts_[what] += times; }
+  [[nodiscard]] uint64_t count(const std::string& what) { return counts_[what]; }
   template <typename Items>
   [[nodiscard]] auto& Any(Items& items) {
     return items[random_.Below(items.size())];
@@ -112,8 +119,6 @@ class World : public SimRun {
   int64_t forgot_ms = -10'000;
 
  private:
-  static constexpr size_t kHosts = 9;
-
   [[nodiscard]] std::vector<Words> OptionsOf(const Host& host);
   void Step();
   void StepHost(Host& host);
@@ -124,7 +129,7 @@ class World : public SimRun {
   std::vector<std::unique_ptr<Host>> hosts_;
   std::vector<int64_t> cut_until_ms_;  // for each direction; 0: it is open
   size_t cuts_ = 0;
-  const bool has_names_;
+  const bool has_names_;  // and so TLS, whose handshakes would take most of a large run
   const size_t zones_;
   size_t addresses_ = 0;  // how many were given
   bool is_healed_ = false;

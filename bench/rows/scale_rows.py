@@ -1,0 +1,83 @@
+"""The row of a cluster with many nodes: what it costs to form, and what it sends when idle."""
+
+import collections
+import pathlib
+import re
+import subprocess
+import time
+
+from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
+import figures
+from context import Context
+from row import Goal, Row
+from shard_sites import Shards
+
+FEW, MANY = 6, 60
+FIGURES = {"cpu_ms": "CPU a node, from its start until the cluster is balanced, ms",
+           "versions": "changes of the topology", "failovers": "failovers",
+           "packets": "idle packets a second: the busiest node that does not vote",
+           "voter_packets": "the busiest voter"}
+
+
+def cpu_ms(pid: int) -> float:
+    threads = pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")
+    return sum(int(each.read_text("ascii").split()[0]) for each in threads) / 1e6
+
+
+def sent_packets() -> collections.Counter[int]:
+    """The TCP segments that each process has sent on its open connections, bare ACKs included."""
+    listing = subprocess.check_output(["ss", "-tinpHO"], text=True)
+    sent: collections.Counter[int] = collections.Counter()
+    for pid, segments in re.findall(r"pid=(\d+).* segs_out:(\d+)", listing):
+        sent[int(pid)] += int(segments)
+    return sent
+
+
+def measure(context: Context, nodes: int) -> dict[str, float]:
+    site = Shards(1, 1)
+    try:
+        site.grow(nodes // 2)
+        pids = {node.port: site.server(at).process.pid for at, node in enumerate(site.nodes)}
+        cpu = sum(map(cpu_ms, pids.values()))
+        status = site.nodes[0].status()
+        for node in site.nodes:
+            node.call("DBSIZE")  # opens the connections to all primaries, as clients would
+        time.sleep(context.seconds(3))
+        before, begin_s = sent_packets(), time.monotonic()
+        time.sleep(context.seconds(8))
+        sent, span_s = sent_packets() - before, time.monotonic() - begin_s
+    finally:
+        site.stop()
+
+    def busiest(votes: bool) -> float:
+        return max(sent[pids[node["port"]]] for node in status["nodes"]
+                   if node["voter"] == votes) / span_s
+
+    # The first shard begins in epoch 2, and the others in epoch 1.
+    return {"cpu_ms": cpu / nodes, "versions": status["version"],
+            "failovers": sum(shard["epoch"] - 1 for shard in status["shards"]) - 1,
+            "packets": busiest(False), "voter_packets": busiest(True)}
+
+
+def run_many(context: Context) -> tuple[dict, dict]:
+    measured = collections.defaultdict(list)
+    for _ in range(context.runs):
+        few, many = measure(context, FEW), measure(context, context.count(MANY, 10))
+        measured["times"].append(many["cpu_ms"] / few["cpu_ms"])
+        for name in FIGURES:
+            measured[f"few_{name}"].append(few[name])
+            measured[name].append(many[name])
+    return {OURS: dict(measured)}, {}
+
+
+def table(measured: dict) -> str:
+    text = {name: figures.spread_text(values) for name, values in measured[OURS].items()}
+    return f"| | {FEW} nodes | {MANY} nodes |\n|---|---|---|\n" + "".join(
+        f"| {label} | {text['few_' + name]} | {text[name]} |\n" for name, label in FIGURES.items())
+
+
+ROWS = [
+    Row("many-nodes", "empty nodes on one machine start one after the other, and form shards of "
+        "two", run_many, {"times": f"CPU a node against {FEW} nodes", **FIGURES},
+        [Goal("times", "own", 3), Goal("failovers", "own", 0), Goal("packets", "own", 200)], table),
+]
