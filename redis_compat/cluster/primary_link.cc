@@ -48,18 +48,19 @@ void PrimaryLink::Retire() {
 }
 
 void PrimaryLink::SetDetour(const PeerAddress& via) {
+  if (!is_needed_ && node_ != kNoNode) detour_ = via;  // for the first client
   if (detour_ || node_ == kNoNode) return;
   Log(LogLevel::kWarning,
       "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
       address_.host, address_.port, via.host, via.port);
   detour_ = via;
-  is_needed_ = true;
   retry_->Stop();
   channels_.reset();
   Connect();
 }
 
 void PrimaryLink::TryDirect() {
+  if (!is_needed_) detour_.reset();
   if (!detour_ || returning_ != nullptr || InjectBug(Bug::kStaysOnDetour)) return;
   returning_ = links_.Open(address_, node_, LinkUse::kCommands, [this](Result<StreamPtr> stream) {
     const ConnectingPtr ended = std::move(returning_);

@@ -31,10 +31,9 @@ void ScriptExchange::Learn(const Topology& newest, NodeId self) {
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes) {
     if (!is_on || node.id == self || !peers_.try_emplace(node.id).second) continue;
-    // The lists of the voters have nearly all scripts, so the others can be read one by one.
-    if (HasNode(newest.voters, node.id) || IsFullMesh(newest)) continue;
-    const auto turn = static_cast<int64_t>((node.id ^ self) % newest.nodes.size());
-    peers_[node.id].ask_us = clock_.MonotonicUs() + turn * kPollUs;
+    // The voters have nearly all scripts. Another node is read once it shares one, or in a search.
+    const bool has_link = HasNode(newest.voters, node.id) || HasNode(newest.voters, self);
+    if (!has_link && !IsFullMesh(newest)) peers_[node.id].ask_us = INT64_MAX;
   }
   DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // older builds are sent nothing
   due_us_ = 0;

@@ -10,6 +10,7 @@ constexpr int64_t kSearchAgainUs = 100'000;
 constexpr int64_t kIdleTurnPerNodeUs = 15'000;
 constexpr int64_t kIdleTurnMinUs = 200'000;
 constexpr int64_t kIdleTurnMaxUs = 1'000'000;
+constexpr size_t kAlwaysProbedMax = 8;
 constexpr int64_t kUsedUs = 2'000'000;  // how long after a request its reply may be outstanding
 
 }  // namespace
@@ -40,6 +41,8 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
 }
 
 bool DetourFinder::HasIdleTurn(const Topology& newest, ShardId shard, int64_t now_us) const {
+  // A probe needs a connection, so among many shards only those that clients have used get one.
+  if (used_until_us_ == 0 && newest.shards.size() > kAlwaysProbedMax) return false;
   const int64_t turn_us = std::clamp<int64_t>(std::ssize(newest.nodes) * kIdleTurnPerNodeUs,
                                               kIdleTurnMinUs, kIdleTurnMaxUs);
   const uint64_t turn = static_cast<uint64_t>(now_us / turn_us) + self_;

@@ -10,6 +10,7 @@ namespace {
 
 constexpr int64_t kReportUnitUs = 10'000;
 constexpr int64_t kNotHeardLately = UINT8_MAX;
+constexpr int64_t kConnectedUs = 50'000'000;  // a connection outlasts its last message by that
 
 /// Identifies the list of nodes, whose ids are random.
 uint64_t SumOfNodeIds(const Topology& topology) {
@@ -37,6 +38,7 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
   const int64_t overdue_us = now_us - kOverdueMs * 1000;
   const TopologyShard* const own = topology.ShardWith(self_);
   Round round;
+  std::vector<NodeId> unconnected;
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == self_) continue;
     Peer& peer = peers_[node.id];
@@ -44,9 +46,13 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
     if (IsNeighbour(topology, own, node.id))
       round.neighbours.push_back(node.id);
     else if (std::max({peer.heard_us, peer.reported_us, peer.listed_us}) < overdue_us)
-      round.overdue.push_back(node.id);
+      (peer.heard_us > now_us - kConnectedUs ? round.overdue : unconnected).push_back(node.id);
     if (HasNode(topology.voters, node.id) && peer.heard_us >= overdue_us) round.hears_voter = true;
   }
+  // Reports are also late under overload, which TLS handshakes between all nodes would prolong.
+  const uint64_t turn = static_cast<uint64_t>(now_us / 1000 / kRoundMs) + self_;
+  if (!round.hears_voter && !unconnected.empty())
+    round.overdue.push_back(unconnected[turn % unconnected.size()]);
   return round;
 }
 

@@ -59,7 +59,7 @@ class LargeCluster {
   }
 
   void CheckHealth() {
-    world_.Sleep(2100);
+    world_.Sleep(2200);  // a node counts as silent after 2 s, by a clock that may be 8 % slow
     const std::vector<Host*> running = world_.Hosts(&Host::runs);
     for (Host* const host : running) {
       const ClusterHealth health = ControlOf(*host).Health();

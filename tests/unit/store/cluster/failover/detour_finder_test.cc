@@ -69,7 +69,7 @@ TEST_F(DetourFinderTest, ANodeWithoutAVoteAsksThePrimary) {
 
 TEST_F(DetourFinderTest, ProbesQuicklyOnlyWhileUsedOrUnanswered) {
   topology.voters = {1, 3, 4};
-  for (ShardId id = 1; id < 10; ++id) topology.shards.push_back({.id = id});
+  for (ShardId id = 1; id < 8; ++id) topology.shards.push_back({.id = id});
   const auto probes_in_two_seconds = [this](TimeMs silent_ms) {
     asked.clear();
     for (int tick = 0; tick < 20; ++tick) {
@@ -78,10 +78,10 @@ TEST_F(DetourFinderTest, ProbesQuicklyOnlyWhileUsedOrUnanswered) {
     }
     return std::ranges::count(asked, NodeId{1});
   };
-  EXPECT_LE(probes_in_two_seconds(99), 2);
+  EXPECT_LE(probes_in_two_seconds(99), 3);
   finder.OnUsed();
   EXPECT_GE(probes_in_two_seconds(99), 19);
-  EXPECT_LE(probes_in_two_seconds(99), 2);
+  EXPECT_LE(probes_in_two_seconds(99), 3);
   EXPECT_GE(probes_in_two_seconds(5000), 1);
   EXPECT_EQ(probes_in_two_seconds(5000), 20);
 }

@@ -40,10 +40,16 @@ TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
   clock.Advance(200);
   node.TakeReport(topology, voter.Report(topology));
   EXPECT_EQ(node.NextRound(topology).overdue, Ids{9});
+  node.Heard(1);
+  EXPECT_EQ(node.NextRound(topology).overdue, Ids{}) << "no new connection while a voter is heard";
   EXPECT_EQ(node.ReportedSilentMs(6), 200);
   EXPECT_FALSE(node.ReportedSilentMs(2)) << "a quorum must be heard directly";
-  clock.Advance(Heartbeats::kOverdueMs);
-  EXPECT_EQ(node.NextRound(topology).overdue, (Ids{6, 7, 8, 9})) << "the voters are gone";
+  for (size_t probed = 2; probed <= 4; ++probed) {
+    clock.Advance(Heartbeats::kOverdueMs + 1);
+    const Ids overdue = node.NextRound(topology).overdue;
+    EXPECT_EQ(overdue.size(), probed) << "without voters, one new connection each round";
+    for (const NodeId id : overdue) node.Heard(id);
+  }
 }
 
 TEST_F(HeartbeatsTest, IgnoresAReportThatIsTruncatedOrAboutOtherNodes) {
