@@ -1,5 +1,6 @@
 #include "redis_compat/cluster/busy_sender.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "store/cluster/failover/lease_voter.h"
@@ -10,6 +11,9 @@ namespace {
 
 constexpr TimeMs kRepeatNoticeMs = 100;
 constexpr TimeMs kOnDemandMs = 300;  // a shorter stall is not worth a handshake with every node
+// A stall without a known request may be overload, which many handshakes would prolong.
+constexpr TimeMs kOnDemandPerNodeMs = 25;
+constexpr TimeMs kOnDemandMaxMs = 1400;
 constexpr int64_t kReconnectIdleUs = 1'000'000;
 constexpr int64_t kKeepOnDemandUs = 60'000'000;
 
@@ -47,9 +51,13 @@ void BusySender::Check() {
     return (reconnects && each.second.is_lost()) || (mode == Mode::kLongGrant && has_run) ||
            (mode == Mode::kOnDemand && now_us - stalled_us_ > kKeepOnDemandUs);
   });
+  const TimeMs on_demand_ms =
+      pulse_->running != 0 ? kOnDemandMs
+                           : std::clamp<TimeMs>(std::ssize(plan_.targets) * kOnDemandPerNodeMs,
+                                                kOnDemandMs, kOnDemandMaxMs);
   for (const auto& [node, target] : plan_.targets) {
     const bool is_old = target.mode == Mode::kLongGrant;
-    if (target.mode == Mode::kConnected || busy_ms >= kOnDemandMs || (stalls && is_old))
+    if (target.mode == Mode::kConnected || busy_ms >= on_demand_ms || (stalls && is_old))
       links_.try_emplace(node, clock_, env_, plan_.self,
                          LinkHandshake::Target{target.address, node,
                                                is_old ? LinkUse::kMessages : LinkUse::kNotices});
