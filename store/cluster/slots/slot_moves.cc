@@ -233,6 +233,8 @@ void SlotMoves::Report() {
                            .is_full = export_ && export_->is_full()};
   reports_.Take(report);
   const size_t nodes = newest.nodes.size();
+  // Empty slots are not worth a connection to every node.
+  if (bytes_left == 0 && !report.is_full && !IsFullMesh(newest)) return;
   for (size_t left = std::min(nodes, kReportedMin + nodes / kReportRounds); left > 0; --left)
     if (const TopologyNode& node = newest.nodes[reported_++ % nodes]; node.id != member_.node())
       member_.Post(node.id, NodeMessageKind::kSlotsReport, Encode(report));
