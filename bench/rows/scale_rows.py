@@ -77,7 +77,8 @@ def table(measured: dict) -> str:
 
 
 ROWS = [
-    Row("many-nodes", "empty nodes on one machine start one after the other, and form shards of "
-        "two", run_many, {"times": f"CPU a node against {FEW} nodes", **FIGURES},
+    Row("many-nodes", "empty nodes without TLS on one machine start one after the other, and "
+        "form shards of two", run_many,
+        {"times": f"CPU a node against {FEW} nodes", **FIGURES},
         [Goal("times", "own", 3), Goal("failovers", "own", 0), Goal("packets", "own", 200)], table),
 ]
