@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <limits.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -38,6 +39,7 @@
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/uv/core_dump.h"
+#include "store/uv/out_of_memory.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
 #include "store/uv/uv_huge_pages.h"
@@ -51,14 +53,28 @@
 // default, blocks above 8 MB have an arena of their own, and free() then waits while their memory
 // goes back to the kernel. Freed memory is returned within a second or two. The server's
 // housekeeping triggers that even if nothing is allocated.
+#define CLOAKROOM_MALLOC_OPTIONS \
+  "narenas:1,oversize_threshold:0,background_thread:false,dirty_decay_ms:1000,muzzy_decay_ms:0"
 extern "C" {
 extern const char* malloc_conf;
-const char* malloc_conf =
-    "narenas:1,oversize_threshold:0,background_thread:false,dirty_decay_ms:1000,muzzy_decay_ms:0";
+const char* malloc_conf = CLOAKROOM_MALLOC_OPTIONS;
 }
 
 namespace cloakroom {
 namespace {
+
+/// jemalloc keeps the address space of freed memory. Under an rlimit it must unmap it, or the
+/// tables could not map theirs. This runs before any library is initialized, so before the first
+/// malloc.
+__attribute__((no_sanitize("address", "thread"))) void ChooseMallocOptions() {
+  for (int i = 0; i < 2; ++i) {
+    rlimit limit;
+    if (getrlimit(i == 0 ? RLIMIT_AS : RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+      malloc_conf = CLOAKROOM_MALLOC_OPTIONS ",retain:false";
+  }
+}
+__attribute__((section(".preinit_array"),
+               used)) void (*choose_malloc_options)() = ChooseMallocOptions;
 
 Result<void> Daemonize() {
   const pid_t child = fork();
@@ -177,6 +193,7 @@ Result<void> PrepareProcess(const Settings& settings, const DataRequest& request
   TRY_VOID(lock.Take(settings, request));
   TRY_VOID(OpenLog(settings));
   SetLogLevel(settings.log_level);
+  ReportFailedAllocations();
   std::signal(SIGHUP, SIG_IGN);
   return {};
 }

@@ -6,8 +6,9 @@
 namespace cloakroom {
 
 void ClientMemory::Recount(Connection& connection, size_t bytes) {
-  connection.client.input_memory_bytes = connection.input().kept_bytes();
-  connection.client.queue_counted_bytes = connection.client.queue.memory_bytes();
+  const bool counts = !settings_.clients_memory_auto;
+  connection.client.input_memory_bytes = counts ? connection.input().kept_bytes() : 0;
+  connection.client.queue_counted_bytes = counts ? connection.client.queue.memory_bytes() : 0;
   Connection::Memory& memory = connection.memory;
   bytes_ += bytes - memory.bytes;
   memory.bytes = bytes;
@@ -16,6 +17,7 @@ void ClientMemory::Recount(Connection& connection, size_t bytes) {
                             ? Connection::Memory::kNoBucket
                             : std::min<size_t>(bits - std::min(bits, kFirstBits), kBuckets - 1);
   if (bucket == memory.bucket) return;
+  if (bucket == 0) memory.idle_checks = 0;
   Leave(connection);
   if (bucket == Connection::Memory::kNoBucket) return;
   memory.bucket = static_cast<uint8_t>(bucket);
@@ -27,6 +29,7 @@ void ClientMemory::Forget(Connection& connection) {
   Leave(connection);
   bytes_ -= connection.memory.bytes;
   connection.memory.bytes = 0;
+  budget_.Charge(connection.client, 0);
 }
 
 void ClientMemory::Leave(Connection& connection) {
@@ -50,6 +53,13 @@ Connection* ClientMemory::Largest() const {
     });
   }
   return nullptr;
+}
+
+std::vector<Connection*> ClientMemory::Large() const {
+  std::vector<Connection*> large;
+  for (size_t i = kBuckets - 1; i > 0; --i)
+    large.insert(large.end(), buckets_[i].begin(), buckets_[i].end());
+  return large;
 }
 
 size_t ClientMemory::LimitOf(const Settings& settings) {

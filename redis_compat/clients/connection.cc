@@ -21,12 +21,33 @@ Connection::Connection(uint64_t id, StreamPtr stream, ConnectionEvents& events, 
 
 RequestParser::Status Connection::ParseNext(const RequestLimits& limits, RequestWords& words,
                                             size_t& bytes) {
+  if (discards_ || has_discarded_) [[unlikely]] {
+    bytes = 0;
+    return has_discarded_ ? RequestParser::Status::kDiscarded : SkipDiscarded(limits);
+  }
   const RequestParser::Step step =
       parser_.Next(input_.unread().substr(parsed_ahead_), limits, words);
   bytes = step.consumed;
   parsed_ahead_ += step.consumed;
   if (step.status == RequestParser::Status::kNeedMore)
     unfinished_bytes_ = input_.size() - parsed_ahead_;
+  return step.status;
+}
+
+bool Connection::DiscardRequest() {
+  if (parsed_ahead_ != 0 || !parser_.Discard()) return false;
+  static_cast<void>(SkipDiscarded({.word_bytes_max = UINT32_MAX}));  // ParseNext repeats an error
+  input_.ShrinkToFit();
+  return true;
+}
+
+RequestParser::Status Connection::SkipDiscarded(const RequestLimits& limits) {
+  RequestWords none;
+  const RequestParser::Step step = parser_.Next(input_.unread(), limits, none);
+  input_.Consume(step.consumed);
+  has_discarded_ = step.status == RequestParser::Status::kDiscarded;
+  discards_ = !has_discarded_;
+  unfinished_bytes_ = discards_ ? input_.size() : 0;
   return step.status;
 }
 
@@ -65,7 +86,7 @@ StreamPtr Connection::Release(std::string& received) {
 }
 
 std::span<char> Connection::ReadSpace() {
-  if (client.wait.pop_stage() != Wait::Pop::kNone) [[unlikely]]
+  if (client.wait.pop_stage() != Wait::Pop::kNone || queue == Queue::kStalled) [[unlikely]]
     return input_.Space(events_.arena(), 0);
   // A connection reads nothing more while it has a backlog.
   if (queue != Queue::kIdle && queue != Queue::kFresh) return {};

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "redis_compat/clients/input_buffer.h"
 #include "redis_compat/clients/output_buffer.h"
@@ -66,6 +68,11 @@ class Connection final : public StreamEvents {
   [[nodiscard]] RequestParser::Status ParseNext(const RequestLimits& limits, RequestWords& words,
                                                 size_t& bytes);
   [[nodiscard]] const std::string& parse_error() const { return parser_.error(); }
+  [[nodiscard]] const RequestParser& parser() const { return parser_; }
+  /// Drops the incomplete request at the front of the input, and its rest as it arrives. ParseNext
+  /// then returns kDiscarded until TakeDiscarded is called. False: there is no such request.
+  [[nodiscard]] bool DiscardRequest();
+  [[nodiscard]] bool TakeDiscarded() { return std::exchange(has_discarded_, false); }
   /// Removes the oldest parsed request, of `bytes`, from the input after its execution.
   void Executed(size_t bytes) {
     input_.Consume(bytes);
@@ -75,6 +82,11 @@ class Connection final : public StreamEvents {
   void Skip(size_t bytes) { input_.Consume(bytes); }
   /// Returns the parsed requests to the input. ParseNext parses them again.
   void ParseAgain();
+  /// Allocates the space for the next read of a large, incomplete request.
+  void GrowInput() {
+    if (parser_.BytesNeeded() > std::max(input_.size(), kReadAhead))
+      input_.MakeRoom(parser_.BytesNeeded());
+  }
   /// Moves the rest of the input out of the arena, at the end of a turn.
   void LeaveArena() { input_.LeaveArena(); }
   [[nodiscard]] const InputBuffer& input() const { return input_; }
@@ -95,7 +107,7 @@ class Connection final : public StreamEvents {
 
   /// Output that is not sent: in the buffer, held back, or with the stream.
   [[nodiscard]] size_t PendingBytes() const {
-    return output.size() + output.hold_bytes() + stream_->Unwritten();
+    return output.size() + output.queued_bytes() + output.hold_bytes() + stream_->Unwritten();
   }
 
   // Kept by the turn.
@@ -128,12 +140,15 @@ class Connection final : public StreamEvents {
   int64_t share_us = 0;          // how much time that turn may spend on it
   size_t counted_output = 0;     // its part of the unsent output that the turn counts
   size_t forwarded_bytes = 0;    // requests that the primary has not answered
+  size_t gathered_bytes = 0;     // replies of primaries that are not in the output yet
   ClientRoute* route = nullptr;  // to primaries elsewhere; nullptr: none. Kept by Forwarding
   struct Memory {
     static constexpr uint8_t kNoBucket = 0xFF;
     size_t bytes = 0;
     uint32_t index = 0;
     uint8_t bucket = kNoBucket;
+    uint8_t idle_checks = 0;  // by ClientEvictor, since the last progress
+    uint16_t progress = 0;    // its traffic at the last check, in steps of 64 KiB; wraps
   };
   Memory memory;  // kept by ClientMemory
   TimeMs closing_since_ms = 0;
@@ -142,6 +157,8 @@ class Connection final : public StreamEvents {
   /// How much more of an unfinished request is read before the turn parses it again.
   static constexpr size_t kReadAhead = size_t{64} << 10;
 
+  [[nodiscard]] RequestParser::Status SkipDiscarded(const RequestLimits& limits);
+
   ConnectionEvents& events_;
   StreamPtr stream_;
   InputBuffer input_;
@@ -149,6 +166,8 @@ class Connection final : public StreamEvents {
   size_t parsed_ahead_ = 0;
   size_t unfinished_bytes_ = 0;  // length of the incomplete request when it was last parsed
   bool reading_ = false;
+  bool discards_ = false;  // from DiscardRequest until the request has ended
+  bool has_discarded_ = false;
 };
 
 }  // namespace cloakroom

@@ -44,6 +44,7 @@ void InputBuffer::MoveToOwn(size_t capacity) {
 // Doubles the capacity, so that each byte of a large request is copied O(1) times. It grows only as
 // input arrives, and not beyond the end of a request whose length is known.
 void InputBuffer::MakeRoom(size_t needed) {
+  if (capacity_ >= end_ + ReadArena::kSpaceMin && begin_ < size()) return;  // not worth a move
   if (capacity_ > 0 && begin_ > 0) {
     std::memmove(data_, data_ + begin_, size());
     end_ -= begin_;

@@ -37,11 +37,14 @@ class InputBuffer {
   /// Moves the rest out of the arena, or frees the buffer if it is empty. Called at the end of a
   /// turn.
   void LeaveArena();
+  /// Allocates now what the next Space would allocate.
+  void MakeRoom(size_t needed);
+  /// Frees the memory of consumed bytes.
+  void ShrinkToFit() { size() == 0 ? Free() : MoveToOwn(size()); }
 
  private:
   [[nodiscard]] bool borrowed() const { return capacity_ == 0 && data_ != nullptr; }
   void MoveToOwn(size_t capacity);
-  void MakeRoom(size_t needed);
   void Free();
 
   char* data_ = nullptr;

@@ -11,7 +11,9 @@ void Monitors::Add(Connection& connection) {
 void Monitors::Feed(std::string_view line) {
   std::erase_if(monitors_, [](const Connection* each) { return !each->client.monitor; });
   for (Connection* const monitor : monitors_) {
-    if (monitor->queue == Connection::Queue::kClosed) continue;
+    if (monitor->queue == Connection::Queue::kClosed ||
+        !turn_.replies().AdmitMessage(*monitor, line.size()))
+      continue;
     monitor->output.Writer(turn_.replies().pool()).append(line);
     turn_.replies().NeedsFlush(*monitor);
     turn_.replies().CheckOutputLimit(*monitor);

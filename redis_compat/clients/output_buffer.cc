@@ -55,31 +55,78 @@ size_t OutputBuffer::PutErrors(size_t ready) {
   return told;
 }
 
+/// Removes the first `bytes` of the text, by copying the smaller part.
+std::string OutputBuffer::TakeFront(size_t bytes) {
+  for (Hold& hold : holds_) hold.offset -= bytes;
+  if (bytes > text_.size() / 2) {
+    std::string front = std::exchange(text_, text_.substr(bytes));
+    front.resize(bytes);
+    return front;
+  }
+  std::string front = text_.substr(0, bytes);
+  text_.erase(0, bytes);
+  return front;
+}
+
+OutputBuffer::Backlog& OutputBuffer::EnsureBacklog() {
+  if (backlog_ == nullptr) backlog_ = std::make_unique<Backlog>();
+  return *backlog_;
+}
+
+void OutputBuffer::Write(Stream& stream, std::string bytes, size_t from) {
+  EnsureBacklog().writing = AllocationSize(bytes.capacity());
+  stream.Write(std::move(bytes), from);
+}
+
+size_t OutputBuffer::FlushQueue(Stream& stream) {
+  const size_t before = queued_bytes();
+  while (stream.Unwritten() == 0 && !backlog_->chunks.empty()) {
+    std::string& chunk = backlog_->chunks.front();
+    backlog_->bytes -= chunk.size();
+    backlog_->allocated -= AllocationSize(chunk.capacity());
+    if (const size_t taken = stream.TryWrite(chunk); taken < chunk.size())
+      Write(stream, std::move(chunk), taken);
+    backlog_->chunks.pop_front();
+  }
+  if (stream.Unwritten() == 0) backlog_.reset();
+  return before - queued_bytes();
+}
+
 size_t OutputBuffer::Flush(Stream& stream, StringPool& pool, Reached reached) {
+  constexpr size_t kChunkBytesMin = size_t{256} << 10;
+  constexpr size_t kCopiedBytesMax = size_t{2} << 20;
+  const size_t sent = backlog_ != nullptr ? FlushQueue(stream) : 0;
   if (text_.empty()) {
     if (memory_bytes() > 0) pool.Give(std::exchange(text_, {}));
-    return 0;
+    return sent;
   }
-  if (stream.Unwritten() > 0) return 0;
+  const bool is_writing = stream.Unwritten() > 0;
+  if (is_writing && text_.size() < kChunkBytesMin) return sent;
   size_t ready = held() ? Releasable(reached) : text_.size();
-  if (ready == 0) return 0;
+  if (ready == 0) return sent;
   if (awaits_replicas()) [[unlikely]]
     ready = PutErrors(ready);
-  const size_t taken = stream.TryWrite(std::string_view(text_).substr(0, ready));
-  if (ready == text_.size()) {
-    if (taken == ready)
-      pool.Give(std::exchange(text_, {}));
-    else
-      stream.Write(std::exchange(text_, {}), taken);
-    return ready;
+  if (is_writing) {
+    std::string& chunk = EnsureBacklog().chunks.emplace_back(TakeFront(ready));
+    if (ready <= kCopiedBytesMax) chunk.shrink_to_fit();
+    backlog_->bytes += ready;
+    backlog_->allocated += AllocationSize(chunk.capacity());
+    return sent;
   }
-  if (taken < ready) stream.Write(text_.substr(taken, ready - taken), 0);
-  text_.erase(0, ready);
-  for (Hold& hold : holds_) hold.offset -= ready;
-  return ready;
+  const size_t taken = stream.TryWrite(std::string_view(text_).substr(0, ready));
+  if (taken < ready) {
+    Write(stream, TakeFront(ready), taken);
+  } else if (ready == text_.size()) {
+    pool.Give(std::exchange(text_, {}));
+  } else {
+    text_.erase(0, ready);
+    for (Hold& hold : holds_) hold.offset -= ready;
+  }
+  return sent + ready;
 }
 
 void OutputBuffer::Clear() {
+  backlog_.reset();
   std::string().swap(text_);
   holds_ = {};
   replica_holds_.reset();

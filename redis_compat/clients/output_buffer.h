@@ -1,7 +1,9 @@
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -14,6 +16,13 @@
 #include "store/shard/shard.h"
 
 namespace cloakroom {
+
+/// What the allocator takes for a buffer. It has four size classes for each doubling.
+[[nodiscard]] inline size_t AllocationSize(size_t bytes) {
+  if (bytes < 8) return bytes;
+  const size_t step = std::bit_floor(bytes) / 4;
+  return (bytes + step - 1) & ~(step - 1);
+}
 
 /// Empty strings with memory, for reuse. An idle connection has none. A busy one takes the string
 /// that was used last.
@@ -49,7 +58,7 @@ class OutputBuffer {
 
   /// The end of the buffer, for new replies. The reference is valid until Flush.
   [[nodiscard]] std::string& Writer(StringPool& pool) {
-    if (text_.capacity() <= kNoMemory) text_ = pool.Take();
+    if (text_.capacity() <= kNoMemory && text_.empty()) text_ = pool.Take();
     return text_;
   }
 
@@ -71,13 +80,21 @@ class OutputBuffer {
     if (awaits_replicas()) replica_holds_->TakeUndelivered(into);
   }
 
-  /// Gives the stream all output that is not held. Returns its size.
+  /// Gives the stream the output that is not held, as far as it takes it. Returns how much that
+  /// was.
   size_t Flush(Stream& stream, StringPool& pool, Reached reached);
 
   /// Drops all output.
   void Clear();
 
   [[nodiscard]] size_t size() const { return text_.size(); }
+  /// Output that has left Writer() and waits for the stream.
+  [[nodiscard]] size_t queued_bytes() const { return backlog_ == nullptr ? 0 : backlog_->bytes; }
+  /// All memory of the output, including the buffer that the stream is writing.
+  [[nodiscard]] size_t allocated_bytes() const {
+    return AllocationSize(memory_bytes()) +
+           (backlog_ == nullptr ? 0 : backlog_->allocated + backlog_->writing);
+  }
   [[nodiscard]] bool empty() const { return text_.empty(); }
   /// Whether any output is held.
   [[nodiscard]] bool held() const { return !holds_.empty() || awaits_replicas(); }
@@ -99,7 +116,21 @@ class OutputBuffer {
 
   [[nodiscard]] size_t Releasable(Reached reached);
   [[nodiscard]] size_t PutErrors(size_t ready);
+  [[nodiscard]] std::string TakeFront(size_t bytes);
+  void Write(Stream& stream, std::string bytes, size_t from);
+  [[nodiscard]] size_t FlushQueue(Stream& stream);
 
+  // The backlog of a slow reader is kept in chunks. One string would be copied as it grows, and
+  // freed only when all of it is sent.
+  struct Backlog {
+    std::list<std::string> chunks;
+    size_t bytes = 0;
+    size_t allocated = 0;
+    size_t writing = 0;  // allocated for the chunk that the stream has
+  };
+  [[nodiscard]] Backlog& EnsureBacklog();
+
+  std::unique_ptr<Backlog> backlog_;  // nullptr: the stream has taken everything
   std::string text_;
   std::vector<Hold> holds_;
   std::unique_ptr<ReplicaHolds> replica_holds_;  // nullptr: no reply waits for replicas

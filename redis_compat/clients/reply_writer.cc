@@ -23,6 +23,7 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
 // hears of a change finds it, even after a crash.
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  if (!AdmitMessage(connection, message.size())) return;
   std::string& out = connection.output.Writer(pool_);
   const AckLevel level = shard_.durability().promised();
   if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
@@ -57,7 +58,7 @@ size_t ReplyWriter::LimitedReplyBytes(const Connection& connection) const {
   size_t most = kAnyReplyBytes;
   if (const uint64_t hard_bytes = LimitOf(connection).hard_bytes; hard_bytes != 0)
     most = std::clamp<size_t>(hard_bytes, kOutputUnchecked, most);
-  if (settings_.clients_memory_max != 0 && !connection.client.no_evict)
+  if (ClientMemory::LimitOf(settings_) != 0 && !connection.client.no_evict)
     most = std::min(most, ClientMemory::LimitOf(settings_) + kKernelBytes);
   return most;
 }
@@ -95,6 +96,46 @@ bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
   size_t most = std::max<size_t>({kOutputMax, limit.hard_bytes, limit.soft_bytes});
   if (unsent_bytes_ > kOutputTotalMax) most = std::min(most, kOutputEnough);
   return connection.PendingBytes() >= most;
+}
+
+bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
+  BufferBudget& budget = client_memory_.budget();
+  const size_t pending = connection.PendingBytes();
+  if (!budget.limited() || pending + bytes <= kOutputUnchecked) return true;
+  std::string& out = connection.output.Writer(pool_);
+  const size_t size = out.size() + bytes;
+  const size_t growth = size <= out.capacity() ? 0 : std::max(size, 2 * out.capacity());
+  // Each client leaves a part of its backlog free, so the slowest one is closed first.
+  const size_t room =
+      connection.client.no_evict ? budget.HardRoom() : budget.RoomFor(connection.client);
+  const bool is_small = pending + bytes <= BufferBudget::kSmallBytes && budget.HardRoom() > 0;
+  if (!is_small && AllocationSize(growth) + pending / 2 > room) {
+    CloseForReply(connection, pending + bytes);
+    return false;
+  }
+  if (growth > 0) out.reserve(growth);
+  client_memory_.Count(connection);
+  return true;
+}
+
+size_t ReplyWriter::OutputShare() const {
+  return std::max(kOutputUnchecked, client_memory_.budget().RoomWithin(2) / 2);
+}
+
+bool ReplyWriter::IsThrottled(const Connection& connection) const {
+  if (connection.PendingBytes() < OutputShare()) return false;
+  if (MayReadAhead(connection)) return true;
+  // The client may be blocked in a write. If it is the only one, it gets more than its share.
+  BufferBudget& budget = client_memory_.budget();
+  const size_t held = connection.client.buffer_bytes;
+  return held < budget.used() / 8 * 7 || budget.HardRoom() < held + 3 * connection.output.size() ||
+         connection.PendingBytes() >= BufferBudget::kBurstBytes;
+}
+
+bool ReplyWriter::MayReadAhead(const Connection& connection) const {
+  const size_t most = std::min<size_t>({client_memory_.budget().RoomWithin(3) / 4, kOutputMax,
+                                        settings_.query_buffer_bytes_max / 2});
+  return connection.input().size() <= most && !TooMuchUnsent(connection);
 }
 
 void ReplyWriter::CloseUnanswered() {
@@ -194,8 +235,8 @@ void ReplyWriter::Flush(Connection& connection) {
       connection.forwarded_bytes == 0) {
     queues_.Close(connection);
   } else if (connection.queue == Queue::kStalled) {
-    const bool wait = TooMuchUnsent(connection);
-    connection.SetReading(!wait);
+    const bool wait = TooMuchUnsent(connection) || IsThrottled(connection);
+    connection.SetReading(!wait || MayReadAhead(connection));
     if (!wait) queues_.MoveTo(connection, Queue::kBacklog);
   }
 }

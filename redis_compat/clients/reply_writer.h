@@ -58,6 +58,16 @@ class ReplyWriter {
 
   /// Closes a connection whose unsent output is over the limit. Returns whether it was.
   bool CheckOutputLimit(Connection& connection);
+  /// Whether a message of `bytes` for a subscriber or monitor fits the budget. If not, closes it.
+  [[nodiscard]] bool AdmitMessage(Connection& connection, size_t bytes);
+  /// The unsent output at which a client is slowed down. It shrinks as the budget fills, so that
+  /// slow readers together take about half of it.
+  [[nodiscard]] size_t OutputShare() const;
+  /// Whether the budget lets a connection execute nothing more until its output shrinks.
+  [[nodiscard]] bool IsThrottled(const Connection& connection) const;
+  /// Whether a stalled connection is still read. A client that writes its whole pipeline before it
+  /// reads would otherwise deadlock.
+  [[nodiscard]] bool MayReadAhead(const Connection& connection) const;
   /// How long one reply can be, so that its client is not sure to be disconnected for it.
   [[nodiscard]] size_t ReplyBytesMax(const Connection& connection) const {
     const bool is_free = LimitOf(connection).hard_bytes == 0 && settings_.clients_memory_max == 0;

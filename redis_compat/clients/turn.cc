@@ -48,6 +48,7 @@ Turn::Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
       control_(control),
       settings_(settings),
       destroy_(std::move(destroy)),
+      client_memory_(dispatcher.executor().buffers(), settings),
       queues_(scheduler),
       replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
       acks_(dispatcher, meter, scheduler, control, replies_),
@@ -95,7 +96,7 @@ bool Turn::Run() {
   dispatcher_.shard().EndTurn();
   replies_.EndTurn();
   EmptyArena();
-  if (settings_.clients_memory_max != 0) EvictClients();
+  evictor_.EndTurn();
   DestroyClosed();
   ReportMemory();
   arena_.Reset();
@@ -225,7 +226,7 @@ void Turn::Parse(Connection& connection) {
 inline RequestParser::Status Turn::ParseItem(Item& item, const RequestLimits& limits) {
   const RequestParser::Status status = item.connection->ParseNext(limits, words_, item.bytes);
   if (status == RequestParser::Status::kNeedMore) return status;
-  item.malformed = status == RequestParser::Status::kError;
+  item.malformed = status != RequestParser::Status::kRequest;
   item.words = words_.views.size() - item.first_word;
   if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, Words(item));
   return status;
@@ -450,13 +451,20 @@ void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, si
     return;
   }
   if (out.size() <= ReplyWriter::kOutputUnchecked || replies_.CheckOutputLimit(connection)) return;
-  if (out.size() >= ReplyWriter::kOutputEnough) {  // the flush decides whether it must wait
+  client_memory_.Count(connection);
+  // The flush decides whether it must wait.
+  if (out.size() >= ReplyWriter::kOutputEnough || connection.output.queued_bytes() > 0 ||
+      replies_.IsThrottled(connection)) {
     connection.ParseAgain();
     queues_.MoveTo(connection, Queue::kStalled);
   }
 }
 
 void Turn::EndMalformed(Connection& connection) {
+  if (connection.TakeDiscarded()) {
+    dispatcher_.RefuseDiscarded(connection.client, connection.output.Writer(replies_.pool()));
+    return replies_.NeedsFlush(connection);
+  }
   Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(), connection.client.address);
   if (connection.client.reply_mode == ReplyMode::kOn) {
     std::string& out = connection.output.Writer(replies_.pool());
@@ -510,7 +518,12 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
+  } else if (connection.queue == Queue::kStalled) [[unlikely]] {
+    client_memory_.Count(connection);
+    connection.SetReading(replies_.MayReadAhead(connection));
+    replies_.NeedsFlush(connection);
   }
+  if (client_memory_.budget().limited()) evictor_.CheckRequests(connection);
 }
 
 void Turn::EmptyArena() {
@@ -518,33 +531,21 @@ void Turn::EmptyArena() {
     connection->touched = false;
     connection->LeaveArena();
     client_memory_.Count(*connection);
+    if (connection->queue == Queue::kIdle && connection->input().size() > 0 &&
+        client_memory_.budget().limited())
+      evictor_.CheckRequests(*connection);
   }
   touched_.clear();
 }
 
-void Turn::EvictClients() {
-  const size_t limit = ClientMemory::LimitOf(settings_);
-  while (limit != 0 && client_memory_.bytes() >= limit) {
-    Connection* const largest = client_memory_.Largest();
-    if (largest == nullptr) return;
-    Log(LogLevel::kNotice,
-        "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients",
-        largest->client.id, largest->client.address, largest->client.name,
-        largest->client.last_command, largest->memory.bytes);
-    ++counters_.evicted_clients;
-    client_memory_.Forget(*largest);
-    queues_.Close(*largest);
-  }
-}
-
 void Turn::ReportMemory() {
   if (dispatcher_.shard().budget().limited())
-    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.bytes());
+    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
 }
 
 void Turn::SetOutsideBytes(size_t bytes) {
-  outside_bytes_ = bytes - std::min(bytes, client_memory_.bytes());
-  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.bytes());
+  outside_bytes_ = bytes - std::min(bytes, client_memory_.counted_bytes());
+  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
 }
 
 void Turn::DestroyClosed() {
@@ -555,6 +556,7 @@ void Turn::DestroyClosed() {
     blocked_.Remove(*connection);
     acks_.AdoptTokens(*connection);
     client_memory_.Forget(*connection);
+    evictor_.Forget(*connection);
     dispatcher_.executor().Abandon(connection->client);
     dispatcher_.executor().Leave(connection->client);
     destroy_(*connection);

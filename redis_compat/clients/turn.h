@@ -8,6 +8,7 @@
 
 #include "redis_compat/clients/ack_waiter.h"
 #include "redis_compat/clients/blocked_clients.h"
+#include "redis_compat/clients/client_evictor.h"
 #include "redis_compat/clients/client_memory.h"
 #include "redis_compat/clients/connection.h"
 #include "redis_compat/clients/connection_queues.h"
@@ -83,6 +84,7 @@ class Turn final : public ConnectionEvents {
 
   [[nodiscard]] ConnectionQueues& queues() { return queues_; }
   [[nodiscard]] ReplyWriter& replies() { return replies_; }
+  [[nodiscard]] ClientEvictor& evictor() { return evictor_; }
   [[nodiscard]] Waiters& waiters() { return waiters_; }
   [[nodiscard]] AckWaiter& acks() { return acks_; }
   [[nodiscard]] ConnectionCounters& counters() { return counters_; }
@@ -108,7 +110,7 @@ class Turn final : public ConnectionEvents {
  private:
   using Queue = Connection::Queue;
 
-  /// A request of the group. If malformed, its connection is to be closed with an error.
+  /// A request of the group. A malformed or discarded one is answered with an error.
   struct Item {
     Connection* connection;
     size_t first_word;
@@ -138,7 +140,6 @@ class Turn final : public ConnectionEvents {
   void AfterGroup();
   void NoteServed(Connection& connection, bool fresh);
   void EmptyArena();
-  void EvictClients();
   void ReportMemory();
   void DestroyClosed();
   [[nodiscard]] Args Words(const Item& item) const;
@@ -157,6 +158,7 @@ class Turn final : public ConnectionEvents {
   ConnectionCounters counters_;
   ConnectionQueues queues_;
   ReplyWriter replies_;
+  ClientEvictor evictor_{dispatcher_.shard(), client_memory_, settings_, queues_, counters_};
   AckWaiter acks_;
   Waiters waiters_;
   BlockedClients blocked_;

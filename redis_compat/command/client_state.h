@@ -66,6 +66,11 @@ struct ClientState {
   bool knows_nodes = false;       // it has sent CLUSTER NODES, as `redis-cli --cluster` does
   ReplyMode reply_mode = ReplyMode::kOn;
 
+  // See BufferBudget.
+  size_t buffer_bytes = 0;  // allocated for this client
+  size_t output_budget =
+      SIZE_MAX;  // beyond this size of the output, the next reply is only measured
+
   // In a cluster
   bool is_forwarded = false;   // connected to another node, which forwards its requests
   bool cluster_aware = false;  // has connected to cluster-client-port, and is redirected by MOVED
@@ -82,11 +87,12 @@ struct ClientState {
 
   // MULTI
   bool in_multi = false;
-  bool multi_broken = false;  // a command was refused while queueing, so EXEC answers EXECABORT
-  bool multi_mixed = false;   // it is broken because nobody can execute the whole queue
+  bool multi_broken = false;   // a command was refused while queueing, so EXEC answers EXECABORT
+  bool multi_mixed = false;    // it is broken because nobody can execute the whole queue
+  bool multi_dropped = false;  // it is broken because the queue did not fit into memory
   bool in_exec = false;
   MultiQueue queue;
-  size_t queue_counted_bytes = 0;  // the part of its memory that the client's already includes
+  size_t queue_counted_bytes = 0;  // the part of its memory that maxmemory counts
 
   // WATCH. WatchTable maintains these, and marks the client dirty when a watched key changes.
   struct WatchedKey {
@@ -139,7 +145,7 @@ struct ClientState {
   std::string_view last_command = "NULL";  // name in the registry
   uint64_t commands = 0;
   size_t memory_bytes = 0;        // the client's whole memory, as maxmemory-clients counts it
-  size_t input_memory_bytes = 0;  // the part that its input takes
+  size_t input_memory_bytes = 0;  // the part of its input that maxmemory counts
   size_t query_buffer_bytes = 0;
   size_t query_buffer_free_bytes = 0;
   size_t output_buffer_bytes = 0;

@@ -160,7 +160,9 @@ size_t PubSub::Send(const Subject& subject, Audience audience) {
     message_[0] = client->protocol == 2 ? '*' : '>';
     if (client == running_) {
       used_ = true;
-      kept_ += message_;
+      // Each matching pattern adds a copy.
+      if (kept_.size() > client->output_budget) client->reply_is_cut = true;
+      if (!client->reply_is_cut) kept_ += message_;
     } else {
       server_.clients.Push(*client, message_);
     }

@@ -52,11 +52,23 @@ void Reply::Put(std::string_view bytes) {
   // Up to a few hundred bytes, another copy is cheaper than another append.
   if (bytes.size() > kTextBytes / 2) {
     Flush();
-    if (!is_cut())
-      out_.append(bytes.substr(0, std::min(bytes_max_ - out_.size(), bytes.size()) + 1));
+    const std::string_view kept =
+        bytes.substr(0, is_cut() ? 0 : std::min(bytes_max_ - out_.size(), bytes.size()) + 1);
+    // The few bytes after a large value must not double the buffer.
+    if (kept.size() > out_.capacity()) out_.reserve(out_.size() + kept.size() + kTextBytes);
+    out_.append(kept);
+    dropped_ += bytes.size() - kept.size();
+    if (is_cut()) longest_cut_value_ = std::max(longest_cut_value_, bytes.size());
     return;
   }
   Wrote(std::copy(bytes.begin(), bytes.end(), Room(bytes.size())));
+}
+
+void Reply::Reserve(size_t bytes_max) {
+  bytes_max_ = bytes_max;
+  std::string exact;  // reserve would at least double an existing buffer
+  exact.reserve(bytes_max + 2 * kTextBytes);
+  out_.swap(exact.append(out_));
 }
 
 void Reply::Header(char type, int64_t n) {

@@ -76,10 +76,17 @@ class Reply {
     if (used_ == 0) return;
     if (!is_cut()) [[likely]]
       out_.append(text_, used_);
+    else
+      dropped_ += used_;
     used_ = 0;
   }
   [[nodiscard]] size_t bytes_max() const { return bytes_max_; }
   [[nodiscard]] bool is_cut() const { return out_.size() > bytes_max_; }
+  /// The size that the output would have if the reply were not cut.
+  [[nodiscard]] size_t uncut_size() const { return out_.size() + dropped_ + used_; }
+  [[nodiscard]] size_t longest_cut_value() const { return longest_cut_value_; }
+  /// Raises the limit to `bytes_max`, and allocates that much output at once.
+  void Reserve(size_t bytes_max);
   /// The output with the whole reply so far. The reference is valid until the next call of a
   /// writer.
   [[nodiscard]] std::string& out() {
@@ -106,7 +113,9 @@ class Reply {
   void Header(char type, int64_t n);
 
   std::string& out_;
-  const size_t bytes_max_;
+  size_t bytes_max_;
+  size_t dropped_ = 0;
+  size_t longest_cut_value_ = 0;
   int protocol_;
   size_t used_ = 0;
   char text_[kTextBytes];

@@ -86,6 +86,7 @@ struct MemoryMetrics {
   uint64_t log = 0;             // the backlog of records
   uint64_t io_buffers = 0;  // buffers of the log, images and replicas; no memory limit counts them
   uint64_t replicas = 0;    // the part of `io_buffers` that is for replicas
+  uint64_t uncounted_clients = 0;  // client buffers that maxmemory does not count
   uint64_t system = 0;
   uint64_t cgroup_limit = 0;  // 0: none
 };

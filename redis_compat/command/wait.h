@@ -33,6 +33,12 @@ struct Room {
   size_t memory_bytes = 0;
   uint64_t log_bytes = 0;
 };
+/// Memory for a large reply, which other clients hold. The command polls for it.
+struct ReplyRoom {
+  size_t bytes = 0;
+  size_t value_bytes = 0;  // see BufferBudget::RoomFor
+  TimeMs gives_up_ms = 0;
+};
 /// A route for the request: its slot is migrating or has no known primary, or forwarding is paused.
 struct Slot {};
 /// The answer of another shard, or the release of a lock that is held until one answers.
@@ -45,7 +51,7 @@ struct Timeout {};
 }  // namespace await
 
 using WaitReason = std::variant<std::monostate, await::Job, await::Event, await::Keys, await::Room,
-                                await::Slot, await::RemoteCall, await::Timeout>;
+                                await::ReplyRoom, await::Slot, await::RemoteCall, await::Timeout>;
 
 /// The state of a suspended command. It stays in its client's input, and runs again from the start
 /// when it is woken. That may happen early, so a handler checks its condition each time.

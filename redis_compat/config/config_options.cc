@@ -82,6 +82,11 @@ void Eviction(Settings& settings, const OptionValue& value) {
 void EvictionSamples(Settings& settings, const OptionValue& value) {
   settings.eviction.samples = static_cast<uint32_t>(value.number);
 }
+void ClientsMemory(Settings& settings, const OptionValue& value) {
+  settings.clients_memory_max = value.number;
+  settings.clients_memory_auto = value.text == "auto";
+}
+
 void EvictionTenacity(Settings& settings, const OptionValue& value) {
   settings.eviction.tenacity = static_cast<uint32_t>(value.number);
 }
@@ -248,8 +253,8 @@ constexpr Option kOptions[] = {
     {"masteruser", "primaryuser", kText, 0, "", 0, 0, "", Text<&Settings::primary_user>},
     {"maxclients", "", kInteger, 0, "10000", 1, kUint32Max, "", Number<&Settings::clients_max>},
     {"maxmemory", "", kMemory, 0, "0", 0, kInt64Max, "", Number<&Settings::memory_bytes_max>},
-    {"maxmemory-clients", "", kMemoryPercent, 0, "0", 0, kInt64Max, "",
-     Number<&Settings::clients_memory_max>},
+    {"maxmemory-clients", "", kMemoryPercent, 0, "auto", 0, kInt64Max, "",
+     ClientsMemory},
     {"maxmemory-eviction-tenacity", "", kInteger, 0, "10", 0, 100, "", EvictionTenacity},
     {"maxmemory-policy", "", kChoice, 0, "noeviction", 0, 0,
      "volatile-lru volatile-lfu volatile-random volatile-ttl allkeys-lru allkeys-lfu "

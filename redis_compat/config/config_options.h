@@ -18,7 +18,7 @@ enum class OptionKind : uint8_t {
   kInteger,        // decimal
   kOctal,          // file modes
   kMemory,         // bytes, or with a unit: 1k = 1000, 1kb = 1024, ...
-  kMemoryPercent,  // as kMemory, or a percentage: 5% is the number -5
+  kMemoryPercent,  // as kMemory, auto, or a percentage: 5% is the number -5
   kText,           // one word, unchanged
   kChoice,         // one of `choices`
   kWords,          // any number of words

@@ -69,6 +69,11 @@ Result<OptionValue> ReadMemory(const Option& option, const std::string& word) {
 }
 
 Result<OptionValue> ReadMemoryPercent(const Option& option, const std::string& word) {
+  if (EqualsIgnoreCase(word, "auto")) {
+    OptionValue value;
+    value.text = "auto";
+    return value;
+  }
   if (word.ends_with('%')) {
     int64_t percent = 0;
     if (!ParseInteger(std::string_view(word).substr(0, word.size() - 1), percent) || percent < 0)

@@ -129,9 +129,10 @@ struct Settings {
   uint64_t memory_bytes_max = 0;  // maxmemory; 0: no limit
   Evictor::Options eviction;      // maxmemory-policy, -samples, -eviction-tenacity
   uint32_t lfu_log_factor = 0;
-  uint32_t lfu_decay_minutes = 0;  // lfu-decay-time
-  uint32_t pack_after_s = 0;       // 0: never
-  int64_t clients_memory_max = 0;  // maxmemory-clients: bytes, or minus a percentage; 0: no limit
+  uint32_t lfu_decay_minutes = 0;    // lfu-decay-time
+  uint32_t pack_after_s = 0;         // 0: never
+  int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or minus a percentage; 0: no limit
+  bool clients_memory_auto = false;  // maxmemory-clients auto
 
   uint32_t event_classes = 0;  // notify-keyspace-events: bits of EventClass
 

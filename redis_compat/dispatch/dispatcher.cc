@@ -4,6 +4,7 @@
 
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/dispatch/reply_room.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"
@@ -125,8 +126,10 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   executor_.acks().Reset();
   std::optional<Error> refusal = gate().Refusal(client, args, command);
   if (shard_.budget().limited() && !refusal) [[unlikely]] {
-    shard_.evictor().ProtectNone();
-    shard_.evictor().Protect({&prepared.first_key.position, 1});
+    if (shard_.evictor().options().policy != EvictionPolicy::kNone) {
+      shard_.evictor().ProtectNone();
+      shard_.evictor().Protect({&prepared.first_key.position, 1});
+    }
     (void)executor_.StartTiming();  // the time for evicting counts as the command's
     if (shard_.budget().IsOver() && RefusesMemory(shard_, server_, client, *command->spec))
       refusal = Error{Code::kNoMemory, ""};
@@ -145,12 +148,19 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
       executor_.StopTiming();
       return {.postponed = true};
     }
+    if (!refusal && std::holds_alternative<await::ReplyRoom>(client.wait.reason)) {
+      Result<bool> waits = AwaitReplyRoom(executor_.buffers(), client, shard_.steady());
+      if (waits && *waits) return {.postponed = true};
+      if (!waits) refusal = std::move(waits).error();
+    }
     if (refusal) executor_.Abandon(client);
     client.wait.reason = {};
   }
   if (!refusal && Postpones(client, args, *command)) [[unlikely]]
     return Postpone(client, await::Event::kUnpaused);
   began_reading_us_ = executor_.StartTiming();
+  BufferBudget& buffers = executor_.buffers();
+  client.output_budget = buffers.limited() ? start + buffers.ReplyBytesMax(client) : SIZE_MAX;
 
   ++client.commands;
   client.last_active_ms = shard_.steady();
@@ -201,6 +211,10 @@ void Dispatcher::Queue(ClientState& client, Args args, const Command& command, s
   // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
   if (client.is_forwarded && registry().Resolve(args) == nullptr)
     return executor_.Refuse(client, nullptr, UnknownCommand(registry(), args), out);
+  if (client.multi_dropped)
+    return executor_.Refuse(client, &command,
+                            {Code::kNoMemory, "transaction is larger than the available memory"},
+                            out);
   // EXEC will abort, so the queue is not needed.
   if (!client.multi_broken && !client.watch_dirty) client.queue.Add(command, args);
   out.append("+QUEUED\r\n");
@@ -269,7 +283,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   std::optional<Error> refusal = gate().Refusal(client, args, command);
   if (!refusal && (command->spec->flags & kAllowBusy) == 0) refusal = Error{Code::kBusy, ""};
   ++client.commands;
-  client.output_bytes_max = SIZE_MAX;  // the replies of these commands are short
+  client.output_bytes_max = client.output_budget = SIZE_MAX;  // these replies are short
   if (client.reply_mode == ReplyMode::kSkipNext) client.reply_mode = ReplyMode::kSkip;
   if (command != nullptr) client.last_command = command->full_name;
   if (refusal) {
@@ -286,6 +300,15 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   if (client.reply_mode == ReplyMode::kOn) return;
   out.resize(start);
   if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+}
+
+void Dispatcher::RefuseDiscarded(ClientState& client, std::string& out) {
+  const size_t start = out.size();
+  executor_.Refuse(client, nullptr,
+                   {Code::kNoMemory, "request is larger than the available memory"}, out);
+  if (client.reply_mode == ReplyMode::kOn) return;
+  out.resize(start);
+  if (client.reply_mode != ReplyMode::kOff) client.reply_mode = ReplyMode::kOn;
 }
 
 bool Dispatcher::busy() const {

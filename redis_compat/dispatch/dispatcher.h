@@ -72,6 +72,8 @@ class Dispatcher {
   [[nodiscard]] std::optional<Outcome> ContinueScript(std::string& out);
   /// Answers another client's command with BUSY, or executes it if it is allowed meanwhile.
   void ExecuteWhileBusy(ClientState& client, Args args, const Prepared& prepared, std::string& out);
+  /// Answers a request that was dropped unread for lack of memory.
+  void RefuseDiscarded(ClientState& client, std::string& out);
 
   [[nodiscard]] Shard& shard() { return shard_; }
   [[nodiscard]] ShardRpc& rpc() { return *rpc_; }

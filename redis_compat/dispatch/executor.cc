@@ -11,6 +11,7 @@
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
+#include "redis_compat/dispatch/reply_room.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "store/base/check.h"
@@ -98,7 +99,9 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   const size_t start = out.size();
   const uint32_t db = client.db;  // MONITOR shows SELECT in the old database
 
-  Reply reply(out, client.protocol, client.output_bytes_max);
+  Reply reply(out, client.protocol,
+              client.output_budget == SIZE_MAX ? client.output_bytes_max
+                                               : ReplyLimit(client, *command.spec, start));
   CommandContext ctx(shard_, batch_, shard_.now(), shard_.wall_offset_ms(), client, random_,
                      server_, *this, command, lookups_, first_key);
   ctx.first_token = first_token;
@@ -106,6 +109,11 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   acks_.ForgetToken();
   const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
   Result<void> done = command.spec->handler(ctx, args, reply);
+  reply.Flush();
+  if (reply.is_cut() && reply.bytes_max() < client.output_bytes_max && done && !ctx.suspended())
+      [[unlikely]]
+    done = MakeRoomForReply(ctx, args, reply, start);
+  if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.has_sequences() && done) [[unlikely]]
     done = gate_.CheckSequences();
   if (shard_.budget().limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
@@ -141,6 +149,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     key_events_.pending().KeepMisses(start);
     AppendError(out, done.error());
   } else if (!batch_.empty()) {
+    buffers_.Debit(kBatchCopies * batch_.bytes().size());
     client.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
     acks_.NoteChange(ctx.ack);
     if (ctx.free_at_once) [[unlikely]]
@@ -254,7 +263,12 @@ ScriptRunner& Executor::scripts() {
                std::string& out) { Call(client, args, command, first_key, nullptr, out); },
         ScriptEngine::Options{.redis_version = kRedisVersion,
                               .memory_bytes_max = server_.options.ScriptMemoryMax()});
-  scripts_->engine().set_memory_bytes_max(server_.options.ScriptMemoryMax());
+  // Lua's tables and buffers double as they grow, and the allocator rounds them up.
+  constexpr size_t kScriptRoomMin = size_t{256} << 10;
+  ScriptEngine& engine = scripts_->engine();
+  engine.set_memory_bytes_max(
+      std::min(server_.options.ScriptMemoryMax(),
+               engine.memory_bytes() + std::max(buffers_.HardRoom() / 4, kScriptRoomMin)));
   return *scripts_;
 }
 

@@ -9,6 +9,7 @@
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/dispatch/ack_demand.h"
+#include "redis_compat/dispatch/buffer_budget.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
 #include "redis_compat/dispatch/transactions.h"
@@ -89,6 +90,7 @@ class Executor {
   /// What the reply of the current or last command waits for.
   [[nodiscard]] AckDemand& acks() { return acks_; }
   [[nodiscard]] const Registry& registry() const { return registry_; }
+  [[nodiscard]] BufferBudget& buffers() { return buffers_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] KeyEvents& key_events() { return key_events_; }
   [[nodiscard]] ShardRows& rows() { return *rows_; }
@@ -116,6 +118,7 @@ class Executor {
   PubSub pubsub_;
   KeyEvents key_events_;
   WriteBatch batch_;
+  BufferBudget buffers_{shard_.budget()};
   std::unique_ptr<ShardRows> rows_;
   CommandGate gate_;
   Transactions transactions_;

@@ -53,7 +53,7 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     if (!counts && (spec.flags & kSelectsDb) == 0) return;
     out.clear();
     batch.Clear();
-    Reply reply(out, client.protocol);
+    Reply reply(out, client.protocol, /*bytes_max=*/0);
     CommandContext ctx(exec.shard, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
                        exec.executor, command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC

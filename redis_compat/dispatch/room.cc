@@ -53,6 +53,9 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   for (int runs = 0;; ++runs) {
     RoomPlan plan(shard.keys());
     const QueueProbe probe = ProbeQueue(ctx, &plan);
+    // The record of the transaction doubles as it grows.
+    TRY_VOID(
+        ctx.executor.buffers().TakeScratch(plan.bytes() + (kBatchCopies + 2) * probe.log_bytes));
     const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
     if (room == Shard::Room::kYes) return {};
     if (room == Shard::Room::kLater) client.wait.reason = await::Room{.memory_bytes = reserved};
@@ -78,6 +81,36 @@ bool MustWaitLongerForRoom(Shard& shard, const ServerControl& server, const awai
   return shard.budget().limited() && shard.ContinueEvictingFor(room.memory_bytes);
 }
 
+Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply, size_t start) {
+  const LookupCounters counted = ctx.lookups;
+  ctx.batch.Clear();
+  if (ctx.events != nullptr) ctx.events->Clear();
+  reply.out().resize(start);
+  TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
+  ctx.lookups = counted;
+  return {};
+}
+
+Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
+  const CommandSpec& spec = *ctx.command.spec;
+  if (!MayGrow(spec) || (ctx.client.in_exec && !ctx.client.is_script)) return {};
+  BufferBudget& budget = ctx.executor.buffers();
+  // An explicit maxmemory decides about small writes, because eviction may make room for them.
+  const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.is_script;
+  if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardRoom() == 0)
+    return Fail(Code::kNoMemory, "");
+  if (ctx.batch.reach() <= BufferBudget::kSmallBytes) return {};
+  size_t bytes = RoomFor(ctx.keys, ctx.batch);
+  // A string that grows may be copied.
+  if (bytes > 0 && ctx.batch.reach() > ctx.batch.bytes().size() && spec.keys.first == 1)
+    if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(args[1])))
+      bytes += entry->stored().size();
+  const size_t logged = ctx.batch.bytes().size();
+  budget.Debit(ctx.batch.bytes().capacity());
+  bytes = std::max(bytes, logged) + (kBatchCopies - 1) * logged;
+  return budget.TakeScratch(bytes + bytes / 4);  // the allocator rounds up
+}
+
 Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
                               size_t start) {
   size_t reserved = 0;
@@ -86,12 +119,7 @@ Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Repl
     if (room == Shard::Room::kYes) return {};
     if (room == Shard::Room::kLater) ctx.client.wait.reason = await::Room{.memory_bytes = reserved};
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
-    const LookupCounters counted = ctx.lookups;
-    ctx.batch.Clear();
-    if (ctx.events != nullptr) ctx.events->Clear();
-    reply.out().resize(start);
-    TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
-    ctx.lookups = counted;
+    TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
   }
   return {};
 }

@@ -19,6 +19,17 @@ namespace cloakroom {
 [[nodiscard]] bool MustWaitLongerForRoom(Shard& shard, const ServerControl& server,
                                          const await::Room& room);
 
+/// Drops the batch, the events and the reply that begins at `start`, and repeats the handler.
+[[nodiscard]] Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply,
+                                           size_t start);
+
+/// A committed batch is in the data, the backlog and the buffer of the log.
+inline constexpr size_t kBatchCopies = 3;
+
+/// Checks that the process can allocate what the commit of the batch needs. Unlike maxmemory, this
+/// counts fragmentation and temporary copies, and also stops a script that has already written.
+[[nodiscard]] Result<void> CheckHardLimit(const CommandContext& ctx, Args args);
+
 /// Makes room for the batch, by evicting if needed. If that has evicted an entry which the handler
 /// may have read, the handler runs again. Not for commands inside EXEC: their room was made before
 /// EXEC began, and none of them is refused for memory.

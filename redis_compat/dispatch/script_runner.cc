@@ -89,7 +89,10 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
 }
 
 void ScriptRunner::MoveOutputTo(std::string& out) {
-  out += output_;
+  if (output_.size() > std::max(out.size(), kKeptBytesMax))
+    out.swap(output_.insert(0, out));  // a copy would double the memory
+  else
+    out += output_;
   ClearBuffer(output_, kKeptBytesMax);
 }
 

@@ -92,6 +92,7 @@ class ScriptRunner final : private ScriptHost {
   /// Whether the script has called commands and has not failed. Otherwise its words may hold a
   /// token for a command that it did not reach.
   [[nodiscard]] bool has_succeeded() const { return calls_ && !failed_; }
+  [[nodiscard]] bool has_written() const { return writes_; }
   /// Forgets the script's words, because the command that has run it ends.
   void EndCall() { script_ = nullptr; }
 

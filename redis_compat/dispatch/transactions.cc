@@ -10,7 +10,7 @@ namespace cloakroom {
 
 void Transactions::Forget(ClientState& client) {
   watches_.Unwatch(client);
-  client.in_multi = client.multi_broken = client.multi_mixed = false;
+  client.in_multi = client.multi_broken = client.multi_mixed = client.multi_dropped = false;
   client.queue = MultiQueue();
 }
 

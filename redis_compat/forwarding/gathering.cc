@@ -26,6 +26,9 @@ constexpr std::string_view kNothingMore = "0-0";
 std::string ArrayOf(const std::vector<std::string_view>& elements) {
   std::string reply;
   AppendFormat(reply, "*{}\r\n", elements.size());
+  size_t bytes = reply.size();
+  for (const std::string_view element : elements) bytes += element.size();
+  reply.reserve(bytes);
   for (const std::string_view element : elements) reply += element;
   return reply;
 }
@@ -113,6 +116,12 @@ std::vector<const Gathering::Part*> Gathering::Answers() const {
   for (const Part& part : parts_)
     if (part.role == Part::kAnswer && !part.dropped) answers.push_back(&part);
   return answers;
+}
+
+void Gathering::Abandon() {
+  is_abandoned_ = true;
+  received_bytes_ = 0;
+  for (Part& part : parts_) std::string().swap(part.reply);
 }
 
 void Gathering::End(size_t /*part*/) { ++ended_; }

@@ -48,10 +48,14 @@ class Gathering {
   ///   returns  the number of the part, for Append and End
   size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
   void Append(size_t part, std::string_view piece) {
+    if (is_abandoned_) return;
     parts_[part].reply += piece;
     received_bytes_ += piece.size();
   }
   [[nodiscard]] size_t received_bytes() const { return received_bytes_; }
+  /// Drops all replies, including those still to come. Reply must not be called afterwards.
+  void Abandon();
+  [[nodiscard]] bool is_abandoned() const { return is_abandoned_; }
   void End(size_t part);
   /// Gives a part its whole reply.
   void Settle(size_t part, std::string_view reply) {
@@ -105,6 +109,7 @@ class Gathering {
   std::vector<Part> parts_;
   size_t ended_ = 0;
   size_t received_bytes_ = 0;
+  bool is_abandoned_ = false;
   int attempts_ = 1;
   std::optional<int64_t>
       before_;  // what earlier attempts have counted; no value: they had no effect

@@ -347,9 +347,9 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
   if (!scanner_.is_push()) {
     const ForwardedRequests::Request& request = requests_.front();
     if (request.part != 0) return order_.gathering()->Append(request.part - 1, piece);
-    if (std::string* const early = order_.Early(request.ticket)) {
-      early->append(piece);
-      return;
+    if (request.ticket != 0) {
+      if (const std::string due = order_.TakeDue(request.ticket); !due.empty()) Show(due, false);
+      if (order_.KeepEarly(request.ticket, piece)) return;
     }
   }
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
@@ -395,10 +395,8 @@ void PrimaryChannel::Answer(std::string_view reply) {
   if (request.part != 0) {
     order_.gathering()->Forget(request.part - 1);
     order_.gathering()->Append(request.part - 1, reply);
-  } else if (!request.silent) {
-    std::string* const early = order_.Early(request.ticket);
-    (early != nullptr ? *early : connection_.output.Writer(context_.turn.replies().pool())) +=
-        reply;
+  } else if (!request.silent && !order_.KeepEarly(request.ticket, reply)) {
+    connection_.output.Writer(context_.turn.replies().pool()) += reply;
   }
   EndRequest();
 }
@@ -459,9 +457,15 @@ void PrimaryChannel::Lose(bool none_executed) {
   Report();
 }
 
+/// Whether the replies that the client has not taken reach their limit, divided by `divisor`.
+bool PrimaryChannel::IsBackedUp(size_t divisor) const {
+  const size_t bytes = divisor * (connection_.PendingBytes() + order_.EarlyBytesFor(requests_));
+  return bytes >= ReplyWriter::kOutputUnchecked &&
+         bytes >= std::min(ReplyWriter::kOutputEnough, context_.turn.replies().OutputShare());
+}
+
 bool PrimaryChannel::ReadOn() {
-  if (connection_.PendingBytes() + order_.early_bytes() >= ReplyWriter::kOutputEnough / 2)
-    return false;
+  if (IsBackedUp(2)) return false;
   held_up_ = false;
   if (stream_ != nullptr) stream_->StartReading();
   return true;
@@ -469,13 +473,11 @@ bool PrimaryChannel::ReadOn() {
 
 /// Called after replies were added to the client's output, or requests removed.
 void PrimaryChannel::Report() {
-  const size_t pending = connection_.PendingBytes() + order_.early_bytes();
-  if (stream_ != nullptr && !held_up_ && pending >= ReplyWriter::kOutputEnough) {
-    held_up_ = true;
+  if (stream_ != nullptr && IsBackedUp(1)) {
     stream_->StopReading();
-    context_.held_up.push_back(this);
+    if (!std::exchange(held_up_, true)) context_.held_up.push_back(this);
   }
-  order_.Report();
+  order_.Report(partial_.size());
 }
 
 }  // namespace cloakroom

@@ -39,7 +39,9 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] bool idle() const { return requests_.empty(); }
   /// Whether the next request must wait for replies.
   [[nodiscard]] bool full() const {
-    return requests_.size() >= kRequestsMax || requests_.bytes() >= kBytesMax;
+    return requests_.size() >= kRequestsMax || requests_.bytes() >= kBytesMax ||
+           (!idle() && connection_.forwarded_bytes > ReplyWriter::kOutputUnchecked &&
+            connection_.forwarded_bytes > context_.turn.replies().OutputShare());
   }
   /// Whether the primary watches keys for the client.
   [[nodiscard]] bool watches() const { return watches_; }
@@ -119,6 +121,7 @@ class PrimaryChannel final : public StreamEvents {
   void EndClient();
   void Lose(bool none_executed);
   void Report();
+  [[nodiscard]] bool IsBackedUp(size_t divisor) const;
 
   ChannelContext& context_;
   Connection& connection_;

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "redis_compat/command/error_reply.h"
+#include "redis_compat/dispatch/reply_room.h"
+
 namespace cloakroom {
 
 bool ReplyOrder::idle() const {
@@ -50,20 +53,36 @@ void ReplyOrder::GiveTickets(ForwardedRequests& channel) {
 
 void ReplyOrder::Restart(const ForwardedRequests::Request& request) {
   if (request.part != 0) return gathering_->Forget(request.part - 1);
-  if (request.ticket != 0) tickets_[request.ticket - first_ticket_].text.clear();
+  if (request.ticket != 0)
+    early_bytes_ -= std::exchange(tickets_[request.ticket - first_ticket_].text, {}).size();
 }
 
-std::string* ReplyOrder::Early(uint32_t ticket) {
-  if (ticket == 0) return nullptr;
+bool ReplyOrder::KeepEarly(uint32_t ticket, std::string_view piece) {
+  if (ticket == 0) return false;
   Ticket& its = tickets_[ticket - first_ticket_];
-  return ticket == first_ticket_ && its.text.empty() ? nullptr : &its.text;
+  if (ticket == first_ticket_ && its.text.empty()) return false;
+  its.text += piece;
+  early_bytes_ += piece.size();
+  return true;
+}
+
+std::string ReplyOrder::TakeDue(uint32_t ticket) {
+  if (ticket != first_ticket_ || tickets_.front().text.size() < BufferBudget::kSmallBytes)
+    return {};
+  early_bytes_ -= tickets_.front().text.size();
+  return std::exchange(tickets_.front().text, {});
+}
+
+size_t ReplyOrder::EarlyBytesFor(const ForwardedRequests& channel) const {
+  const auto is_awaited = [&](const ForwardedRequests* other) {
+    return other != &channel && !other->empty() && other->front().ticket == first_ticket_;
+  };
+  return early_bytes_ > 0 && std::ranges::any_of(channels_, is_awaited) ? early_bytes_ : 0;
 }
 
 void ReplyOrder::EndTicket(uint32_t ticket) {
   if (ticket == 0) return;
-  Ticket& ended = tickets_[ticket - first_ticket_];
-  ended.ended = true;
-  early_bytes_ += ended.text.size();
+  tickets_[ticket - first_ticket_].ended = true;
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
   while (!tickets_.empty() && tickets_.front().ended) {
     out += tickets_.front().text;
@@ -73,15 +92,40 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
   }
 }
 
-void ReplyOrder::Report() {
+/// Counts the replies that are held here, and drops them if they do not fit. Returns false if the
+/// client was closed for that.
+bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
+  const size_t whole = partial_bytes + (gathering_ == nullptr ? 0 : gathering_->received_bytes());
+  connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
+  // Backpressure bounds early replies, unless requests were rerouted.
+  if (whole <= BufferBudget::kSmallBytes && early_bytes_ <= 16 * ReplyWriter::kOutputEnough)
+    return true;
+  ClientMemory& memory = context_.turn.client_memory();
+  memory.Count(connection_);
+  // Merging makes another copy, and an index of the elements.
+  if (connection_.queue == Connection::Queue::kClosed ||
+      (whole < memory.budget().RoomFor(connection_.client) &&
+       5 * (whole + early_bytes_) < memory.budget().HardRoom()))
+    return true;
+  if (gathering_ == nullptr || !gathers_read_ || split_ != nullptr) {
+    context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
+    return false;
+  }
+  gathering_->Abandon();
+  connection_.gathered_bytes = 0;
+  return true;
+}
+
+void ReplyOrder::Report(size_t partial_bytes) {
   ReplyWriter& replies = context_.turn.replies();
   if (gathering_ != nullptr && connection_.queue != Connection::Queue::kClosed &&
       gathering_->received_bytes() > replies.ReplyBytesMax(connection_))
     return replies.CloseForReply(connection_, gathering_->received_bytes());
+  if (!KeepWithinBudget(partial_bytes)) return;
   if (gathering_ != nullptr && gathering_->done()) EndGathering();
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) bytes += channel->bytes();
-  connection_.forwarded_bytes = bytes + early_bytes_;
+  connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded && idle()) {
     client.wait.End();
@@ -92,9 +136,18 @@ void ReplyOrder::Report() {
 
 void ReplyOrder::EndGathering() {
   const std::unique_ptr<Gathering> gathering = std::move(gathering_);
-  const std::optional<std::string> reply = context_.conclude(connection_, *gathering);
-  if (reply && !gathering->silent())
-    connection_.output.Writer(context_.turn.replies().pool()) += *reply;
+  connection_.gathered_bytes = 0;
+  std::optional<std::string> reply;
+  if (gathering->is_abandoned())
+    AppendError(reply.emplace(), ReplyTooLarge());
+  else
+    reply = context_.conclude(connection_, *gathering);
+  if (!reply || gathering->silent()) return;
+  std::string& out = connection_.output.Writer(context_.turn.replies().pool());
+  if (out.empty() && reply->size() > out.capacity())
+    out.swap(*reply);
+  else
+    out += *reply;
 }
 
 }  // namespace cloakroom

@@ -41,6 +41,8 @@ class ReplyOrder {
     gathering_ = std::move(gathering);
   }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
+  /// Whether the gathered command only reads, so that it can be refused after it has run.
+  void set_gathers_read(bool reads) { gathers_read_ = reads; }
   /// The next gatherings are the rounds of `split`. nullptr: they are not.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
@@ -56,14 +58,19 @@ class ReplyOrder {
   void GiveTickets(ForwardedRequests& channel);
   /// Drops what has come of the reply to a request that will be answered anew.
   void Restart(const ForwardedRequests::Request& request);
-  /// Where a reply waits for its turn. nullptr: its turn has come, and the client gets it.
-  [[nodiscard]] std::string* Early(uint32_t ticket);
+  /// Keeps a piece of a reply until its turn. False: its turn has come, and the client gets it.
+  [[nodiscard]] bool KeepEarly(uint32_t ticket, std::string_view piece);
+  /// Takes the kept beginning of a long reply whose turn has come, so that its rest can be
+  /// streamed.
+  [[nodiscard]] std::string TakeDue(uint32_t ticket);
   /// The whole reply has come.
   void EndTicket(uint32_t ticket);
-  /// The replies that wait for their turn.
-  [[nodiscard]] size_t early_bytes() const { return early_bytes_; }
+  /// The size of the replies that wait for another channel. The channel that they wait for must
+  /// keep reading.
+  [[nodiscard]] size_t EarlyBytesFor(const ForwardedRequests& channel) const;
   /// Called after replies were added to the client's output, or requests removed.
-  void Report();
+  ///   partial_bytes  what the calling channel holds of an incomplete reply
+  void Report(size_t partial_bytes = 0);
 
  private:
   struct Ticket {
@@ -71,6 +78,7 @@ class ReplyOrder {
     bool ended = false;
   };
   void EndGathering();
+  [[nodiscard]] bool KeepWithinBudget(size_t partial_bytes);
 
   ChannelContext& context_;
   Connection& connection_;
@@ -81,6 +89,7 @@ class ReplyOrder {
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
+  bool gathers_read_ = false;
   bool last_is_alone_ = false;  // see Admit
 };
 

@@ -22,23 +22,24 @@ MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Turn& turn,
 void MemoryMeter::Measure() {
   io_buffer_bytes_ =
       (persistence_ == nullptr ? 0 : persistence_->BufferBytes()) + ReplicaBytes() + dump_bytes_();
+  const size_t uncounted = io_buffer_bytes_ + turn_.client_memory().uncounted_bytes();
   const Table::Memory tables = shard_.keys().memory();
   if (tables.freeing_bytes == 0) {
     const size_t allocated = process_.AllocatedBytes();
-    const size_t apart =
-        tables.Total() + io_buffer_bytes_ + shard_.keys().compressor().AdvanceBytes();
+    const size_t apart = tables.Total() + uncounted + shard_.keys().compressor().AdvanceBytes();
     turn_.SetOutsideBytes(allocated - std::min(allocated, apart));
   }
   const uint64_t used = shard_.Measure().Used();
   if (!startup_bytes_) startup_bytes_ = used;
-  peak_bytes_ = std::max(peak_bytes_, used + io_buffer_bytes_);
+  peak_bytes_ = std::max(peak_bytes_, used + uncounted);
 }
 
 MemoryMetrics MemoryMeter::Read() {
   Measure();
   const Process::Allocator allocator = process_.AllocatorFigures();
   MemoryMetrics memory;
-  memory.used = shard_.Measure().Used() + io_buffer_bytes_;
+  memory.uncounted_clients = turn_.client_memory().uncounted_bytes();
+  memory.used = shard_.Measure().Used() + io_buffer_bytes_ + memory.uncounted_clients;
   memory.io_buffers = io_buffer_bytes_;
   memory.replicas = ReplicaBytes();
   memory.peak = peak_bytes_;

@@ -1,5 +1,6 @@
 #include "redis_compat/resp/request_parser.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -77,6 +78,7 @@ struct RequestParser::Unfinished {
   size_t scanned = 0;       // up to here there is no end of a line
   bool hidden = false;      // the line has a NUL, so its end cannot be found
   bool counted = false;     // the array's header is parsed
+  bool discards = false;    // see Discard
   int64_t words_left = 0;   // words to parse, the current one included
   int64_t word_bytes = -1;  // size of the current word; -1: its header is not parsed
   std::vector<Word> words;
@@ -86,7 +88,33 @@ struct RequestParser::Unfinished {
 RequestParser::RequestParser() = default;
 RequestParser::~RequestParser() = default;
 
-void RequestParser::Reset() { unfinished_.reset(); }
+void RequestParser::Reset() {
+  if (!discards()) unfinished_.reset();
+}
+
+size_t RequestParser::ParsedWords() const { return unfinished_->words.size(); }
+
+size_t RequestParser::KnownBytes() const { return std::max(unfinished_->position, BytesNeeded()); }
+
+bool RequestParser::discards() const { return unfinished_ != nullptr && unfinished_->discards; }
+
+bool RequestParser::Discard() {
+  if (unfinished_ == nullptr || !unfinished_->counted) return false;
+  unfinished_->discards = true;
+  unfinished_->words = std::vector<Unfinished::Word>();
+  return true;
+}
+
+/// The step for input that ends within an array.
+RequestParser::Step RequestParser::NeedMore(size_t input_bytes) {
+  Unfinished& at = *unfinished_;
+  if (!at.discards) return {Status::kNeedMore, 0};
+  const auto of_word =
+      std::clamp<int64_t>(at.word_bytes, 0, static_cast<int64_t>(input_bytes - at.position));
+  at.word_bytes -= of_word;
+  at.scanned = 0;
+  return {Status::kNeedMore, std::exchange(at.position, 0) + static_cast<size_t>(of_word)};
+}
 
 RequestParser::Unfinished& RequestParser::Suspend() {
   if (unfinished_ == nullptr) unfinished_ = std::make_unique<Unfinished>();
@@ -104,7 +132,7 @@ const std::string& RequestParser::error() const {
 }
 
 size_t RequestParser::BytesNeeded() const {
-  if (unfinished_ == nullptr || unfinished_->word_bytes < 0) return 0;
+  if (unfinished_ == nullptr || unfinished_->word_bytes < 0 || discards()) return 0;
   return unfinished_->position + static_cast<size_t>(unfinished_->word_bytes) + 2;
 }
 
@@ -115,7 +143,8 @@ RequestParser::Step RequestParser::Next(std::string_view input, const RequestLim
     if (consumed == input.size()) return {Status::kNeedMore, consumed};
     const std::string_view rest = input.substr(consumed);
     const size_t before = words.views.size();
-    const Step step = rest[0] == '*' ? NextArray(rest, limits, words) : NextInline(rest, words);
+    const Step step =
+        rest[0] == '*' || discards() ? NextArray(rest, limits, words) : NextInline(rest, words);
     consumed += step.consumed;
     if (step.status != Status::kRequest || words.views.size() > before)
       return {step.status, consumed};
@@ -220,7 +249,7 @@ RequestParser::Step RequestParser::Resume(std::string_view input, const RequestL
     if (at.word_bytes < 0) {
       const int found = find_line();
       if (found < 0) return Broken("too big bulk count string");
-      if (found == 0) return {Status::kNeedMore, 0};
+      if (found == 0) return NeedMore(input.size());
       const char kind = input[at.position];
       if (kind != '$')
         return Broken(std::string("expected '$', got '") +
@@ -235,8 +264,8 @@ RequestParser::Step RequestParser::Resume(std::string_view input, const RequestL
       at.position = line_end + 2;
     }
     const auto size = static_cast<size_t>(at.word_bytes);
-    if (input.size() - at.position < size + 2) return {Status::kNeedMore, 0};
-    at.words.push_back({at.position, size});
+    if (input.size() - at.position < size + 2) return NeedMore(input.size());
+    if (!at.discards) at.words.push_back({at.position, size});
     at.position += size + 2;
     at.word_bytes = -1;
     --at.words_left;
@@ -245,9 +274,9 @@ RequestParser::Step RequestParser::Resume(std::string_view input, const RequestL
   words.views.reserve(words.views.size() + at.words.size());
   for (const Unfinished::Word& word : at.words)
     words.views.push_back(input.substr(word.offset, word.size));
-  const size_t consumed = at.position;
+  const Step step{at.discards ? Status::kDiscarded : Status::kRequest, at.position};
   unfinished_.reset();
-  return {Status::kRequest, consumed};
+  return step;
 }
 
 }  // namespace cloakroom

@@ -34,9 +34,10 @@ class RequestParser {
   ~RequestParser();
 
   enum class Status : uint8_t {
-    kRequest,   // appended the words of one request, at least one
-    kNeedMore,  // the input ends within a request
-    kError,     // see error(); the client must be disconnected
+    kRequest,    // appended the words of one request, at least one
+    kNeedMore,   // the input ends within a request
+    kError,      // see error(); the client must be disconnected
+    kDiscarded,  // the request that Discard was called for has ended
   };
 
   struct Step {
@@ -53,10 +54,22 @@ class RequestParser {
   /// How many bytes of input the unfinished request needs at least. 0: that is not known.
   [[nodiscard]] size_t BytesNeeded() const;
 
+  /// How many words of the unfinished request are parsed.
+  [[nodiscard]] size_t words() const { return unfinished_ == nullptr ? 0 : ParsedWords(); }
+
+  /// The least size that the unfinished request can have.
+  [[nodiscard]] size_t known_bytes() const { return unfinished_ == nullptr ? 0 : KnownBytes(); }
+
+  /// Makes Next consume the unfinished request as it arrives, without keeping its words. Returns
+  /// false if no array is unfinished.
+  [[nodiscard]] bool Discard();
+  [[nodiscard]] bool discards() const;
+
   /// The text of the protocol error, without the leading "-ERR ".
   [[nodiscard]] const std::string& error() const;
 
-  /// Forgets the unfinished request. The next call parses it from its beginning.
+  /// Forgets the unfinished request. The next call parses it from its beginning. A
+  /// discarded request is kept, because its beginning is gone.
   void Reset();
 
  private:
@@ -67,6 +80,9 @@ class RequestParser {
   Step Resume(std::string_view input, const RequestLimits& limits, RequestWords& words);
   Step Broken(std::string message);
   Unfinished& Suspend();
+  Step NeedMore(size_t input_bytes);
+  [[nodiscard]] size_t ParsedWords() const;
+  [[nodiscard]] size_t KnownBytes() const;
 
   std::unique_ptr<Unfinished> unfinished_;
 };

@@ -17,8 +17,9 @@
 #include "redis_compat/script/script_state.h"
 
 extern "C" {
-#include <lua5.1/lua-bitop.h>
-#include <lua5.1/lua-cjson.h>
+// Only Debian installs headers for these two libraries.
+int luaopen_bit(lua_State* lua);
+int luaopen_cjson(lua_State* lua);
 }
 
 namespace cloakroom {

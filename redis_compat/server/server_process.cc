@@ -13,13 +13,18 @@ namespace {
 
 double KiloBytes(uint64_t bytes) { return static_cast<double>(bytes) / 1024; }
 
-/// About how much memory the tables can have: under maxmemory, or else on this machine.
-size_t TableBytesMax(const Settings& settings, const Process& process) {
+/// About how much memory the tables can have: under `limit`, or else on this machine.
+size_t TableBytesMax(size_t limit, const Process& process) {
   constexpr size_t kOutsideBytes = 4 << 20;
-  size_t limit = settings.memory_bytes_max;
-  if (limit == 0) limit = process.CgroupMemoryBytes() / 4 * 3;
   if (limit == 0) limit = process.SystemMemoryBytes() / 4 * 3;
   return limit - std::min(limit / 2, kOutsideBytes);
+}
+
+BufferBudget::Limits BufferLimitsOf(const Settings& settings) {
+  using Limits = BufferBudget::Limits;
+  if (!settings.clients_memory_auto)
+    return settings.clients_memory_max == 0 ? Limits::kNone : Limits::kHard;
+  return settings.memory_bytes_max == 0 ? Limits::kHard : Limits::kSoftAndHard;
 }
 
 }  // namespace
@@ -44,18 +49,29 @@ void ServerProcess::ApplyMemoryOptions() {
   Shard::MemoryOptions memory;
   memory.limit_bytes = now.memory_bytes_max;
   memory.eviction = now.eviction;
+  const size_t heap_limit_before = std::exchange(heap_limit_, env_.process.ReadHeapLimit());
+  if (now.memory_bytes_max == 0 && heap_limit_ != 0) {
+    memory.limit_bytes = heap_limit_ / 4 * 3;
+    memory.eviction.enabled = false;
+    if (heap_limit_ != heap_limit_before)
+      Log(LogLevel::kNotice,
+          "maxmemory is not set, but the process has a memory limit: writes are refused above {} "
+          "bytes",
+          memory.limit_bytes);
+  }
   memory.access = {.counts_uses = policy == EvictionPolicy::kVolatileLfu ||
                                   policy == EvictionPolicy::kAllKeysLfu,
                    .log_factor = now.lfu_log_factor,
                    .decay_minutes = now.lfu_decay_minutes};
   if (now.pack_after_s != 0) memory.compress.idle_ms = TimeMs{now.pack_after_s} * 1000;
-  memory.compress.table_bytes_max = TableBytesMax(now, env_.process);
+  memory.compress.table_bytes_max = TableBytesMax(memory.limit_bytes, env_.process);
   memory.compress.offload = [this](std::function<void()> work) {
     env_.scheduler.Offload(std::move(work));
   };
   // The first job starts the threads. That takes the loop longer than a slice of packing may.
   if (memory.compress.idle_ms) memory.compress.offload([] {});
   shard_.SetMemoryOptions(memory);
+  parts_.dispatcher.executor().buffers().Configure(env_.process, BufferLimitsOf(now));
   memory_meter_.Measure();
   if (changed && shard_.budget().IsOver())
     Log(LogLevel::kWarning,
@@ -68,6 +84,10 @@ void ServerProcess::Sample(int64_t now_us) {
   rates_.requests.Sample(parts_.dispatcher.meter().counters().commands, now_us);
   rates_.input.Sample(parts_.turn.counters().net_input_bytes, now_us);
   rates_.output.Sample(parts_.turn.counters().net_output_bytes, now_us);
+  constexpr uint64_t kSamplesPerLimitCheck = 10;  // a container can be resized while it runs
+  if (++samples_ % kSamplesPerLimitCheck == 0 && env_.process.ReadHeapLimit() != heap_limit_)
+    ApplyMemoryOptions();
+  parts_.dispatcher.executor().buffers().Measure();
   memory_meter_.Measure();
 }
 

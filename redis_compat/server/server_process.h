@@ -81,6 +81,8 @@ class ServerProcess final : public ProcessControl {
   const std::function<void()> stop_;
   MemoryMeter memory_meter_;
   Rates rates_;
+  size_t heap_limit_ = 0;  // see Process::ReadHeapLimit
+  uint64_t samples_ = 0;
   mutable ServerMetrics metrics_;  // metrics() fills it in
 };
 

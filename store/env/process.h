@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 
 namespace cloakroom {
@@ -28,6 +29,11 @@ class Process {
   /// The machine's memory, and the memory limit of the process's control group. 0: none.
   [[nodiscard]] virtual size_t SystemMemoryBytes() const = 0;
   [[nodiscard]] virtual size_t CgroupMemoryBytes() const = 0;
+  /// Reads the limits of the control group, RLIMIT_AS and RLIMIT_DATA. Returns how large the heap
+  /// can grow within all of them. 0: there is no limit.
+  [[nodiscard]] virtual size_t ReadHeapLimit() = 0;
+  /// How much more can safely be allocated within the limits that ReadHeapLimit has last found.
+  [[nodiscard]] virtual std::optional<size_t> FreeBytes() const = 0;
   /// Returns a little memory to the kernel that has been free for a while. True: there is more, and
   /// the caller must call again within milliseconds. The longer ago the last call was, the more is
   /// returned at once.

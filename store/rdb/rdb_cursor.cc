@@ -118,6 +118,11 @@ std::string_view RdbCursor::Lzf(uint64_t start, std::string* decoded) {
          fmt::format("a compressed string, not {} bytes that become {}", packed_bytes, size));
   const std::string_view packed = Bytes(packed_bytes);
   if (!ok() || decoded == nullptr) return {};
+  if (size > unpacked_bytes_max_) {
+    state_ = State::kBad;
+    error_ = {Code::kNoMemory, "value is larger than the available memory"};
+    return {};
+  }
   decoded->resize(size);
   if (!UnpackLzf(packed, *decoded)) {
     Fail(start, fmt::format("{} bytes of LZF that become {}", packed_bytes, size));

@@ -14,8 +14,10 @@ namespace cloakroom {
 /// state once. Nothing is allocated for bytes that have not arrived.
 class RdbCursor {
  public:
-  /// `offset` is the position of `bytes` in the file, for messages.
-  RdbCursor(std::string_view bytes, uint64_t offset) : bytes_(bytes), offset_(offset) {}
+  /// `offset` is the position of `bytes` in the file, for messages. A compressed string that is
+  /// longer than `unpacked_bytes_max` fails with kNoMemory.
+  RdbCursor(std::string_view bytes, uint64_t offset, size_t unpacked_bytes_max = SIZE_MAX)
+      : bytes_(bytes), offset_(offset), unpacked_bytes_max_(unpacked_bytes_max) {}
 
   enum class State : uint8_t {
     kOk,
@@ -68,6 +70,7 @@ class RdbCursor {
 
   std::string_view bytes_;
   const uint64_t offset_;
+  const size_t unpacked_bytes_max_;
   size_t at_ = 0;
   State state_ = State::kOk;
   uint64_t needed_ = 0;

@@ -26,7 +26,9 @@ void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, Rdb
 ///   precondition  DumpIsIntact(payload)
 ///   errors        kInvalid      malformed, with bytes left over, or an empty collection
 ///                 kUnavailable  it has metadata of modules, or a type of a newer server
+///                 kNoMemory     a compressed string is longer than `unpacked_bytes_max`
 ///                 and those of the sink
-[[nodiscard]] Result<void> ReadDump(std::string_view payload, RdbSink& sink);
+[[nodiscard]] Result<void> ReadDump(std::string_view payload, RdbSink& sink,
+                                    size_t unpacked_bytes_max = SIZE_MAX);
 
 }  // namespace cloakroom

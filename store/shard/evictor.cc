@@ -32,6 +32,7 @@ void Evictor::set_options(const Options& options) {
   // A score has no meaning under another policy.
   if (options.policy != options_.policy) pool_.clear();
   options_ = options;
+  if (!options.enabled) options_.policy = EvictionPolicy::kNone;
   stuck_ = false;
 }
 
@@ -67,8 +68,8 @@ Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Com
       outcome = freed >= bytes ? Outcome::kEnough : Outcome::kPart;
       break;
     }
-    const bool may_end =
-        options_.policy != EvictionPolicy::kNone || !keys_.sessions().history().empty();
+    const bool may_end = options_.enabled && (options_.policy != EvictionPolicy::kNone ||
+                                              !keys_.sessions().history().empty());
     log_refuses = may_end && !may_log();
     if (!may_end || log_refuses || !EvictOne(now, commit)) {
       if (budget_.promised() == 0) {

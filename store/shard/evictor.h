@@ -40,6 +40,7 @@ class Evictor {
     EvictionPolicy policy = EvictionPolicy::kNone;
     uint32_t samples = 5;    // drawn from each database for one eviction
     uint32_t tenacity = 10;  // 0 to 100: how much time of a turn it may take; 10: 500 us
+    bool enabled = true;     // false: nothing is evicted, not even the history of sessions
   };
   using Commit = FunctionRef<void(WriteBatch& batch)>;
   /// Whether the log takes another eviction. Without that, no entry may be evicted.

@@ -44,8 +44,7 @@ void KeepMappingOut(const void* address) {
 
 }  // namespace
 
-// jemalloc never returns an extent to the kernel, but keeps it for later. So what is kept out once
-// stays out. The extents that it got before this call are in one mapping.
+// The extents that it got before this call are in one mapping.
 void KeepHeapOutOfCoreDumps() {
   if (mallctl == nullptr) return;
   size_t size = sizeof(void*);  // both values are pointers

@@ -7,7 +7,9 @@
 #include <uv.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <fstream>
 #include <string_view>
 
 #include "store/base/chunk_arena.h"
@@ -20,7 +22,22 @@ extern "C" __attribute__((weak)) decltype(malloc_stats_print) malloc_stats_print
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDirtyPagesIgnored = 256;  // a busy server always has so many
+constexpr size_t kDirtyBytesIgnored = size_t{1} << 20;  // a busy server always has so many
+// What code and stacks take: resident, and as address space.
+constexpr size_t kResidentOverhead = size_t{8} << 20;
+constexpr size_t kMappedOverhead = size_t{80} << 20;
+
+/// 0: there is none.
+size_t SoftRlimit(int resource) {
+  rlimit limit{};
+  return getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY ? 0 : limit.rlim_cur;
+}
+
+size_t JemallocFigure(const char* name) {
+  size_t value = 0;
+  size_t size = sizeof value;
+  return mallctl != nullptr && mallctl(name, &value, &size, nullptr, 0) == 0 ? value : 0;
+}
 
 void RefreshFigures() {
   uint64_t epoch = 1;
@@ -49,13 +66,8 @@ Process::Allocator UvProcess::AllocatorFigures() const {
     return {info.uordblks + info.hblkhd + used, held + used, held + used + free};
   }
   RefreshFigures();
-  const auto figure = [](const char* name) {
-    size_t bytes = 0;
-    size_t bytes_size = sizeof bytes;
-    return mallctl(name, &bytes, &bytes_size, nullptr, 0) == 0 ? bytes : 0;
-  };
-  return {figure("stats.allocated") + used, figure("stats.active") + used,
-          figure("stats.resident") + used + free};
+  return {JemallocFigure("stats.allocated") + used, JemallocFigure("stats.active") + used,
+          JemallocFigure("stats.resident") + used + free};
 }
 
 std::string UvProcess::AllocatorReport() const {
@@ -69,6 +81,44 @@ std::string UvProcess::AllocatorReport() const {
 
 size_t UvProcess::SystemMemoryBytes() const { return uv_get_total_memory(); }
 size_t UvProcess::CgroupMemoryBytes() const { return CgroupMemoryLimit(""); }
+
+size_t UvProcess::ReadHeapLimit() {
+  cgroup_limit_ = CgroupMemoryBytes();
+  address_limit_ = SoftRlimit(RLIMIT_AS);
+  data_limit_ = SoftRlimit(RLIMIT_DATA);
+  const auto heap = [](size_t limit, size_t overhead) {
+    return limit == 0 ? SIZE_MAX : limit - std::min(overhead, limit / 4 * 3);
+  };
+  const size_t least =
+      std::min({heap(cgroup_limit_, kResidentOverhead), heap(address_limit_, kMappedOverhead),
+                heap(data_limit_, kMappedOverhead)});
+  return least == SIZE_MAX ? 0 : least;
+}
+
+std::optional<size_t> UvProcess::FreeBytes() const {
+  // For small allocations that nobody checks, and stacks that are mapped on first use.
+  constexpr size_t kReserveMin = size_t{8} << 20;
+  std::optional<size_t> least;
+  const auto heed = [&least](size_t limit, size_t used) {
+    const size_t free = limit - std::min(limit, used + kReserveMin + limit / 32);
+    if (limit != 0) least = std::min(least.value_or(free), free);
+  };
+  if (cgroup_limit_ == 0 && address_limit_ == 0 && data_limit_ == 0) return least;
+  const size_t heap = AllocatorFigures().resident;
+  heed(cgroup_limit_, heap);
+  if (address_limit_ == 0 && data_limit_ == 0) return least;
+  std::array<size_t, 6> pages{};  // the first figure counts all mappings, the last writable ones
+  std::ifstream statm("/proc/self/statm");
+  for (size_t& each : pages) statm >> each;
+  const auto mapped = [&](size_t count) {
+    if (!statm) return heap + kMappedOverhead;
+    const size_t bytes = count * static_cast<size_t>(getpagesize());
+    return bytes - std::min(bytes, JemallocFigure("stats.retained"));  // malloc reuses these
+  };
+  heed(address_limit_, mapped(pages.front()));
+  heed(data_limit_, mapped(pages.back()));
+  return least;
+}
 
 std::string UvProcess::AllocatorName() const {
   if (mallctl == nullptr) return "libc";
@@ -84,10 +134,8 @@ bool UvProcess::ReturnMemory() {
   // The process has one arena (main.cc).
   mallctl("arena.0.decay", nullptr, nullptr, nullptr, 0);
   RefreshFigures();
-  size_t dirty_pages = 0;
-  size_t size = sizeof dirty_pages;
-  const int failed = mallctl("stats.arenas.0.pdirty", &dirty_pages, &size, nullptr, 0);
-  return failed == 0 && dirty_pages > kDirtyPagesIgnored;
+  return JemallocFigure("stats.arenas.0.pdirty") * JemallocFigure("arenas.page") >
+         kDirtyBytesIgnored;
 }
 
 void UvProcess::PurgeMemory() {

@@ -15,9 +15,17 @@ class UvProcess final : public Process {
   [[nodiscard]] std::string AllocatorReport() const override;
   [[nodiscard]] size_t SystemMemoryBytes() const override;
   [[nodiscard]] size_t CgroupMemoryBytes() const override;
+  [[nodiscard]] size_t ReadHeapLimit() override;
+  [[nodiscard]] std::optional<size_t> FreeBytes() const override;
   bool ReturnMemory() override;
   void PurgeMemory() override;
   [[nodiscard]] size_t RaiseFileLimit(size_t wanted) override;
+
+ private:
+  // 0: no limit
+  size_t cgroup_limit_ = 0;
+  size_t address_limit_ = 0;
+  size_t data_limit_ = 0;
 };
 
 }  // namespace cloakroom

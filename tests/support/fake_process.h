@@ -19,6 +19,8 @@ class FakeProcess final : public Process {
   [[nodiscard]] std::string AllocatorReport() const override { return "all is well"; }
   [[nodiscard]] size_t SystemMemoryBytes() const override { return size_t{8} << 30; }
   [[nodiscard]] size_t CgroupMemoryBytes() const override { return cgroup_bytes; }
+  [[nodiscard]] size_t ReadHeapLimit() override { return cgroup_bytes; }
+  [[nodiscard]] std::optional<size_t> FreeBytes() const override { return free_bytes; }
   [[nodiscard]] std::string AllocatorName() const override { return "none"; }
   bool ReturnMemory() override {
     ++returns;
@@ -33,6 +35,7 @@ class FakeProcess final : public Process {
   size_t files_max = 1 << 20;
   size_t allocated_bytes = 1 << 20;
   size_t cgroup_bytes = 0;
+  std::optional<size_t> free_bytes;
   int purges = 0;
   int freed_slices = 0;  // so many calls of ReturnMemory have something to return
   int returns = 0;       // number of calls of ReturnMemory

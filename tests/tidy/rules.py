@@ -64,7 +64,7 @@ MAY_INCLUDE = {
                              "store/cluster/topology/topology.h", "store/env/network.h"],
     "redis_compat/dispatch": [*STATE, "redis_compat/command", "redis_compat/script",
                               "store/cluster/renames", "store/cluster/topology/features.h",
-                              "store/cluster/logins/user_checks.h",
+                              "store/cluster/logins/user_checks.h", "store/env/process.h",
                               "store/cluster/rows", "store/shard/shard.h", "store/env/clock.h"],
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
     "redis_compat/modules": ["redis_compat/command"],

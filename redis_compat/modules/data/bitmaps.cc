@@ -1,14 +1,15 @@
 // The commands that see a string as bits.
 
 #include <algorithm>
-#include <deque>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "redis_compat/modules/data/string_limit.h"
 #include "store/types/bit_fields.h"
 #include "store/types/bitmap.h"
@@ -138,15 +139,18 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "BITOP {} must be called with at least two source keys.",
                 named->name);
   std::vector<std::string_view> values;
-  std::deque<std::string> expanded;  // the keyspace keeps only two plain copies
+  std::map<const Entry*, std::string> expanded;  // the keyspace keeps only two plain copies
+  size_t longest = 0;
   for (const std::string_view source : sources) {
     TRY(const Entry* entry,
         CommandContext::Typed(ctx.FindForRead(ctx.Ref(source)), ValueType::kString));
     if (entry != nullptr && entry->compressed())
-      values.emplace_back(expanded.emplace_back(ctx.Plain(entry)->value()));
+      values.emplace_back(expanded.try_emplace(entry, ctx.Plain(entry)->value()).first->second);
     else
       values.push_back(BitsOf(entry));
+    longest = std::max(longest, values.back().size());
   }
+  TRY_VOID(CheckScratch(ctx, 4 * longest));  // two partial results, the result, and the batch
   const std::string bits = CombineBits(named->operation, values);
   const KeyRef key = ctx.Ref(args[2]);
   const Entry* const old = ctx.FindForWrite(key);

@@ -5,6 +5,7 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/data/scan_options.h"
+#include "redis_compat/modules/data/scratch.h"
 
 namespace cloakroom {
 
@@ -26,6 +27,7 @@ Result<ScanOptions> ScanCollection(CommandContext& ctx, Args args, ValueType typ
   if (entry == nullptr || (entry->encoding() == Encoding::kTable && cursor >= kScanCursorEnd)) {
     cursor = 0;
   } else {
+    TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, static_cast<size_t>(options.count))));
     constexpr int64_t kStepsEach = 10;
     constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
     int64_t steps = options.count > kMax / kStepsEach ? kMax : options.count * kStepsEach;

@@ -8,6 +8,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/value_types.h"
@@ -22,6 +23,7 @@ namespace {
 Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = ctx.Plain(ctx.FindForRead(ctx.Ref(args[1])));
   if (entry == nullptr) return reply.Null();
+  TRY_VOID(CheckScratch(ctx, 4 * ctx.keys.EntryBytes(*entry)));  // for compression and growth
   std::string payload;
   const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};
   const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
@@ -63,11 +65,14 @@ Result<RestoreOptions> ParseRestoreOptions(Args args) {
 /// Collects the value of a payload.
 class RestoredValue final : public RdbSink {
  public:
+  explicit RestoredValue(const CommandContext& ctx) : scratch_(ctx) {}
+
   Result<void> Begin(const RdbKey& key) override {
     type_ = key.type;
     return {};
   }
   Result<void> Part(std::span<const std::string_view> words) override {
+    for (const std::string_view word : words) TRY_VOID(scratch_.Add(word.size()));
     if (type_ == ValueType::kString)
       string_ = words[0];
     else
@@ -76,6 +81,7 @@ class RestoredValue final : public RdbSink {
   }
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                  TimeMs deadline) override {
+    TRY_VOID(scratch_.Add(field.size() + value.size()));
     elements_.Add({field, value, deadline});
     return {};
   }
@@ -107,6 +113,7 @@ class RestoredValue final : public RdbSink {
   }
 
  private:
+  GrowingScratch scratch_;
   ValueType type_ = ValueType::kString;
   std::string string_;
   ElementBuffer elements_;  // their deadlines are by the wall clock
@@ -118,8 +125,9 @@ Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& 
   if (!DumpIsIntact(args[3]))
     return Fail(Code::kInvalid, "DUMP payload version or checksum are wrong");
   ++ctx.lookups.payloads_read;
-  RestoredValue value;
-  auto read = ReadDump(args[3], value);
+  RestoredValue value(ctx);
+  const size_t room = std::max<size_t>(ctx.executor.buffers().HardRoom() / 8, 1 << 20);
+  auto read = ReadDump(args[3], value, ctx.client.decides_expiry ? SIZE_MAX : room);
   if (!read && read.error().code != Code::kInvalid) return tl::unexpected(std::move(read).error());
   if (!read || value.HasRepeats(key.position.hash)) return Fail(Code::kInvalid, "Bad data format");
   return value;

@@ -9,6 +9,7 @@
 #include "redis_compat/modules/data/collection_scan.h"
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scan_options.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "redis_compat/modules/data/sum_errors.h"
 #include "store/collections/hash_value.h"
 #include "store/types/hash.h"
@@ -210,6 +211,7 @@ Result<void> RandomPairs(CommandContext& ctx, Args args, Reply& reply) {
     return WriteRepeated(repeats, reply,
                          [&] { writer.Write(HashPick(*entry, ctx.now, ctx.random)); });
   }
+  TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, static_cast<size_t>(count))));
   const std::vector<Element> sample =
       SampleFields({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.now, ctx.random);
   writer.Header(sample.size());

@@ -6,6 +6,7 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "store/types/subsequence.h"
 
 namespace cloakroom {
@@ -71,6 +72,10 @@ Result<void> Lcs(CommandContext& ctx, Args args, Reply& reply) {
     values[i] = ctx.Plain(entries[i])->value();
   }
   TRY(const LcsOptions options, ParseLcsOptions(args));
+  // The table has a bit for each pair of bytes. An index adds 256 rows, and rows are padded.
+  if (values[0].size() * values[1].size() <= kSubsequenceProductMax)
+    TRY_VOID(CheckScratch(ctx, (values[0].size() + std::min<size_t>(values[0].size(), 256)) *
+                                   (values[1].size() / 8 + 8)));
   TRY(const std::vector<CommonRun> runs, LongestCommonSubsequence(values[0], values[1]));
   std::string common;
   for (auto run = runs.rbegin(); run != runs.rend(); ++run)

@@ -173,17 +173,17 @@ Result<void> LPos(CommandContext& ctx, Args args, Reply& reply) {
                   "or use negative to start from the end of the list");
   }
   TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[1]), ValueType::kList));
-  std::vector<size_t> found;
+  const size_t place = reply.DeferArray();
+  size_t found = 0;
   size_t matches = 0;
   FindElements(ItemView(entry), args[2], rank < 0 ? End::kBack : End::kFront,
                looked_max == 0 ? SIZE_MAX : looked_max, [&](size_t index) {
-                 if (++matches >= Magnitude(rank)) found.push_back(index);
-                 return found.empty() || found.size() != count.value_or(1);
+                 if (++matches < Magnitude(rank)) return true;
+                 reply.Integer(static_cast<int64_t>(index));
+                 return ++found != count.value_or(1);
                });
-  if (!count && found.empty()) return reply.Null();
-  if (count) reply.Array(found.size());
-  for (const size_t index : found) reply.Integer(static_cast<int64_t>(index));
-  return {};
+  if (count) reply.SettleArray(place, found);
+  return !count && found == 0 ? reply.Null() : Result<void>();
 }
 
 /// LSET key index element -> OK.

@@ -50,6 +50,9 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
 
   std::string found;
   Reply keys(found, reply.protocol());
+  // COUNT is only a hint, so a page ends before it outgrows the limit of the reply.
+  const size_t bytes_max =
+      (reply.bytes_max() - std::min(reply.bytes_max(), reply.out().size())) / 2;
   size_t shown = 0;
   int64_t seen = 0;
   if (cursor >= kScanCursorEnd) buckets_left = cursor = 0;
@@ -59,7 +62,7 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
     static_cast<void>(keys.Bulk(entry.key()));
     ++shown;
   };
-  while (buckets_left-- > 0 && seen < options.count) {
+  while (buckets_left-- > 0 && seen < options.count && found.size() <= bytes_max) {
     const uint64_t before = cursor;
     // A cluster-aware client scans each shard by itself. For others, the next shard continues.
     cursor = ctx.client.cluster_aware ? ctx.keys.Scan(ctx.db(), cursor, ctx.now, show)

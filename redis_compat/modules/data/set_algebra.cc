@@ -4,7 +4,9 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 
+#include "redis_compat/modules/data/scratch.h"
 #include "store/base/check.h"
 #include "store/types/set.h"
 #include "store/types/set_algebra.h"
@@ -33,8 +35,24 @@ Result<std::vector<const Entry*>> ReadSets(CommandContext& ctx,
 
 enum class Operation { kIntersect, kUnite, kSubtract };
 
-MemberList Compute(Operation operation, const CommandContext& ctx, Args args,
-                   const std::vector<const Entry*>& sets) {
+Result<MemberList> Compute(Operation operation, const CommandContext& ctx, Args args,
+                           std::vector<const Entry*> sets) {
+  if (sets.size() > 2) {  // a repeated key changes only the cost
+    std::unordered_set<const Entry*> seen;
+    sets.erase(std::remove_if(sets.begin() + 1, sets.end(),
+                              [&seen](const Entry* set) { return !seen.insert(set).second; }),
+               sets.end());
+  }
+  size_t scratch = ScratchFor(ctx, sets[0]);
+  for (const Entry* const set : std::span(sets).subspan(1)) {
+    if (operation == Operation::kIntersect)
+      scratch = std::min(scratch, ScratchFor(ctx, set));
+    else
+      scratch += ScratchFor(
+          ctx, set,
+          operation == Operation::kUnite || sets[0] == nullptr ? SIZE_MAX : SetSize(*sets[0]));
+  }
+  TRY_VOID(CheckScratch(ctx, scratch));
   // The hash of the first key seeds temporary tables, because clients cannot know it.
   const uint64_t seed = ctx.Ref(args[1]).position.hash;
   switch (operation) {
@@ -50,7 +68,7 @@ MemberList Compute(Operation operation, const CommandContext& ctx, Args args,
 
 Result<void> Answer(Operation operation, CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.From(1)));
-  const MemberList result = Compute(operation, ctx, args, sets);
+  TRY(const MemberList result, Compute(operation, ctx, args, sets));
   reply.Set(result.size());
   for (const std::string_view member : result.views()) reply.Bulk(member);
   return {};
@@ -64,7 +82,7 @@ bool LacksAny(const CommandContext& ctx, std::span<const std::string_view> names
 
 Result<void> Store(Operation operation, CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.From(2)));
-  const MemberList result = Compute(operation, ctx, args, sets);
+  TRY(const MemberList result, Compute(operation, ctx, args, sets));
   const KeyRef target = ctx.Ref(args[1]);
   const Entry* const before = ctx.FindForWrite(target);
   StoreMembers({ctx.db(), target, before}, result.views(), ctx.batch);

@@ -5,6 +5,7 @@
 #include "redis_compat/modules/data/collection_scan.h"
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scan_options.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "redis_compat/modules/data/send_value.h"
 #include "redis_compat/modules/data/set_algebra.h"
 #include "store/collections/set_value.h"
@@ -110,6 +111,7 @@ Result<void> SPop(CommandContext& ctx, Args args, Reply& reply) {
   }
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kSet));
+  TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, static_cast<size_t>(count))));
   const MemberList popped =
       PopMembers({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.random, ctx.batch);
   if (popped.empty()) return args.size() == 2 ? reply.Null() : reply.Set(0);
@@ -142,6 +144,7 @@ Result<void> SRandMember(CommandContext& ctx, Args args, Reply& reply) {
     reply.Array(repeats);
     return WriteRepeated(repeats, reply, [&] { write_one(*entry); });
   }
+  TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, static_cast<size_t>(count))));
   const MemberList sample =
       SampleMembers({ctx.db(), key, entry}, static_cast<size_t>(count), ctx.random);
   reply.Array(sample.size());

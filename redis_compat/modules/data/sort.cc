@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cmath>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/data/scratch.h"
 #include "store/base/hash.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
@@ -108,14 +110,23 @@ std::optional<std::string_view> LookUpPattern(CommandContext& ctx, std::string_v
 struct SortItem {
   std::string_view element;
   double number = 0;
-  std::optional<std::string> text{};  // with BY and ALPHA
+  std::optional<std::string_view> text{};  // with BY and ALPHA; valid within SortItems
 };
 
 Result<void> SortItems(CommandContext& ctx, const SortOptions& options,
                        std::vector<SortItem>& items) {
+  GrowingScratch scratch(ctx);
+  std::map<std::string_view, std::string> texts;  // by element, because a list may repeat one
   for (SortItem& item : items) {
     const auto weight = options.by ? LookUpPattern(ctx, *options.by, item.element) : item.element;
-    if (options.alpha && options.by) item.text = weight;
+    if (options.alpha && options.by && weight) {
+      const auto [text, is_new] = texts.try_emplace(item.element);
+      if (is_new) {
+        TRY_VOID(scratch.Add(weight->size()));
+        text->second = *weight;
+      }
+      item.text = text->second;
+    }
     errno = 0;
     if (!options.alpha && weight &&
         (!ParseLooseDouble(*weight, item.number) || errno == ERANGE ||
@@ -161,9 +172,13 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   const size_t size = entry == nullptr ? 0 : TypeOf(type).Size(*entry, ctx.now);
   size_t first = std::min<size_t>(std::max<int64_t>(options.offset, 0), size);
   const size_t count = std::min(static_cast<size_t>(options.limit), size - first);
+  if (entry != nullptr && !(options.keeps_order && IsSequence(type)))
+    TRY_VOID(
+        CheckScratch(ctx, 2 * size * kScratchBytesPerElement + 3 * ctx.keys.EntryBytes(*entry)));
   ElementBuffer elements;
   std::vector<SortItem> items;
   if (options.keeps_order && IsSequence(type)) {  // a page costs no more than its elements
+    TRY_VOID(CheckScratch(ctx, 2 * count * kScratchBytesPerElement));
     const ItemRange page{options.descending ? size - first - count : first, count};
     ItemView(entry).ForEach(page, options.descending, [&](std::string_view item) {
       items.push_back({type == ValueType::kList ? item : Scored::MemberOf(item)});
@@ -178,12 +193,14 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
 
   if (options.gets.empty()) options.gets.emplace_back("#");
   ElementBuffer stored;
+  GrowingScratch scratch(ctx);
   const MemoryBudget& budget = ctx.shard.budget();
   const bool is_limited = budget.limited() && !ctx.client.decides_expiry;  // no Redis is refused
   if (!options.store) reply.Array(count * options.gets.size());
   for (const SortItem& item : std::span(items).subspan(first, count)) {
     for (const std::string_view pattern : options.gets) {
       const std::optional<std::string_view> value = LookUpPattern(ctx, pattern, item.element);
+      if (options.store) TRY_VOID(scratch.Add(value.value_or("").size()));
       if (options.store)
         stored.Add({value.value_or("")});
       else

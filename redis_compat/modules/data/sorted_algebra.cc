@@ -9,6 +9,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/pops.h"
 #include "redis_compat/modules/data/scored_reply.h"
+#include "redis_compat/modules/data/scratch.h"
 
 namespace cloakroom {
 namespace {
@@ -71,11 +72,25 @@ Result<Combination> ParseCombination(CommandContext& ctx, Args args, Combine com
   return given;
 }
 
+size_t ScratchOf(const CommandContext& ctx, const Combination& given, Combine combine) {
+  size_t count = given.limit == 0 ? SIZE_MAX : given.limit;
+  if (combine == Combine::kDifference) count = given.sets[0].size();
+  size_t sum = 0;
+  size_t least = SIZE_MAX;
+  for (const WeightedSet& set : given.sets) {
+    const size_t bytes = ScratchFor(ctx, set.entry, count);
+    sum += bytes;
+    least = std::min(least, bytes);
+  }
+  return combine == Combine::kUnion || combine == Combine::kDifference ? sum : least;
+}
+
 Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, Reply& reply) {
   const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
   TRY(Combination given, ParseCombination(ctx, args, combine, count_at));
   // The hash of the first key seeds temporary tables, because clients cannot know it.
   const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
+  TRY_VOID(CheckScratch(ctx, ScratchOf(ctx, given, combine)));
   const ScoredList result = combine == Combine::kUnion
                                 ? UniteScores(std::move(given.sets), given.aggregate, seed)
                             : combine == Combine::kDifference

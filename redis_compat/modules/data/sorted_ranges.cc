@@ -8,6 +8,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/pops.h"
 #include "redis_compat/modules/data/scored_reply.h"
+#include "redis_compat/modules/data/scratch.h"
 
 namespace cloakroom {
 namespace {
@@ -142,6 +143,7 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
   const ItemView set(entry);
   const ItemRange ranks = query.RanksIn(set);
   std::vector<Scored> members;
+  TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, ranks.count)));
   members.reserve(ranks.count);
   set.ForEach(ranks, false, [&](std::string_view item) { members.push_back(Scored::Of(item)); });
   return StoreScored(ctx, args, members, reply);

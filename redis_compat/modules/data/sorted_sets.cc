@@ -11,6 +11,7 @@
 #include "redis_compat/modules/data/pops.h"
 #include "redis_compat/modules/data/random_count.h"
 #include "redis_compat/modules/data/scored_reply.h"
+#include "redis_compat/modules/data/scratch.h"
 
 namespace cloakroom {
 namespace {
@@ -204,8 +205,10 @@ Result<void> ZRandMember(CommandContext& ctx, Args args, Reply& reply) {
     write_one();
     return {};
   }
-  if (count >= 0)
+  if (count >= 0) {
+    TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, static_cast<size_t>(count))));
     return WriteAllScored(SampleScores(set, static_cast<size_t>(count), ctx.random), scores, reply);
+  }
   BeginScored(static_cast<size_t>(-count), scores, reply);
   return WriteRepeated(static_cast<uint64_t>(-count), reply, write_one);
 }

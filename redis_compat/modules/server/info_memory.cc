@@ -96,6 +96,7 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   Usage(figures, info);
   Scripts(ctx.executor.script_figures(), info);
   info.Bytes("maxmemory", figures.limit);
+  info.Bytes("maxmemory_effective", ctx.shard.budget().limit());
   info.Field("maxmemory_policy", ctx.server.options.Get("maxmemory-policy").value_or("noeviction"));
   Fragmentation(process, info);
   const PersistenceStatus persisted = ctx.server.persistence.status();

@@ -19,7 +19,7 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   figures.tombstones = sessions.TombstoneBytes();
   const MemoryBudget& budget = ctx.shard.budget();
   figures.freeing = budget.Used() - budget.Counted();
-  figures.limit = budget.limit();
+  figures.limit = ctx.shard.evictor().options().enabled ? budget.limit() : 0;
   figures.replica = ctx.shard.following();
 
   const MemoryMetrics& process = figures.process;

@@ -27,7 +27,9 @@ struct MemoryFigures {
   bool replica = false;   // a replica holds what its primary sends, even above its own limit
 
   /// Used memory that does not count against the limit.
-  [[nodiscard]] uint64_t uncounted() const { return freeing + process.io_buffers; }
+  [[nodiscard]] uint64_t uncounted() const {
+    return freeing + process.io_buffers + process.uncounted_clients;
+  }
   [[nodiscard]] uint64_t index_bytes() const {
     return databases.index_bytes + sessions.sessions.index_bytes;
   }

@@ -169,6 +169,10 @@ INSTANTIATE_TEST_SUITE_P(FirstStray, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(Pipelines, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kPipelineOvertakes, "PipelineOvertakes")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(SlowReaders, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kIgnoresClientBudget,
+                                                   "IgnoresClientBudget")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Memory, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kDeleteNeedsMemory, "DeleteNeedsMemory")),
                          kName);

@@ -130,7 +130,7 @@ bool RespClient::Connect() {
          (Exchange({Words{"SELECT", std::to_string(db_)}})[0].ok() && stream_ != nullptr);
 }
 
-std::vector<RespValue> RespClient::Exchange(const std::vector<Words>& commands) {
+void RespClient::Send(const std::vector<Words>& commands) {
   std::string request;
   for (const Words& words : commands)
     AppendCommand(request, std::vector<std::string_view>(words.begin(), words.end()));
@@ -138,6 +138,10 @@ std::vector<RespValue> RespClient::Exchange(const std::vector<Words>& commands) 
   received_.clear();
   awaited_ = commands.size();
   stream_->Send(request);
+}
+
+std::vector<RespValue> RespClient::Exchange(const std::vector<Words>& commands) {
+  Send(commands);
   world_.Sleep(patience_ms);
   const size_t answered = commands.size() - std::exchange(awaited_, 0);
   if (answered < commands.size()) {
@@ -164,6 +168,24 @@ std::optional<std::string> RespClient::Listen(const Words& words, int64_t span_m
   world_.Sleep(span_ms);
   listens_ = false;
   return std::exchange(stream_, nullptr) ? std::optional(received_) : std::nullopt;
+}
+
+std::vector<RespValue> RespClient::AskAndStall(const std::vector<Words>& commands, int64_t span_ms,
+                                               size_t count) {
+  actor_ = &world_.actor();
+  if (stream_ == nullptr && !Connect()) return {};
+  stream_->StopReading();
+  Send(commands);
+  world_.Sleep(span_ms);
+  if (stream_ != nullptr) stream_->StartReading();
+  const auto has_ended = [&] { return stream_ == nullptr || commands.size() - awaited_ >= count; };
+  if (!world_.Await(patience_ms, has_ended) && world_.weather != World::Weather::kFaults)
+    world_.Problem("{} does not resume its replies", node_);
+  stream_.reset();
+  std::vector<RespValue> replies(std::min(count, commands.size() - std::exchange(awaited_, 0)));
+  std::string_view bytes = received_;
+  for (RespValue& reply : replies) reply = Parse(bytes);
+  return replies;
 }
 
 void RespClient::Received(size_t size_bytes) {

@@ -67,6 +67,10 @@ class RespClient final : private StreamEvents {
   /// Sends a command, and closes the connection after `span_ms`. Returns all bytes that have come,
   /// or nothing if the connection has broken.
   std::optional<std::string> Listen(const Words& words, int64_t span_ms);
+  /// Sends commands, reads nothing for `span_ms`, and closes the connection after the first `count`
+  /// replies. Returns those that have arrived.
+  std::vector<RespValue> AskAndStall(const std::vector<Words>& commands, int64_t span_ms,
+                                     size_t count);
   /// Has the next connection go to `host`.
   void GoTo(const Host& host);
   /// Counts the connections, and so tells whether two commands have used the same.
@@ -79,6 +83,7 @@ class RespClient final : private StreamEvents {
 
  private:
   [[nodiscard]] bool Connect();
+  void Send(const std::vector<Words>& commands);
   [[nodiscard]] std::vector<RespValue> Exchange(const std::vector<Words>& commands);
   void Wake() { actor_->wakes_ms = 0; }
 

@@ -162,6 +162,9 @@ void RunLargeCluster(size_t nodes, uint64_t seeds) {
 TEST(ManyNodesTest, ThirtyNodesFormAndSurviveAZone) { RunLargeCluster(30, SeedCount(3)); }
 TEST(ManyNodesTest, TheLargestClusterFormsAndSurvivesAZone) { RunLargeCluster(kTestedNodesMax, 1); }
 
+INSTANTIATE_TEST_SUITE_P(Buffers, ClusterWorkloadTest, testing::Values("SlowReaders"),
+                         kWorkloadName);
+
 TEST(ClusterSimTest, TheSameSeedGivesTheSameRun) {
   EXPECT_EQ(SimulateCluster(2).hash, SimulateCluster(2).hash);
   EXPECT_NE(SimulateCluster(2).hash, SimulateCluster(3).hash);

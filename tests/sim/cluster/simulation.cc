@@ -12,6 +12,7 @@
 #include "tests/sim/cluster/operator.h"
 #include "tests/sim/cluster/pressure.h"
 #include "tests/sim/cluster/row_post.h"
+#include "tests/sim/cluster/slow_readers.h"
 
 namespace cloakroom {
 namespace {
@@ -30,6 +31,7 @@ const std::vector<Workload>& Workloads() {
       {""},
       {"SharedKeys", {}, UseSharedKeys},
       {"Rows", {}, UseRows},
+      {"SlowReaders", {}, ReadSlowly},
       {"Renames", {}, UseRenames},
       {"Transactions", {}, UseSplitTransactions},
       {"Scripts", {}, UseScripts},

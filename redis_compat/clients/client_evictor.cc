@@ -1,0 +1,180 @@
+#include "redis_compat/clients/client_evictor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+/// Whether the connection belongs to another node or transfers a snapshot.
+bool IsReplicating(const ClientState& client) { return client.user.empty() || client.takes_dump; }
+
+/// The input that cannot be executed yet: an incomplete request, or all behind a blocking command.
+size_t RequestBytes(const Connection& connection) {
+  const bool blocks = connection.client.wait.pop_stage() != Wait::Pop::kNone;
+  return blocks ? connection.input().size() : connection.parser().known_bytes();
+}
+
+/// Counts a check. Returns whether the peer, and not this server, has held the connection up for
+/// kStuckMs.
+bool CheckStuck(Connection& connection) {
+  const ClientState& client = connection.client;
+  const size_t unwritten = connection.stream().Unwritten();
+  const bool awaits_peer =
+      unwritten > 0 || client.is_blocked() ||
+      (connection.queue == Connection::Queue::kIdle && !connection.output.held() &&
+       connection.forwarded_bytes == 0 && (connection.input().size() > 0 || client.in_multi));
+  const uint64_t moved = client.net_input_bytes + client.net_output_bytes - unwritten;
+  Connection::Memory& memory = connection.memory;
+  constexpr TimeMs kStuckChecks = ClientEvictor::kStuckMs / 100;
+  const auto progress = static_cast<uint16_t>(moved / BufferBudget::kSmallBytes);
+  if (std::exchange(memory.progress, progress) != progress || !awaits_peer)
+    memory.idle_checks = 0;
+  else if (memory.idle_checks < kStuckChecks)
+    ++memory.idle_checks;
+  return memory.idle_checks == kStuckChecks;
+}
+
+}  // namespace
+
+ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
+  constexpr size_t kFinisherBytesMax = size_t{8} << 20;
+  constexpr size_t kBytesPerWord = 128;  // for the parser, the handler and routing
+  const ClientState& client = connection.client;
+  const InputBuffer& input = connection.input();
+  const size_t request = RequestBytes(connection);
+  const size_t queued = client.queue.memory_bytes();
+  const size_t held =
+      request + queued + client.watched_memory_bytes + client.subscription_memory_bytes;
+  if ((request <= BufferBudget::kSmallBytes && held <= 4 * BufferBudget::kSmallBytes) ||
+      IsReplicating(client) || connection.parser().discards())
+    return Fit::kNow;
+  memory_.Count(connection);
+  if (connection.queue == Connection::Queue::kStalled) return Fit::kNow;  // see MayReadAhead
+  const size_t missing = request - std::min(request, input.own_bytes());
+  // Execution copies a request into a batch, and a queue also into the record and the logs.
+  const size_t copies = 2 * request + 6 * queued + kBytesPerWord * connection.parser().words();
+  // Eviction can make room for a value of up to maxmemory.
+  const bool may_evict = settings_.eviction.policy != EvictionPolicy::kNone;
+  const bool may_burst = request <= std::max<size_t>(BufferBudget::kBurstBytes / 2,
+                                                     may_evict ? settings_.memory_bytes_max : 0);
+  const size_t value_bytes =
+      may_burst ? request + sizeof(std::string_view) * connection.parser().words() : 0;
+  const size_t peak = missing + copies + held / 2;
+  const size_t of_others = budget_.used() - client.buffer_bytes;
+  if (peak + of_others / 4 <= budget_.HardRoom()) {
+    // Each client leaves a part of its own size free, so the largest ones wait first.
+    const bool fits = client.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes);
+    const bool may_finish = 2 * (request + queued) > held && held <= kFinisherBytesMax;
+    if (!fits && may_finish && finisher_ == nullptr) {
+      finisher_ = &connection;
+      finisher_commands_ = client.commands;
+    }
+    if (fits || (may_finish && finisher_ == &connection)) {
+      connection.GrowInput();  // at once, or many clients would be promised the same memory
+      memory_.Count(connection);
+      return Fit::kNow;
+    }
+  }
+  const bool fits_alone = peak <= budget_.HardRoom() + of_others &&
+                          client.buffer_bytes + missing + held / 8 <= budget_.Capacity(value_bytes);
+  return fits_alone && client.wait.pop_stage() == Wait::Pop::kNone ? Fit::kLater : Fit::kNever;
+}
+
+void ClientEvictor::CheckRequests(Connection& connection) {
+  const Fit fit = Admit(connection);
+  if (fit == Fit::kNever) Evict(connection);
+  if (fit != Fit::kLater) return;
+  connection.SetReading(false);
+  if (std::ranges::count(paused_, &connection, &Paused::connection) == 0)
+    paused_.push_back({&connection, shard_.steady()});
+}
+
+void ClientEvictor::ResumeReads() {
+  std::erase_if(paused_, [this](const Paused& each) {
+    Connection& connection = *each.connection;
+    if (connection.queue == Connection::Queue::kScript) return false;
+    // In the later queues, the turn decides whether a connection is read.
+    if (connection.queue > Connection::Queue::kScript) return true;
+    const Fit fit = Admit(connection);
+    if (fit == Fit::kLater && shard_.steady() - each.since_ms < 2 * kStuckMs) return false;
+    connection.SetReading(true);
+    if (fit != Fit::kNow) Evict(connection);
+    return true;
+  });
+}
+
+void ClientEvictor::Forget(Connection& connection) {
+  if (finisher_ == &connection) finisher_ = nullptr;
+  std::erase_if(paused_, [&](const Paused& each) { return each.connection == &connection; });
+}
+
+void ClientEvictor::EndTurn() {
+  if (finisher_ != nullptr && finisher_->client.commands != finisher_commands_ &&
+      !finisher_->client.in_multi)
+    finisher_ = nullptr;
+  if (!paused_.empty()) ResumeReads();
+  const size_t limit = ClientMemory::LimitOf(settings_);
+  while (limit != 0 && memory_.bytes() >= limit) {
+    Connection* const largest = memory_.Largest();
+    if (largest == nullptr) return;
+    Close(*largest);
+  }
+  // Small buffers are always admitted, so thousands of them can reach the hard limit.
+  constexpr size_t kReservedBytes = size_t{4} << 20;
+  if (budget_.used() <= kReservedBytes || budget_.HardRoom() > 0) return;
+  const size_t target = budget_.used() / 4 * 3;
+  for (Connection* const connection : memory_.Large())
+    if (budget_.used() > target && !IsReplicating(connection->client)) Close(*connection);
+  budget_.Debit(kReservedBytes);  // forces a measurement after they are destroyed
+}
+
+void ClientEvictor::EvictStuck() {
+  if (!budget_.limited()) return;
+  std::vector<Connection*> holders = memory_.Large();
+  if (finisher_ != nullptr && finisher_->memory.bucket == 0) holders.push_back(finisher_);
+  bool is_short = budget_.TakeShortage() || !paused_.empty();
+  for (Connection* const connection : holders) {
+    if (!CheckStuck(*connection) || IsReplicating(connection->client)) continue;
+    const bool is_crowded =
+        budget_.RoomWithin(3) == 0 && connection->client.buffer_bytes < budget_.used() / 2;
+    if (std::exchange(is_short, false) || is_crowded ||
+        (connection == finisher_ && !paused_.empty()))
+      Evict(*connection);
+  }
+}
+
+void ClientEvictor::Evict(Connection& connection) {
+  using Queue = Connection::Queue;
+  if (finisher_ == &connection) finisher_ = nullptr;
+  ClientState& client = connection.client;
+  const size_t request = RequestBytes(connection);
+  const size_t queued = client.queue.memory_bytes();
+  const size_t others =
+      connection.PendingBytes() + client.watched_memory_bytes + client.subscription_memory_bytes;
+  if (std::max(request, queued) < others || client.wait.suspended() || client.is_blocked())
+    return Close(connection);
+  if (queued > request) {
+    client.queue = MultiQueue();
+    client.multi_broken = client.multi_dropped = true;
+  } else if (connection.DiscardRequest() && connection.queue == Queue::kIdle) {
+    queues_.MoveTo(connection, Queue::kFresh);
+  }
+  memory_.Count(connection);
+}
+
+void ClientEvictor::Close(Connection& connection) {
+  const ClientState& client = connection.client;
+  if (connection.queue != Connection::Queue::kClosed) {
+    Log(LogLevel::kNotice,
+        "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients", client.id,
+        client.address, client.name, client.last_command, connection.memory.bytes);
+    ++counters_.evicted_clients;
+  }
+  memory_.Forget(connection);
+  queues_.Close(connection);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,96 @@
+#include "redis_compat/dispatch/buffer_budget.h"
+
+#include <optional>
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+size_t Excess(size_t bytes, size_t over) { return bytes - std::min(bytes, over); }
+
+/// Memory that is freed but not yet returned to the kernel.
+size_t DirtyBytes(const Process::Allocator& heap) { return Excess(heap.resident, heap.active); }
+
+}  // namespace
+
+void BufferBudget::Configure(Process& process, Limits limits) {
+  constexpr size_t kMarginMin = size_t{16} << 20;
+  process_ = limits == Limits::kNone ? nullptr : &process;
+  const bool has_soft_limit =
+      limits == Limits::kSoftAndHard && !InjectBug(Bug::kIgnoresClientBudget);
+  margin_ = has_soft_limit ? std::max<size_t>(data_.limit() / 8, kMarginMin) : 0;
+  Measure();
+}
+
+void BufferBudget::Measure() {
+  debited_ = 0;
+  std::optional<size_t> free = process_ == nullptr ? std::nullopt : process_->FreeBytes();
+  if (free && DirtyBytes(process_->AllocatorFigures()) > *free / 4) {
+    process_->PurgeMemory();
+    free = process_->FreeBytes();
+  }
+  measured_free_ = std::min(free.value_or(kUnlimited), kUnlimited);
+}
+
+void BufferBudget::Charge(ClientState& client, size_t bytes) {
+  const size_t before = std::exchange(client.buffer_bytes, bytes);
+  DCHECK(before <= used_);
+  used_ += bytes - before;
+  Debit(Excess(bytes, before));
+  if (largest_ == nullptr || bytes >= largest_->buffer_bytes)
+    largest_ = bytes == 0 ? nullptr : &client;
+  // A buffer that is resized leaves its old pages resident for a second.
+  if (margin_ == 0 || std::max(Excess(bytes, before), Excess(before, bytes)) < kSmallBytes) return;
+  released_ += before;
+  if (released_ < margin_ / 4) return;
+  released_ = 0;
+  const Process::Allocator heap = process_->AllocatorFigures();
+  if (heap.resident > data_.limit() + margin_ && DirtyBytes(heap) > margin_ / 2)
+    process_->PurgeMemory();
+}
+
+Result<void> BufferBudget::TakeScratch(size_t bytes) {
+  constexpr size_t kUncheckedBytes = size_t{1} << 20;  // within the reserve of the hard limit
+  if (bytes <= kUncheckedBytes) return {};
+  if (bytes > HardRoom() / 2) Measure();
+  if (const size_t room = HardRoom(); bytes > room)
+    return Fail(Code::kNoMemory, "command needs about {} bytes of memory, {} are available", bytes,
+                room);
+  Debit(bytes);
+  return {};
+}
+
+size_t BufferBudget::SoftLimit() const {
+  return margin_ == 0 ? kUnlimited : margin_ + Excess(data_.limit(), data_.Counted());
+}
+
+// However much one client takes, half of the margin stays for the others.
+size_t BufferBudget::SoftRoom(const ClientState& client) const {
+  const size_t largest = largest_ == nullptr || largest_ == &client ? 0 : largest_->buffer_bytes;
+  return Excess(std::max(SoftLimit(), largest + margin_ / 2), used_);
+}
+
+size_t BufferBudget::Room() { return std::min(Excess(SoftLimit(), used_), HardRoom()); }
+
+size_t BufferBudget::RoomWithin(size_t quarters) {
+  return Excess((Room() + used_) / 4 * quarters, used_);
+}
+
+size_t BufferBudget::RoomFor(const ClientState& client, size_t value_bytes) {
+  const bool is_alone = used_ - client.buffer_bytes <= margin_ / 4;
+  const size_t burst = is_alone ? std::max(kBurstBytes, value_bytes + value_bytes / 2) : 0;
+  return std::min(std::max(SoftRoom(client), Excess(burst, client.buffer_bytes)), HardRoom());
+}
+
+size_t BufferBudget::Capacity(size_t value_bytes) {
+  return std::min(std::max({SoftLimit(), kBurstBytes, value_bytes + value_bytes / 2}),
+                  HardRoom() + used_);
+}
+
+size_t BufferBudget::ReplyBytesMax(const ClientState& client) {
+  return std::max(kSmallBytes, std::min(RoomFor(client) / 3, HardRoom() / 5));
+}
+
+}  // namespace cloakroom

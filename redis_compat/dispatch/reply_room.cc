@@ -1,0 +1,80 @@
+#include "redis_compat/dispatch/reply_room.h"
+
+#include <algorithm>
+
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/room.h"
+#include "redis_compat/dispatch/script_runner.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kReplyRoomPollMs = 10;
+constexpr TimeMs kReplyRoomWaitMs = 10'000;
+
+/// Whether the handler may have had an effect in another shard. Its reply is of bounded size.
+bool WritesSessionsOrRows(const CommandSpec& spec) {
+  return (spec.flags & kWrite) != 0 && (spec.flags & (kSessionKeys | kOfRows | kEndsSessions)) != 0;
+}
+
+}  // namespace
+
+Error ReplyTooLarge() { return {Code::kNoMemory, "reply is larger than the available memory"}; }
+
+size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start) {
+  constexpr size_t kShortReplyBytes = 512;  // still fits after EXEC has used up the budget
+  if ((spec.flags & kRunsQueue) != 0 || (!client.in_exec && WritesSessionsOrRows(spec)))
+    return client.output_bytes_max;
+  return std::min(client.output_bytes_max,
+                  std::max(client.output_budget, start + kShortReplyBytes));
+}
+
+Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size_t start) {
+  ClientState& client = ctx.client;
+  const uint64_t flags = ctx.command.spec->flags;
+  BufferBudget& budget = ctx.executor.buffers();
+  if ((flags & kRunsScripts) != 0) {
+    if (ctx.executor.started_scripts()->has_written() || ctx.executor.acks().asks()) return {};
+    return tl::unexpected(ReplyTooLarge());
+  }
+  if (client.in_exec && (flags & kReadonly) == 0) return {};  // a transaction stays whole
+
+  // A random reply has another size the second time.
+  const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + BufferBudget::kSmallBytes;
+  const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
+  const size_t value_bytes = reply.longest_cut_value();
+  if (client.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardRoom()))
+    return tl::unexpected(ReplyTooLarge());  // the next reply may double the buffer
+  budget.Debit(2 * reply.out().capacity());
+  reply.out().resize(start);
+  if (!client.in_exec) reply.out().shrink_to_fit();
+  if (allocated <= budget.RoomFor(client, value_bytes)) {
+    client.output_budget = bytes;
+    reply.Reserve(std::min(bytes, client.output_bytes_max));
+    TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
+    if (reply.out().size() <= bytes) return {};
+  } else if (allocated <= budget.Capacity(value_bytes)) {
+    budget.NoteShortage();
+    if (!client.in_exec && (flags & kBlocking) == 0) {
+      client.wait.reason =
+          await::ReplyRoom{allocated, value_bytes, ctx.shard.steady() + kReplyRoomWaitMs};
+      client.wait.until_ms = ctx.shard.steady() + kReplyRoomPollMs;
+    }
+  }
+  return tl::unexpected(ReplyTooLarge());
+}
+
+Result<bool> AwaitReplyRoom(BufferBudget& budget, ClientState& client, TimeMs now) {
+  const auto& awaited = std::get<await::ReplyRoom>(client.wait.reason);
+  const bool fits = awaited.bytes <= budget.RoomFor(client, awaited.value_bytes);
+  if (!fits && now < awaited.gives_up_ms) {
+    budget.NoteShortage();
+    client.wait.until_ms = now + kReplyRoomPollMs;
+    return true;
+  }
+  client.wait.until_ms = kNoDeadline;
+  if (!fits) return tl::unexpected(ReplyTooLarge());
+  return false;
+}
+
+}  // namespace cloakroom

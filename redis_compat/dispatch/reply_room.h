@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstddef>
+
+#include "redis_compat/command/context.h"
+#include "redis_compat/dispatch/buffer_budget.h"
+
+namespace cloakroom {
+
+// Keeps replies within the BufferBudget. A reply that outgrows ClientState::output_budget is only
+// measured from there on. Its handler then runs again with a buffer of the exact size, at once or
+// when other clients have released theirs. Otherwise the command is refused, and has no effect.
+
+/// The size of the output beyond which the reply that begins at `start` is cut.
+[[nodiscard]] size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start);
+
+/// Rebuilds a reply that the budget has cut, or suspends its command. The reply stays cut if the
+/// command can be neither repeated nor refused.
+///   errors  kNoMemory  the reply does not fit
+[[nodiscard]] Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply,
+                                            size_t start);
+
+/// Whether a command that MakeRoomForReply has suspended must wait longer. `now` is steady time.
+///   errors  kNoMemory  it has waited too long
+[[nodiscard]] Result<bool> AwaitReplyRoom(BufferBudget& budget, ClientState& client, TimeMs now);
+
+/// The error for a reply that does not fit.
+[[nodiscard]] Error ReplyTooLarge();
+
+}  // namespace cloakroom

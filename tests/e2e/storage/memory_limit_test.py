@@ -1,0 +1,202 @@
+"""No client makes a server exceed the memory limit of its process."""
+
+import os
+import resource
+import struct
+import unittest
+
+import servers
+from clusters import Node, ShardsCase, is_level
+from replicas import wait_for
+from resp import Connection, ReplyError, encode, send_all
+
+MB = 1 << 20
+LIMIT = 200 * MB
+HUGE = 1 << 40
+VALUE = os.urandom(MB)
+END = b"end of the replies"
+
+# These multiply one value, so no limit is large enough.
+REFUSED = (
+    ("MGET", *["value"] * 1000),
+    ("HMGET", "one", *["f"] * 1000),
+    ("HGETEX", "one", "EX", 1, "FIELDS", 1000, *["f"] * 1000),
+    ("HRANDFIELD", "one", -1000, "WITHVALUES"),
+    ("SRANDMEMBER", "set", -HUGE),
+    ("ZRANDMEMBER", "zset", -HUGE),
+    ("SORT_RO", "names", "BY", "nosort", "GET", "*"),
+    ("SORT", "names", "BY", "nosort", "GET", "*", "STORE", "out"),
+    ("SETRANGE", "out", 500 * MB, "x"),
+    ("SETBIT", "out", 4000 * MB, 1),
+    ("BITFIELD", "out", "SET", "u8", 4000 * MB, 1),
+    ("EVAL", "return redis.call('setrange', 'out', 5e8, 'x')", 0),
+    ("EVAL", "local t = {} for i = 1, 1e3 do t[i] = redis.call('get', 'value') .. i end", 0),
+    ("EVAL", "local s, t = redis.call('get', 'value'), {} for i = 1, 1e3 do t[i] = s end return t",
+     0),
+)
+# These grow with the data. Each may succeed or be refused.
+UNBOUNDED = f"""
+    GET string; GETRANGE string 0 -1; GETEX string; DUMP string; APPEND string x; COPY string out
+    BITOP XOR out string string; LCS a b; KEYS *; SCAN 0 COUNT {HUGE}
+    HGETALL hash; HKEYS hash; HVALS hash; HRANDFIELD hash {HUGE} WITHVALUES; DUMP hash
+    HSCAN hash 0 COUNT {HUGE}; LRANGE list 0 -1; LPOS list 1 COUNT 0; SORT list; DUMP list
+    SORT list BY nosort; SORT names BY * ALPHA LIMIT 0 1; SMEMBERS set; SRANDMEMBER set {HUGE}
+    SSCAN set 0 COUNT {HUGE}; SUNION {'set ' * 3000}; SINTER set set; SDIFF set none
+    SUNIONSTORE out set; SINTERSTORE out set; SDIFFSTORE out set; ZRANGE zset 0 -1 WITHSCORES
+    ZREVRANGE zset 0 -1; ZRANGEBYSCORE zset -inf inf; ZRANGEBYLEX zset - +
+    ZRANDMEMBER zset {HUGE}; ZSCAN zset 0 COUNT {HUGE}; ZUNION 3000 {'set ' * 3000}
+    ZINTER 2 zset set; ZDIFF 1 zset; ZUNIONSTORE out 1 zset; ZINTERSTORE out 1 zset
+    ZDIFFSTORE out 1 zset; ZRANGESTORE out zset 0 -1; SESSION.LIST web ana COUNT 1000
+    SESSION.SCAN web COUNT 1000; COMMAND DOCS; CLIENT LIST; SLOWLOG GET -1
+    SPOP set {HUGE}; ZPOPMIN zset {HUGE}; ZMPOP 1 zset MAX COUNT {HUGE}; LPOP list {HUGE}
+    BLMPOP 0.01 1 list LEFT COUNT {HUGE}; GETDEL string"""
+
+
+def exchange(client: Connection, *commands: tuple) -> bytearray:
+    """The bytes of all replies. Parsing them would take too long."""
+    client.send_bytes(b"".join(map(encode, (*commands, ("ECHO", END)))))
+    received = bytearray()
+    while not received.endswith(END + b"\r\n"):
+        if not (piece := client.socket.recv(MB)):
+            raise EOFError("the server closed the connection")
+        received += piece
+    return received
+
+
+def fill(client: Connection, size: int) -> int:
+    """Writes values until one is refused. Returns how many were stored."""
+    for first in range(0, HUGE, 100):
+        writes = [("SET", f"{size}:{first + i}", VALUE[:size]) for i in range(100)]
+        replies = send_all(client, writes)
+        if refused := sum(isinstance(reply, ReplyError) for reply in replies):
+            break
+    return first + 100 - refused
+
+
+class AddressSpace(unittest.TestCase):
+    option = "--as"
+
+    def setUp(self) -> None:
+        self.server = self.enterContext(servers.cloakroom(
+            "--save", "", "--maxmemory-policy", "allkeys-lru",
+            under=("prlimit", f"{self.option}={LIMIT}")))
+        self.client = self.connect()
+        self.client.call("SET", "value", VALUE)
+
+    def connect(self) -> Connection:
+        client: Connection = self.server.connect()
+        self.addCleanup(client.close)
+        return client
+
+    def write_large_keys(self) -> None:
+        call = self.client.call
+        call("SETRANGE", "string", 15 * MB, "x")
+        call("HSET", "one", "f", VALUE)
+        call("MSET", "a", VALUE[:11000], "b", VALUE[1:11000])
+        call("RPUSH", "names", *["value"] * 1000)
+        for _ in range(50):
+            members = [os.urandom(2000) for _ in range(100)]
+            call("SADD", "set", *members)
+            call("ZADD", "zset", *(word for member in members for word in (0, member)))
+            call("HSET", "hash", *members)
+            call("RPUSH", "list", *[1] * 10000)
+            call("SESSION.CREATE", "web", "ana", "FIELDS", 1, "f", VALUE[:30000])
+
+    def test_every_command_with_an_unbounded_reply(self) -> None:
+        self.write_large_keys()
+        for words in REFUSED:
+            with self.subTest(words[:3]):
+                self.assertRegex(bytes(exchange(self.client, words)[:200]), b"^-.*(memory|larger)")
+        self.assertEqual(self.client.call("EXISTS", "one", "out"), 1)
+        for line in UNBOUNDED.strip().replace("\n", ";").split(";"):
+            with self.subTest(line[:40]):
+                reply = exchange(self.client, tuple(line.split()), ("DEL", "out"))
+                self.assertRegex(bytes(reply[:200]), b"^([^-]|-OOM)")
+
+    def test_a_full_server_refuses_writes_and_evicts_nothing(self) -> None:
+        for size in (100_000, 3000):  # from malloc, then from the slabs
+            self.client.call("FLUSHALL", "SYNC")
+            stored = fill(self.client, size)
+            self.assertGreater(stored * size, LIMIT / 4)
+            self.assertEqual(self.client.call("DBSIZE"), stored)
+            self.assertIn(b"-OOM", exchange(self.client, ("MGET", *[f"{size}:0"] * 90_000))[:4])
+            self.assertEqual(self.client.call("DEL", f"{size}:0"), 1)
+        self.assertIn(b"\nmaxmemory:0\r", self.client.call("INFO", "memory"))
+
+    def test_a_compressed_payload_is_not_expanded(self) -> None:
+        runs = 1_000_000
+        lzf = b"\0x" + b"\xe0\xff\0" * runs
+        payload = b"\0\xc3" + struct.pack(">BIBI", 128, len(lzf), 128, 1 + 264 * runs) + lzf
+        self.assertRaisesRegex(ReplyError, "OOM value", self.client.call, "RESTORE", "out", 0,
+                               payload + struct.pack("<HQ", 12, 0))
+
+    def test_large_requests_and_transactions(self) -> None:
+        for words in (("SET", "out", bytes(LIMIT)), ("DEL", *[""] * 1_500_000)):
+            self.assertRaisesRegex(ReplyError, "OOM", self.client.call, *words)
+        writes = [("SET", "out", VALUE)] * 200
+        self.assertIn(b"EXECABORT", exchange(self.client, ("MULTI",), *writes, ("EXEC",)))
+        reads = [("GET", "value")] * 200
+        reply = exchange(self.client, ("MULTI",), *reads, ("INCR", "n"), ("EXEC",))
+        self.assertIn(b"memory\r\n:1\r\n", reply[-100:])
+
+    def test_many_clients_that_stand_still(self) -> None:
+        for _ in range(30):
+            self.connect().send_bytes(encode(("GET", "value")) * 100)
+            self.connect().send_bytes(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n" + VALUE * 4)
+            self.connect().call("SUBSCRIBE", "news")
+            self.connect().call("MONITOR")
+        for _ in range(200):
+            self.client.call("PUBLISH", "news", b"x" * 50_000)
+        self.assertEqual(self.client.call("GET", "value"), VALUE)
+
+    def test_many_incomplete_requests_grow_at_once(self) -> None:
+        senders = [self.connect() for _ in range(300)]
+        for sender in senders:
+            sender.send_bytes(b"*2\r\n$4\r\nECHO\r\n$2000000\r\n")
+        for sender in senders:
+            sender.socket.send(VALUE)
+        self.client.call("SET", "a", "b")
+        self.assertEqual(self.client.call("GET", "value"), VALUE)
+
+    def test_the_last_log_line_names_a_failed_allocation(self) -> None:
+        self.client.call("CONFIG", "SET", "maxmemory-clients", 0, "maxmemory", HUGE)
+        # The first fails in operator new, the second in malloc.
+        words = REFUSED[0] if self.option == "--as" else ("SETRANGE", "out", 500 * MB, "x")
+        self.assertRaises((EOFError, OSError), self.client.call, *words)
+        self.assertEqual(self.server.process.wait(), 1)
+        self.assertIn("Out of memory", self.server.log().splitlines()[-1])
+
+
+class DataSegment(AddressSpace):
+    option = "--data"
+
+
+class LateLimit(unittest.TestCase):
+    def test_a_limit_that_is_set_later_is_noticed(self) -> None:
+        server = self.enterContext(servers.cloakroom())
+        resource.prlimit(server.process.pid, resource.RLIMIT_AS, (LIMIT, LIMIT))
+        wait_for(lambda: f"refused above {90 * MB} bytes" in server.log())
+
+
+class Forwarding(ShardsCase):
+    def test_neither_the_forwarding_node_nor_the_primaries_run_out(self) -> None:
+        nodes = [Node() for _ in range(3)]
+        for node in nodes:
+            node.under = ("prlimit", f"--as={LIMIT}")
+            self.addCleanup(self.end, node)
+        self.join(nodes, "--cluster-replicas", "0")
+        wait_for(lambda: is_level(nodes[0], 3))
+        client = self.connect(nodes[0])
+        keys = [f"key{i}" for i in range(30)]
+        for key in keys:
+            client.call("SET", key, VALUE)
+        reads = [("GET", key) for key in keys]
+        self.assertRaisesRegex(ReplyError, "OOM", client.call, "MGET", *keys * 8)
+        for _ in range(20):
+            self.connect(nodes[0]).send_bytes(b"".join(map(encode, reads * 10)))
+        self.assertEqual(exchange(client, *reads).count(VALUE), len(keys))
+        self.assertEqual([node.call("DBSIZE") for node in nodes], [len(keys)] * 3)
+
+
+if __name__ == "__main__":
+    unittest.main()

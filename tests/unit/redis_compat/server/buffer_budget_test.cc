@@ -1,0 +1,139 @@
+// The default budget for client buffers: who is slowed, refused or closed, and who is not.
+
+#include <fmt/format.h>
+
+#include "tests/unit/redis_compat/server/server_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+class BufferBudgetTest : public ServerTest {
+ protected:
+  static constexpr size_t kMb = size_t{1} << 20;
+
+  /// Starts a server whose budget is about 22 MB, with a value of `bytes` at "k".
+  void StartWithValue(size_t bytes) {
+    Start({{"maxmemory", "8mb"}, {"maxmemory-policy", "allkeys-lru"}});
+    peer = Connect();
+    Ask(peer, fmt::format("SETRANGE k {} x\r\n", bytes - 1));
+    value_reply = Ask(peer, "GET k\r\n");
+  }
+  SimPeerPtr SlowReader(const std::string& requests) {
+    SimPeerPtr slow = Connect();
+    slow->window_bytes = 1000;
+    slow->Send(requests);
+    network.Settle();
+    return slow;
+  }
+  void PassSeconds(int seconds) {
+    for (int i = 0; i < 10 * seconds; ++i) network.Pass(100);
+  }
+  size_t Used() { return server->turn().client_memory().budget().used(); }
+
+  SimPeerPtr peer;
+  std::string value_reply;
+};
+
+TEST_F(BufferBudgetTest, SlowReadersAreThrottledAndLoseNothing) {
+  StartWithValue(50'000);
+  std::vector<SimPeerPtr> readers(10);
+  for (SimPeerPtr& slow : readers) slow = SlowReader(Times(200, "GET k\r\n"));
+  PassSeconds(3);
+  EXPECT_LT(Used(), 16 * kMb);
+  EXPECT_EQ(Ask(peer, "SET a b\r\nDBSIZE\r\n"), "+OK\r\n:2\r\n");
+  for (const SimPeerPtr& slow : readers) {
+    slow->window_bytes = SIZE_MAX;
+    EXPECT_TRUE(Ask(slow, "PING\r\n") == Times(200, value_reply) + "+PONG\r\n");
+  }
+  EXPECT_EQ(Used(), 0U);
+}
+
+TEST_F(BufferBudgetTest, AnExplicitZeroIsUnlimited) {
+  StartWithValue(50'000);
+  EXPECT_TRUE(Ask(peer, "CONFIG GET maxmemory-clients\r\n").ends_with("auto\r\n"));
+  Ask(peer, "CONFIG SET maxmemory-clients 0 maxmemory-policy noeviction\r\n");
+  SlowReader(Times(800, "GET k\r\n"));
+  EXPECT_GT(Used(), 35 * kMb);
+}
+
+// Many client libraries read nothing until they have written the whole pipeline.
+TEST_F(BufferBudgetTest, APipelineIsReadToItsEnd) {
+  StartWithValue(1);
+  const std::string echo = "*2\r\n$4\r\nECHO\r\n$50000\r\n" + std::string(50'000, 'e') + "\r\n";
+  const SimPeerPtr slow = SlowReader(Times(1000, echo));
+  EXPECT_GE(server->turn().counters().net_input_bytes, 1000 * echo.size());
+  slow->window_bytes = SIZE_MAX;
+  EXPECT_EQ(Ask(slow, "PING\r\n").size(), 1000 * 50'010U + 7);
+}
+
+TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
+  StartWithValue(kMb);
+  const std::string mget = "MGET" + Times(25, " k") + "\r\n";
+  const SimPeerPtr stuck = SlowReader(mget);
+  EXPECT_EQ(Ask(peer, mget).size(), 0U);
+  PassSeconds(3);
+  EXPECT_TRUE(stuck->closed);
+  EXPECT_TRUE(peer->Take() == "*25\r\n" + Times(25, value_reply));
+}
+
+TEST_F(BufferBudgetTest, ConcurrentLargeRequestsTakeTurns) {
+  StartWithValue(1);
+  const std::string half(500'000, 'v');
+  std::vector<SimPeerPtr> writers(80);
+  for (SimPeerPtr& writer : writers) {
+    writer = Connect();
+    Ask(writer, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n" + half);
+  }
+  EXPECT_LT(Used(), 32 * kMb);
+  for (const SimPeerPtr& writer : writers) writer->Send(half + "\r\n");
+  network.Settle();
+  for (const SimPeerPtr& writer : writers) EXPECT_EQ(writer->Take(), "+OK\r\n");
+}
+
+TEST_F(BufferBudgetTest, AnExecutedWriteIsNeverAnsweredWithOom) {
+  StartWithValue(kMb);
+  const std::string reads =
+      "local s, t = redis.call('get', 'k'), {} for i = 1, 99 do t[i] = s end return t\" 0\r\n";
+  EXPECT_TRUE(Ask(peer, "EVAL \"" + reads).starts_with("-OOM"));
+  EXPECT_EQ(Ask(peer, "EVAL \"redis.call('incr', 'n') " + reads).size(), 0U);
+  EXPECT_TRUE(peer->closed);
+  EXPECT_EQ(Ask(Connect(), "GET n\r\n"), "$1\r\n1\r\n");
+}
+
+// No part of a dropped request may be taken for a command, however it is torn.
+TEST_F(BufferBudgetTest, ADiscardedRequestKeepsTheProtocolInSync) {
+  process.free_bytes = kMb;
+  StartWithValue(1);
+  std::string replies =
+      Ask(peer, "MULTI\r\n*4\r\n$4\r\nMSET\r\n$600000\r\n" + Times(99'999, "PING\r\n"));
+  for (const char byte : std::string("PING\r\n\r\n$0\r\n\r\n$10\r\n*1\r\nPING\r\n\r\nEXEC\r\n"))
+    replies += Ask(peer, std::string(1, byte));
+  EXPECT_TRUE(
+      replies.starts_with("+OK\r\n-OOM request is larger than the available memory\r\n-EXECABORT"))
+      << replies;
+  EXPECT_EQ(Used(), 0U);
+}
+
+TEST_F(BufferBudgetTest, OnlySlowSubscribersAreClosed) {
+  StartWithValue(1);
+  const SimPeerPtr fast = Connect();
+  Ask(fast, "SUBSCRIBE c\r\n");
+  for (int i = 0; i < 10; ++i) SlowReader("SUBSCRIBE c\r\n");
+  for (int i = 0; i < 60; ++i) {
+    Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$100000\r\n" + std::string(100'000, 'm') + "\r\n");
+    ASSERT_GT(fast->Take().size(), 100'000U);
+    ASSERT_LT(Used(), 24 * kMb);
+  }
+}
+
+TEST_F(BufferBudgetTest, ACgroupLimitRefusesWritesAndEvictsNothing) {
+  process.cgroup_bytes = 8 * kMb;
+  Start({{"maxmemory-policy", "allkeys-lru"}});
+  peer = Connect();
+  EXPECT_EQ(Ask(peer, "SETRANGE a 3000000 x\r\n"), ":3000001\r\n");
+  EXPECT_TRUE(Ask(peer, "SETRANGE b 3000000 x\r\n").starts_with("-OOM"));
+  EXPECT_EQ(Ask(peer, "DEL a\r\n"), ":1\r\n");
+}
+
+}  // namespace
+}  // namespace cloakroom
