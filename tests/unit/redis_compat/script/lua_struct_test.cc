@@ -131,7 +131,12 @@ TEST_F(LuaStructTest, PositionsOutsideTheDataAreRefused) {
   EXPECT_EQ(Eval("struct.unpack('b', 'ab', 0)"),
             "bad argument #3 to 'unpack' (offset must be 1 or greater)");
   EXPECT_EQ(Eval("struct.unpack('b', 'ab', 3)"), too_short);
-  for (const char* position : {"4", "-1", "-2", "2^31", "2^32+1", "2^63", "-2^63", "0/0"})
+  // Lua converts NaN as the processor does: to -2^63 on x86-64, and to 0 on arm64.
+  const std::string nan = Eval("string.format('%d', 0/0) == '0' and 0 or -1");
+  for (const std::string format : {"b", "!8i", "s", "x", ">"})
+    EXPECT_EQ(Eval("struct.unpack('" + format + "', 'ab', 0/0)"),
+              Eval("struct.unpack('" + format + "', 'ab', " + nan + ")"));
+  for (const char* position : {"4", "-1", "-2", "2^31", "2^32+1", "2^63", "-2^63"})
     for (const char* format : {"b", "!8i", "s", "x", ">"})
       EXPECT_EQ(Eval("struct.unpack('" + std::string(format) + "', 'ab', " + position + ")"),
                 too_short)

@@ -1,4 +1,5 @@
 #include <gtest/gtest.h>
+#include <limits>
 
 #include <string>
 
@@ -186,8 +187,11 @@ TEST_F(StringsTest, CountersKeepTheExpiry) {
 TEST_F(StringsTest, FloatsAreStoredAsTheyAreAnswered) {
   EXPECT_EQ(Run("INCRBYFLOAT", "f", "10.50"), Bulk("10.5"));
   EXPECT_EQ(Run("INCRBYFLOAT", "f", "0.1"), Bulk("10.6"));
-  EXPECT_EQ(Run("INCRBYFLOAT", "f", "5.0e3"), Bulk("5010.60000000000000009"));
-  EXPECT_EQ(Run("GET", "f"), Bulk("5010.60000000000000009"));
+  // The sum is a long double, as in Redis, which is more precise on arm64 than on x86-64.
+  const char* const sum =
+      std::numeric_limits<long double>::digits == 64 ? "5010.60000000000000009" : "5010.6";
+  EXPECT_EQ(Run("INCRBYFLOAT", "f", "5.0e3"), Bulk(sum));
+  EXPECT_EQ(Run("GET", "f"), Bulk(sum));
   EXPECT_EQ(Run("INCRBYFLOAT", "f", "abc"), "-ERR value is not a valid float\r\n");
   EXPECT_EQ(Run("INCRBYFLOAT", "f", "inf"), "-ERR increment would produce NaN or Infinity\r\n");
   EXPECT_EQ(Run("INCRBYFLOAT", "g", "3"), Bulk("3"));
