@@ -92,7 +92,6 @@ find_package(Boost 1.74 CONFIG REQUIRED COMPONENTS context)
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(nlohmann_json REQUIRED)
-find_package(spdlog REQUIRED)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LIBRARIES REQUIRED IMPORTED_TARGET
                   libuv libxxhash libzstd liblzf libutf8proc libssl libcrypto)
@@ -217,9 +216,7 @@ target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 add_executable(cloakroom-server ${process})
 target_precompile_headers(cloakroom-server REUSE_FROM ${server_headers})
 target_compile_options(cloakroom-server PRIVATE ${cold} ${server_options} ${profile_options})
-target_compile_definitions(cloakroom-server PRIVATE SPDLOG_NO_EXCEPTIONS)
-target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit
-                                               spdlog::spdlog)
+target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit)
 
 add_subdirectory(client)
 if(CLOAKROOM_TESTS)
