@@ -121,7 +121,6 @@ enum class Bug : uint8_t {
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
   // Busy and stuck nodes.
   kIgnoresBusyNotice,    // voters replace a primary that has reported a long command
-  kTrustsStaleNotice,    // a busy notice of another run or epoch postpones an election
   kBusyForever,          // a primary whose loop has stopped is never replaced
   kCountsOwnStall,       // a node takes its own stall for the silence of others
   kResendsFatalRequest,  // a request that may have brought a primary down goes to each successor

@@ -57,7 +57,7 @@ Result<void> Source::Discover() {
   for (size_t left = known_.size(); left > 0; --left) {
     done = DiscoverAt(PeerAddress(known_.front()));
     if (done) break;
-    std::ranges::rotate(known_, known_.begin() + 1);
+    std::rotate(known_.begin(), known_.begin() + 1, known_.end());
   }
   return done;
 }
@@ -94,7 +94,7 @@ Result<void> Source::DiscoverAt(const PeerAddress& address) {
 // The node that was asked may be the one that is behind, so another one is asked next.
 void Source::Close() {
   for (auto& [address, peer] : peers_) peer.Close();
-  std::ranges::rotate(known_, known_.begin() + 1);
+  std::rotate(known_.begin(), known_.begin() + 1, known_.end());
 }
 
 Result<Source::Offset> Source::OffsetOf(const PeerAddress& primary) {

@@ -60,7 +60,7 @@ Result<void> Target::Reconnect() {
   const auto last = std::ranges::find_if(endpoints, [this](const Endpoint& each) {
     return each.host == peer_.endpoint().host && each.port == peer_.endpoint().port;
   });
-  std::ranges::rotate(endpoints, last + (last == endpoints.end() ? 0 : 1));
+  std::rotate(endpoints.begin(), last + (last == endpoints.end() ? 0 : 1), endpoints.end());
   Result<void> done;
   for (const Endpoint& endpoint : endpoints) {
     peer_ = Peer(endpoint);
