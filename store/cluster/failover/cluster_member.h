@@ -71,6 +71,8 @@ class ClusterMember {
     std::function<bool()> wind_down = [] { return true; };
     /// Whether this primary may hand its role to the replica on `node`.
     std::function<bool(NodeId node)> may_take_over = [](NodeId /*node*/) { return true; };
+    /// How long the disk of `node` has been hung, or 0.
+    std::function<TimeMs(NodeId node)> disk_hung_ms = [](NodeId /*node*/) { return 0; };
     /// Whether another process may be this node. This one then changes nothing.
     std::function<bool()> may_be_second = [] { return false; };
     /// The disk has failed to sync. The process must stop at once.
