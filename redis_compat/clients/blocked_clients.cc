@@ -76,6 +76,7 @@ void BlockedClients::CloseGone(Connection& connection) {
 /// Puts a client at the end of the lines that its Wait::pop names among `words`, unless it
 /// stands in them already.
 void BlockedClients::Add(Connection& connection, Args words) {
+  constexpr size_t kBytesPerKey = 64;  // at least: clients of the same key share a list
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
@@ -87,6 +88,7 @@ void BlockedClients::Add(Connection& connection, Args words) {
     std::list<Connection*>& clients = line.second.clients;
     if (!clients.empty() && clients.back() == &connection) continue;  // the key is named twice
     at->second.emplace_back(&line, clients.insert(clients.end(), &connection));
+    connection.blocked_bytes += kBytesPerKey + key.size();
   }
 }
 
@@ -101,6 +103,7 @@ void BlockedClients::Remove(Connection& connection) {
     else if (was_first)
       MarkReady(*line);  // the key may exist, and Serve may have waited for this client
   }
+  connection.blocked_bytes = 0;
   waiters_.erase(at);
   if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
 }

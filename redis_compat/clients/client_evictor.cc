@@ -64,10 +64,15 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
       may_burst ? request + sizeof(std::string_view) * connection.parser().words() : 0;
   const size_t peak = missing + copies + held / 2;
   const size_t of_others = budget_.used() - client.buffer_bytes;
-  if (peak + of_others / 4 <= budget_.HardRoom()) {
+  const size_t slack = BufferBudget::SlackFor(of_others);
+  if (peak + slack <= budget_.HardRoom()) {
     // Each client leaves a part of its own size free, so the largest ones wait first.
-    const bool fits = client.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes);
-    const bool may_finish = 2 * (request + queued) > held && held <= kFinisherBytesMax;
+    const bool fits =
+        peak + 4 * slack <= budget_.HardRoom() &&
+        (client.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes));
+    const bool may_finish =
+        2 * (request + queued) > held &&
+        (held <= kFinisherBytesMax || missing + held / 8 <= budget_.BurstRoomFor(client));
     if (!fits && may_finish && finisher_ == nullptr) {
       finisher_ = &connection;
       finisher_commands_ = client.commands;
@@ -122,26 +127,45 @@ void ClientEvictor::EndTurn() {
     if (largest == nullptr) return;
     Close(*largest);
   }
-  // Small buffers are always admitted, so thousands of them can reach the hard limit.
-  constexpr size_t kReservedBytes = size_t{4} << 20;
-  if (budget_.used() <= kReservedBytes || budget_.HardRoom() > 0) return;
+  if (budget_.used() > BufferBudget::kReservedBytes) CloseNearHardLimit();
+}
+
+// Small buffers are always admitted, so thousands of them can reach the hard limit.
+void ClientEvictor::CloseNearHardLimit() {
+  if (budget_.HardRoom() > BufferBudget::SlackFor(budget_.used())) return;
+  const Connection* const largest = memory_.Largest();
+  if (largest == nullptr) return;
+  const size_t slack = BufferBudget::SlackFor(budget_.used() - largest->client.buffer_bytes);
+  if (budget_.HardRoom() <= slack) budget_.Measure();
+  if (budget_.HardRoom() > slack) return;
   const size_t target = budget_.used() / 4 * 3;
-  for (Connection* const connection : memory_.Large())
+  for (Connection* const connection : memory_.Above(2 * ClientMemory::kConnectionBytes))
     if (budget_.used() > target && !IsReplicating(connection->client)) Close(*connection);
-  budget_.Debit(kReservedBytes);  // forces a measurement after they are destroyed
 }
 
 void ClientEvictor::EvictStuck() {
   if (!budget_.limited()) return;
-  std::vector<Connection*> holders = memory_.Large();
-  if (finisher_ != nullptr && finisher_->memory.bucket == 0) holders.push_back(finisher_);
-  bool is_short = budget_.TakeShortage() || !paused_.empty();
-  for (Connection* const connection : holders) {
-    if (!CheckStuck(*connection) || IsReplicating(connection->client)) continue;
-    const bool is_crowded =
-        budget_.RoomWithin(3) == 0 && connection->client.buffer_bytes < budget_.used() / 2;
-    if (std::exchange(is_short, false) || is_crowded ||
-        (connection == finisher_ && !paused_.empty()))
+  std::vector<Connection*> stuck = memory_.Above(BufferBudget::kSmallBytes / 2);
+  if (finisher_ != nullptr && finisher_->memory.bucket == 0) stuck.push_back(finisher_);
+  std::erase_if(stuck,
+                [](Connection* each) { return !CheckStuck(*each) || IsReplicating(each->client); });
+  const auto bursts = [this](const Connection* each) {
+    return &each->client == budget_.bursting();
+  };
+  const auto awaits_burst = [&](const Connection* each) {
+    return each->queue == Connection::Queue::kStalled && !each->reading() && !bursts(each);
+  };
+  if (const auto holder = std::ranges::find_if(stuck, bursts);
+      holder != stuck.end() && std::ranges::any_of(stuck, awaits_burst)) {
+    Close(**holder);
+    stuck.erase(holder);
+  }
+  const bool is_short = budget_.TakeShortage() || !paused_.empty();
+  const size_t target = is_short ? budget_.used() / 8 * 7 : SIZE_MAX;
+  for (Connection* const connection : stuck) {
+    const bool is_crowded = budget_.RoomWithin(3) == 0 && budget_.bursting() == nullptr &&
+                            connection->client.buffer_bytes < budget_.used() / 2;
+    if (budget_.used() > target || is_crowded || (connection == finisher_ && !paused_.empty()))
       Evict(*connection);
   }
 }

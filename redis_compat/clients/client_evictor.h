@@ -48,6 +48,7 @@ class ClientEvictor {
 
   [[nodiscard]] Fit Admit(Connection& connection);
   void ResumeReads();
+  void CloseNearHardLimit();
   void Evict(Connection& connection);
   void Close(Connection& connection);
 

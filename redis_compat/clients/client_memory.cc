@@ -55,10 +55,11 @@ Connection* ClientMemory::Largest() const {
   return nullptr;
 }
 
-std::vector<Connection*> ClientMemory::Large() const {
+std::vector<Connection*> ClientMemory::Above(size_t bytes) const {
   std::vector<Connection*> large;
-  for (size_t i = kBuckets - 1; i > 0; --i)
-    large.insert(large.end(), buckets_[i].begin(), buckets_[i].end());
+  for (size_t i = kBuckets; i-- > 0 && size_t{1} << (kFirstBits + i) > bytes;)
+    for (Connection* const connection : buckets_[i])
+      if (connection->memory.bytes > bytes) large.push_back(connection);
   return large;
 }
 

@@ -25,8 +25,8 @@ class ClientMemory {
   void Count(Connection& connection) {
     const ClientState& client = connection.client;
     const size_t others = connection.forwarded_bytes + connection.gathered_bytes +
-                          client.queue.memory_bytes() + client.watched_memory_bytes +
-                          client.subscription_memory_bytes;
+                          connection.blocked_bytes + client.queue.memory_bytes() +
+                          client.watched_memory_bytes + client.subscription_memory_bytes;
     const size_t allocated = others + AllocationSize(connection.input().own_bytes()) +
                              connection.output.allocated_bytes() +
                              sizeof(std::string_view) * connection.parser().words();
@@ -56,8 +56,9 @@ class ClientMemory {
 
   /// One of the largest connections that may be evicted, or nullptr if there is none.
   [[nodiscard]] Connection* Largest() const;
-  /// The connections above 32 KiB that may be evicted, roughly the largest first.
-  [[nodiscard]] std::vector<Connection*> Large() const;
+  /// The connections above `bytes` that may be evicted, roughly the largest first. Below 32 KiB,
+  /// this visits all connections.
+  [[nodiscard]] std::vector<Connection*> Above(size_t bytes) const;
 
  private:
   // The first bucket is for up to 32 KiB, the last for more than 4 GiB.

@@ -104,6 +104,7 @@ class Connection final : public StreamEvents {
 
   /// Starts or stops reading from the peer. A new connection does not read.
   void SetReading(bool reading);
+  [[nodiscard]] bool reading() const { return reading_; }
 
   /// Output that is not sent: in the buffer, held back, or with the stream.
   [[nodiscard]] size_t PendingBytes() const {
@@ -141,6 +142,7 @@ class Connection final : public StreamEvents {
   size_t counted_output = 0;     // its part of the unsent output that the turn counts
   size_t forwarded_bytes = 0;    // requests that the primary has not answered
   size_t gathered_bytes = 0;     // replies of primaries that are not in the output yet
+  size_t blocked_bytes = 0;      // its entries in BlockedClients
   ClientRoute* route = nullptr;  // to primaries elsewhere; nullptr: none. Kept by Forwarding
   struct Memory {
     static constexpr uint8_t kNoBucket = 0xFF;

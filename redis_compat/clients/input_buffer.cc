@@ -85,7 +85,10 @@ std::span<char> InputBuffer::Space(ReadArena& arena, size_t needed) {
       return space.subspan(unread_bytes);
     }
   }
+  if (!arena.MayAllocate()) return {};
+  const size_t before = capacity_;
   MakeRoom(needed);
+  arena.NoteAllocation(capacity_ - before);
   return {data_ + end_, capacity_ - end_};
 }
 

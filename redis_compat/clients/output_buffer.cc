@@ -31,6 +31,11 @@ void StringPool::Give(std::string text) {
   free_.push_back(std::move(text));
 }
 
+// Stays out of line, so that Writer is inlined.
+[[gnu::noinline]] void OutputBuffer::TakeMemory(StringPool& pool) {
+  if (text_.empty()) text_ = pool.Take();
+}
+
 size_t OutputBuffer::Releasable(Reached reached) {
   size_t satisfied = 0;
   while (satisfied < holds_.size() && reached(holds_[satisfied].level, holds_[satisfied].sequence))

@@ -58,7 +58,7 @@ class OutputBuffer {
 
   /// The end of the buffer, for new replies. The reference is valid until Flush.
   [[nodiscard]] std::string& Writer(StringPool& pool) {
-    if (text_.capacity() <= kNoMemory && text_.empty()) text_ = pool.Take();
+    if (text_.capacity() <= kNoMemory) TakeMemory(pool);
     return text_;
   }
 
@@ -114,6 +114,7 @@ class OutputBuffer {
   };
   static constexpr size_t kNoMemory = 15;  // capacity of a std::string without allocated memory
 
+  void TakeMemory(StringPool& pool);
   [[nodiscard]] size_t Releasable(Reached reached);
   [[nodiscard]] size_t PutErrors(size_t ready);
   [[nodiscard]] std::string TakeFront(size_t bytes);

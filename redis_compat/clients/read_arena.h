@@ -1,6 +1,8 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <vector>
@@ -33,7 +35,12 @@ class ReadArena {
   [[nodiscard]] size_t bytes() const { return blocks_.size() * kBlockBytes; }
 
   /// Drops all contents, and frees memory beyond what a usual turn needs.
-  void Reset();
+  ///   allowance_bytes  about how much the reads before the next turn may allocate
+  void Reset(size_t allowance_bytes = SIZE_MAX);
+
+  /// Whether a read may allocate memory, here or in an InputBuffer. If not, it waits for a turn.
+  [[nodiscard]] bool MayAllocate() const { return allowance_bytes_ > 0; }
+  void NoteAllocation(size_t bytes) { allowance_bytes_ -= std::min(allowance_bytes_, bytes); }
 
  private:
   static constexpr size_t kBlockBytes = size_t{1} << 20;
@@ -42,6 +49,7 @@ class ReadArena {
   std::vector<std::unique_ptr<char[]>> blocks_;
   size_t block_ = 0;  // index of the current block
   size_t used_ = 0;   // bytes used in the current block
+  size_t allowance_bytes_ = SIZE_MAX;
 };
 
 }  // namespace cloakroom

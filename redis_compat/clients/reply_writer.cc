@@ -100,20 +100,25 @@ bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
 
 bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
   BufferBudget& budget = client_memory_.budget();
-  const size_t pending = connection.PendingBytes();
-  if (!budget.limited() || pending + bytes <= kOutputUnchecked) return true;
+  const ClientState& client = connection.client;
+  if (!budget.limited() || client.takes_dump) return true;
   std::string& out = connection.output.Writer(pool_);
   const size_t size = out.size() + bytes;
-  const size_t growth = size <= out.capacity() ? 0 : std::max(size, 2 * out.capacity());
+  if (size <= out.capacity()) return true;
+  const size_t growth = std::max(size, 2 * out.capacity());
+  const size_t pending = connection.PendingBytes();
+  const bool keeps_up = connection.stream().Unwritten() == 0 || pending <= 2 * bytes;
+  const size_t room = client.no_evict ? budget.HardRoom()
+                      : keeps_up      ? budget.BurstRoomFor(client)
+                                      : budget.RoomFor(client);
+  const bool is_small = pending + bytes <= BufferBudget::kSmallBytes &&
+                        (budget.HardRoom() > 0 || budget.used() <= BufferBudget::kReservedBytes);
   // Each client leaves a part of its backlog free, so the slowest one is closed first.
-  const size_t room =
-      connection.client.no_evict ? budget.HardRoom() : budget.RoomFor(connection.client);
-  const bool is_small = pending + bytes <= BufferBudget::kSmallBytes && budget.HardRoom() > 0;
   if (!is_small && AllocationSize(growth) + pending / 2 > room) {
     CloseForReply(connection, pending + bytes);
     return false;
   }
-  if (growth > 0) out.reserve(growth);
+  out.reserve(growth);
   client_memory_.Count(connection);
   return true;
 }
@@ -124,18 +129,18 @@ size_t ReplyWriter::OutputShare() const {
 
 bool ReplyWriter::IsThrottled(const Connection& connection) const {
   if (connection.PendingBytes() < OutputShare()) return false;
-  if (MayReadAhead(connection)) return true;
-  // The client may be blocked in a write. If it is the only one, it gets more than its share.
+  if (MayReadAhead(connection) || TooMuchUnsent(connection) || connection.client.is_forwarded)
+    return true;
   BufferBudget& budget = client_memory_.budget();
-  const size_t held = connection.client.buffer_bytes;
-  return held < budget.used() / 8 * 7 || budget.HardRoom() < held + 3 * connection.output.size() ||
-         connection.PendingBytes() >= BufferBudget::kBurstBytes;
+  return budget.HardRoom() < 3 * connection.output.size() ||
+         !budget.TakePipelineBurst(connection.client, connection.PendingBytes());
 }
 
 bool ReplyWriter::MayReadAhead(const Connection& connection) const {
   const size_t most = std::min<size_t>({client_memory_.budget().RoomWithin(3) / 4, kOutputMax,
                                         settings_.query_buffer_bytes_max / 2});
-  return connection.input().size() <= most && !TooMuchUnsent(connection);
+  return connection.input().size() <= std::max(most, BufferBudget::kSmallBytes / 2) &&
+         !TooMuchUnsent(connection);
 }
 
 void ReplyWriter::CloseUnanswered() {

@@ -99,7 +99,7 @@ bool Turn::Run() {
   evictor_.EndTurn();
   DestroyClosed();
   ReportMemory();
-  arena_.Reset();
+  arena_.Reset(client_memory_.budget().HardRoom() / 4);
   // While the log is congested, no turn is needed: the log asks for one when it has caught up.
   return !stopped_ && !WaitsForLog(dispatcher_.shard()) &&
          (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) ||
@@ -136,7 +136,7 @@ void Turn::RunBusy() {
   replies_.EndTurn();
   EmptyArena();
   DestroyClosed();
-  arena_.Reset();
+  arena_.Reset(client_memory_.budget().HardRoom() / 4);
 }
 
 void Turn::AnswerBusy(Connection& connection) {
@@ -309,6 +309,7 @@ void Turn::Execute(const Item& item) {
     EndMark(connection.client, mark, out);
   if (was_blocked && !connection.client.is_blocked()) [[unlikely]]
     blocked_.Remove(connection);
+  late_ = dispatcher_.executor().last_reading_us() - meter_.since_us() > kTurnMaxUs;
   if (outcome.postponed) [[unlikely]] {
     Suspend(item, Queue::kSuspended);
     replies_.NeedsFlush(connection);
@@ -329,7 +330,6 @@ void Turn::Execute(const Item& item) {
     ReportMemory();
   }
   Finish(connection, outcome, start);
-  late_ = dispatcher_.executor().last_reading_us() - meter_.since_us() > kTurnMaxUs;
 }
 
 /// Forwards a request to the primary, or has it wait for earlier replies of the primary. Returns

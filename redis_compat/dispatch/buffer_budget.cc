@@ -25,13 +25,14 @@ void BufferBudget::Configure(Process& process, Limits limits) {
 }
 
 void BufferBudget::Measure() {
-  debited_ = 0;
+  debited_ = reply_bytes_max_ = 0;
   std::optional<size_t> free = process_ == nullptr ? std::nullopt : process_->FreeBytes();
   if (free && DirtyBytes(process_->AllocatorFigures()) > *free / 4) {
     process_->PurgeMemory();
     free = process_->FreeBytes();
   }
   measured_free_ = std::min(free.value_or(kUnlimited), kUnlimited);
+  limited_ = margin_ != 0 || has_hard_limit();
 }
 
 void BufferBudget::Charge(ClientState& client, size_t bytes) {
@@ -39,6 +40,8 @@ void BufferBudget::Charge(ClientState& client, size_t bytes) {
   DCHECK(before <= used_);
   used_ += bytes - before;
   Debit(Excess(bytes, before));
+  reply_bytes_max_ = 0;
+  if (bursting_ == &client && bytes <= kSmallBytes / 2) bursting_ = nullptr;
   if (largest_ == nullptr || bytes >= largest_->buffer_bytes)
     largest_ = bytes == 0 ? nullptr : &client;
   // A buffer that is resized leaves its old pages resident for a second.
@@ -51,11 +54,17 @@ void BufferBudget::Charge(ClientState& client, size_t bytes) {
     process_->PurgeMemory();
 }
 
+size_t BufferBudget::ScratchRoom() {
+  constexpr size_t kFactor = 8;  // the estimates are worst cases
+  if (margin_ == 0) return HardRoom();
+  return std::min(HardRoom(), kFactor * std::clamp<size_t>(data_.limit(), kBurstBytes, kUnlimited));
+}
+
 Result<void> BufferBudget::TakeScratch(size_t bytes) {
   constexpr size_t kUncheckedBytes = size_t{1} << 20;  // within the reserve of the hard limit
   if (bytes <= kUncheckedBytes) return {};
   if (bytes > HardRoom() / 2) Measure();
-  if (const size_t room = HardRoom(); bytes > room)
+  if (const size_t room = ScratchRoom(); bytes > room)
     return Fail(Code::kNoMemory, "command needs about {} bytes of memory, {} are available", bytes,
                 room);
   Debit(bytes);
@@ -69,28 +78,45 @@ size_t BufferBudget::SoftLimit() const {
 // However much one client takes, half of the margin stays for the others.
 size_t BufferBudget::SoftRoom(const ClientState& client) const {
   const size_t largest = largest_ == nullptr || largest_ == &client ? 0 : largest_->buffer_bytes;
-  return Excess(std::max(SoftLimit(), largest + margin_ / 2), used_);
+  const size_t limit = bursting_ == nullptr ? SoftLimit() : BurstLimit() + margin_ / 4;
+  return Excess(std::max(limit, largest + margin_ / 2), used_);
 }
 
-size_t BufferBudget::Room() { return std::min(Excess(SoftLimit(), used_), HardRoom()); }
+size_t BufferBudget::HardRoomFor(const ClientState& client) {
+  return Excess(HardRoom(), 2 * SlackFor(used_ - client.buffer_bytes));
+}
 
 size_t BufferBudget::RoomWithin(size_t quarters) {
-  return Excess((Room() + used_) / 4 * quarters, used_);
+  return Excess(std::min(SoftLimit(), HardRoom() + used_) / 4 * quarters, used_);
 }
 
 size_t BufferBudget::RoomFor(const ClientState& client, size_t value_bytes) {
   const bool is_alone = used_ - client.buffer_bytes <= margin_ / 4;
-  const size_t burst = is_alone ? std::max(kBurstBytes, value_bytes + value_bytes / 2) : 0;
-  return std::min(std::max(SoftRoom(client), Excess(burst, client.buffer_bytes)), HardRoom());
+  return is_alone ? BurstRoomFor(client, value_bytes)
+                  : std::min(SoftRoom(client), HardRoomFor(client));
+}
+
+size_t BufferBudget::BurstRoomFor(const ClientState& client, size_t value_bytes) {
+  return std::min(std::max(SoftRoom(client), Excess(Capacity(value_bytes), used_)),
+                  HardRoomFor(client));
 }
 
 size_t BufferBudget::Capacity(size_t value_bytes) {
-  return std::min(std::max({SoftLimit(), kBurstBytes, value_bytes + value_bytes / 2}),
-                  HardRoom() + used_);
+  return std::min(std::max(BurstLimit(), value_bytes + value_bytes / 2), HardRoom() + used_);
 }
 
-size_t BufferBudget::ReplyBytesMax(const ClientState& client) {
+size_t BufferBudget::ComputeReplyBytesMax(const ClientState& client) {
   return std::max(kSmallBytes, std::min(RoomFor(client) / 3, HardRoom() / 5));
+}
+
+size_t BufferBudget::BurstReplyBytesMax(const ClientState& client) {
+  return std::max(ReplyBytesMax(client), std::min(Excess(kBurstBytes, used_) / 2, HardRoom() / 5));
+}
+
+bool BufferBudget::TakePipelineBurst(const ClientState& client, size_t unsent_bytes) {
+  if (bursting_ == nullptr && client.buffer_bytes > kSmallBytes / 2) bursting_ = &client;
+  return bursting_ == &client && used_ - client.buffer_bytes + unsent_bytes < BurstLimit() &&
+         client.buffer_bytes < HardRoomFor(client);
 }
 
 }  // namespace cloakroom

@@ -159,8 +159,12 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   if (!refusal && Postpones(client, args, *command)) [[unlikely]]
     return Postpone(client, await::Event::kUnpaused);
   began_reading_us_ = executor_.StartTiming();
-  BufferBudget& buffers = executor_.buffers();
-  client.output_budget = buffers.limited() ? start + buffers.ReplyBytesMax(client) : SIZE_MAX;
+  client.output_budget = SIZE_MAX;
+  if (BufferBudget& buffers = executor_.buffers(); buffers.limited() && !refusal) {
+    const bool can_wait = (command->spec->flags & (kRunsQueue | kRunsScripts)) == 0;
+    client.output_budget =
+        start + (can_wait ? buffers.ReplyBytesMax(client) : buffers.BurstReplyBytesMax(client));
+  }
 
   ++client.commands;
   client.last_active_ms = shard_.steady();

@@ -203,6 +203,11 @@ void Executor::Observe(const ClientState& client, uint32_t db, Args args, const 
   if (is_slow)
     server_.slow_log.Add(MakeSlowLogEntry(client, command, args, shard_.wall(), duration_us));
   if (!is_shown) return;
+  constexpr size_t kLineGrowth = 12;  // a byte is quoted as up to four, in a buffer that doubles
+  size_t bytes = 0;
+  for (const std::string_view word : args.words()) bytes += word.size();
+  std::vector<std::string_view> fewer;
+  if (!buffers_.TakeScratch(kLineGrowth * bytes)) args = WithoutArguments(args, false, fewer);
   const std::string line = MonitorLine(client, db, command, args, shard_.wall());
   if (by_script) return scripts_->Monitor(line);
   server_.clients.FeedMonitors(line);

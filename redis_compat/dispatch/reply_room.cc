@@ -37,25 +37,31 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
     if (ctx.executor.started_scripts()->has_written() || ctx.executor.acks().asks()) return {};
     return tl::unexpected(ReplyTooLarge());
   }
-  if (client.in_exec && (flags & kReadonly) == 0) return {};  // a transaction stays whole
+  if (client.in_exec && (client.reply_is_cut || WritesSessionsOrRows(*ctx.command.spec))) return {};
 
   // A random reply has another size the second time.
   const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + BufferBudget::kSmallBytes;
   const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
   const size_t value_bytes = reply.longest_cut_value();
-  if (client.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardRoom()))
-    return tl::unexpected(ReplyTooLarge());  // the next reply may double the buffer
+  const bool can_wait = !client.in_exec && (flags & kBlocking) == 0;
+  // In a transaction, the next reply may double the buffer.
+  if (client.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardRoom() ||
+                         allocated > budget.BurstRoomFor(client, value_bytes))) {
+    if ((flags & kReadonly) == 0) return {};  // a transaction stays whole
+    return tl::unexpected(ReplyTooLarge());
+  }
   budget.Debit(2 * reply.out().capacity());
   reply.out().resize(start);
   if (!client.in_exec) reply.out().shrink_to_fit();
-  if (allocated <= budget.RoomFor(client, value_bytes)) {
+  if (client.in_exec || allocated <= (can_wait ? budget.RoomFor(client, value_bytes)
+                                               : budget.BurstRoomFor(client, value_bytes))) {
     client.output_budget = bytes;
     reply.Reserve(std::min(bytes, client.output_bytes_max));
     TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
-    if (reply.out().size() <= bytes) return {};
+    if (reply.out().size() <= bytes || client.in_exec) return {};
   } else if (allocated <= budget.Capacity(value_bytes)) {
     budget.NoteShortage();
-    if (!client.in_exec && (flags & kBlocking) == 0) {
+    if (can_wait) {
       client.wait.reason =
           await::ReplyRoom{allocated, value_bytes, ctx.shard.steady() + kReplyRoomWaitMs};
       client.wait.until_ms = ctx.shard.steady() + kReplyRoomPollMs;

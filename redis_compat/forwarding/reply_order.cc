@@ -4,6 +4,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_room.h"
+#include "store/cluster/links/link_channel.h"
 
 namespace cloakroom {
 
@@ -103,9 +104,11 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   ClientMemory& memory = context_.turn.client_memory();
   memory.Count(connection_);
   // Merging makes another copy, and an index of the elements.
+  const size_t peak = 5 * (whole + early_bytes_);
+  BufferBudget& budget = memory.budget();
+  if (peak >= budget.HardRoom()) budget.Measure();
   if (connection_.queue == Connection::Queue::kClosed ||
-      (whole < memory.budget().RoomFor(connection_.client) &&
-       5 * (whole + early_bytes_) < memory.budget().HardRoom()))
+      (whole < budget.BurstRoomFor(connection_.client) && peak < budget.HardRoom()))
     return true;
   if (gathering_ == nullptr || !gathers_read_ || split_ != nullptr) {
     context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
@@ -113,6 +116,7 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   }
   gathering_->Abandon();
   connection_.gathered_bytes = 0;
+  memory.Count(connection_);
   return true;
 }
 
@@ -124,7 +128,13 @@ void ReplyOrder::Report(size_t partial_bytes) {
   if (!KeepWithinBudget(partial_bytes)) return;
   if (gathering_ != nullptr && gathering_->done()) EndGathering();
   size_t bytes = 0;
-  for (const ForwardedRequests* channel : channels_) bytes += channel->bytes();
+  for (const ForwardedRequests* channel : channels_) {
+    bytes += channel->bytes();
+    // A channel that is not read buffers a window of replies.
+    if (!channel->empty() &&
+        connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
+      connection_.gathered_bytes += LinkChannel::kWindowBytes;
+  }
   connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded && idle()) {

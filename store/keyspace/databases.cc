@@ -206,10 +206,13 @@ void Databases::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
   if (made == nullptr) return;
   Database& to = At(op.db2);
   const Entry* const source = At(op.db).table()->Find(key);
-  if (source->encoding() == Encoding::kTable)
+  if (source->encoding() == Encoding::kTable) {
+    // Otherwise a transaction that replaces a key again and again would keep every copy.
+    detached_.Drain(2 * CollectionOf(*source)->size());
     GiveCollection(*made, CollectionOf(*source)->Copy());
-  else
+  } else {
     to.table()->CopyValue(*source, *made);
+  }
   to.Adopt(key2, *made);
   InitClock(*made);
   if (source->deadline() != kNoDeadline) to.table()->SetDeadline(key2, made, source->deadline());

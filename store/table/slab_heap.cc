@@ -139,7 +139,11 @@ SlabHeap::Class& SlabHeap::ClassAt(size_t size_class) {
 }
 
 Block SlabHeap::Allocate(size_t bytes) {
-  if (bytes > kSlabBytesMax) return AllocateFromMalloc(bytes);
+  if (bytes > kSlabBytesMax) {
+    // Frees up to twice as much, or a transaction that overwrites a value would keep every copy.
+    if (bytes >= DeferredFree::kBlockBytesMin / 2) FreeDeferred(bytes / 2048);
+    return AllocateFromMalloc(bytes);
+  }
   const size_t size_class = ClassOf(bytes);
   if ((!classes_ || classes_->malloc_bytes[size_class] < kSmallClassBytes) &&
       WantsMalloc(size_class))

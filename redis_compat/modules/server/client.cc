@@ -8,6 +8,7 @@
 #include "redis_compat/command/client_line.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/help_reply.h"
 
 namespace cloakroom {
@@ -73,16 +74,25 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
   }
   const TimeMs steady = ctx.shard.steady();
   std::string lines;
+  Result<void> fits;
+  const auto add = [&](ClientState& client) {
+    if (!fits) return;
+    const std::string line = ClientLine(client, steady);
+    if (const size_t size = lines.size() + line.size(); size > lines.capacity())
+      fits = ctx.executor.buffers().TakeScratch(5 * size);  // it doubles, and the reply copies it
+    if (fits) lines += line;
+  };
   if (ids.empty()) {
     ctx.server.clients.ForEach([&](ClientState& client) {
-      if (!type || *type == client.type()) lines += ClientLine(client, steady);
+      if (!type || *type == client.type()) add(client);
     });
   } else {
     for (const uint64_t id : ids)
       ctx.server.clients.ForEach([&](ClientState& client) {
-        if (client.id == id) lines += ClientLine(client, steady);
+        if (client.id == id) add(client);
       });
   }
+  if (!fits) return fits;
   return reply.Verbatim(lines);
 }
 

@@ -16,6 +16,7 @@
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/await_scripts.h"
 #include "redis_compat/script/script_engine.h"
+#include "redis_compat/script/sha1_text.h"
 
 namespace cloakroom {
 namespace {
@@ -55,6 +56,21 @@ Result<const Script*> FindScript(CommandContext& ctx, std::string_view sha) {
   return engine.Load(*text, false);
 }
 
+/// Compiles a script, unless the cache would take too much of the memory that the process has left.
+/// A short script of EVAL always fits, because the cache keeps a bounded number of those.
+Result<const Script*> LoadScript(CommandContext& ctx, std::string_view text, bool keep) {
+  constexpr size_t kShortBytes = 4096;
+  ScriptEngine& engine = ctx.executor.scripts().engine();
+  if ((keep || text.size() > kShortBytes) &&
+      engine.text_bytes() + engine.memory_bytes() + text.size() >
+          std::max(ctx.executor.buffers().HardRoom() / 4, BufferBudget::kReservedBytes)) {
+    const Sha1Text sha = Sha1TextOf(text);
+    if (engine.Find({sha.data(), sha.size()}) == nullptr)
+      return Fail(Code::kNoMemory, "the script cache is full, use SCRIPT FLUSH");
+  }
+  return engine.Load(text, keep);
+}
+
 Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, size_t keys,
                        bool reads_only, Reply& reply) {
   if (SharedScripts* const shared = SharedScriptsOf(ctx))
@@ -69,7 +85,7 @@ Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, siz
 
 Result<void> EvalText(CommandContext& ctx, Args args, bool reads_only, Reply& reply) {
   TRY(const size_t keys, ScriptKeyCount(args));
-  TRY(const Script* const script, ctx.executor.scripts().engine().Load(args[1], false));
+  TRY(const Script* const script, LoadScript(ctx, args[1], false));
   return RunScript(ctx, args, *script, keys, reads_only, reply);
 }
 
@@ -101,7 +117,7 @@ Result<void> EvalShaReadOnly(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SCRIPT LOAD script -> its SHA-1.
 Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const Script* const script, ctx.executor.scripts().engine().Load(args[2], true));
+  TRY(const Script* const script, LoadScript(ctx, args[2], true));
   if (SharedScripts* const shared = SharedScriptsOf(ctx)) shared->Share(script->text, true);
   return reply.Bulk(script->sha);
 }

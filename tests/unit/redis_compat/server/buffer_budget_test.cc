@@ -66,6 +66,46 @@ TEST_F(BufferBudgetTest, APipelineIsReadToItsEnd) {
   EXPECT_EQ(Ask(slow, "PING\r\n").size(), 1000 * 50'010U + 7);
 }
 
+TEST_F(BufferBudgetTest, ConcurrentPipelinesTakeTurns) {
+  StartWithValue(1);
+  const std::string pipeline =
+      Times(500, "*2\r\n$4\r\nECHO\r\n$50000\r\n" + std::string(50'000, 'e') + "\r\n");
+  std::vector<SimPeerPtr> writers(3);
+  for (SimPeerPtr& writer : writers) {
+    writer = Connect();
+    writer->window_bytes = 1000;
+  }
+  for (const SimPeerPtr& writer : writers) writer->Send(pipeline);
+  for (int step = 0; step < 50; ++step) {
+    network.Pass(100);
+    std::erase_if(writers, [&](const SimPeerPtr& writer) {
+      if (!writer->to_server.empty()) return false;
+      writer->window_bytes = SIZE_MAX;
+      EXPECT_EQ(Ask(writer, "PING\r\n").size(), 500 * 50'010U + 7);
+      return true;
+    });
+  }
+  EXPECT_EQ(writers.size(), 0U);
+}
+
+TEST_F(BufferBudgetTest, ATransactionIsAnsweredWhileOthersReadSlowly) {
+  StartWithValue(kMb);
+  for (int i = 0; i < 4; ++i) SlowReader(Times(20, "GET k\r\n"));
+  EXPECT_TRUE(Ask(peer, "MULTI\r\n" + Times(10, "GET k\r\n") + "GETDEL k\r\nEXEC\r\n")
+                  .ends_with(Times(11, value_reply)));
+}
+
+TEST_F(BufferBudgetTest, ALargeMessageReachesAllSubscribersThatKeepUp) {
+  StartWithValue(1);
+  std::vector<SimPeerPtr> subscribers(40);
+  for (SimPeerPtr& each : subscribers) {
+    each = Connect();
+    Ask(each, "SUBSCRIBE c\r\n");
+  }
+  Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$900000\r\n" + std::string(900'000, 'm') + "\r\n");
+  for (const SimPeerPtr& each : subscribers) EXPECT_GT(each->Take().size(), 900'000U);
+}
+
 TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
   StartWithValue(kMb);
   const std::string mget = "MGET" + Times(25, " k") + "\r\n";
