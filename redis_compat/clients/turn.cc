@@ -7,6 +7,7 @@
 #include "redis_compat/clients/refusals.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
 
@@ -31,6 +32,19 @@ bool IsHttp(std::string_view word) {
 bool MayStallNextPrimary(const Command* command) {
   if (command == nullptr || (command->spec->flags & kFast) != 0) return false;
   return IsRepeatable(*command->spec) || (command->spec->flags & kAsksAllShards) != 0;
+}
+
+/// Gives the watchdog the request as the forwarding node keeps it: for EXEC, the whole transaction.
+void NameRunningRequest(ClusterControl& cluster, const Command& command, Connection& connection,
+                        size_t size_bytes) {
+  if ((command.spec->flags & kRunsQueue) == 0)
+    return cluster.SetRunningRequest(connection.input().unread().substr(0, size_bytes));
+  const MultiQueue& queue = connection.client.queue;
+  if (queue.AnyHas(kWrite | kMayReplicate)) return;  // it is never sent again
+  std::string bytes = "MULTI\r\n";
+  queue.ForEach(
+      [&bytes](const Command& /*each*/, Args words) { AppendCommand(bytes, words.words()); });
+  cluster.SetRunningRequest(bytes += "EXEC\r\n");
 }
 
 /// A replica's clients add nothing to the log, so they go on while its disk is behind.
@@ -301,7 +315,7 @@ void Turn::Execute(const Item& item) {
   const bool is_watched =
       connection.client.is_forwarded && MayStallNextPrimary(item.prepared.command);
   if (is_watched)
-    control_.cluster->SetRunningRequest(connection.input().unread().substr(0, item.bytes));
+    NameRunningRequest(*control_.cluster, *item.prepared.command, connection, item.bytes);
   const Dispatcher::Outcome outcome =
       dispatcher_.Execute(connection.client, words, item.prepared, out);
   if (is_watched && !outcome.busy) control_.cluster->SetRunningRequest({});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/inject_bug.h"
 #include "store/cluster/failover/lease_voter.h"
 #include "store/cluster/failover/liveness.h"
 
@@ -12,8 +13,8 @@ namespace {
 constexpr TimeMs kRepeatNoticeMs = 100;
 constexpr TimeMs kOnDemandMs = 300;  // a shorter stall is not worth a handshake with every node
 // A stall without a known request may be overload, which many handshakes would prolong.
-constexpr TimeMs kOnDemandPerNodeMs = 25;
-constexpr TimeMs kOnDemandMaxMs = 1400;
+constexpr TimeMs kBystanderPerNodeMs = 25;
+constexpr TimeMs kBystanderMaxMs = 1400;
 constexpr int64_t kReconnectIdleUs = 1'000'000;
 constexpr int64_t kKeepOnDemandUs = 60'000'000;
 
@@ -29,7 +30,9 @@ BusySender::BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> 
 void BusySender::SetPlan(Plan plan) {
   std::erase_if(links_, [&](const auto& each) {
     const auto target = plan.targets.find(each.first);
-    return target == plan.targets.end() || target->second != plan_.targets.at(each.first);
+    const Target& old = plan_.targets.at(each.first);
+    return target == plan.targets.end() || target->second.address != old.address ||
+           (target->second.mode == Mode::kLongGrant) != (old.mode == Mode::kLongGrant);
   });
   plan_ = std::move(plan);
   plan_.self.namesakes = std::make_shared<Namesakes>(clock_, plan_.self.node);
@@ -43,21 +46,23 @@ void BusySender::Check() {
   const TimeMs busy_ms = (now_us - beat_us) / 1000;
   const bool stalls = busy_ms >= Liveness::kStallMs;
   timer_->Start(stalls ? kRepeatNoticeMs : Liveness::kStallMs - busy_ms);
+  if (busy_ms > Liveness::kBusyMaxMs && !InjectBug(Bug::kBusyForever)) return links_.clear();
   if (stalls) stalled_us_ = now_us;
   const bool reconnects = stalls || now_us >= reconnect_us_;
   if (reconnects) reconnect_us_ = now_us + kReconnectIdleUs;
   std::erase_if(links_, [&](const auto& each) {
     const Mode mode = plan_.targets.at(each.first).mode;
     return (reconnects && each.second.is_lost()) || (mode == Mode::kLongGrant && has_run) ||
-           (mode == Mode::kOnDemand && now_us - stalled_us_ > kKeepOnDemandUs);
+           (mode != Mode::kConnected && now_us - stalled_us_ > kKeepOnDemandUs);
   });
-  const TimeMs on_demand_ms =
+  const TimeMs bystander_ms =
       pulse_->running != 0 ? kOnDemandMs
-                           : std::clamp<TimeMs>(std::ssize(plan_.targets) * kOnDemandPerNodeMs,
-                                                kOnDemandMs, kOnDemandMaxMs);
+                           : std::clamp<TimeMs>(std::ssize(plan_.targets) * kBystanderPerNodeMs,
+                                                kOnDemandMs, kBystanderMaxMs);
   for (const auto& [node, target] : plan_.targets) {
     const bool is_old = target.mode == Mode::kLongGrant;
-    if (target.mode == Mode::kConnected || busy_ms >= on_demand_ms || (stalls && is_old))
+    const TimeMs connect_ms = target.mode == Mode::kBystander ? bystander_ms : kOnDemandMs;
+    if (target.mode == Mode::kConnected || busy_ms >= connect_ms || (stalls && is_old))
       links_.try_emplace(node, clock_, env_, plan_.self,
                          LinkHandshake::Target{target.address, node,
                                                is_old ? LinkUse::kMessages : LinkUse::kNotices});
@@ -69,13 +74,9 @@ void BusySender::Check() {
 std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
   const uint64_t request = pulse_->running;
   if (request != 0) pulse_->reported = request;
-  ShardMessage message{.kind = NodeMessageKind::kBusy,
-                       .run = plan_.run,
-                       .round = request,
-                       .version = static_cast<uint64_t>(busy_ms),
-                       .shards = plan_.led};
+  ShardMessage message{
+      .kind = NodeMessageKind::kBusy, .run = plan_.run, .round = request, .shards = plan_.led};
   if (mode == Mode::kLongGrant) {
-    if (busy_ms > Liveness::kBusyMaxMs) return {};
     message.kind = NodeMessageKind::kLease;
     message.round = UINT64_MAX;  // no round of the Lease, so the answer extends nothing
     message.version = plan_.list;

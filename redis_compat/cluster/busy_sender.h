@@ -22,19 +22,19 @@ struct LoopPulse {
   std::atomic<uint64_t> reported = 0;  // the last fingerprint that a notice has named
 };
 
-/// Sends busy notices while the main loop misses its beat, and nothing otherwise. It lives on the
-/// side loop. store/cluster/failover/PROTOCOL.md has the rules.
+/// Sends busy notices in the first 5 s of a stall of the main loop, and nothing otherwise. It lives
+/// on the side loop. store/cluster/failover/PROTOCOL.md has the rules.
 class BusySender {
  public:
   enum class Mode : uint8_t {
     kConnected,  // the notice is urgent, so a connection is kept open
-    kOnDemand,   // connects during a stall
+    kOnDemand,   // connects early in a stall
+    kBystander,  // no lease or role depends on the notice, so the connection may be delayed
     kLongGrant,  // the node knows no notices, and is asked for one long grant in each stall
   };
   struct Target {
     PeerAddress address{};
     Mode mode{};
-    friend bool operator==(const Target&, const Target&) = default;
   };
   struct Plan {
     LinkIdentity self{};

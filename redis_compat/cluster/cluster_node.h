@@ -185,6 +185,9 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool HasStalledPrimary(std::string_view request) const override {
     return watchdog_.IsSuspect(request);
   }
+  [[nodiscard]] bool IsBusy(NodeId node) const override {
+    return member_->liveness().WasBusy(node);
+  }
   [[nodiscard]] bool WereAcksDelayed(TimeMs span_ms) const override {
     return member_->WereAcksDelayed(span_ms);
   }

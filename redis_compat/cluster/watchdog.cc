@@ -1,25 +1,20 @@
 #include "redis_compat/cluster/watchdog.h"
 
-#include <algorithm>
+#include <set>
 #include <utility>
 
 #include "redis_compat/cluster/busy_sender.h"
 #include "store/base/hash.h"
 #include "store/cluster/failover/lease.h"
+#include "store/cluster/failover/liveness.h"
 #include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kElectionMs = 2000;  // from the failover timeout until requests are sent again
-
-/// A hash of at most the last `size` bytes of a request, with their number in the low byte. So the
-/// fingerprint of EXEC also matches the transaction that ends with it.
-uint64_t FingerprintOf(std::string_view request, uint8_t size) {
-  request.remove_prefix(request.size() - std::min<size_t>(request.size(), size));
-  return HashBytes(request, 0) << 8 | request.size();
-}
+// From the failover timeout until requests are sent again, even if the voters are busy.
+constexpr TimeMs kElectionMs = Liveness::kBusyMaxMs + 2000;
 
 }  // namespace
 
@@ -53,7 +48,10 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
   const NodeId id = self.node;
   const TopologyShard* const shard = topology.ShardWith(id);
   const bool leads = shard != nullptr && shard->primary == id && shard->run == run;
-  const bool concerns_all = leads || HasNode(topology.voters, id);
+  const bool is_voter = HasNode(topology.voters, id);
+  std::set<NodeId> waiting;  // the primaries that need this node's grants or acknowledgements
+  for (const TopologyShard& each : topology.shards)
+    if (is_voter || &each == shard) waiting.insert(each.primary);
   self.namesakes = nullptr;  // belongs to the main loop
   BusySender::Plan plan{.self = std::move(self), .run = run, .list = topology.list};
   if (leads) plan.led.push_back({.id = shard->id, .epoch = shard->epoch});
@@ -62,9 +60,11 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
     const bool votes = HasNode(topology.voters, node.id);
     if (!Supports(node, Feature::kBusyNotices)) {
       if (leads) plan.targets[node.id] = {node.link_address(), Mode::kLongGrant};
-    } else if (concerns_all || votes || (shard != nullptr && shard->primary == node.id)) {
+    } else if (votes || waiting.contains(node.id)) {
       plan.targets[node.id] = {node.link_address(),
                                leads && votes ? Mode::kConnected : Mode::kOnDemand};
+    } else if (leads || is_voter) {
+      plan.targets[node.id] = {node.link_address(), Mode::kBystander};
     }
   }
   side_.Post([sender = sender_, next = std::move(plan)]() mutable {
@@ -73,8 +73,7 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
 }
 
 void Watchdog::SetRunningRequest(std::string_view request) {
-  pulse_->running.store(request.empty() ? 0 : FingerprintOf(request, UINT8_MAX),
-                        std::memory_order_relaxed);
+  pulse_->running.store(request.empty() ? 0 : HashBytes(request, 0), std::memory_order_relaxed);
 }
 
 void Watchdog::AddSuspect(uint64_t fingerprint) {
@@ -82,9 +81,7 @@ void Watchdog::AddSuspect(uint64_t fingerprint) {
 }
 
 bool Watchdog::IsSuspect(std::string_view request) const {
-  return std::ranges::any_of(suspects_, [request](const auto& each) {
-    return FingerprintOf(request, static_cast<uint8_t>(each.first)) == each.first;
-  });
+  return !suspects_.empty() && suspects_.contains(HashBytes(request, 0));
 }
 
 }  // namespace cloakroom

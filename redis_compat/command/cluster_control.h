@@ -108,6 +108,8 @@ class ClusterControl {
   virtual void SetRunningRequest(std::string_view /*request*/) {}
   /// Whether a request with these bytes has recently kept the loop of a primary busy.
   [[nodiscard]] virtual bool HasStalledPrimary(std::string_view /*request*/) const { return false; }
+  /// Whether `node` reports that its loop is busy.
+  [[nodiscard]] virtual bool IsBusy(NodeId /*node*/) const { return false; }
   /// See ClusterMember::WereAcksDelayed.
   [[nodiscard]] virtual bool WereAcksDelayed(TimeMs /*span_ms*/) const { return false; }
 

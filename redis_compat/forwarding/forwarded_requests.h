@@ -34,8 +34,8 @@ class ForwardedRequests {
     int32_t slot = -1;    // that of its keys; -1: it has none
     uint32_t ticket = 0;  // the place of its reply: see ReplyOrder
     uint32_t part = 0;    // of the client's Gathering, counted from 1; 0: it is no part
-    uint32_t lost_with =
-        0;  // the primary that was lost while it had the request: see Lose; 0: none
+    // The primary that was lost while it had the request: see Lose. 0: none.
+    uint32_t lost_with = 0;
     // A blocking command. With a timeout, that has kTimeoutDigits at timeout_at of its bytes.
     bool blocks = false;
     size_t timeout_at = 0;

@@ -60,6 +60,12 @@ bool Primaries::has_cluster() const {
   return cluster == nullptr || cluster->topology() != nullptr;
 }
 
+bool Primaries::IsBusy(ShardId shard) const {
+  const Topology* const topology = control_.cluster->topology();
+  const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
+  return found != nullptr && control_.cluster->IsBusy(found->primary);
+}
+
 bool Primaries::WasStalledBy(std::string_view request) const {
   return control_.cluster->HasStalledPrimary(request);
 }

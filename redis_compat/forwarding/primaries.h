@@ -57,6 +57,8 @@ class Primaries {
   [[nodiscard]] int64_t SinceChangeUs(ShardId shard) {
     return clock_.MonotonicUs() - shards_[shard].changed_us;
   }
+  /// Whether the primary of `shard` reports that its loop is busy.
+  [[nodiscard]] bool IsBusy(ShardId shard) const;
   /// See ClusterControl::HasStalledPrimary.
   [[nodiscard]] bool WasStalledBy(std::string_view request) const;
 

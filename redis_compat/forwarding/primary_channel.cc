@@ -209,7 +209,11 @@ bool PrimaryChannel::Reopen() {
     waiting_ = false;
     return true;
   }
-  if (!Open()) return false;
+  if (!Open()) {
+    // A busy primary accepts no connection, but it is not missing.
+    if (context_.primaries.IsBusy(shard_)) waits_since_us_ = context_.clock.MonotonicUs();
+    return false;
+  }
   waiting_ = false;
   Write();
   return true;

@@ -119,6 +119,10 @@ enum class Bug : uint8_t {
   kMissesFirstStray,         // a stray is confirmed before its namespace is known to be scattered
   kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
+  // Clusters beyond a full mesh.
+  kIgnoresVoterReports,  // a node takes all for dead that it does not hear itself
+  kBatchesNoChanges,     // each join and each change of a shard needs its own topology
+  kProbesOnlyInTurn,     // a primary is probed slowly although requests wait for it
   // Busy and stuck nodes.
   kIgnoresBusyNotice,    // voters replace a primary that has reported a long command
   kBusyForever,          // a primary whose loop has stopped is never replaced

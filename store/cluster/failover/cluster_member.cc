@@ -281,7 +281,6 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
 
 void ClusterMember::OnBusy(NodeId from, const ShardMessage& notice) {
   events_.busy_with(notice.round);
-  if (notice.version > uint64_t{Liveness::kBusyMaxMs} && !InjectBug(Bug::kBusyForever)) return;
   liveness_.OnBusy(from);
   if (!InjectBug(Bug::kIgnoresBusyNotice)) leases_.OnBusy(notice);
   if (replicas_) replicas_->OnBusy(from);

@@ -161,6 +161,7 @@ class ClusterMember {
     return leads() && leaving_ == Leaving::kNo &&
            (lease_->WasHeld(shard_, Lease::kRenewMs) || IsLeaseDelayed());
   }
+  [[nodiscard]] const Liveness& liveness() const { return liveness_; }
   /// Whether a busy loop, here or on voters, explains why this primary has no lease.
   [[nodiscard]] bool IsLeaseDelayed() const;
   /// Whether a busy loop may have delayed the confirmations of replicas within `span_ms`.

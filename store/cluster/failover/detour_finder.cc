@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "store/base/inject_bug.h"
+
 namespace cloakroom {
 namespace {
 
@@ -24,7 +26,8 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
   if (primary_ == kNoNode || primary_ == self_) return;
   const bool is_unanswered =
       asked_us_ >= watched_us_ && (!silent_ms || now_us - *silent_ms * 1000 < asked_us_);
-  watches_ = HasNode(newest.voters, self_) || now_us < used_until_us_ || is_unanswered ||
+  const bool is_used = now_us < used_until_us_ && !InjectBug(Bug::kProbesOnlyInTurn);
+  watches_ = HasNode(newest.voters, self_) || is_used || is_unanswered ||
              HasIdleTurn(newest, shard.id, now_us);
   if (!watches_) return;
   const TimeMs watched_ms = (now_us - watched_us_) / 1000;

@@ -38,8 +38,8 @@ struct ShardEntry {
 ///   kFenced    answer to kFence. run of the replica's process; for each shard: the epoch, the
 ///              replica's incarnation and newest record, and yes, if it led the epoch before;
 ///              span_ms: how long other replicas in step are awaited before this one is trusted
-///   kBusy      the sender's loop is busy. run; version: for how many milliseconds; round: the
-///              fingerprint of the request that it executes, or 0; for a shard that it leads: epoch
+///   kBusy      the sender's loop is busy. run; round: the fingerprint of the request that it
+///              executes, or 0; for a shard that it leads: epoch
 struct ShardMessage {
   NodeMessageKind kind{};
   uint64_t run = 0;

@@ -1,6 +1,7 @@
 #include "store/cluster/topology/heartbeats.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "store/base/coding.h"
 #include "store/cluster/topology/features.h"
@@ -9,6 +10,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kReportUnitUs = 10'000;
+constexpr int64_t kReportLateUs = (Heartbeats::kRoundMs + 150) * 1000;
 constexpr int64_t kNotHeardLately = UINT8_MAX;
 constexpr int64_t kConnectedUs = 50'000'000;  // a connection outlasts its last message by that
 
@@ -74,6 +76,7 @@ void Heartbeats::TakeReport(const Topology& topology, std::string_view report) {
   if (in.Int<uint64_t>() != SumOfNodeIds(topology) || !in.ok() || in.left() < topology.nodes.size())
     return;
   const int64_t now_us = clock_.BootUs();
+  report_us_ = paused_us_ = now_us;
   const TopologyShard* const own = topology.ShardWith(self_);
   for (const TopologyNode& node : topology.nodes) {
     const int64_t units = in.Int<uint8_t>();
@@ -81,6 +84,14 @@ void Heartbeats::TakeReport(const Topology& topology, std::string_view report) {
     std::optional<int64_t>& reported_us = peers_[node.id].reported_us;
     reported_us = std::max(reported_us, std::optional(now_us - units * kReportUnitUs));
   }
+}
+
+void Heartbeats::OnVoterBusy() {
+  const int64_t now_us = clock_.BootUs();
+  if (now_us - report_us_ < kReportLateUs) return;
+  const int64_t pause_us = now_us - std::exchange(paused_us_, now_us);
+  for (auto& [node, peer] : peers_)
+    if (peer.reported_us) *peer.reported_us += pause_us;
 }
 
 std::optional<TimeMs> Heartbeats::ReportedSilentMs(NodeId node) const {

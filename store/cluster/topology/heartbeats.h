@@ -45,6 +45,8 @@ class Heartbeats {
   [[nodiscard]] std::string Report(const Topology& topology) const;
   /// Takes the report of a voter. Ignores one that is malformed, or about another list of nodes.
   void TakeReport(const Topology& topology, std::string_view report);
+  /// A voter has sent a busy notice. If no other one reports, the last reports do not age.
+  void OnVoterBusy();
   /// How long ago a voter has heard `node`. Reports on neighbours are not taken.
   [[nodiscard]] std::optional<TimeMs> ReportedSilentMs(NodeId node) const;
 
@@ -60,6 +62,8 @@ class Heartbeats {
   Clock& clock_;
   const NodeId self_;
   std::unordered_map<NodeId, Peer> peers_;
+  int64_t report_us_ = 0;  // when the last report arrived
+  int64_t paused_us_ = 0;  // until when the reports have not aged
 };
 
 }  // namespace cloakroom

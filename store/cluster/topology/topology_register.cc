@@ -152,6 +152,8 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
   if (!asks) heartbeats_.Heard(frame.from);
+  if (frame.kind == NodeMessageKind::kBusy && newest_ && HasNode(newest()->voters, frame.from))
+    heartbeats_.OnVoterBusy();
   if (events_.received && !asks && !joins) events_.received(from, frame);
   if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
   if (frame.kind > NodeMessageKind::kNews && frame.kind != NodeMessageKind::kSubmit)
@@ -232,7 +234,8 @@ bool TopologyRegister::HasNewerVote() const {
 void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
                               const RegisterMessage& message) {
   TellAddresses(from, address);
-  if (newest_ && !message.report.empty()) heartbeats_.TakeReport(*newest(), message.report);
+  if (newest_ && !message.report.empty() && !InjectBug(Bug::kIgnoresVoterReports))
+    heartbeats_.TakeReport(*newest(), message.report);
   if (message.version != kAboveAllVersions) versions_[from] = message.version;
   const RegisterMessage own = News();
   if (own.version < message.version) return Send(from, address, own);
@@ -445,7 +448,8 @@ bool TopologyRegister::Submit(const TopologyDocumentPtr& document) {
   const Topology& next = document->topology;
   const TopologyNode* const leader = next.Find(leader_);
   if (leader == nullptr || clock_.MonotonicUs() - learned_us_ > kLeaderUs ||
-      !AllSupport(next, Feature::kLargeClusters) || !IsMergeable(*newest(), next))
+      !AllSupport(next, Feature::kLargeClusters) || !IsMergeable(*newest(), next) ||
+      InjectBug(Bug::kBatchesNoChanges))
     return false;
   Send(leader_, leader->link_address(), {.kind = NodeMessageKind::kSubmit, .document = document});
   awaits_leader_ = true;

@@ -37,6 +37,17 @@ class BusyTest(ClusterCase):
         self.assertEqual(self.client.read(), [])
         self.assertEqual(self.epoch(), epoch + 1)
 
+    def test_only_the_transaction_that_has_stalled_the_primary_is_uncertain(self) -> None:
+        self.addCleanup(self.primary.kill)
+        small = self.other.connect()
+        self.addCleanup(small.close)
+        for client, words in (self.client, ("EVAL_RO", ENDLESS, 0)), (small, ("HGETALL", "small")):
+            client.call("MULTI")
+            client.call(*words)
+            client.send("EXEC")
+        self.assertIn("UNCERTAIN", str(self.client.read()))
+        self.assertEqual(small.read(), [[]])
+
     def test_a_script_of_slow_commands_can_be_killed(self) -> None:
         self.client.call("MSET", *(word for i in range(50_000) for word in (i, "v")))
         self.primary.call("CONFIG", "SET", "busy-reply-threshold", 10)

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/cluster_health.h"
 #include "redis_compat/migrate/command_text.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"
@@ -11,9 +12,11 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kToleratedMs = 4500;  // less than 5 s by a fast clock, too
+constexpr size_t kClientsMax = 7;
 
 enum class Scenario : uint8_t {
   kPrimary,
+  kVoters,
   kAllButPrimary,
   kLargeRecord,
   kAnyNodes,
@@ -22,6 +25,7 @@ enum class Scenario : uint8_t {
   kFrozen,
   kCutOff,
   kEndless,
+  kSuccessor,
   kLongerTimeout,
   kCount,
 };
@@ -30,8 +34,8 @@ class BusyNodes {
  public:
   BusyNodes(World& world, Scenario scenario) : world_(world), scenario_(scenario) {}
 
-  void Run() {
-    Bootstrap(world_, 3 + world_.random().Below(5));
+  void Run(size_t more_nodes) {
+    Bootstrap(world_, 3 + more_nodes + world_.random().Below(5));
     for (uint64_t version = 0; world_.good() && version != world_.topology().version;) {
       version = world_.topology().version;
       world_.Sleep(2500);
@@ -42,6 +46,7 @@ class BusyNodes {
     std::erase(others_, primary_);
     changes_ = world_.primary_changes();
     if (scenario_ <= Scenario::kSlowNetwork) return Tolerate();
+    if (scenario_ == Scenario::kSuccessor) return StallSuccessor();
     if (scenario_ == Scenario::kLongerTimeout) return WaitLonger();
     LosePrimary();
   }
@@ -58,12 +63,21 @@ class BusyNodes {
     }
   }
 
+  void ExpectSilentNodes(size_t expected) {
+    for (Host* const host : others_) {
+      if (host->is_busy) continue;
+      const size_t silent = host->server().control().cluster->Health().silent_nodes;
+      if (silent != expected) world_.Problem("host {} misses {} nodes", host->number, silent);
+    }
+  }
+
   void Stall(const std::vector<Host*>& hosts) {
     for (Host* const host : hosts) {
       world_.Trace("FAULT busy: host {}", host->number);
       host->is_busy = true;
     }
     world_.SleepUpTo(world_.Chance(30) ? 900 : kToleratedMs);
+    if (scenario_ == Scenario::kVoters) ExpectSilentNodes(0);
     for (Host* const host : hosts) host->is_busy = false;
   }
 
@@ -77,13 +91,17 @@ class BusyNodes {
 
   void Tolerate() {
     for (const Host* const host : world_.Members())
-      world_.Spawn([this, host] { LogInAndOut(*host); });
+      if (host == primary_ || host->number < kClientsMax)
+        world_.Spawn([this, host] { LogInAndOut(*host); });
     if (scenario_ == Scenario::kSlowNetwork) SlowDown();
     const uint64_t version = world_.topology().version;
     for (int round = 0; round < 2; ++round) {
       world_.Sleep(500);
       world_.SleepUpTo(100);
-      if (scenario_ == Scenario::kAnyNodes)
+      if (scenario_ == Scenario::kVoters)
+        Stall(world_.Hosts(
+            [this](Host& host) { return HasNode(world_.topology().voters, host.id); }));
+      else if (scenario_ == Scenario::kAnyNodes)
         Stall(world_.Hosts([this](Host& host) { return host.runs() && world_.Chance(60); }));
       else
         Stall(scenario_ == Scenario::kAllButPrimary ? others_ : std::vector{primary_});
@@ -105,18 +123,30 @@ class BusyNodes {
     if (!world_.Await(within_ms, has_successor)) world_.Problem("the primary is not replaced");
   }
 
+  void Read(const Host& host) {
+    RespClient client(world_);
+    client.GoTo(host);
+    const RespValue reply = client.Ask({"GET", "k"});
+    if (!reply.ok()) world_.Problem("a read at host {} gets '{}'", host.number, reply.text);
+  }
+
   void LosePrimary() {
+    const Host* const entry = world_.Any(others_);
+    RespClient first(world_);
+    first.GoTo(*entry);
+    static_cast<void>(first.Ask({"GET", "k"}));  // connects that node to the primary
     std::string large_read;
     AppendCommand(large_read, {"HGETALL", "k"});
     primary_->server().control().cluster->SetRunningRequest(large_read);
     primary_->is_busy = true;
-    world_.Spawn([this] {
+    world_.Spawn([this, entry] {
       RespClient client(world_);
-      client.GoTo(*world_.Any(others_));
+      client.GoTo(*entry);
       const auto replies = client.AskAll({{"HGETALL", "k"}, {"HGETALL", "{k}small"}});
       if (!replies[0].Says("UNCERTAIN")) world_.Problem("the large read is sent to the successor");
       if (!replies[1].ok()) world_.Problem("a small read gets '{}'", replies[1].text);
     });
+    for (const Host* const other : others_) world_.Spawn([this, other] { Read(*other); });
     if (scenario_ == Scenario::kEndless) {
       primary_->drift = 0;
       world_.Sleep(5000);
@@ -129,6 +159,18 @@ class BusyNodes {
     if (scenario_ == Scenario::kCutOff)
       for (const Host* const other : others_) world_.Cut(*primary_, *other, 10'000);
     ExpectSuccessor(1000);
+    world_.Sleep(2000);
+    ExpectSilentNodes(1);
+  }
+
+  void StallSuccessor() {
+    primary_->hangs_until_ms = Host::kNever;
+    for (int ms = 0; ms < 1000 && world_.primary_changes() < changes_ + 2; ++ms) world_.Sleep(1);
+    Host* const successor = world_.PrimaryOf("k");
+    if (successor == nullptr) return world_.Problem("the primary is not replaced");
+    Stall({successor});
+    world_.Sleep(1000);
+    if (world_.primary_changes() != changes_ + 2) world_.Problem("a busy successor is deposed");
   }
 
   void WaitLonger() {
@@ -149,10 +191,11 @@ class BusyNodes {
 
 }  // namespace
 
-ClusterSimulation SimulateBusyNodes(uint64_t seed, bool trace) {
-  World world(seed, World::Weather::kCalm, World::Outages::kNone, trace);
+ClusterSimulation SimulateBusyNodes(uint64_t seed, size_t more_nodes, bool trace) {
+  World world(seed, World::Weather::kCalm, World::Outages::kNone, trace,
+              {.hosts = WorldLayout().hosts + more_nodes});
   BusyNodes run(world, static_cast<Scenario>(seed % static_cast<uint64_t>(Scenario::kCount)));
-  return world.Run([&run] { run.Run(); });
+  return world.Run([&] { run.Run(more_nodes); });
 }
 
 }  // namespace cloakroom

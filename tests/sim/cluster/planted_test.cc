@@ -9,6 +9,7 @@
 
 #include "tests/sim/cluster/busy_nodes.h"
 #include "tests/sim/cluster/disk_faults.h"
+#include "tests/sim/cluster/large_cluster.h"
 #include "tests/sim/cluster/simulation.h"
 #include "tests/sim/plant_search.h"
 
@@ -88,6 +89,19 @@ INSTANTIATE_TEST_SUITE_P(Busy, BusyPlantedTest,
                                          std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
                                          std::pair(Bug::kResendsFatalRequest,
                                                    "ResendsFatalRequest")),
+                         kName);
+
+using ManyNodesPlantedTest = PlantSearch;
+
+TEST_P(ManyNodesPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateLargeCluster(seed, 30, false).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(ManyNodes, ManyNodesPlantedTest,
+                         testing::Values(std::pair(Bug::kIgnoresVoterReports,
+                                                   "IgnoresVoterReports"),
+                                         std::pair(Bug::kBatchesNoChanges, "BatchesNoChanges"),
+                                         std::pair(Bug::kProbesOnlyInTurn, "ProbesOnlyInTurn")),
                          kName);
 
 /// A seed counts only if it passes without the bug.

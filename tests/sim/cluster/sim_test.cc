@@ -108,12 +108,16 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
 }
 
-TEST(ClusterSimTest, BusyNodesAreToldFromDeadOnes) {
+void RunBusyNodes(size_t more_nodes, uint64_t seeds) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
-  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(30)); ++seed)
-    EXPECT_EQ(SimulateBusyNodes(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : seeds); ++seed)
+    EXPECT_EQ(SimulateBusyNodes(seed, more_nodes, trace).problem, "")
+        << "CLOAKROOM_SIM_SEED=" << seed;
 }
+
+TEST(ClusterSimTest, BusyNodesAreToldFromDeadOnes) { RunBusyNodes(0, SeedCount(36)); }
+TEST(ManyNodesTest, BusyNodesAreToldFromDeadOnes) { RunBusyNodes(33, SeedCount(12)); }
 
 using ClusterWorkloadTest = testing::TestWithParam<const char*>;
 

@@ -73,14 +73,14 @@ TEST_F(WatchdogTest, SendsNothingWhileTheLoopRuns) {
 // The node's own clients may reach it through a channel, too.
 TEST_F(WatchdogTest, TheRequestOfAStallIsASuspectForAWhile) {
   Start(kNodeBuild);
-  watchdog.SetRunningRequest("EXEC\r\n");
+  watchdog.SetRunningRequest("KEYS *\r\n");
   Stall(1000);
   ASSERT_FALSE(received.empty());
   EXPECT_EQ(received.back().kind, NodeMessageKind::kBusy);
-  EXPECT_TRUE(watchdog.IsSuspect("MULTI\r\nKEYS *\r\nEXEC\r\n"));
+  EXPECT_TRUE(watchdog.IsSuspect("KEYS *\r\n"));
   EXPECT_FALSE(watchdog.IsSuspect("GET k\r\n"));
-  Pass(3000);
-  EXPECT_FALSE(watchdog.IsSuspect("EXEC\r\n"));
+  Pass(8000);
+  EXPECT_FALSE(watchdog.IsSuspect("KEYS *\r\n"));
 }
 
 TEST_F(WatchdogTest, AnOlderNodeIsAskedForOneLongGrantInEachStall) {

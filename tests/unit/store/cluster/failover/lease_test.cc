@@ -193,6 +193,19 @@ TEST_F(LeaseTest, ALongGrantHoldsUntilAShorterOneReplacesIt) {
   EXPECT_TRUE(Grants(102, 5));
 }
 
+TEST_F(LeaseTest, ANoticeNeedsNoEpochUntilTheFirstGrant) {
+  LeaseVoter& voter = *voters[0];
+  const uint64_t run = topology.shards[0].run;
+  voter.OnTopologyChanged(topology);
+  Pass(450);
+  voter.OnBusy({.run = run});
+  EXPECT_EQ(voter.QuietMs(0), 0);
+  ASSERT_TRUE(Grants(run, 5));
+  Pass(450);
+  voter.OnBusy({.run = run});
+  EXPECT_EQ(voter.QuietMs(0), 450);
+}
+
 TEST_F(LeaseTest, ANoticeOfTheCurrentPrimaryPostponesTheElectionAndGrantsNothing) {
   LeaseVoter& voter = *voters[0];
   const uint64_t run = topology.shards[0].run;
