@@ -47,11 +47,11 @@ bool IsRepeatable(std::string_view command) {
                            "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"});
 }
 
-/// Whether the reply is an error that another node might not give.
-bool IsNodeUnavailable(const redisReply& reply) {
-  if (reply.type != REDIS_REPLY_ERROR) return false;
+/// The first word of an error reply. Empty for other replies.
+std::string_view ErrorCodeOf(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_ERROR) return {};
   const std::string_view error(reply.str, reply.len);
-  return error.starts_with("LOADING") || error.starts_with("CLUSTERDOWN");
+  return error.substr(0, error.find(' '));
 }
 
 /// Whether the targets lead to one server, such as the IPv4 and IPv6 addresses of localhost.
@@ -112,7 +112,9 @@ Result<Link> Link::ConnectTcp(const Endpoint& endpoint, std::string_view last_pe
     }
   }
   TRY(const Dialed dialed, DialAny(targets, endpoint.timeout));
-  return Adopt(redisConnectFd(dialed.fd), endpoint, &targets[dialed.index]);
+  TRY(Link link, Adopt(redisConnectFd(dialed.fd), endpoint, &targets[dialed.index]));
+  link.peers_ = targets.size();
+  return link;
 }
 
 /// Sets up a new connection. `target` is nullptr for a unix socket.
@@ -191,6 +193,10 @@ void Link::TrackLogin(std::span<const std::string> words) {
   const std::string& last = words.back();
   if (IsAnyOf(words[0], {"SELECT"}))
     std::from_chars(last.data(), last.data() + last.size(), endpoint_->database);
+  if (IsAnyOf(words[0], {"HELLO"})) {
+    for (size_t i = 2; i + 2 < words.size(); i += 2)  // the other option is SETNAME name
+      if (IsAnyOf(words[i], {"AUTH"})) return TrackLogin(words.subspan(i, 3));
+  }
   if (!IsAnyOf(words[0], {"AUTH"})) return;
   endpoint_->user = words.size() > 2 ? words[1] : "";
   endpoint_->password = last;
@@ -203,13 +209,18 @@ Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
   // On a new connection, the rest of a transaction would run unguarded.
   const bool reconnects = endpoint_->reconnect && transaction_ == Transaction::kNone;
   TrackTransaction(words[0]);  // even if no connection can be made
-  for (bool repeats = reconnects && IsRepeatable(words[0]);; repeats = false) {
+  for (size_t attempt = 1;; ++attempt) {
     if (reconnects && IsBroken()) TRY_VOID(Reconnect());
     Result<ReplyPtr> reply = Exchange(words);
-    if (reply && (*reply)->type == REDIS_REPLY_STATUS && transaction_ != Transaction::kQueuing)
-      TrackLogin(words);
-    if (reply && reconnects && IsNodeUnavailable(**reply)) static_cast<void>(Lose((*reply)->str));
-    if (!lost_ || !repeats) return reply;
+    const std::string_view error = reply ? ErrorCodeOf(**reply) : "";
+    if (reply && error.empty() && transaction_ != Transaction::kQueuing) TrackLogin(words);
+    if (!reconnects) return reply;
+    const bool is_refused = IsAnyOf(error, {"LOADING", "READONLY", "MASTERDOWN"});
+    if (is_refused || error == "CLUSTERDOWN") static_cast<void>(Lose((*reply)->str));
+    if (!lost_) return reply;
+    // A script can return any error after it has written.
+    const bool tries_all = is_refused && !IsAnyOf(words[0], {"EVAL", "EVALSHA", "FCALL"});
+    if (tries_all ? attempt >= peers_ : attempt > 1 || !IsRepeatable(words[0])) return reply;
   }
 }
 

@@ -89,8 +89,8 @@ class Link {
   [[nodiscard]] Result<ReplyPtr> Call(std::span<const std::string> words);
 
   /// Replaces the connection, preferably by one to another node. Restores TLS, and the account and
-  /// database of the endpoint or of later calls of AUTH and SELECT. Outstanding replies and all
-  /// other connection state are lost. Fails as Open does, and always for a link of OnSocket.
+  /// database of the endpoint or of later calls of AUTH, HELLO and SELECT. Outstanding replies and
+  /// all other connection state are lost. Fails as Open does, and always for a link of OnSocket.
   [[nodiscard]] Result<void> Reconnect();
 
   /// The first half of Call. Next returns the reply.
@@ -149,6 +149,7 @@ class Link {
   std::optional<Error> lost_;                // why the link is broken
   std::unique_ptr<Endpoint> endpoint_;       // nullptr: made by OnSocket
   std::string peer_;                         // see DialTarget::address
+  size_t peers_ = 1;                         // addresses of all nodes
   Transaction transaction_ = Transaction::kNone;
 };
 

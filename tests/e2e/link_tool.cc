@@ -1,5 +1,5 @@
 // `link_tool PORT...` sends each line of its input over a Link that reconnects among these ports,
-// and prints one line for each reply.
+// and prints one line for each reply. With LINK_CA_FILE in the environment, it uses TLS.
 
 #include <cstdlib>
 #include <iostream>
@@ -11,6 +11,8 @@
 int main(int argc, char** argv) {
   cloakroom::Endpoint endpoint{.password = "secret", .reconnect = true};
   for (int i = 1; i < argc; ++i) endpoint.nodes.push_back({"127.0.0.1", std::atoi(argv[i])});
+  if (const char* const ca_file = std::getenv("LINK_CA_FILE"))
+    endpoint.tls.emplace().ca_file = ca_file;
   auto link = cloakroom::Link::Open(endpoint);
   for (std::string line; std::getline(std::cin, line);) {
     std::istringstream in(line);

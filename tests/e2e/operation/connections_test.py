@@ -6,6 +6,7 @@ import subprocess
 import unittest
 
 import servers
+from certificates import TlsCase
 from on_disk import kill, wait_for
 from replicas import info
 
@@ -66,6 +67,17 @@ class ReconnectingClientTest(ServersCase):
         kill(self.nodes[1])
         self.assertIn("cannot connect", self.call("GET node"))
 
+    def test_a_write_passes_a_replica(self):
+        self.admins[0].call("REPLICAOF", "127.0.0.1", servers.free_port())
+        self.assertEqual(self.call("SET node new GET"), "1")
+
+    def test_the_account_of_hello_is_restored(self):
+        for admin in self.admins:
+            admin.call("ACL", "SETUSER", "app", "on", ">word", "+@all")
+        self.call("HELLO 2 SETNAME auth AUTH app word")
+        kill(self.nodes[0])
+        self.assertEqual(self.call("ACL WHOAMI"), "app")
+
     def test_a_read_is_repeated(self):
         self.admins[0].call("CLIENT", "PAUSE", 600_000)
         self.assertEqual(self.call("GET node"), "1")
@@ -85,6 +97,18 @@ class ReconnectingClientTest(ServersCase):
         for line in ("GET node", "MULTI", "SET node new", "EXEC"):
             self.assertIn("connection lost", self.call(line))
         self.assertEqual(self.call("GET node"), "1")
+
+
+class ReconnectingOverTlsTest(TlsCase):
+    def test_the_next_node_gets_a_handshake_and_the_password(self):
+        nodes = [self.start("--requirepass", "secret", "--tls-auth-clients", "no") for _ in "ab"]
+        with subprocess.Popen(["env", f"LINK_CA_FILE={self.ca.cert}",
+                               servers.BUILD / "link_tool", *(str(node.port) for node in nodes)],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as tool:
+            for node in nodes:
+                print("SET key value NX", file=tool.stdin, flush=True)
+                self.assertEqual(tool.stdout.readline(), "OK\n")
+                node.stop()
 
 
 if __name__ == "__main__":
