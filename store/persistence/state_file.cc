@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kBytesMax = 64 << 10;
+constexpr uint64_t kBytesMax = 1 << 20;  // the accounts of a cluster may take half of it
 
 }  // namespace
 

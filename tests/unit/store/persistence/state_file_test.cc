@@ -80,5 +80,11 @@ TEST_F(StateFileTest, ADamagedFileIsRefused) {
   EXPECT_EQ(Load().error().code, Code::kUnavailable);
 }
 
+TEST_F(StateFileTest, HoldsAllAccountsOfACluster) {
+  const std::string accounts(600 << 10, 'a');
+  ASSERT_TRUE(file.SaveNow(machine.disk, accounts));
+  EXPECT_TRUE(file.Load(machine.disk).value_or("") == accounts);
+}
+
 }  // namespace
 }  // namespace cloakroom
