@@ -78,6 +78,7 @@ class LogFile {
 };
 
 LineWriter* line_writer = nullptr;
+LineWriter* syslog_writer = nullptr;  // syslog blocks while its daemon waits for a disk
 std::atomic<size_t> dropped_lines = 0;
 
 void WriteLine(LogLevel level, std::string_view line) {
@@ -100,11 +101,19 @@ void WriteLine(LogLevel level, std::string_view line) {
   if (!line_writer->Write({lines.data(), lines.size()})) dropped_lines += dropped + 1;
 }
 
-void WriteLineAndSyslog(LogLevel level, std::string_view line) {
+/// Each entry is a digit for its LogLevel, then a text that ends with a null byte.
+void SendToSyslog(std::string_view entries) {
   constexpr int kPriorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
+  for (; !entries.empty(); entries.remove_prefix(entries.find('\0') + 1))
+    syslog(kPriorities[entries[0] - '0'], "%s", &entries[1]);
+}
+
+void WriteLineAndSyslog(LogLevel level, std::string_view line) {
   WriteLine(level, line);
-  syslog(kPriorities[static_cast<size_t>(level)], "%.*s", static_cast<int>(line.size()),
-         line.data());
+  fmt::memory_buffer entry;
+  fmt::format_to(fmt::appender(entry), "{}{}{}", static_cast<int>(level),
+                 line.substr(0, line.find('\0')), '\0');
+  static_cast<void>(syslog_writer->Write({entry.data(), entry.size()}));
 }
 
 void OpenSyslog(const Settings& settings) {
@@ -113,6 +122,8 @@ void OpenSyslog(const Settings& settings) {
   static auto* const ident = new std::string;  // openlog keeps the pointer
   *ident = settings.syslog_ident;
   openlog(ident->c_str(), LOG_PID | LOG_NDELAY, kFacilities[settings.syslog_facility]);
+  syslog_writer = new LineWriter(SendToSyslog);
+  std::atexit([] { syslog_writer->Flush(std::chrono::seconds(1)); });
 }
 
 }  // namespace

@@ -76,6 +76,12 @@ __attribute__((no_sanitize("address", "thread"))) void ChooseMallocOptions() {
 __attribute__((section(".preinit_array"),
                used)) void (*choose_malloc_options)() = ChooseMallocOptions;
 
+/// A data file or socket that took the number of a closed standard stream would receive log lines.
+void OpenStandardStreams() {
+  for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream)
+    if (fcntl(stream, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) return;
+}
+
 Result<void> Daemonize() {
   const pid_t child = fork();
   if (child < 0) return Fail(Code::kUnavailable, "Can't fork: {}", std::strerror(errno));
@@ -352,6 +358,7 @@ int main(int argc, char** argv) {
   // A write to a closed pipe, or beyond the file size limit, returns an error instead.
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);
+  cloakroom::OpenStandardStreams();
   cloakroom::KeepHeapOutOfCoreDumps();
   std::vector<std::string> arguments(argv + 1, argv + argc);
   cloakroom::HideSecretArguments({argv + 1, argv + argc});
