@@ -18,9 +18,13 @@ HttpResponse AdminPages::Answer(const HttpRequest& request) {
   if (request.method != "GET" && request.method != "HEAD")
     return {.status = 405, .allow = "GET, HEAD", .body = "Only GET and HEAD\n"};
   if (metrics) return {.content_type = kMetricsType, .body = Metrics()};
-  const std::string why_not = ready ? WhyNotReady(server_, dispatcher_) : "";
-  if (!why_not.empty()) return {.status = 503, .body = why_not + "\n"};
-  return {.body = "ok\n"};
+  if (!ready) return {.body = "ok\n"};
+  const std::string why_not = WhyNotReady(server_, dispatcher_);
+  const std::string fault = DescribeDiskFault(server_.persistence.status());
+  std::string body = why_not.empty() ? "ok" : why_not;
+  if (!fault.empty() && fault != why_not) body += "; " + fault;
+  if (!why_not.empty()) return {.status = 503, .body = body + "\n"};
+  return {.body = body + "\n"};
 }
 
 const std::string& AdminPages::Metrics() {

@@ -24,15 +24,22 @@ std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& disp
 
 }  // namespace
 
+std::string DescribeDiskFault(const DiskStatus& status) {
+  if (const Result<void> responds = status.CheckDiskResponds(); !responds)
+    return responds.error().message;
+  if (status.disk_state == DiskState::kOk) return {};
+  return "the disk is full or failing: " + status.disk_error;
+}
+
 std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
   if (server.process.metrics().stopping) return "the server is stopping";
   const Shard& shard = dispatcher.shard();
   const PersistenceStatus status = server.persistence.status();
-  if (status.disk_state == DiskState::kHung)
-    return fmt::format("the disk is hung: a write or sync has not finished in {} s",
-                       status.disk_wait_ms / 1000);
-  if (status.disk_state == DiskState::kFull)
-    return "the disk is full or failing: " + status.disk_error;
+  // If every node left the load balancer, clients would also lose what still works.
+  if (status.disk_state != DiskState::kOk &&
+      (status.disk_blocks_replies || server.cluster == nullptr ||
+       !server.cluster->Health().all_disks_impaired))
+    return DescribeDiskFault(status);
   if (shard.loading()) {
     if (!status.loading) return "this replica is receiving the data of its primary";
     return fmt::format("loading the data: {} of {} bytes", status.loaded_bytes, status.total_bytes);

@@ -139,6 +139,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                },
            .wind_down = [this] { return logins_->cross_shard().WindDown(!rows_->is_awaited()); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
+           .disk_hung_ms = [this](NodeId node) { return disks_->HungMs(node); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
@@ -207,6 +208,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
       shard, replication,
       ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
                              .is_busy = [this] { return events_.is_busy(); },
+                             .appointed = [this] { ConfigureWatchdog(); },
                              .failed = [this](const Error& error) { events_.failed(error); }});
   requests_->Loaded(shard, *copy_);
   TRY_VOID(copy_->Begin(*member_));
@@ -445,6 +447,9 @@ ClusterHealth ClusterNode::Health() {
                       .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },
                       .disk_state = [this](NodeId node) { return disks_->Of(node).state; },
                       .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
+  health.all_disks_impaired =
+      health.disk_faults.contains(self()) &&
+      disks_->AreOthersImpaired(*topology(), [this](NodeId id) { return member_->SilentMs(id); });
   if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
     health.why_not_ready = std::move(why);
   if (links_->namesakes().is_second()) health.why_not_ready = kKeptOut;

@@ -12,6 +12,8 @@ namespace {
 
 constexpr TimeMs kFasterDiskFactor = 4;
 constexpr TimeMs kUnreportedStallMs = 2000;  // assumed of all disks while nodes cannot report
+// A vote and the start of an epoch each take two syncs, and time out after 5 s.
+constexpr TimeMs kElectionStallMaxMs = 2400;
 // Pauses between two handover attempts. Each attempt delays the reads that a full disk still
 // allows.
 constexpr TimeMs kHungRetryMs = 2000;
@@ -52,14 +54,32 @@ DiskReports::Report DiskReports::Of(NodeId node) const {
   return found->second.report;
 }
 
+TimeMs DiskReports::HungMs(NodeId node) const {
+  const Report report = Of(node);
+  return report.state == DiskState::kHung ? report.stall_ms : 0;
+}
+
+bool DiskReports::AreOthersImpaired(const Topology& topology, SilenceOf silent_ms) const {
+  bool any = false;
+  for (const TopologyNode& node : topology.nodes) {
+    if (node.id == self_ || node.witness) continue;
+    if (Of(node.id) != Report())
+      any = true;
+    else if (IsAlive(silent_ms(node.id)))
+      return false;
+  }
+  return any;
+}
+
 bool DiskReports::MayTakeOver(const Topology& topology, NodeId node) const {
   if (InjectBug(Bug::kFlapsOnSlowDisks)) return true;
   if (Of(node).state != DiskState::kOk) return false;
-  if (own_.state != DiskState::kHung) return true;
+  if (own_.state == DiskState::kOk) return true;
   const TimeMs assumed_ms = AllSupport(topology, Feature::kDiskHealth) ? 0 : kUnreportedStallMs;
   const auto is_faster = [&](NodeId other) {
     const Report report = Of(other);
-    return report.state != DiskState::kHung &&
+    if (report.stall_ms > kElectionStallMaxMs) return false;
+    return own_.state == DiskState::kFull ||
            std::max(report.stall_ms, assumed_ms) * kFasterDiskFactor <= wait_ms_;
   };
   // The shard does not serve until a majority of the voters has synced the new epoch.

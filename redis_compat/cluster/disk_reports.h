@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "store/base/time.h"
+#include "store/cluster/failover/attendance.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
 #include "store/persistence/persistence_status.h"
@@ -38,6 +39,10 @@ class DiskReports {
   void OnMessage(NodeId from, std::string_view payload);
 
   [[nodiscard]] Report Of(NodeId node) const;
+  /// How long the disk of `node` has been hung, or 0.
+  [[nodiscard]] TimeMs HungMs(NodeId node) const;
+  /// Whether there are other live nodes with data, and each has a slow, hung or full disk.
+  [[nodiscard]] bool AreOthersImpaired(const Topology& topology, SilenceOf silent_ms) const;
   /// Whether the disks allow this primary to hand its role to `node`.
   [[nodiscard]] bool MayTakeOver(const Topology& topology, NodeId node) const;
   /// Whether this primary should try a handover because of its disk. Spaces out the attempts.

@@ -26,6 +26,8 @@ struct ClusterHealth {
   size_t copies_wanted = 0;   // of each shard
   std::vector<Shard> shards;  // those that have slots
   std::map<NodeId, DiskState> disk_faults;
+  /// This node's disk is hung or full, and no other node has a healthy one.
+  bool all_disks_impaired = false;
 };
 
 }  // namespace cloakroom

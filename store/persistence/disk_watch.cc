@@ -89,6 +89,8 @@ void DiskWatch::EndProbe(std::string error) {
 
 DiskStatus DiskWatch::status() const {
   DiskStatus status{state(), wait_ms_, probe_error_};
+  if (const GroupCommit* const log = durability_.journal())
+    status.disk_blocks_replies = log->IsBlockedSince(clock_.MonotonicUs() - kStallMs * 1000);
   if (durability_.Refuses()) {
     const Error refusal = durability_.refusal();
     status.disk_error =

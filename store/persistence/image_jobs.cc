@@ -68,7 +68,6 @@ Result<uint64_t> ImageJobs::Begin(std::string path, bool backup) {
   job_->backup = backup;
   job_->image.path = std::move(path);
   job_->image.began_us = job_->log_awaited_us = clock_.MonotonicUs();
-  if (backup) SyncBackupDirectory();
   events_.changed();
   return job_->id;
 }
@@ -129,6 +128,7 @@ void ImageJobs::BeginCapture(Job& job) {
   job.sequence = shard_.newest().sequence;
   job.image.changes = now.changes;
   if (!job.backup) job.image.path = now.path;
+  if (job.backup) SyncBackupDirectory();
   job.saver = std::make_unique<ImageSaver>(
       disk_, shard_.keys(), HeaderNow(),
       ImageSaver::Options{

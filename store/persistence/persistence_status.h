@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "store/base/result.h"
 #include "store/base/time.h"
 
 namespace cloakroom {
@@ -72,8 +73,16 @@ enum class DiskState : uint8_t {
 
 struct DiskStatus {
   DiskState disk_state = DiskState::kOk;
-  TimeMs disk_wait_ms = 0;  // age of the oldest unfinished write or sync
-  std::string disk_error;   // why the state is kFull
+  TimeMs disk_wait_ms = 0;           // age of the oldest unfinished write or sync
+  std::string disk_error;            // why the state is kFull
+  bool disk_blocks_replies = false;  // ordinary writes, and the reads after them, are stalled
+
+  /// Guards a blocking write, which would freeze the whole server on a hung disk.
+  [[nodiscard]] Result<void> CheckDiskResponds() const {
+    if (disk_state != DiskState::kHung) return {};
+    return Fail(Code::kUnavailable, "the disk is hung: a write or sync has not finished in {} s",
+                disk_wait_ms / 1000);
+  }
 };
 
 /// What INFO persistence shows.

@@ -57,6 +57,7 @@ void ClusterReplica::LeaveRole() {
 // As the primary
 
 bool ClusterReplica::Lead(uint64_t epoch) {
+  events_.appointed();
   if (const Result<void> begun = BeginHistory(epoch); !begun) {
     Log(LogLevel::kWarning, "This node cannot lead the shard: {}", begun.error().message);
     return false;

@@ -22,6 +22,8 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   struct Events {
     std::function<void()> wake;     // asks for a turn
     std::function<bool()> is_busy;  // see ShardHost::IsBusy
+    /// This node was appointed, and is about to block until the new epoch is on disk.
+    std::function<void()> appointed = [] {};
     /// The state has been given up, and cannot be loaded again. The process must stop.
     std::function<void(const Error& error)> failed = [](const Error& /*error*/) {};
   };

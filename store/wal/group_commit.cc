@@ -89,6 +89,20 @@ bool GroupCommit::WantsDisk() const {
   return options_.policy == SyncPolicy::kAlways || disk_wanted_ > synced_;
 }
 
+/// Whether each write waits for the running sync, and is synced in the same job. On a slow disk,
+/// that would hold up the replies that need only the write.
+bool GroupCommit::JoinsWriteAndSync() const {
+  constexpr int64_t kSlowSyncUs = 100'000;
+  if (options_.policy == SyncPolicy::kAlways) return true;
+  return WantsDisk() && last_sync_us_ < kSlowSyncUs &&
+         (!syncing_ || clock_.MonotonicUs() - sync_began_us_ < kSlowSyncUs);
+}
+
+void GroupCommit::EndSync() {
+  syncing_ = false;
+  last_sync_us_ = clock_.MonotonicUs() - sync_began_us_;
+}
+
 // The state machine. It is called whenever an operation ends, and begins what can begin next.
 
 void GroupCommit::Advance() {
@@ -106,13 +120,14 @@ void GroupCommit::WriteIfPossible() {
   if (pending_.empty() || writer_.busy() || write_failing_) return;
   // The present sync must end before the next one can begin. The write waits too, so that the next
   // sync takes as many records as possible.
-  if (WantsDisk() && syncing_) return;
+  const bool joins = JoinsWriteAndSync();
+  if (joins && syncing_) return;
   if (writer_.WantsNextSegment() && clock_.MonotonicUs() >= segment_retry_us_) {
     NextSegment();
     return;
   }
   if (pending_.size() + kWalFrameBytes > writer_.RoomBytes()) return;  // Reserve is getting more
-  WritePending(WantsDisk() && !syncing_ && writer_.OnlyNewestUnsynced());
+  WritePending(joins && writer_.OnlyNewestUnsynced());
 }
 
 void GroupCommit::WritePending(bool and_sync) {
@@ -137,7 +152,7 @@ void GroupCommit::WritePending(bool and_sync) {
 }
 
 void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync) {
-  if (and_sync) syncing_ = false;
+  if (and_sync) EndSync();
   if (!result) {
     if (result.error().code == Code::kSyncFailed) return Fail(std::move(result).error());
     // These records have reached no level yet. They are written again to the same place when the
@@ -204,7 +219,7 @@ void GroupCommit::BeginSync() {
 }
 
 void GroupCommit::Synced(Result<void> result, uint64_t up_to) {
-  syncing_ = false;
+  EndSync();
   if (!result) return Fail(std::move(result).error());
   synced_ = std::max(synced_, up_to);
   Advance();
@@ -351,6 +366,12 @@ std::optional<int64_t> GroupCommit::WaitingSinceUs() const {
       std::min({syncing_ ? sync_began_us_ : INT64_MAX, writer_.busy() ? write_began_us_ : INT64_MAX,
                 writer_.reserving() ? reserve_began_us_ : INT64_MAX});
   return since_us == INT64_MAX ? std::nullopt : std::optional(since_us);
+}
+
+bool GroupCommit::IsBlockedSince(int64_t time_us) const {
+  if (options_.policy == SyncPolicy::kAlways || Congested())
+    return WaitingSinceUs().value_or(time_us) < time_us;
+  return writer_.busy() && write_began_us_ < time_us;
 }
 
 }  // namespace cloakroom

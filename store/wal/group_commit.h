@@ -110,6 +110,8 @@ class GroupCommit {
   [[nodiscard]] std::optional<int64_t> SyncingSinceUs() const;
   /// When the oldest running write, sync or reservation began. No value: none is running.
   [[nodiscard]] std::optional<int64_t> WaitingSinceUs() const;
+  /// Whether ordinary writes are held up by a disk call that began before `time_us`.
+  [[nodiscard]] bool IsBlockedSince(int64_t time_us) const;
 
  private:
   void Advance();
@@ -118,6 +120,8 @@ class GroupCommit {
   void Written(Result<void> result, std::string bytes, bool and_sync);
   void NextSegment();
   void Reserve(uint64_t asked);
+  [[nodiscard]] bool JoinsWriteAndSync() const;
+  void EndSync();
   void SyncIfDue();
   void BeginSync();
   void Synced(Result<void> result, uint64_t up_to);
@@ -157,6 +161,7 @@ class GroupCommit {
 
   bool syncing_ = false;
   int64_t sync_began_us_ = 0;
+  int64_t last_sync_us_ = 0;    // how long the last one took
   int64_t write_began_us_ = 0;  // also of the creation of a segment
   int64_t reserve_began_us_ = 0;
   int64_t segment_retry_us_ = 0;  // no new segment is begun before this

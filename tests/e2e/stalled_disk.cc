@@ -1,6 +1,7 @@
 // A library to preload into a server, which simulates a disk that stalls. A write waits while the
-// file "writes" in the server's directory is locked, a sync while "syncs" is, and a log line while
-// "lines" is. A thread that must wait puts its id into that file.
+// file "writes" in the server's directory is locked, a sync while "syncs" is, that of a directory
+// while "names" is, and a log line while "lines" is. A thread that must wait puts its id into that
+// file.
 
 #include <fcntl.h>
 #include <sched.h>
@@ -49,6 +50,11 @@ extern "C" ssize_t pwrite64(int fd, const void* buf, size_t n, off64_t offset) {
 extern "C" ssize_t write(int fd, const void* buf, size_t n) {
   if (fd == STDOUT_FILENO) Pass("lines");
   return syscall(SYS_write, fd, buf, n);
+}
+
+extern "C" int fsync(int fd) {
+  Pass("names");
+  return static_cast<int>(syscall(SYS_fsync, fd));
 }
 
 extern "C" int fdatasync(int fildes) {

@@ -98,6 +98,7 @@ Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// ACL SAVE -> OK.
 Result<void> AclSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  TRY_VOID(ctx.server.persistence.status().CheckDiskResponds());
   TRY_VOID(ctx.server.users.WriteFile());
   return reply.Ok();
 }

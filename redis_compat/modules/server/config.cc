@@ -72,6 +72,7 @@ void RedactConfigSet(std::span<std::string> words) {
 
 /// CONFIG REWRITE -> OK.
 Result<void> ConfigRewrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  TRY_VOID(ctx.server.persistence.status().CheckDiskResponds());
   TRY_VOID(ctx.server.options.Rewrite());
   return reply.Ok();
 }

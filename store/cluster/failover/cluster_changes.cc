@@ -188,7 +188,11 @@ bool ClusterMember::ChangeMembers(Topology& next) {
     return entered;
   const bool planned = PlanShards(next, silent_ms, plan_);
   const bool removed = RemoveLeftNodes(next);
-  return MendVoters(next, self.id, silent_ms) || entered || planned || removed;
+  // A node with a hung disk is heard, but cannot vote.
+  const auto unable_ms = [this](NodeId id) {
+    return IsLost(events_.disk_hung_ms(id)) ? kLostMs : AbsentMs(id);
+  };
+  return MendVoters(next, self.id, unable_ms) || entered || planned || removed;
 }
 
 std::optional<TimeMs> ClusterMember::AbsentMs(NodeId id) const {

@@ -190,7 +190,9 @@ bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
 }
 
 bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
-  const auto silence = [&](NodeId node) { return node == self ? 0 : silent_ms(node); };
+  const auto silence = [&](NodeId node) {
+    return node == self && !IsLost(silent_ms(node)) ? 0 : silent_ms(node);
+  };
   std::optional<std::vector<NodeId>> better = VoterChoice(next, self, silence).Step();
   if (!better) return false;
   next.voters = *std::move(better);

@@ -5,6 +5,7 @@ import fcntl
 import pathlib
 import resource
 import select
+import time
 import unittest
 import urllib.request
 
@@ -18,7 +19,7 @@ PRELOAD = ("env", f"LD_PRELOAD={servers.BUILD / 'stalled_disk.so'}")
 
 @contextlib.contextmanager
 def stalled(server, calls):
-    """Stalls "writes", "syncs" or log "lines". Yields what tells the ids of waiting threads."""
+    """Stalls "writes", "syncs", "names" or "lines". Yields what lists the waiting threads."""
     gate = pathlib.Path(server.folder, calls)
     with gate.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -98,6 +99,8 @@ class OneServerTest(InFolder):
         with stalled(self.server, "syncs"), stalled(self.server, "lines") as waiting:
             wait_for(lambda: "cloakroom_disk_hung 1" in self.page("/metrics") and waiting())
             self.assertEqual(info(self.client, "disk_status"), "hung")
+            for words in ("CONFIG", "REWRITE"), ("ACL", "SAVE"):
+                self.assertRaisesRegex(ReplyError, "disk is hung", self.client.call, *words)
         wait_for(lambda: "The disk responds again" in self.server.log())
         self.assertIn("The disk is hung", self.server.log())
         self.assertEqual(self.page("/readyz"), "ok\n")
@@ -112,14 +115,37 @@ class OneServerTest(InFolder):
         wait_for(lambda: info(self.client, "disk_status") == "ok")
         self.assertEqual(self.client.call("SET", "key", "value"), b"OK")
 
+    def test_no_file_takes_the_place_of_a_closed_standard_stream(self):
+        with servers.cloakroom(under=("sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh")) as server:
+            with contextlib.closing(server.connect()) as client:
+                wait_for(lambda: info(client, "loading") == "0")
+            self.assertEqual(server.stop(), 0)
+
 
 class ClusterTest(ShardsCase):
-    def test_a_replica_takes_over_from_a_primary_whose_disk_hangs(self):
+    def form_preloaded(self):
         nodes = [Node() for _ in range(3)]
         for node in nodes:
             node.under = PRELOAD
             self.addCleanup(self.end, node)
         self.join(nodes)
+        return nodes
+
+    def test_a_new_primary_is_not_deposed_while_it_syncs_its_epoch(self):
+        nodes = self.form_preloaded()
+        old = primary_of(nodes)
+        new = next(node for node in nodes if node is not old)
+        wait_for(lambda: new.info("rdb_bgsave_in_progress") == "0")
+        with stalled(new.server, "names") as waiting:
+            self.connect(new).send("CLUSTER", "FAILOVER")
+            wait_for(waiting)
+            epoch = old.status()["shards"][0]["epoch"]
+            time.sleep(1)  # the length of the sync: twice the failover timeout
+        old.insist("SET", "key", "value")
+        self.assertEqual(old.status()["shards"][0]["epoch"], epoch)
+
+    def test_a_replica_takes_over_from_a_primary_whose_disk_hangs(self):
+        nodes = self.form_preloaded()
         hung = primary_of(nodes)
         other = next(node for node in nodes if node is not hung)
         with stalled(hung.server, "writes"), stalled(hung.server, "lines"):

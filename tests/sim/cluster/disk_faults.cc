@@ -40,7 +40,8 @@ void CheckDiskIsNamed(World& world, Host& faulty, const std::string& fault) {
   for (const Host* const host : world.Members())
     if (StatusAt(world, *host).find(warning) == std::string::npos)
       world.Problem("host {} does not say that {}", host->number, warning);
-  if (!WhyHostNotReady(faulty).starts_with(fault)) world.Problem("/readyz does not say {}", fault);
+  if (!DescribeDiskFault(faulty.server().control().persistence.status()).starts_with(fault))
+    world.Problem("/readyz does not say {}", fault);
 }
 
 void CheckRolesStay(World& world, int64_t span_ms) {
@@ -115,7 +116,29 @@ void HangMostVoterDisks(World& world, Host& primary) {
   for (size_t i = 0; i <= voters.size() / 2; ++i) HangDisk(world, *world.HostOf(voters[i]));
   CheckRolesStay(world, kTakeOverWithinMs);
   CheckDiskIsNamed(world, primary, "the disk is hung");
+  if (std::ranges::any_of(world.Members(), [](Host* host) { return host->disk.stalled == 0; }) &&
+      WhyHostNotReady(primary).empty())
+    world.Problem("a node with a hung disk is ready, though another one is healthy");
   if (!primary.serves()) world.Problem("a primary stops for a handover that cannot succeed");
+}
+
+void HangAllSyncs(World& world, Host& primary) {
+  for (Host* const host : world.Members()) host->Configure("appendfsync", "everysec");
+  world.Sleep(500);
+  for (Host* const host : world.Members()) host->disk.stalled = SimDisk::kSyncs;
+  const auto is_unready = [&] { return !WhyHostNotReady(primary).empty(); };
+  if (world.Await(kTakeOverWithinMs, is_unready))
+    world.Problem("a primary that serves is not ready: {}", WhyHostNotReady(primary));
+  CheckDiskIsNamed(world, primary, "the disk is hung");
+}
+
+void HangVoterDiskForLong(World& world, Host& /*primary*/) {
+  const std::vector<NodeId> voters = world.topology().voters;
+  if (voters.size() == world.Members().size()) return;
+  const NodeId voter = voters[world.random().Below(voters.size())];
+  HangDisk(world, *world.HostOf(voter));
+  if (!world.Await(70'000, [&] { return !HasNode(world.topology().voters, voter); }))
+    world.Problem("a node with a hung disk keeps its vote");
 }
 
 void DirectDiskFault(World& world, uint64_t seed) {
@@ -134,9 +157,9 @@ void DirectDiskFault(World& world, uint64_t seed) {
   for (Host* const host : world.Members()) host->Configure("appendfsync", policy);
   if (world.Chance(75)) world.Spawn([&world] { CountUp(world); });
   world.SleepUpTo(2000);
-  constexpr void (*kFaults[])(World&, Host&) = {HangPrimaryDisk,   SlowAllDisks,
-                                                HangPrimaryDisk,   HangReplicaDisk,
-                                                FailPrimaryWrites, HangMostVoterDisks};
+  constexpr void (*kFaults[])(World&, Host&) = {
+      HangPrimaryDisk,   SlowAllDisks,       HangPrimaryDisk, HangReplicaDisk,
+      FailPrimaryWrites, HangMostVoterDisks, HangAllSyncs,    HangVoterDiskForLong};
   kFaults[seed % std::size(kFaults)](world, *world.PrimaryOf(kCounterKey));
   world.Trace("the disks work again");
   for (Host* const host : world.Members()) {

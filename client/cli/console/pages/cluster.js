@@ -59,6 +59,7 @@ function nodeRow(node, primarySees) {
   const lag = (primary?.newest ?? NaN) - (own?.newest ?? NaN);
   const isReplica = node.role === 'replica';
   const [tone, state] = node.isSilent ? ['bad', 'silent']
+    : node.disk && node.disk !== 'ok' ? ['bad', `disk ${node.disk}`]
     : isReplica && !node.in_step ? ['warn', 'catching up'] : ['good', 'up'];
   return [address(node),
     h('span', h(node.role === 'primary' ? 'b' : 'span', node.role), node.voter && ', votes'),

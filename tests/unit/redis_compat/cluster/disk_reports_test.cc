@@ -48,6 +48,13 @@ TEST_F(DiskReportsTest, ASlowDiskTakesOverOnlyFromAFarSlowerOne) {
   EXPECT_TRUE(MayTakeOverAfter(6000));
 }
 
+TEST_F(DiskReportsTest, NoHandoverBeginsThatWouldTimeOut) {
+  replica.Update(topology, {DiskState::kOk, 3000}, 0);
+  EXPECT_FALSE(MayTakeOverAfter(60'000));
+  primary.Update(topology, {DiskState::kFull}, 0);
+  EXPECT_FALSE(primary.MayTakeOver(topology, 2));
+}
+
 TEST_F(DiskReportsTest, WithAnOlderNodeNothingIsSentAndTheWaitIsLonger) {
   topology.nodes.back().build = 7;
   replica.Update(topology, {DiskState::kOk, 1500}, 0);

@@ -59,6 +59,24 @@ TEST_F(GroupCommitTest, ATurnIsOneWrite) {
   EXPECT_EQ(machine.on_disk(), 0U);
 }
 
+// A snapshot asks for a sync, and logins must not wait for it.
+TEST_F(GroupCommitTest, ASlowSyncThatWasAskedForHoldsUpNoWrite) {
+  Start(SyncPolicy::kNever);
+  machine.AppendTurn();
+  machine.Settle();
+  machine.disk.stalled = SimDisk::kSyncs;
+  machine.disk.stall_ms = 1000;
+  for (int turn = 0; turn < 10; ++turn) {
+    machine.log->NeedDisk(machine.last);
+    machine.log->EndTurn();
+    machine.Pass(300);
+    machine.AppendTurn();
+    machine.Pass(10);
+    EXPECT_EQ(machine.os(), machine.last);
+  }
+  EXPECT_GT(machine.on_disk(), 1U);
+}
+
 // What a busy time needed goes back soon after it: memory counts what is held, not what is used.
 TEST_F(GroupCommitTest, BuffersShrinkWhenLittleIsWritten) {
   Start(SyncPolicy::kNever);
