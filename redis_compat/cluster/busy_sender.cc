@@ -15,6 +15,7 @@ constexpr TimeMs kOnDemandMs = 300;  // a shorter stall is not worth a handshake
 // A stall without a known request may be overload, which many handshakes would prolong.
 constexpr TimeMs kBystanderPerNodeMs = 25;
 constexpr TimeMs kBystanderMaxMs = 1400;
+constexpr int kConnectsPerMs = 2;
 constexpr int64_t kReconnectIdleUs = 1'000'000;
 constexpr int64_t kKeepOnDemandUs = 60'000'000;
 
@@ -25,7 +26,8 @@ BusySender::BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> 
       pulse_(std::move(pulse)),
       tls_(loop.scheduler()),
       env_{loop.scheduler(), loop.network(), tls_},
-      timer_(loop.scheduler().MakeTimer([this] { Check(); })) {}
+      timer_(loop.scheduler().MakeTimer([this] { Check(); })),
+      queue_timer_(loop.scheduler().MakeTimer([this] { ConnectQueued(); })) {}
 
 void BusySender::SetPlan(Plan plan) {
   std::erase_if(links_, [&](const auto& each) {
@@ -40,6 +42,7 @@ void BusySender::SetPlan(Plan plan) {
 }
 
 void BusySender::Check() {
+  queued_.clear();
   const int64_t beat_us = pulse_->beat_us;
   const bool has_run = std::exchange(beat_us_, beat_us) != beat_us;
   const int64_t now_us = clock_.BootUs();
@@ -60,15 +63,39 @@ void BusySender::Check() {
                            : std::clamp<TimeMs>(std::ssize(plan_.targets) * kBystanderPerNodeMs,
                                                 kOnDemandMs, kBystanderMaxMs);
   for (const auto& [node, target] : plan_.targets) {
-    const bool is_old = target.mode == Mode::kLongGrant;
-    const TimeMs connect_ms = target.mode == Mode::kBystander ? bystander_ms : kOnDemandMs;
-    if (target.mode == Mode::kConnected || busy_ms >= connect_ms || (stalls && is_old))
-      links_.try_emplace(node, clock_, env_, plan_.self,
-                         LinkHandshake::Target{target.address, node,
-                                               is_old ? LinkUse::kMessages : LinkUse::kNotices});
     if (const auto link = links_.find(node); link != links_.end())
-      link->second.Send(stalls ? NoticeFor(node, target.mode, busy_ms) : "");
+      Notify(node, link->second);
+    else if (target.mode == Mode::kConnected || (target.mode == Mode::kLongGrant && stalls) ||
+             (target.mode == Mode::kOnDemand && busy_ms >= kOnDemandMs))
+      Connect(node);
+    else if (target.mode == Mode::kQueued && busy_ms >= kOnDemandMs)
+      queued_.push_front(node);
+    else if (busy_ms >= bystander_ms)
+      queued_.push_back(node);
   }
+  ConnectQueued();
+}
+
+/// Many TLS handshakes in one pass of the loop would hold up the notices to the voters.
+void BusySender::ConnectQueued() {
+  for (int count = 0; count < kConnectsPerMs && !queued_.empty(); ++count) {
+    Connect(queued_.front());
+    queued_.pop_front();
+  }
+  if (!queued_.empty()) queue_timer_->Start(1);
+}
+
+void BusySender::Connect(NodeId node) {
+  const Target& target = plan_.targets.at(node);
+  const LinkUse use = target.mode == Mode::kLongGrant ? LinkUse::kMessages : LinkUse::kNotices;
+  const LinkHandshake::Target peer{target.address, node, use};
+  Notify(node, links_.try_emplace(node, clock_, env_, plan_.self, peer).first->second);
+}
+
+void BusySender::Notify(NodeId node, NoticeLink& link) {
+  const TimeMs busy_ms = (clock_.BootUs() - pulse_->beat_us) / 1000;
+  link.Send(busy_ms < Liveness::kStallMs ? ""
+                                         : NoticeFor(node, plan_.targets.at(node).mode, busy_ms));
 }
 
 std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,7 +30,8 @@ class BusySender {
   enum class Mode : uint8_t {
     kConnected,  // the notice is urgent, so a connection is kept open
     kOnDemand,   // connects early in a stall
-    kBystander,  // no lease or role depends on the notice, so the connection may be delayed
+    kQueued,     // like kOnDemand, but one of many, which connect in turn
+    kBystander,  // queued last, because no lease or role depends on the notice
     kLongGrant,  // the node knows no notices, and is asked for one long grant in each stall
   };
   struct Target {
@@ -50,6 +52,9 @@ class BusySender {
 
  private:
   void Check();
+  void Connect(NodeId node);
+  void ConnectQueued();
+  void Notify(NodeId node, NoticeLink& link);
   [[nodiscard]] std::string NoticeFor(NodeId node, Mode mode, TimeMs busy_ms);
 
   Clock& clock_;
@@ -57,7 +62,9 @@ class BusySender {
   TlsLayer tls_;
   const LinkHandshake::Env env_;
   const std::unique_ptr<Timer> timer_;
+  const std::unique_ptr<Timer> queue_timer_;
   Plan plan_;
+  std::deque<NodeId> queued_;  // targets that wait for a connection
   std::map<NodeId, NoticeLink> links_;
   int64_t beat_us_ = 0;       // as of the last Check
   int64_t stalled_us_ = 0;    // when the main loop was last seen to stall

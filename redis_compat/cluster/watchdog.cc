@@ -57,12 +57,12 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
   if (leads) plan.led.push_back({.id = shard->id, .epoch = shard->epoch});
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == id) continue;
-    const bool votes = HasNode(topology.voters, node.id);
     if (!Supports(node, Feature::kBusyNotices)) {
       if (leads) plan.targets[node.id] = {node.link_address(), Mode::kLongGrant};
-    } else if (votes || waiting.contains(node.id)) {
-      plan.targets[node.id] = {node.link_address(),
-                               leads && votes ? Mode::kConnected : Mode::kOnDemand};
+    } else if (HasNode(topology.voters, node.id)) {
+      plan.targets[node.id] = {node.link_address(), leads ? Mode::kConnected : Mode::kOnDemand};
+    } else if (waiting.contains(node.id)) {
+      plan.targets[node.id] = {node.link_address(), Mode::kQueued};
     } else if (leads || is_voter) {
       plan.targets[node.id] = {node.link_address(), Mode::kBystander};
     }

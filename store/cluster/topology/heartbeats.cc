@@ -45,6 +45,10 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
     if (node.id == self_) continue;
     Peer& peer = peers_[node.id];
     if (!peer.listed_us) peer.listed_us = now_us;
+    // A new voter lets the others connect. If both sides did, it would have twice the handshakes.
+    if (!peer.heard_us && peer.reported_us >= overdue_us && !HasNode(topology.voters, node.id) &&
+        HasNode(topology.voters, self_))
+      continue;
     if (IsNeighbour(topology, own, node.id))
       round.neighbours.push_back(node.id);
     else if (std::max({peer.heard_us, peer.reported_us, peer.listed_us}) < overdue_us)

@@ -52,6 +52,16 @@ TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
   }
 }
 
+TEST_F(HeartbeatsTest, ANewVoterBrieflyWaitsForTheOthersToConnect) {
+  for (const NodeId id : Ids{6, 7, 8, 9}) voter.Heard(id);
+  node.TakeReport(topology, voter.Report(topology));
+  topology.voters = {1, 2, 3, 4, 6};
+  node.Heard(7);
+  EXPECT_EQ(node.NextRound(topology).neighbours, (Ids{1, 2, 3, 5, 6, 7}));
+  clock.Advance(Heartbeats::kOverdueMs + 1);
+  EXPECT_EQ(node.NextRound(topology).neighbours.size(), 8U);
+}
+
 TEST_F(HeartbeatsTest, IgnoresAReportThatIsTruncatedOrAboutOtherNodes) {
   voter.Heard(6);
   const std::string report = voter.Report(topology);
