@@ -48,6 +48,7 @@ constexpr std::string_view kRound[] = {
     "session.stats",
     "session.namespaces",
     "session.help",
+    "info sessions",
     "user.create web {0} FIELDS 1 email {0}@example.com",
     "user.get web {0}",
     "user.find web email {0}@example.com",
@@ -80,39 +81,39 @@ class TimedShard {
   explicit TimedShard(int64_t size) : size_(size) { Run("session.policy web SET history 7d"); }
 
   [[nodiscard]] int64_t size() const { return size_; }
+  void AllowRetries(bool allowed) { may_retry_ = allowed; }
 
-  /// Runs a command. One that is still postponed after `turns` is dropped.
-  void Run(std::string_view line, int turns = 1) {
+  /// Runs a command. Only after AllowRetries may it take several turns.
+  void Run(std::string_view line) {
     std::vector<std::string_view> words;
     for (size_t at = 0; at < line.size(); at += words.back().size() + 1)
       words.push_back(line.substr(at, line.find(' ', at) - at));
-    for (std::string reply; reply.empty() && turns-- > 0;) {
+    for (std::string reply; reply.empty();) {
       const double began_ms = CpuMs();
       reply = h_.RunAs(h_.client(), words);
       Note(words[0], began_ms);
       if (reply.empty()) h_.clock.Advance(1);
+      if (reply.empty() && !may_retry_) error_ = fmt::format("{} waits ({})", line, step_);
       if (reply.starts_with("-ERR")) error_ = fmt::format("{}: {}", line, reply);
     }
     h_.client().wait.End();
   }
 
-  /// Runs `pattern` `count` times, a thousand a millisecond. {0} counts, and {1} is one of two
+  /// Runs `pattern` `count` times, `per_ms` a millisecond. {0} counts, and {1} is one of two
   /// lifetimes in turn.
-  void Fill(std::string_view pattern, int64_t count) {
+  void Fill(std::string_view pattern, int64_t count, int64_t per_ms = 1000) {
     step_ = "filling";
     for (int64_t i = 0; i < count; ++i) {
       Run(fmt::format(fmt::runtime(pattern), i, i % 2 == 0 ? 3600 : 10800));
-      if (i % 1000 == 0) h_.clock.Advance(1);
+      if (i % per_ms == 0) h_.clock.Advance(1);
     }
   }
 
   /// Runs every command.
   void Round(std::string_view step) {
-    constexpr int kTurns = 1000;
     step_ = step;
     const std::string id = fmt::format("{{ana}}{:022}", ++rounds_);
-    for (const std::string_view pattern : kRound)
-      Run(fmt::format(fmt::runtime(pattern), id), kTurns);
+    for (const std::string_view pattern : kRound) Run(fmt::format(fmt::runtime(pattern), id));
   }
   void RoundAfter(std::string_view command) {
     step_ = command;
@@ -128,10 +129,12 @@ class TimedShard {
     for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
       own_[slot] = slot % kSlotCount < kSlotCount / 2;
     h_.shard.keys().SetOwnSlots(&own_, &held_);
+    AllowRetries(true);
     Round("slots moved");
     own_.flip();
     Round("slots moved");
     h_.shard.keys().SetOwnSlots(nullptr, nullptr);
+    AllowRetries(false);
   }
 
   void Sweep() {
@@ -172,6 +175,7 @@ class TimedShard {
   SlotSet own_;
   SlotSet held_;
   Harness h_{RegisterAllModules};
+  bool may_retry_ = false;
   int rounds_ = 0;
   std::string_view step_;
   std::map<std::string, double, std::less<>> longest_;
@@ -203,6 +207,13 @@ void OneUserExpired(TimedShard& shard) {
   shard.RoundAfter("user.delete web ana");
 }
 
+void DistinctDeadlines(TimedShard& shard) {
+  shard.Fill("session.create web ana IDLE 7200", shard.size(), 1);
+  shard.RoundAfterTwoHours();
+  shard.RoundAfter("session.revoke web ana ALL");
+  shard.RoundAfter("session.revokeall web");
+}
+
 void ManyUsers(TimedShard& shard) {
   shard.Fill("session.create web user{0}", shard.size());
   shard.Fill("session.create app{0} ana", shard.size() / 500);
@@ -220,11 +231,13 @@ void ManyUsers(TimedShard& shard) {
 void Visitors(TimedShard& shard) {
   shard.Fill("session.anon web IDLE {1}", shard.size());
   shard.Run("session.anon small");
+  shard.AllowRetries(true);  // visitors are searched
   shard.RoundAfter("session.policy small SET max-sessions 1");
   shard.RoundAfter("session.policy web SET max-sessions 10");
   shard.Sweep();
   shard.RoundsWithMovedSlots();
   shard.RoundAfter("session.revokeall web");
+  shard.AllowRetries(true);  // revoked visitors are skipped
   shard.Fill("session.anon web", 20);
   shard.RoundAfterTwoHours();
   shard.Sweep();
@@ -253,6 +266,7 @@ void Sizes(benchmark::internal::Benchmark* bench) {
 }
 BENCHMARK(BM_Stall<OneUserRevoked>)->Apply(Sizes);
 BENCHMARK(BM_Stall<OneUserExpired>)->Apply(Sizes);
+BENCHMARK(BM_Stall<DistinctDeadlines>)->Apply(Sizes);
 BENCHMARK(BM_Stall<ManyUsers>)->Apply(Sizes);
 BENCHMARK(BM_Stall<Visitors>)->Apply(Sizes);
 BENCHMARK(BM_Stall<UsersAndFriends>)->Apply(Sizes);

@@ -75,8 +75,12 @@ struct Summary {
   using Expiries = absl::btree_set<Expiry, std::less<>, SlabAllocator<Expiry>>;
   using Runs = Tree<SeenSerial, Run>;
 
-  Summary(const BySeen& sessions, const SlabAllocator<uint64_t>& nodes)
-      : by_seen(sessions), by_deadline(nodes), per_deadline(nodes), per_slot(nodes), runs(nodes) {
+  Summary(const BySeen& sessions, const SlabAllocator<uint64_t>& nodes, size_t& histogram_bytes)
+      : by_seen(sessions),
+        by_deadline(nodes),
+        per_deadline(histogram_bytes),
+        per_slot(nodes),
+        runs(nodes) {
     runs.try_emplace({0, 0});
     for (const auto& [order, session] : by_seen) {
       if (runs.rbegin()->second.size == kRunMax / 2) runs.try_emplace(order);
@@ -96,7 +100,7 @@ struct Summary {
 
   void Add(const SeenSerial& order, const Named& session) {
     by_deadline.insert({session.deadline, session.handle, session.key.slot()});
-    ++per_deadline[session.deadline];
+    per_deadline.Replace({}, {session.deadline, 1});
     ++per_slot[session.key.slot()];
     const auto run = RunOf(order);
     run->second.Add(session);
@@ -108,7 +112,7 @@ struct Summary {
 
   void Remove(const SeenSerial& order, const Named& session) {
     by_deadline.erase(Expiry{session.deadline, session.handle});
-    if (--per_deadline[session.deadline] == 0) per_deadline.erase(session.deadline);
+    per_deadline.Replace({session.deadline, 1}, {});
     if (--per_slot[session.key.slot()] == 0) per_slot.erase(session.key.slot());
     const auto at = RunOf(order);
     Run& run = at->second;
@@ -129,7 +133,7 @@ struct Summary {
 
   const BySeen& by_seen;
   Expiries by_deadline;
-  Tree<TimeMs, uint64_t> per_deadline;  // how many sessions
+  DeadlineCounts per_deadline;  // each session counts for one byte
   Tree<uint32_t, uint32_t> per_slot;
   Runs runs;  // each reaches from its key to the next; the first key is {0, 0}
 };
@@ -145,7 +149,8 @@ void KeepGreatest(std::vector<Expiry>& all, size_t count) {
 }  // namespace
 
 struct ManySessions::Trees {
-  explicit Trees(const SlabAllocator<uint64_t>& nodes) : by_handle(nodes), by_seen(nodes) {}
+  Trees(const SlabAllocator<uint64_t>& nodes, size_t& bytes)
+      : histogram_bytes(bytes), by_handle(nodes), by_seen(nodes) {}
 
   bool Insert(const SeenSerial& order, const Named& session) {
     if (!by_seen.emplace(order, session).second) return false;
@@ -153,7 +158,7 @@ struct ManySessions::Trees {
     if (summary != nullptr)
       summary->Add(order, session);
     else if (by_seen.size() > kScannedMax)
-      summary = std::make_unique<Summary>(by_seen, by_seen.get_allocator());
+      summary = std::make_unique<Summary>(by_seen, by_seen.get_allocator(), histogram_bytes);
     return true;
   }
 
@@ -167,14 +172,17 @@ struct ManySessions::Trees {
     return session;
   }
 
+  size_t& histogram_bytes;
   Tree<SessionHandle, SeenSerial> by_handle;
   BySeen by_seen;
   TimeMs earliest = kDeadlineMax;  // no deadline is before it; spares Count most scans
   std::unique_ptr<Summary> summary;
 };
 
-ManySessions::ManySessions(SlabHeap& heap, uint64_t made_at)
-    : made_at_(made_at), trees_(std::make_unique<Trees>(SlabAllocator<uint64_t>(heap))) {}
+ManySessions::ManySessions(SlabHeap& heap, size_t& histogram_bytes, uint64_t made_at)
+    : made_at_(made_at),
+      counted_(histogram_bytes),
+      trees_(std::make_unique<Trees>(SlabAllocator<uint64_t>(heap), histogram_bytes)) {}
 
 ManySessions::~ManySessions() = default;
 
@@ -239,13 +247,7 @@ size_t ManySessions::Count(const SessionFilter& filter) const {
   if (filter.slots != nullptr)
     for (const auto& [slot, sessions] : summary->per_slot)
       if (!filter.Has(slot)) count -= sessions;
-  if (count == size()) {
-    for (const auto& [deadline, sessions] : summary->per_deadline) {
-      if (deadline > filter.live_at) break;
-      count -= sessions;
-    }
-    return count;
-  }
+  if (count == size()) return summary->per_deadline.LiveAt(filter.live_at).live;
   for (const Expiry& each : summary->by_deadline) {
     if (count == 0 || each.deadline > filter.live_at) break;
     if (filter.Has(each.slot)) --count;

@@ -8,6 +8,7 @@
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
 #include "store/op/session_key.h"
+#include "store/sessions/deadline_counts.h"
 #include "store/sessions/user_index.h"
 #include "store/table/slab_heap.h"
 
@@ -28,8 +29,9 @@ class ManySessions {
  public:
   /// `made_at` is the newest serial at this moment. A later revocation of the namespace covers all
   /// sessions in here. Whoever adds a session after such a revocation must set this object aside
-  /// and make a new one. `heap` stores the nodes, and must outlive this object.
-  ManySessions(SlabHeap& heap, uint64_t made_at);
+  /// and make a new one. `heap` stores the nodes, and `histogram_bytes` counts the other memory.
+  /// Both must outlive this object.
+  ManySessions(SlabHeap& heap, size_t& histogram_bytes, uint64_t made_at);
   ~ManySessions();
   ManySessions(const ManySessions&) = delete;
   ManySessions& operator=(const ManySessions&) = delete;
@@ -45,12 +47,12 @@ class ManySessions {
   [[nodiscard]] UserSession Any() const;
   SessionKey TakeAny();
   [[nodiscard]] size_t size() const;
-  /// O(distinct deadlines that have passed + slots). If the filter has only some of the sessions'
-  /// slots, O(expired sessions + slots).
+  /// O(slots). If the filter has only some of the sessions' slots, O(expired sessions + slots).
   [[nodiscard]] size_t Count(const SessionFilter& filter) const;
-  /// The bytes that the sessions count for. Who adds, removes or changes one must call AddBytes.
-  [[nodiscard]] uint64_t bytes() const { return bytes_; }
-  void AddBytes(uint64_t added, uint64_t removed) { bytes_ += added - removed; }
+  /// What the sessions count for in their namespace, until a revocation covers them. The caller
+  /// keeps this up to date.
+  [[nodiscard]] DeadlineCounts& counted() { return counted_; }
+  [[nodiscard]] const DeadlineCounts& counted() const { return counted_; }
 
   /// Visit sessions while `visit` returns true: from the last seen on, or from the least recently
   /// seen on. `after` is where NewestFirst continues: it skips that session and those before it in
@@ -73,7 +75,7 @@ class ManySessions {
   struct Trees;
 
   uint64_t made_at_;
-  uint64_t bytes_ = 0;
+  DeadlineCounts counted_;
   std::unique_ptr<Trees> trees_;
 };
 

@@ -56,17 +56,10 @@ struct Revocation {
   EndCause cause = EndCause::kRevoked;
   std::string by{};                // the account, for the history
   std::vector<uint64_t> spared{};  // serials, ascending
-  bool counts_when_freed = false;  // SessionCounters::revoked does not include its sessions yet
 };
 
 /// What a process has found out about a namespace for its quota. None of it is state.
 struct QuotaNotes {
-  SessionCounts foreign;  // the counted sessions in slots of other shards
-  // The counted sessions in own slots that had expired at `due_at`. They are not counted again
-  // before `due_until`.
-  SessionCounts due;
-  TimeMs due_at = 0;
-  TimeMs due_until = 0;
   bool has_ordered_visitors = false;  // the VisitorOrder has or had sessions of the namespace
   // How many more evicted visitors leave a tombstone until `tombstones_until`.
   uint64_t tombstones_left = 0;
@@ -89,7 +82,6 @@ struct Namespace {
 
   // Sessions in memory that no revocation covers. They include dead ones that are not freed yet.
   SessionCounts counts;
-  TimeMs earliest_deadline = 0;  // none of the counted sessions expires before this time
   mutable SessionCounters counters;
   uint64_t strays = 0;  // sessions in memory that have a user, and are not in that user's slot
 
@@ -111,9 +103,6 @@ struct Namespace {
   [[nodiscard]] const Revocation* Covering(std::string_view user, uint64_t serial) const;
   /// The id of the namespace whose policy holds in this one.
   [[nodiscard]] uint32_t policy_id() const { return policy ? id : 0; }
-  [[nodiscard]] bool MayHaveExpired(TimeMs now) const {
-    return counts.live > 0 && earliest_deadline <= now;
-  }
 };
 
 /// The namespaces by name and by id. The first session or policy makes a namespace. It stays,

@@ -18,14 +18,20 @@ constexpr size_t kListedStepsEach = 1024;  // buckets in which a command looks f
 // The first number holds until the first visit of a call, the second between its visits.
 constexpr size_t kFirstMovesMax = 4096;
 constexpr size_t kLaterMovesMax = 16;
-// If more entries wait for the sweep, they are counted only once in kManyDueMs.
-constexpr size_t kFewDue = 4096;
-constexpr TimeMs kManyDueMs = 1000;
 // For how long a namespace counts as crowded after it has reached its quota.
 constexpr TimeMs kCrowdedMs = kMinuteMs;
 
 uint32_t SlotOfSession(const SessionView& session) {
   return SessionKey::FromBytes(session.key).slot();
+}
+
+/// Sums the live sessions in a map of histograms by namespace id. nullptr: of all namespaces.
+SessionCounts SumLive(const auto& histograms, const Namespace* ns, TimeMs now) {
+  auto [at, end] = ns != nullptr ? histograms.equal_range(ns->id)
+                                 : std::pair(histograms.begin(), histograms.end());
+  SessionCounts sum;
+  for (; at != end; ++at) sum += at->second.LiveAt(now);
+  return sum;
 }
 
 }  // namespace
@@ -38,45 +44,48 @@ bool QuotaLedger::CountsAsForeign(const SessionView& session) const {
   return !(at.Prefix() < counted_->boundary ? counted_->to : counted_->from)[at.slot];
 }
 
-uint64_t QuotaLedger::Count(const Entry& entry, const SessionView& session) {
-  if (sessions_.Covered(session)) return 0;
-  Namespace& ns = sessions_.namespaces().At(session.ns);
-  const SessionCounts one = sessions_.CountsOfOne(entry, session);
-  if (ns.counts.live == 0 || entry.deadline() < ns.earliest_deadline)
-    ns.earliest_deadline = entry.deadline();
-  ns.counts += one;
-  if (CountsAsForeign(session)) [[unlikely]]
-    ns.quota_notes.foreign += one;
-  return one.bytes;
+DeadlineCounts& QuotaLedger::ForeignOf(uint32_t ns) const {
+  return counted_->foreign.try_emplace(ns, histogram_bytes_).first->second;
 }
 
-uint64_t QuotaLedger::Uncount(const Entry& entry, const SessionView& session) {
-  if (sessions_.Covered(session)) return 0;
+void QuotaLedger::Replace(const SessionView& session, const CountedSession& before,
+                          const CountedSession& after) {
   Namespace& ns = sessions_.namespaces().At(session.ns);
-  const SessionCounts one = sessions_.CountsOfOne(entry, session);
-  CHECK(ns.counts.live > 0);
-  DCHECK(ns.counts.Includes(one));
-  ns.counts -= one;
-  QuotaNotes& notes = ns.quota_notes;
+  CHECK(ns.counts.Includes(before.counts()));
+  ns.counts -= before.counts();
+  ns.counts += after.counts();
+  while (deadlines_.size() <= ns.id) deadlines_.emplace_back(histogram_bytes_);
+  deadlines_[ns.id].Replace(before, after);
   if (CountsAsForeign(session)) [[unlikely]]
-    notes.foreign -= one;
-  else if (entry.deadline() <= notes.due_at && notes.due.Includes(one)) [[unlikely]]
-    notes.due -= one;
-  return one.bytes;
+    ForeignOf(ns.id).Replace(before, after);
 }
 
-void QuotaLedger::UncountCovered(Namespace& ns, const ManySessions& covered) {
-  const SessionCounts counts{.live = covered.size(), .bytes = covered.bytes()};
-  CHECK(ns.counts.Includes(counts));
-  ns.counts -= counts;
-  ns.quota_notes.due_until = 0;
-  if (counted_ == nullptr || ns.quota_notes.foreign.live == 0) return;
+void QuotaLedger::UncountCovered(Namespace& ns, ManySessions& covered) {
+  DeadlineCounts& counted = covered.counted();
+  CHECK(counted.total().live == covered.size() && ns.counts.Includes(counted.total()));
+  ns.counts -= counted.total();
+  counted.DrainFrom(deadlines_[ns.id]);
+  if (counted.total().live > 0) covered_.emplace(ns.id, std::move(counted));
+  if (counted_ == nullptr || ForeignOf(ns.id).total().live == 0) return;
   const SlotSet own = counted_->from & counted_->to;
   if (covered.Count({.slots = &own}) != covered.size()) counted_.reset();
 }
 
 void QuotaLedger::UncountAll(Namespace& ns) {
-  ns.counts = ns.quota_notes.foreign = ns.quota_notes.due = {};
+  ns.counts = {};
+  deadlines_[ns.id].Clear();
+  covered_.erase(ns.id);
+  if (counted_ != nullptr) counted_->foreign.erase(ns.id);
+}
+
+bool QuotaLedger::DrainCovered(size_t& budget) {
+  constexpr size_t kUnitsEach = 128;
+  for (; !covered_.empty() && budget > 0; budget -= std::min(budget, kUnitsEach)) {
+    auto& [ns, counted] = *covered_.begin();
+    counted.DrainFrom(deadlines_[ns]);
+    if (counted.total().live == 0) covered_.erase(covered_.begin());
+  }
+  return covered_.empty();
 }
 
 void QuotaLedger::NoteSlots() const {
@@ -96,17 +105,13 @@ void QuotaLedger::BeginRecount(const SlotSet& own) const {
     if (!own[slot]) foreign += sessions_.SlotSize(slot);
     if (own[slot] != counted_->from[slot]) changed += sessions_.SlotSize(slot);
   }
-  const bool starts_over = foreign <= changed;  // whichever reads fewer entries
-  if (starts_over) counted_ = std::make_unique<CountedSlots>();
+  // Starts over if that reads fewer entries.
+  if (foreign <= changed) counted_ = std::make_unique<CountedSlots>();
   counted_->to = own;
-  sessions_.namespaces().ForEach([starts_over](Namespace& ns) {
-    if (starts_over) ns.quota_notes.foreign = {};
-    ns.quota_notes.due_until = 0;
-  });
 }
 
 bool QuotaLedger::ContinueRecount() const {
-  constexpr size_t kSegmentUnits = 512;
+  constexpr size_t kSegmentUnits = 1024;
   CountedSlots& counted = *counted_;
   const SlotSet changed = counted.from ^ counted.to;
   do {
@@ -115,32 +120,15 @@ bool QuotaLedger::ContinueRecount() const {
         sessions_.table().ScanSegment(changed, counted.boundary, [&](const Entry& entry) {
           if (entry.type() != ValueType::kSession) return;
           const SessionView view = sessions_.View(entry);
-          if (sessions_.Covered(view)) return;
-          SessionCounts& foreign = sessions_.NamespaceOf(view).quota_notes.foreign;
-          const SessionCounts one = sessions_.CountsOfOne(entry, view);
-          if (counted.to[SlotOfSession(view)]) {
-            DCHECK(foreign.Includes(one));
-            foreign -= one;
-          } else {
-            foreign += one;
-          }
+          const CountedSession one = sessions_.Counted(entry, view);
+          if (counted.to[SlotOfSession(view)])
+            ForeignOf(view.ns).Replace(one, {});
+          else
+            ForeignOf(view.ns).Replace({}, one);
         });
   } while (counted.boundary != 0);
   counted.from = counted.to;
   return true;
-}
-
-void QuotaLedger::NoteDue(const Namespace& ns, TimeMs now) const {
-  QuotaNotes& notes = ns.quota_notes;
-  if (now < notes.due_until) return;
-  notes.due = {};
-  sessions_.ForEachUnswept(&ns, now, [&](const Entry& entry, const SessionView& view) {
-    if (sessions_.Owns(SlotOfSession(view))) notes.due += sessions_.CountsOfOne(entry, view);
-  });
-  notes.due_at = now;
-  const bool was_slow = !sessions_.work().exceeded() && ns.MayHaveExpired(now) &&
-                        sessions_.table().CountDue(now, kFewDue) > kFewDue;
-  notes.due_until = was_slow ? now + kManyDueMs : 0;
 }
 
 SessionQuota QuotaLedger::PartOf(const SessionQuota& quota) const {
@@ -154,27 +142,18 @@ SessionQuota QuotaLedger::PartOf(const SessionQuota& quota) const {
   return {part(quota.sessions), part(quota.bytes)};
 }
 
-SessionCounts QuotaLedger::StoredCountsOf(const Namespace* ns) const {
-  NoteSlots();
+SessionCounts QuotaLedger::CountsOf(const Namespace* ns, TimeMs now) const {
   SessionCounts counts;
-  const auto add = [&](const Namespace& each) {
-    counts += each.counts;
-    if (counted_ != nullptr) counts -= each.quota_notes.foreign;
-  };
-  if (ns != nullptr)
-    add(*ns);
-  else
-    std::as_const(sessions_).namespaces().ForEach(add);
-  return counts;
+  if (ns == nullptr)
+    for (const DeadlineCounts& each : deadlines_) counts += each.LiveAt(now);
+  else if (ns->id < deadlines_.size())
+    counts = deadlines_[ns->id].LiveAt(now);
+  return counts -= SumLive(covered_, ns, now);
 }
 
-SessionCounts QuotaLedger::LiveCountsOf(const Namespace& ns, TimeMs now) const {
-  SessionCounts counts = StoredCountsOf(&ns);
-  const TimeMs due = sessions_.table().NextDue();
-  if (due == kNoDeadline || due > now) return counts;
-  NoteDue(ns, now);
-  if (counts.Includes(ns.quota_notes.due)) counts -= ns.quota_notes.due;
-  return counts;
+SessionCounts QuotaLedger::ForeignCountsOf(const Namespace* ns, TimeMs now) const {
+  NoteSlots();
+  return counted_ == nullptr ? SessionCounts() : SumLive(counted_->foreign, ns, now);
 }
 
 bool QuotaLedger::any() const {
@@ -270,12 +249,16 @@ const Namespace* QuotaLedger::Crowded(TimeMs now) const {
 std::unique_ptr<VisitorOrder> QuotaLedger::Flush() {
   visitor_cursor_.reset();
   crowded_ = nullptr;
+  deadlines_.clear();
+  covered_.clear();
+  counted_.reset();
   return std::exchange(visitors_, std::make_unique<VisitorOrder>());
 }
 
 void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
   std::map<uint32_t, SessionCounts> sums;
   std::map<uint32_t, SessionCounts> foreign;
+  std::map<std::pair<uint32_t, TimeMs>, SessionCounts> by_deadline;
   size_t visitors = 0;
   sessions_.ForEachEntry([&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
@@ -284,19 +267,26 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     if (sessions_.Covered(view)) return;
     SessionDraft draft;
     draft.Load(view, *sessions_.NamespaceOf(view).names);
-    const SessionCounts one = SessionCounts::OfOne(view.anonymous(), draft.CountedBytes());
-    if (entry.deadline() < sessions_.NamespaceOf(view).earliest_deadline)
-      wrong.emplace_back("a deadline before the earliest of its namespace");
+    const SessionCounts one =
+        CountedSession{entry.deadline(), draft.CountedBytes(), view.anonymous()}.counts();
     sums[view.ns] += one;
     if (CountsAsForeign(view)) foreign[view.ns] += one;
+    by_deadline[{view.ns, entry.deadline()}] += one;
   });
+  std::map<uint32_t, SessionCounts> live = sums;
+  for (const auto& [at, expiring] : by_deadline) {
+    const Namespace& ns = sessions_.namespaces().At(at.first);
+    if (CountsOf(&ns, at.second - 1) != live[ns.id] ||
+        CountsOf(&ns, at.second) != (live[ns.id] -= expiring))
+      wrong.push_back(fmt::format("{}: the counts of deadline {}", ns.name, at.second));
+  }
   std::as_const(sessions_).namespaces().ForEach([&](const Namespace& ns) {
     const SessionCounts& sum = sums[ns.id];
-    if (sum != ns.counts)
+    if (sum != ns.counts || sum != CountsOf(&ns, 0))
       wrong.push_back(fmt::format("{}: live {} ({}), anonymous {} ({}), bytes {} ({})", ns.name,
                                   ns.counts.live, sum.live, ns.counts.anonymous, sum.anonymous,
                                   ns.counts.bytes, sum.bytes));
-    if (counted_ != nullptr && foreign[ns.id] != ns.quota_notes.foreign)
+    if (counted_ != nullptr && foreign[ns.id] != SumLive(counted_->foreign, &ns, 0))
       wrong.push_back(ns.name + ": the counts of other shards' slots");
   });
   if (visitors_->size() != visitors)

@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "store/base/time.h"
+
 namespace cloakroom {
 
 /// The bytes that a session counts for, beside the names and the stored values of its fields and
@@ -21,9 +23,6 @@ struct SessionCounts {
   uint64_t bytes = 0;
   uint64_t anonymous_bytes = 0;
 
-  [[nodiscard]] static SessionCounts OfOne(bool is_anonymous, uint64_t its_bytes) {
-    return {1, is_anonymous ? 1U : 0U, its_bytes, is_anonymous ? its_bytes : 0};
-  }
   SessionCounts& operator+=(const SessionCounts& part) {
     live += part.live;
     anonymous += part.anonymous;
@@ -44,6 +43,19 @@ struct SessionCounts {
            anonymous_bytes >= part.anonymous_bytes;
   }
   friend bool operator==(const SessionCounts&, const SessionCounts&) = default;
+};
+
+/// What the counts know of one session. The default is empty, and counts for nothing.
+struct CountedSession {
+  TimeMs deadline = 0;
+  uint64_t bytes = 0;
+  bool anonymous = false;
+
+  [[nodiscard]] bool empty() const { return bytes == 0; }
+  [[nodiscard]] SessionCounts counts() const {
+    return {empty() ? 0U : 1U, anonymous ? 1U : 0U, bytes, anonymous ? bytes : 0};
+  }
+  friend bool operator==(const CountedSession&, const CountedSession&) = default;
 };
 
 }  // namespace cloakroom

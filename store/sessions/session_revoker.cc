@@ -1,7 +1,6 @@
 #include "store/sessions/session_revoker.h"
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 #include "store/base/check.h"
@@ -75,16 +74,14 @@ void SessionRevoker::TakeOutOfOrder(const SessionKey& key) {
   const Entry& entry = *sessions_.At(key);
   const SessionView session = sessions_.View(entry);
   CHECK(users_.index().RemoveOrdered(session.ns, session.user, key, session.handle()));
-  users_.index().AddBytes(session.ns, session.user, 0, sessions_.CountsOfOne(entry, session).bytes);
+  users_.index().Recount(session.ns, session.user, sessions_.Counted(entry, session), {});
 }
 
 size_t SessionRevoker::RevokeMany(Namespace& ns, std::string_view user,
                                   const Revocation& revocation) {
-  const ManySessions& many = *users_.ManyOf(ns, user);
-  const size_t ended = many.Count({revocation.time});
+  ManySessions& many = users_.SetAside(ns, user, revocation);
   quotas_.UncountCovered(ns, many);
-  users_.SetAside(ns, user, revocation);
-  return ended;
+  return many.Count({revocation.time});
 }
 
 void SessionRevoker::End(const SessionKey& key, const SessionEnding& ending, TimeMs now) {
@@ -98,18 +95,10 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   const uint64_t serial = sessions_.NextSerial();
   if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
-  Revocation revocation{serial, header.time_ms, op.tombstone_until, EndCause::kRevoked,
-                        std::string(op.by)};
-  // A replica cannot postpone the op until it is cheap to tell how many sessions had expired.
-  revocation.counts_when_freed =
-      ns.MayHaveExpired(header.time_ms) && sessions_.HasExpiryBacklog(header.time_ms);
-  if (!revocation.counts_when_freed) {
-    ns.counters.revoked += ns.counts.live;
-    sessions_.ForEachUnswept(&ns, header.time_ms,
-                             [&ns](const Entry&, const SessionView&) { --ns.counters.revoked; });
-  }
-  QuotaLedger::UncountAll(ns);
-  ns.revocations.push_back(std::move(revocation));
+  ns.counters.revoked += quotas_.CountsOf(&ns, header.time_ms).live;
+  quotas_.UncountAll(ns);
+  ns.revocations.push_back(
+      {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
   if (walking_) return;  // the present walk starts the next at its end
   walking_ = true;
   walk_cursor_ = 0;

@@ -3,13 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <unordered_map>
 
 #include <set>
 #include <utility>
 #include "store/base/check.h"
 #include "store/base/format.h"
-#include "store/base/prefetch.h"
 #include "store/op/session_op.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/ended_sessions.h"
@@ -194,7 +192,8 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   if (fired) namespaces().ForgetPastTombstones(now);
   const bool forgotten = users_.index().Sweep(now, budget) && history().Sweep(now, budget);
   size_t left = budget;
-  const bool done = revoker_.Sweep(now, left) && SweepFlushed(left) && quotas_.FindVisitors(left);
+  const bool done = quotas_.DrainCovered(left) && revoker_.Sweep(now, left) && SweepFlushed(left) &&
+                    quotas_.FindVisitors(left);
   EndSpentTokens(now);
   if (fired && !revoker_.busy()) history_cuts().NoteSwept(now);
   if (!fired || !forgotten || !done) return false;
@@ -299,24 +298,9 @@ size_t SessionSpace::WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor,
 
 // Statistics
 
-SessionCounts SessionSpace::CountsOf(const Namespace* ns, TimeMs now) const {
-  SessionCounts counts;
-  const auto add = [&](const Namespace& each) { counts += each.counts; };
-  if (ns != nullptr)
-    add(*ns);
-  else
-    namespaces().ForEach(add);
-  ForEachUnswept(ns, now, [&](const Entry& entry, const SessionView& dead) {
-    counts -= CountsOfOne(entry, dead);
-  });
-  return counts;
-}
-
 SessionCounts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
-  SessionCounts counts = quotas_.StoredCountsOf(ns);
-  ForEachUnswept(ns, now, [&](const Entry& entry, const SessionView& dead) {
-    if (Owns(SessionKey::FromBytes(dead.key).slot())) counts -= CountsOfOne(entry, dead);
-  });
+  SessionCounts counts = CountsOf(ns, now);
+  if (counts.live > 0) counts -= quotas_.ForeignCountsOf(ns, now);
   return counts;
 }
 
@@ -329,10 +313,6 @@ SessionCounters SessionSpace::CountersOf(const Namespace* ns) const {
 
 std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now,
                                                                       size_t limit) const {
-  std::unordered_map<uint32_t, SessionCounts> dead;  // by namespace
-  ForEachUnswept(nullptr, now, [&](const Entry& entry, const SessionView& session) {
-    dead[session.ns] += CountsOfOne(entry, session);
-  });
   std::vector<CountedNamespace> out;
   out.reserve(std::min(limit, namespaces().size()));
   namespaces().ForEachByName([&](const Namespace& ns) {
@@ -340,18 +320,8 @@ std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now
     out.push_back({&ns, {}});
     return true;
   });
-  // In the order of their names, the namespaces are far apart in memory.
-  constexpr size_t kAhead = 16;
-  for (size_t i = 0; i < out.size(); ++i) {
-    if (i + kAhead < out.size()) {
-      Prefetch(out[i + kAhead].ns);
-      Prefetch(&out[i + kAhead].ns->counts);
-    }
-    const Namespace& ns = *out[i].ns;
-    out[i].counts = ns.counts;
-    const auto it = dead.find(ns.id);
-    if (it != dead.end()) out[i].counts -= it->second;
-  }
+  // A separate pass lets the cache misses overlap.
+  for (CountedNamespace& each : out) each.counts = CountsOf(each.ns, now);
   return out;
 }
 

@@ -79,13 +79,14 @@ class SessionSpace final : public SessionTable {
   ///   returns  how many buckets were visited
   size_t WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor, VisitAnonymous visit) const;
 
-  // Statistics. The counts are subject to work().
+  // Statistics.
 
-  /// The sessions of one namespace, or of all (nullptr). O(namespaces + sessions that have expired
-  /// and are not freed yet).
-  [[nodiscard]] SessionCounts CountsOf(const Namespace* ns, TimeMs now) const;
+  /// The live sessions of one namespace, or of all (nullptr).
+  [[nodiscard]] SessionCounts CountsOf(const Namespace* ns, TimeMs now) const {
+    return quotas_.CountsOf(ns, now);
+  }
   /// As CountsOf, without the sessions that are on their way between shards and belong to the
-  /// other.
+  /// other. Subject to work().
   [[nodiscard]] SessionCounts OwnCountsOf(const Namespace* ns, TimeMs now) const;
   /// The counters of one namespace, or of all (nullptr).
   [[nodiscard]] SessionCounters CountersOf(const Namespace* ns) const;
@@ -94,7 +95,6 @@ class SessionSpace final : public SessionTable {
     SessionCounts counts;
   };
   /// The first `limit` namespaces by name, including those that have no session any more.
-  /// O(limit + sessions that have expired and are not freed yet).
   [[nodiscard]] std::vector<CountedNamespace> CountByName(TimeMs now, size_t limit) const;
   [[nodiscard]] size_t NamespaceCount() const { return namespaces().size(); }
   /// Counts the use of a spent token. Counters are no state, so that readers may change them.

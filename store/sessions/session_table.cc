@@ -38,13 +38,8 @@ std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry&
   const TimeMs deadline = entry.deadline();
   // Whatever came first has ended the session. It may have expired before the revocation.
   if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
-    return SessionEnding{SessionEnd::kRevoked,
-                         revocation->tombstone_until,
-                         revocation->cause,
-                         revocation->time,
-                         revocation->serial,
-                         revocation->by,
-                         revocation->counts_when_freed};
+    return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until, revocation->cause,
+                         revocation->time,     revocation->serial,          revocation->by};
   if (now < deadline) [[likely]]
     return std::nullopt;
   return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline),
@@ -198,22 +193,6 @@ uint64_t SessionTable::ScanSlots(const SlotSet& slots, uint64_t cursor,
                                  FunctionRef<void(const SessionKey& key)> visit) const {
   return table_->ScanSlots(slots, false, seed_, cursor,
                            [&visit](Entry& entry) { visit(SessionKey::FromBytes(entry.key())); });
-}
-
-void SessionTable::ForEachUnswept(const Namespace* ns, TimeMs now, VisitSession visit) const {
-  const size_t timers = table_->CountDue(now, WorkLimit::kUnits);
-  // The timers may all belong to tombstones, or to other namespaces.
-  bool may_find = ns == nullptr || ns->MayHaveExpired(now);
-  if (ns == nullptr && timers > namespaces_.size()) {
-    may_find = false;
-    namespaces_.ForEach([&](const Namespace& each) { may_find |= each.MayHaveExpired(now); });
-  }
-  if (!may_find || !work_.Spend(timers)) return;
-  table_->ForEachDue(now, [&](const Entry& entry) {
-    if (entry.type() != ValueType::kSession) return;
-    const SessionView view = View(entry);
-    if ((ns == nullptr || view.ns == ns->id) && !Covered(view)) visit(entry, view);
-  });
 }
 
 void SessionTable::ForEachEntry(FunctionRef<void(const Entry&)> visit) const {

@@ -38,7 +38,6 @@ struct SessionEnding {
   TimeMs at = 0;
   uint64_t serial = 0;
   std::string_view by{};
-  bool counts_when_freed = false;  // see Revocation
 };
 
 /// How the session in `entry` has ended by `now`. Without a value, it is live. Ignores revocations
@@ -121,14 +120,15 @@ class SessionTable {
   [[nodiscard]] bool Covered(const SessionView& session) const {
     return NamespaceOf(session).Covering(session.user, session.serial) != nullptr;
   }
-  /// What a session counts for in its namespace.
-  [[nodiscard]] SessionCounts CountsOfOne(const Entry& entry, const SessionView& session) const {
-    return SessionCounts::OfOne(
-        session.anonymous(),
-        CountedBytes(session, entry, namespaces_.shapes(), *NamespaceOf(session).names));
+  /// What a session counts for in its namespace. Empty if a revocation covers it.
+  [[nodiscard]] CountedSession Counted(const Entry& entry, const SessionView& session) const {
+    if (Covered(session)) return {};
+    return {entry.deadline(),
+            CountedBytes(session, entry, namespaces_.shapes(), *NamespaceOf(session).names),
+            session.anonymous()};
   }
   [[nodiscard]] uint64_t BytesOf(const Entry& session) const {
-    return CountsOfOne(session, View(session)).bytes;
+    return Counted(session, View(session)).bytes;
   }
   /// When a session was last used: the later of its last recorded use, and the end of the second
   /// that its entry's access clock shows.
@@ -185,13 +185,6 @@ class SessionTable {
   /// Visits the keys of some entries of `slots`, dead or alive, and returns the next cursor.
   uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
                      FunctionRef<void(const SessionKey& key)> visit) const;
-  /// Visits the sessions of `ns` (nullptr: of all) that have expired by `now` and are not freed,
-  /// unless a revocation covers them. O(due timers of all namespaces), subject to work().
-  void ForEachUnswept(const Namespace* ns, TimeMs now, VisitSession visit) const;
-  /// Whether more timers are due than one command may read.
-  [[nodiscard]] bool HasExpiryBacklog(TimeMs now) const {
-    return table_->CountDue(now, WorkLimit::kUnits) > WorkLimit::kUnits;
-  }
   /// The keys of sessions that may be leaving for another shard under a chosen token.
   [[nodiscard]] const std::set<SessionKey>& departing() const { return departing_; }
   /// Visits every entry in memory, including dead ones.

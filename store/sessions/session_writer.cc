@@ -72,19 +72,19 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   std::memcpy(entry->value_data(), value.data(), value.size());
   table.SetDeadline(key.ref(), entry, deadline);
   const SessionView session = sessions_.View(*entry);
-  quotas_.Count(*entry, session);
+  quotas_.Replace(session, {}, sessions_.Counted(*entry, session));
   sessions_.namespaces().CountStray(session, +1);
   return entry;
 }
 
 Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
   Namespace& ns = sessions_.namespaces().At(draft_.head.ns);
-  uint64_t bytes_before = 0;
+  CountedSession before;
   size_t kept = 0;
   if (entry != nullptr) {
     sessions_.table().WillChange(key.ref());  // the draft may release its shape
     const SessionView old = sessions_.View(*entry);
-    bytes_before = quotas_.Uncount(*entry, old);
+    before = sessions_.Counted(*entry, old);
     kept = HeadBytes(old, *entry);
   }
   if (HistoryCuts& cuts = sessions_.history_cuts(); !cuts.empty()) [[unlikely]]
@@ -99,7 +99,7 @@ Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
     entry = Overwrite(key, entry);
   }
   sessions_.table().SetDeadline(key.ref(), entry, draft_.head.deadline());
-  Recount(*entry, bytes_before);
+  Recount(*entry, sessions_.View(*entry), before);
   return entry;
 }
 
@@ -119,12 +119,13 @@ Entry* SessionWriter::Overwrite(const SessionKey& key, Entry* entry) {
   return entry;
 }
 
-void SessionWriter::Recount(const Entry& entry, uint64_t bytes_before) {
-  const SessionView session = sessions_.View(entry);
-  const uint64_t bytes = quotas_.Count(entry, session);
-  // A covered session counts for no bytes, and its order was set aside.
-  if ((session.flags & SessionView::kOrdered) != 0 && bytes_before != 0 && bytes != bytes_before)
-    users_.index().AddBytes(session.ns, session.user, bytes, bytes_before);
+void SessionWriter::Recount(const Entry& entry, const SessionView& session,
+                            const CountedSession& before) {
+  const CountedSession after = sessions_.Counted(entry, session);
+  if (after == before) return;  // also if a revocation has taken the session out of its order
+  quotas_.Replace(session, before, after);
+  if ((session.flags & SessionView::kOrdered) != 0)
+    users_.index().Recount(session.ns, session.user, before, after);
 }
 
 bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
@@ -136,14 +137,15 @@ bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
 
 bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
                              const SessionView& session) {
-  const uint64_t bytes = quotas_.Uncount(entry, session);
+  const CountedSession counted = sessions_.Counted(entry, session);
+  quotas_.Replace(session, counted, {});
   sessions_.NoteRemoved(key);
   sessions_.namespaces().CountStray(session, -1);
   if (session.anonymous())
     quotas_.RemoveVisitor(session);
   else
-    users_.Remove(key, session, bytes);
-  return bytes != 0;
+    users_.Remove(key, session, counted);
+  return !counted.empty();
 }
 
 void SessionWriter::Remember(const SessionView& session, const SessionEnding& ending, TimeMs now) {
@@ -170,7 +172,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
-  else if (counted || ending.counts_when_freed) {  // otherwise its revocation has counted it
+  else if (counted) {  // otherwise its revocation has counted it
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
     if (ending.reason == SessionEnd::kDestroyed && !session.anonymous()) ++ns.counters.logouts;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
@@ -275,8 +277,9 @@ void SessionWriter::Slide(const SessionSlideOp& op) {
                             std::min(deadline, session.abs()));
   if (op.idle_ms == session.idle_ms && op.seen >= session.seen && deadline <= session.abs() &&
       (session.flags & SessionView::kSeen) == 0) [[likely]] {
+    const CountedSession before = sessions_.Counted(*entry, session);
     sessions_.table().SetDeadline(op.key.ref(), entry, deadline);
-    return;
+    return Recount(*entry, session, before);
   }
   draft_.Load(session, *sessions_.NamespaceOf(session).names);
   draft_.head.seen = op.seen;
@@ -292,9 +295,9 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   const bool was_compressed = entry->compressed();
   if (op.deleted.empty() && op.meta.empty() && !was_compressed &&
       ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value_)) [[likely]] {
-    const uint64_t bytes_before = quotas_.Uncount(*entry, session);
-    Recount(*Overwrite(op.key, entry), bytes_before);
-    return;
+    const CountedSession before = sessions_.Counted(*entry, session);
+    const Entry& changed = *Overwrite(op.key, entry);
+    return Recount(changed, sessions_.View(changed), before);
   }
   draft_.Load(session, *ns.names);
   draft_.head.version = op.version;
@@ -396,7 +399,7 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   if (old.anonymous())
     quotas_.RemoveVisitor(old);
   else
-    users_.Remove(op.key, old, sessions_.BytesOf(*entry));
+    users_.Remove(op.key, old, sessions_.Counted(*entry, old));
 
   draft_.Load(old, *ns.names);
   draft_.own_handle = op.handle;

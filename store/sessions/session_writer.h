@@ -62,8 +62,8 @@ class SessionWriter {
   Entry* OverwriteCompressed(const SessionKey& key, Entry* entry, size_t kept, size_t head_bytes);
   /// Writes `value_` into `entry`.
   Entry* Overwrite(const SessionKey& key, Entry* entry);
-  /// Counts a session again after a change. `bytes_before` is what Uncount has returned.
-  void Recount(const Entry& entry, uint64_t bytes_before);
+  /// Counts a session again after a change.
+  void Recount(const Entry& entry, const SessionView& session, const CountedSession& before);
   /// Takes a session out of the counts and the indexes. False: a revocation covers it.
   bool Withdraw(const SessionKey& key, const Entry& entry, const SessionView& session);
   /// Adds an ended session to the history, if its namespace has one.

@@ -126,7 +126,7 @@ bool UserIndex::Order(uint32_t ns, std::string_view user, const std::vector<User
   Entry* const entry = table_.Find(key);
   const Value value = entry == nullptr ? Value{} : ReadValue(*entry);
   CHECK(value.many == nullptr);
-  auto many = std::make_unique<ManySessions>(ordered_, made_at);
+  auto many = std::make_unique<ManySessions>(ordered_, histogram_bytes_, made_at);
   for (const UserSession& session : sessions)
     if (!many->Add(session)) return false;
   ++ordered_users_;
@@ -180,12 +180,13 @@ void UserIndex::SetTimes(uint32_t ns, std::string_view user, const SessionHandle
   many->SetTimes(handle, seen, deadline);
 }
 
-void UserIndex::AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed) {
+void UserIndex::Recount(uint32_t ns, std::string_view user, const CountedSession& before,
+                        const CountedSession& after) {
   const Entry* const entry = table_.Find(Ref(ns, user));
   CHECK(entry != nullptr);
   ManySessions* const many = ReadValue(*entry).many;
   CHECK(many != nullptr);
-  many->AddBytes(added, removed);
+  many->counted().Replace(before, after);
 }
 
 void UserIndex::NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
@@ -247,7 +248,7 @@ bool UserIndex::Drain(size_t budget, FunctionRef<void(std::unique_ptr<ManySessio
 Table::Memory UserIndex::memory() const {
   Table::Memory memory = table_.memory();
   const Table::Memory refs = refs_.memory();
-  memory.index_bytes += refs.index_bytes + ordered_.overhead_bytes();
+  memory.index_bytes += refs.index_bytes + ordered_.overhead_bytes() + histogram_bytes_;
   memory.slab_bytes += refs.slab_bytes + ordered_.page_bytes();
   memory.block_bytes += refs.block_bytes + ordered_.slab_used_bytes() + ordered_.malloc_bytes();
   memory.large_bytes += refs.large_bytes + ordered_.malloc_bytes();

@@ -12,6 +12,7 @@
 #include "store/base/position.h"
 #include "store/base/time.h"
 #include "store/op/session_key.h"
+#include "store/sessions/session_counts.h"
 #include "store/sessions/session_value.h"
 #include "store/sessions/user_refs.h"
 #include "store/table/slab_heap.h"
@@ -83,8 +84,9 @@ class UserIndex {
   /// Records the last use and the deadline of an ordered session.
   void SetTimes(uint32_t ns, std::string_view user, const SessionHandle& handle, TimeMs seen,
                 TimeMs deadline);
-  /// Records that the ordered sessions of a user count for more or fewer bytes.
-  void AddBytes(uint32_t ns, std::string_view user, uint64_t added, uint64_t removed);
+  /// Updates ManySessions::counted for an ordered session that is added, changed or removed.
+  void Recount(uint32_t ns, std::string_view user, const CountedSession& before,
+               const CountedSession& after);
   /// Takes away the ordered sessions of a user in O(1). nullptr: the user has none. The caller must
   /// destroy them before the index.
   std::unique_ptr<ManySessions> Detach(uint32_t ns, std::string_view user);
@@ -144,7 +146,8 @@ class UserIndex {
   mutable std::string key_;  // the key of the newest Ref
   Table table_;
   UserRefs refs_;
-  SlabHeap ordered_;  // the nodes of all ManySessions, including detached ones
+  SlabHeap ordered_;            // the nodes of all ManySessions, including detached ones
+  size_t histogram_bytes_ = 0;  // of all ManySessions
   size_t ordered_users_ = 0;
   std::vector<uint64_t> revocation_bytes_;  // by namespace
 };

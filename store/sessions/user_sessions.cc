@@ -234,7 +234,7 @@ bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& s
   const bool ordered = index_->Find(ns.id, session.user).many != nullptr;
   StoreOrdered(entry, ordered);
   if (ordered) {
-    index_->AddBytes(ns.id, session.user, sessions_.CountsOfOne(entry, session).bytes, 0);
+    index_->Recount(ns.id, session.user, {}, sessions_.Counted(entry, session));
     return index_->AddOrdered(ns.id, session.user, Indexed(entry, session));
   }
   return index_->AddFew(ns.id, session.user, key) <= UserIndex::kFewMax ||
@@ -244,12 +244,12 @@ bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& s
 bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
   std::vector<UserSession> living;
   std::vector<UserSession> covered;
-  uint64_t bytes = 0;
+  std::vector<CountedSession> counted;
   ForEachFew(ns, user, [&](const Entry& entry, const SessionView& session) {
     const UserSession found = Indexed(entry, session);
     if (sessions_.Covered(session)) return covered.push_back(found);
     living.push_back(found);
-    bytes += sessions_.CountsOfOne(entry, session).bytes;
+    counted.push_back(sessions_.Counted(entry, session));
   });
   if (living.size() <= UserIndex::kFewMax) return true;
   for (const auto* const part : {&covered, &living})
@@ -265,15 +265,16 @@ bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
     set_aside_.push_back({ns.id, std::string(user), 0, index_->Detach(ns.id, user)});
   }
   if (!index_->Order(ns.id, user, living, sessions_.serial())) return false;
-  index_->AddBytes(ns.id, user, bytes, 0);
+  for (const CountedSession& each : counted) index_->Recount(ns.id, user, {}, each);
   return true;
 }
 
-void UserSessions::Remove(const SessionKey& key, const SessionView& session, uint64_t bytes) {
+void UserSessions::Remove(const SessionKey& key, const SessionView& session,
+                          const CountedSession& counted) {
   if ((session.flags & SessionView::kOrdered) == 0) {
     index_->RemoveFew(session.ns, session.user, key);
   } else if (index_->RemoveOrdered(session.ns, session.user, key, session.handle())) {
-    index_->AddBytes(session.ns, session.user, 0, bytes);
+    index_->Recount(session.ns, session.user, counted, {});
     for (const SessionKey& other : index_->Unorder(session.ns, session.user))
       StoreOrdered(*sessions_.At(other), false);
   }
@@ -281,9 +282,11 @@ void UserSessions::Remove(const SessionKey& key, const SessionView& session, uin
 
 // Freeing
 
-void UserSessions::SetAside(Namespace& ns, std::string_view user, const Revocation& revocation) {
+ManySessions& UserSessions::SetAside(Namespace& ns, std::string_view user,
+                                     const Revocation& revocation) {
   ns.user_revocations[std::string(user)].push_back(revocation);
   set_aside_.push_back({ns.id, std::string(user), revocation.serial, index_->Detach(ns.id, user)});
+  return *set_aside_.back().sessions;
 }
 
 bool UserSessions::SweepSetAside(size_t& budget,
@@ -402,8 +405,9 @@ void UserSessions::AddInconsistencies(std::vector<std::string>& wrong) const {
     if (ordered != flagged) wrong.push_back("ordered or not: " + HexText(key.view()));
   });
   for (const auto& [many, bytes] : bytes_of_many)
-    if (many->bytes() != bytes)
-      wrong.push_back(fmt::format("bytes of a user's sessions {} ({})", many->bytes(), bytes));
+    if (many->counted().total().bytes != bytes)
+      wrong.push_back(
+          fmt::format("bytes of a user's sessions {} ({})", many->counted().total().bytes, bytes));
   const auto check = [&](uint32_t ns_id, std::string_view user, const SessionKey& key) {
     const Entry* const entry = sessions_.table().Find(key.ref());
     if (entry == nullptr || entry->type() != ValueType::kSession)

@@ -84,11 +84,11 @@ class UserSessions {
   /// Adds the session in `entry`, which has a user. False: the user has a session with the same
   /// handle or order. Ops never lead to that.
   [[nodiscard]] bool Add(const SessionKey& key, Entry& entry, const SessionView& session);
-  /// Removes a session that has a user, and that has counted for `bytes`.
-  void Remove(const SessionKey& key, const SessionView& session, uint64_t bytes);
+  /// Removes a session that has a user, and that was counted as `counted`.
+  void Remove(const SessionKey& key, const SessionView& session, const CountedSession& counted);
 
   /// Takes the ordered sessions from a user, and has `revocation` stand until they are freed. O(1).
-  void SetAside(Namespace& ns, std::string_view user, const Revocation& revocation);
+  ManySessions& SetAside(Namespace& ns, std::string_view user, const Revocation& revocation);
   /// Hands about `budget` sessions that were set aside to `release`, which frees those that have
   /// ended. False: more is left.
   bool SweepSetAside(size_t& budget, FunctionRef<void(const SessionKey&, Entry*)> release);

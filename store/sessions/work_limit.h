@@ -8,9 +8,9 @@
 
 namespace cloakroom {
 
-/// Bounds the work that a command spends on a backlog, such as expired sessions that are not freed
-/// yet. A reader that exceeds the limit stops early with a wrong result. The caller of End must
-/// then discard that result, and retry later. Outside Begin and End there is no limit.
+/// Bounds the work that a command spends on recounting moved slots, or on finding a visitor to
+/// evict. A reader that exceeds the limit keeps its progress, and stops with a wrong result. The
+/// caller of End must then discard that result, and retry. Outside Begin and End there is no limit.
 class WorkLimit {
  public:
   /// The limit of one command. A unit is about one entry read from memory.
@@ -22,6 +22,8 @@ class WorkLimit {
     now_ = now;
     left_ = now == exceeded_at_ ? kUnits / 32 : kUnits;
   }
+  /// Grants the full limit, to a caller that bounds its own time in a turn.
+  void BeginSlice() { left_ = kUnits; }
   /// Lifts the limit. Returns false if it was exceeded.
   [[nodiscard]] bool End() {
     left_ = SIZE_MAX;

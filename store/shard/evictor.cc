@@ -260,10 +260,12 @@ bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   const Namespace* const ns = sessions.quotas().Crowded(now);
   if (ns == nullptr || ns->counts.anonymous == 0) return false;
   std::optional<SessionKey> oldest;
+  sessions.work().BeginSlice();
   sessions.quotas().OldestVisitors(*ns, now, [&](const SessionKey& key) {
     if (!IsProtected(key.position())) oldest = key;
     return !oldest;
   });
+  if (!sessions.work().End() && !oldest) return true;  // the next call continues the search
   if (!oldest) return false;
   sessions.quotas().NoteCrowded(*ns, now);  // only these evictions keep it below its quota
   EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include <type_traits>
 #include "store/sessions/session_draft.h"
@@ -58,18 +59,21 @@ void EndVisitors(const SessionSpace& space, const QuotaChange& change, Amount ne
   const Namespace& ns = *change.ns;
   if (excess.sessions <= 0) need.sessions = 0;
   if (excess.bytes <= 0) need.bytes = 0;
-  uint64_t ended = 0;
+  std::vector<SessionKey> ended;
   space.quotas().OldestVisitors(ns, now, [&](const SessionKey& key) {
     if (change.old != nullptr && key == change.old->key) return true;
     const SessionSpace::Found found = space.Find(key, now);
     if (IsLeaving(space, found, now)) return true;
-    Add(batch,
-        SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(ns, space.PolicyOf(&ns), now)});
+    ended.push_back(key);
     const uint64_t bytes = space.BytesOf(*found.entry);
     need.TakeOff(bytes);
     excess.TakeOff(bytes);
-    return excess.any() && (++ended < kVisitorsAtOnceMax || need.any());
+    return excess.any() && (ended.size() < kVisitorsAtOnceMax || need.any());
   });
+  if (space.work().exceeded()) return;  // a discarded attempt must not use up tombstones
+  for (const SessionKey& key : ended)
+    Add(batch,
+        SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(ns, space.PolicyOf(&ns), now)});
 }
 
 tl::unexpected<Error> Refusal(const SessionQuota& whole, const SessionQuota& part,
@@ -103,18 +107,16 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
     need.bytes = static_cast<int64_t>(bytes()) - static_cast<int64_t>(old_bytes);
   if (!need.any()) return {};
   const SessionQuota quota = space.quotas().PartOf(whole);
-  // These counts include the sessions of other shards, so they are an upper bound.
+  // These counts include expired sessions and those of other shards, so they are an upper bound.
   SessionCounts counts = ns == nullptr ? SessionCounts() : ns->counts;
   if (!Excess(quota, counts.live, counts.bytes, need).any()) [[likely]]
     return {};
   if (ns == nullptr) return Refusal(whole, quota, Excess(quota, 0, 0, need));
-  counts = space.quotas().StoredCountsOf(ns);
-  if (!Excess(quota, counts.live, counts.bytes, need).any()) return CheckWork(space);
 
   for (const SessionHandle& handle : change.evicted)
     if (const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, handle, now))
       need.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
-  counts = space.quotas().LiveCountsOf(*ns, now);
+  counts = space.OwnCountsOf(ns, now);
   TRY_VOID(CheckWork(space));
   const Amount excess = Excess(quota, counts.live, counts.bytes, need);
   if (!excess.any()) return {};

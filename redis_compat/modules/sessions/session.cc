@@ -5,12 +5,28 @@
 #include "redis_compat/command/registry.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
-#include "redis_compat/modules/sessions/session_backlog.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "store/sessions/session_space.h"
 #include "store/types/token.h"
 
 namespace cloakroom {
 namespace {
+
+/// Runs a handler under a WorkLimit, and retries the command if it exceeds that. Transactions and
+/// scripts cannot wait, so they have no limit.
+template <Handler kHandler>
+Result<void> Limited(CommandContext& ctx, Args args, Reply& reply) {
+  WorkLimit& work = ctx.keys.sessions().work();
+  if (!ctx.client.in_exec && !ctx.shard.time_held()) work.Begin(ctx.now);
+  Result<void> done = kHandler(ctx, args, reply);
+  if (!work.End()) [[unlikely]] {
+    // The delay must not count as a timeout of another shard.
+    if (auto* const call = std::get_if<Wait::Call>(&ctx.client.wait.progress)) call->since_ms = 0;
+    ctx.RetryAfter(1);
+    done = {};
+  }
+  return done;
+}
 
 constexpr uint64_t kGrow = kWrite | kDenyOom | kFast;
 constexpr uint64_t kShrink = kWrite | kFast;
@@ -149,8 +165,8 @@ constexpr CommandSpec kSession[] = {
                "ns [SET name value [name value ...]]", SessionPolicyCommand,
                ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
-               "Lists the namespaces that have sessions or a policy", "",
-               Limited<SessionNamespaces>, ReplyMerge::kSortedUnion),
+               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces,
+               ReplyMerge::kSortedUnion),
     SessionRow("session.stats", -1, kReadonly | kAsksAllShards | kCountsSessions, kNoKeys,
                "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,
                ReplyMerge::kEachSum),

@@ -282,6 +282,21 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assertEqual(named(self.client.call("SESSION.STATS", "blog"))[b"live"], len(others))
 
+    def test_counts_are_exact_while_more_sessions_move_than_a_turn_recounts(self) -> None:
+        self.give_target_slots()
+        count = 30_000
+        call_all(self.client, [("SESSION.CREATE", "web", user) for user in range(count)])
+        self.begin_move()
+        self.limit(0)
+
+        def has_ended() -> bool:
+            ended = self.slots()[self.source] == 0
+            self.assertEqual(named(self.client.call("SESSION.STATS", "web"))[b"live"], count)
+            return ended
+        wait_for(has_ended)
+        self.assertEqual(self.client.call("SESSION.REVOKEALL", "web"), count)
+        self.end_move()
+
     def test_a_scan_misses_nothing(self) -> None:
         """One scan begins before the move, and one during it. Both end after it."""
         handles = {reply[3] for reply in call_all(

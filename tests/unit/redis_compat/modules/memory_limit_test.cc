@@ -279,6 +279,21 @@ TEST_F(MemoryLimitTest, FindsTheFewAnonymousSessions) {
   EXPECT_EQ(counts.live, 2000 + counts.anonymous);
 }
 
+// The search takes several slices, and no other namespace may lose a visitor between them.
+TEST_F(MemoryLimitTest, FindsTheVisitorOfACrowdedNamespaceBehindExpiredOnes) {
+  const std::string other = Word(h.Run("SESSION.ANON", "blog"), "token");
+  h.Run("SESSION.POLICY", "web", "SET", "max-sessions", std::to_string(WorkLimit::kUnits + 2));
+  for (size_t i = 0; i < WorkLimit::kUnits + 2; ++i) h.Run("SESSION.ANON", "web", "IDLE", "1");
+  const std::string token =
+      Word(h.Run("SESSION.ANON", "web", "FIELDS", "1", "f", std::string(20'000, '!')), "token");
+  h.clock.Advance(kSecondMs);
+  // The search itself frees 60 bytes for each expired visitor.
+  Limit(-60 * static_cast<int>(WorkLimit::kUnits) - 5000, EvictionPolicy::kSessionsAnonymousFirst);
+  EXPECT_EQ(h.Run("SET", "k", "v"), "+OK\r\n");
+  EXPECT_EQ(h.Run("SESSION.GET", token), "$-1\r\n");
+  EXPECT_NE(h.Run("SESSION.GET", other), "$-1\r\n");
+}
+
 // CLIENT PAUSE also stops evictions. A waiting command is tried again after the pause.
 TEST_F(MemoryLimitTest, NothingIsEvictedDuringAPause) {
   Fill(100);

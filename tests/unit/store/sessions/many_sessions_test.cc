@@ -47,7 +47,8 @@ class ManySessionsTest : public ::testing::Test {
 
   std::mt19937_64 random{5};
   SlabHeap heap;
-  ManySessions many{heap, 0};
+  size_t histogram_bytes = 0;
+  ManySessions many{heap, histogram_bytes, 0};
   std::map<uint64_t, TimeMs> seen_of;
 };
 

@@ -80,6 +80,20 @@ TEST_F(SessionBacklogTest, ALowerCapDoesNotReindexExpiredSessions) {
   EXPECT_EQ(Counters().expired, kMany);
 }
 
+TEST_F(SessionBacklogTest, ARevokedUserIsNotSubtractedAgainAtItsDeadlines) {
+  for (size_t i = 0; i < kMany; ++i, ++shard.now) {
+    Fill(1, kMinuteMs);
+    Fill(1, kMinuteMs, "ana");
+  }
+  EXPECT_EQ(Revoke(), kMany);
+  shard.now += kMinuteMs - 101;
+  do {
+    ASSERT_EQ(space().CountsOf(&shop(), shard.now).live, 100U);
+    ASSERT_EQ(space().CountsOf(nullptr, shard.now).live, 100U);
+  } while (!space().Sweep(shard.now, 100));
+  EXPECT_EQ(space().Inconsistencies(), std::vector<std::string>());
+}
+
 TEST_F(SessionBacklogTest, AShorterHistoryHoldsBeforeItsRecordsAreRewritten) {
   for (size_t i = 0; i < kMany; ++i) Destroy({Create(std::to_string(i)).token});
   Destroy({Create("robot").token});
@@ -154,6 +168,7 @@ TEST_F(SessionBacklogTest, ARecountOfMovedSlotsIsExactThoughSessionsChangeBetwee
   } while (!space().work().End());
   EXPECT_GT(steps, 1U);
   EXPECT_EQ(counts.live, 10U);
+  EXPECT_EQ(space().OwnCountsOf(&shop(), shard.now + kMinuteMs - 2), SessionCounts());
   EXPECT_EQ(space().users().Count(shop(), "robot", shard.now), 0U);
   EXPECT_EQ(space().Inconsistencies(), std::vector<std::string>());
 }

@@ -27,18 +27,14 @@ class ExpiryBacklogTest : public testing::Test {
   Harness h{{RegisterAllModules}};
 };
 
-TEST_F(ExpiryBacklogTest, CountsOfTheNamespaceWaitForTheSweepWithoutEffect) {
+TEST_F(ExpiryBacklogTest, CountsAreExactWithoutWaitingForTheSweep) {
   h.Run("SESSION.POLICY", "web", "SET", "max-sessions", "2");
-  const uint64_t records = h.Records();
-  EXPECT_EQ(h.Run("SESSION.STATS"), "");
-  EXPECT_EQ(h.Run("SESSION.NAMESPACES"), "");
-  EXPECT_EQ(h.Run("SESSION.REVOKEALL", "web"), "");
-  EXPECT_EQ(h.Run("SESSION.CREATE", "web", "bob"), "");
-  EXPECT_EQ(h.Records(), records);
-  Sweep();
+  EXPECT_THAT(h.Run("SESSION.STATS"), Counts("live", 1));
+  EXPECT_THAT(h.Run("SESSION.NAMESPACES"), testing::HasSubstr("web"));
   EXPECT_THAT(h.Run("SESSION.CREATE", "web", "bob"), testing::HasSubstr("token"));
-  EXPECT_THAT(h.Run("SESSION.STATS"), Counts("refused", 0));
+  EXPECT_THAT(h.Run("SESSION.CREATE", "web", "eve"), testing::StartsWith("-QUOTA"));
   EXPECT_EQ(h.Run("SESSION.REVOKEALL", "web"), ":2\r\n");
+  EXPECT_THAT(h.Run("SESSION.STATS"), Counts("revoked", 2));
 }
 
 TEST_F(ExpiryBacklogTest, LoginsLogoutsAndOtherNamespacesDoNotWait) {
@@ -56,10 +52,18 @@ TEST_F(ExpiryBacklogTest, AScriptGetsTheExactCountAtOnce) {
   EXPECT_THAT(h.Run("SESSION.STATS"), Counts("revoked", 1));
 }
 
-TEST_F(ExpiryBacklogTest, ACommandStopsWaitingForASweepThatNeverCatchesUp) {
-  EXPECT_EQ(h.Run("SESSION.STATS"), "");
-  h.clock.Advance(kMinuteMs);
-  EXPECT_THAT(h.Run("SESSION.STATS"), Counts("live", 1));
+TEST_F(ExpiryBacklogTest, ARecountOfMovedSlotsEndsWithoutTheSweep) {
+  h.Run("SESSION.CREATE", "web", "bob");
+  const SlotSet own = ~SlotSet().set(SlotOf("ana"));
+  const SlotSet held;
+  h.shard.keys().SetOwnSlots(&own, &held);
+  std::string reply = h.Run("SESSION.STATS");
+  EXPECT_EQ(reply, "");
+  for (int turn = 0; turn < 10 && reply.empty(); ++turn) {
+    h.clock.Advance(1);
+    reply = h.Run("SESSION.STATS");
+  }
+  EXPECT_THAT(reply, Counts("live", 1));
 }
 
 }  // namespace
