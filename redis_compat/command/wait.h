@@ -83,7 +83,6 @@ struct Wait {
 
   WaitReason reason;              // cleared before each run
   TimeMs until_ms = kNoDeadline;  // steady time at which it is woken, whatever the reason
-  TimeMs postponed_ms = 0;        // steady time at which it first exceeded its WorkLimit; 0: never
   std::variant<std::monostate, Job, Call, CopyOut, Promotion, Pop> progress;
 
   [[nodiscard]] bool suspended() const { return reason.index() != 0; }
@@ -108,7 +107,6 @@ struct Wait {
   void End() {
     reason.emplace<std::monostate>();
     until_ms = kNoDeadline;
-    postponed_ms = 0;
     progress.emplace<std::monostate>();
   }
 };

@@ -177,38 +177,6 @@ bool ExpiryWheel::HasDue(TimeMs now) {
   return next_due_ <= now;
 }
 
-void ExpiryWheel::ForEachDueList(TimeMs now, FunctionRef<void(Chunk*)> visit) const {
-  if (size_ == 0 || next_due_ > now) return;
-  visit(late_);
-  visit(late_taken_);
-  if (checked_from_ <= now) visit(checked_);
-  for (uint32_t level = 0; level < kLevels; ++level) {
-    const uint64_t last =
-        std::min(static_cast<uint64_t>(now) >> kShift[level], Base(level) + kBuckets[level] - 1);
-    for (uint64_t tick = FirstUsed(level); tick <= last; ++tick)
-      visit(levels_[level].heads[tick & (kBuckets[level] - 1)]);
-  }
-}
-
-void ExpiryWheel::ForEachDue(TimeMs now, FunctionRef<void(WheelTimer)> visit) const {
-  ForEachDueList(now, [&](Chunk* chunk) {
-    for (; chunk != nullptr; chunk = chunk->next)
-      for (size_t i = 0; i < chunk->count; ++i) {
-        WheelTimer timer = 0;
-        std::memcpy(&timer, chunk->At(i), kTimerBytes);
-        visit(timer);
-      }
-  });
-}
-
-size_t ExpiryWheel::CountDue(TimeMs now, size_t limit) const {
-  size_t count = 0;
-  ForEachDueList(now, [&](const Chunk* chunk) {
-    for (; chunk != nullptr && count <= limit; chunk = chunk->next) count += chunk->count;
-  });
-  return count;
-}
-
 void ExpiryWheel::StartPass() {
   pass_level_ = 1;  // what is on the finest level fires within a second
   pass_bucket_ = 0;

@@ -6,7 +6,6 @@
 #include <memory>
 #include <span>
 
-#include "store/base/function_ref.h"
 #include "store/base/position.h"
 #include "store/base/random_bits.h"
 #include "store/base/time.h"
@@ -67,11 +66,6 @@ class ExpiryWheel {
   /// Whether Take(now) would return any timer.
   [[nodiscard]] bool HasDue(TimeMs now);
 
-  /// Visits the timers that Take(now) would return, and leaves them in the wheel. O(such timers).
-  void ForEachDue(TimeMs now, FunctionRef<void(WheelTimer)> visit) const;
-  /// How many timers ForEachDue visits. Stops counting once there are more than `limit`.
-  [[nodiscard]] size_t CountDue(TimeMs now, size_t limit) const;
-
   /// A pass that weeds out stale timers. Call StartPass, then TakeForCheck until it returns 0. The
   /// pass takes out each timer that was there at the start, except those of the finest level, which
   /// are due within a second. The owner adds the timers again that are still needed.
@@ -113,8 +107,6 @@ class ExpiryWheel {
   /// The first bucket in use, as an absolute tick, or kNoTick.
   [[nodiscard]] uint64_t FirstUsed(uint32_t level) const;
   size_t TakeLate(TimeMs now, std::span<WheelTimer> out);
-  /// Visits the first chunk of each list that may have due timers.
-  void ForEachDueList(TimeMs now, FunctionRef<void(Chunk*)> visit) const;
   void FindNextDue();
 
   static constexpr uint64_t kNoTick = ~uint64_t{0};

@@ -146,12 +146,6 @@ class Table {
   /// newest `now`.
   bool FireDue(TimeMs now, size_t budget, FunctionRef<void(const KeyRef&, Entry*)> expire);
 
-  /// Visits the entries that FireDue(now) would expire, and changes nothing. O(timers that are due
-  /// or nearly due).
-  void ForEachDue(TimeMs now, FunctionRef<void(const Entry&)> visit) const;
-  /// How many timers ForEachDue reads. Stops counting once there are more than `limit`.
-  [[nodiscard]] size_t CountDue(TimeMs now, size_t limit) const;
-
   /// The earliest time at which FireDue may have work. kNoDeadline: no entry has a timer.
   [[nodiscard]] TimeMs NextDue() const;
 

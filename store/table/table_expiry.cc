@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <array>
-#include <vector>
 
 #include "store/base/prefetch.h"
 #include "store/table/table_impl.h"
@@ -95,28 +94,6 @@ bool Table::FireDue(TimeMs now, size_t budget, FunctionRef<void(const KeyRef&, E
     for (size_t i = 0; i < count; ++i) impl_->FireTimer(timers[i], now, expire);
   }
   return !impl_->wheel->HasDue(now);
-}
-
-void Table::ForEachDue(TimeMs now, FunctionRef<void(const Entry&)> visit) const {
-  if (!impl_->wheel) return;
-  std::vector<WheelTimer> timers;
-  impl_->wheel->ForEachDue(now, [&](WheelTimer timer) { timers.push_back(timer); });
-  std::sort(timers.begin(), timers.end());
-  timers.erase(std::unique(timers.begin(), timers.end()), timers.end());
-  for (size_t i = 0; i < timers.size(); ++i) {
-    if (i % kExpiryBatch == 0)
-      impl_->PrefetchTimers(&timers[i], std::min(kExpiryBatch, timers.size() - i));
-    const WheelTimer timer = timers[i];
-    impl_->ForTimer(timer, [&](const Entry* entry) {
-      if (entry->armed() && !entry->LiveAt(now) && TimerOf(impl_->Locate(*entry)) == timer)
-        visit(*entry);
-      return false;
-    });
-  }
-}
-
-size_t Table::CountDue(TimeMs now, size_t limit) const {
-  return impl_->wheel ? impl_->wheel->CountDue(now, limit) : 0;
 }
 
 TimeMs Table::NextDue() const { return impl_->wheel ? impl_->wheel->NextDue() : kNoDeadline; }
