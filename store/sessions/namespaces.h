@@ -18,11 +18,11 @@
 #include "store/base/time.h"
 #include "store/op/session_history_op.h"
 #include "store/op/session_policy.h"
+#include "store/sessions/deadline_counts.h"
 #include "store/sessions/field_names.h"
 #include "store/sessions/session_counts.h"
 #include "store/sessions/session_shape.h"
 #include "store/sessions/session_value.h"
-#include "store/sessions/tombstone_count.h"
 
 namespace cloakroom {
 
