@@ -18,12 +18,13 @@ size_t RequestBytes(const Connection& connection) {
 }
 
 /// Counts a check. Returns whether the peer, and not this server, has held the connection up for
-/// kStuckMs.
+/// kStuckMs. Early replies of other shards count too: the reply that they wait for may need their
+/// memory.
 bool CheckStuck(Connection& connection) {
   const ClientState& client = connection.client;
   const size_t unwritten = connection.stream().Unwritten();
   const bool awaits_peer =
-      unwritten > 0 || client.is_blocked() ||
+      unwritten > 0 || client.is_blocked() || connection.gathered_bytes > 0 ||
       (connection.queue == Connection::Queue::kIdle && !connection.output.held() &&
        connection.forwarded_bytes == 0 && (connection.input().size() > 0 || client.in_multi));
   const uint64_t moved = client.net_input_bytes + client.net_output_bytes - unwritten;
@@ -127,7 +128,18 @@ void ClientEvictor::EndTurn() {
     if (largest == nullptr) return;
     Close(*largest);
   }
-  if (budget_.used() > BufferBudget::kReservedBytes) CloseNearHardLimit();
+  if (budget_.used() <= BufferBudget::kReservedBytes) return;
+  CloseNearHardLimit();
+  // Even a throttled client holds some buffers, so hundreds of them can overrun the soft limit.
+  const size_t capacity = budget_.Capacity(0);
+  if (budget_.used() <= capacity) return;
+  const std::vector<Connection*> large = memory_.Above(BufferBudget::kSmallBytes / 2);
+  for (size_t i = 1; i < large.size(); ++i) {  // the largest one may have a burst
+    if (budget_.used() - large[0]->client.buffer_bytes <= capacity) return;
+    const ClientState& client = large[i]->client;
+    if (large[i]->stream().Unwritten() > 0 && !client.is_forwarded && !IsReplicating(client))
+      Close(*large[i]);
+  }
 }
 
 // Small buffers are always admitted, so thousands of them can reach the hard limit.

@@ -17,6 +17,15 @@ bool WritesSessionsOrRows(const CommandSpec& spec) {
   return (spec.flags & kWrite) != 0 && (spec.flags & (kSessionKeys | kOfRows | kEndsSessions)) != 0;
 }
 
+/// The room for a reply of `bytes`. A forwarding node holds the replies of other shards until this
+/// one arrives, so delaying a reply of moderate size would save no memory.
+size_t RoomForReply(BufferBudget& budget, const ClientState& client, size_t bytes,
+                    size_t value_bytes) {
+  const bool is_moderate = client.buffer_bytes + bytes <= 6 * BufferBudget::kSmallBytes;
+  return client.is_forwarded && is_moderate ? budget.HardRoom() / 2
+                                            : budget.RoomFor(client, value_bytes);
+}
+
 }  // namespace
 
 Error ReplyTooLarge() { return {Code::kNoMemory, "reply is larger than the available memory"}; }
@@ -39,8 +48,8 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
   }
   if (client.in_exec && (client.reply_is_cut || WritesSessionsOrRows(*ctx.command.spec))) return {};
 
-  // A random reply has another size the second time.
-  const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + BufferBudget::kSmallBytes;
+  constexpr size_t kSpareBytes = 8192;  // a random reply has another size the second time
+  const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + kSpareBytes;
   const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
   const size_t value_bytes = reply.longest_cut_value();
   const bool can_wait = !client.in_exec && (flags & kBlocking) == 0;
@@ -53,8 +62,9 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
   budget.Debit(2 * reply.out().capacity());
   reply.out().resize(start);
   if (!client.in_exec) reply.out().shrink_to_fit();
-  if (client.in_exec || allocated <= (can_wait ? budget.RoomFor(client, value_bytes)
-                                               : budget.BurstRoomFor(client, value_bytes))) {
+  if (client.in_exec ||
+      allocated <= (can_wait ? RoomForReply(budget, client, allocated, value_bytes)
+                             : budget.BurstRoomFor(client, value_bytes))) {
     client.output_budget = bytes;
     reply.Reserve(std::min(bytes, client.output_bytes_max));
     TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
@@ -72,7 +82,8 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
 
 Result<bool> AwaitReplyRoom(BufferBudget& budget, ClientState& client, TimeMs now) {
   const auto& awaited = std::get<await::ReplyRoom>(client.wait.reason);
-  const bool fits = awaited.bytes <= budget.RoomFor(client, awaited.value_bytes);
+  const bool fits =
+      awaited.bytes <= RoomForReply(budget, client, awaited.bytes, awaited.value_bytes);
   if (!fits && now < awaited.gives_up_ms) {
     budget.NoteShortage();
     client.wait.until_ms = now + kReplyRoomPollMs;

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "store/cluster/links/link_channel.h"
+
 namespace cloakroom {
 
 class Loopback::End final : public Stream {
@@ -29,10 +31,10 @@ class Loopback::End final : public Stream {
   }
   void Write(std::string bytes, size_t from) override {
     unwritten_ = std::move(bytes);
-    unwritten_.erase(0, from);
+    written_ = from;
     loopback_.Wake(pair_);
   }
-  [[nodiscard]] size_t Unwritten() const override { return unwritten_.size(); }
+  [[nodiscard]] size_t Unwritten() const override { return unwritten_.size() - written_; }
   void SetKeepAlive(int /*seconds*/) override {}
   void Close() override {
     closed_ = true;
@@ -52,12 +54,15 @@ class Loopback::End final : public Stream {
       if (!std::exchange(break_told_, true)) events_->Broken();
       return;
     }
-    unwritten_.erase(0, Put(unwritten_));
-    if (unwritten_.empty()) events_->Written();
+    written_ += Put(std::string_view(unwritten_).substr(written_));
+    if (Unwritten() > 0) return;
+    std::string().swap(unwritten_);
+    written_ = 0;
+    events_->Written();
   }
 
  private:
-  static constexpr size_t kWindowBytes = size_t{256} << 10;  // that may wait to be read
+  static constexpr size_t kWindowBytes = LinkChannel::kWindowBytes;  // that may wait to be read
 
   void Read() {
     while (!closed_ && reading_ && !arrived_.empty()) {
@@ -66,6 +71,7 @@ class Loopback::End final : public Stream {
       const size_t size_bytes = std::min(space.size(), arrived_.size());
       std::copy_n(arrived_.data(), size_bytes, space.data());
       arrived_.erase(0, size_bytes);
+      if (arrived_.empty() && arrived_.capacity() > kWindowBytes / 4) arrived_.shrink_to_fit();
       if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // now there is room for it
       events_->Received(size_bytes);
     }
@@ -88,6 +94,7 @@ class Loopback::End final : public Stream {
   StreamEvents* events_ = nullptr;
   std::string arrived_;
   std::string unwritten_;
+  size_t written_ = 0;  // of unwritten_
   bool reading_ = false;
   bool end_told_ = false;
   bool break_told_ = false;

@@ -31,6 +31,7 @@ void LinkChannel::Step() {
   const FromLoop from_loop(*this);
   if (broken_) return;
   if (!waiting_.empty()) waiting_.erase(0, HandOut(waiting_));
+  if (waiting_.empty()) waiting_.shrink_to_fit();
   if (closed_) return;
   // There was no space for all. The next poll asks for it again.
   if (reading_ && !waiting_.empty()) Later();
@@ -70,6 +71,8 @@ void LinkChannel::Take(std::string_view bytes) {
   const FromLoop from_loop(*this);
   if (waiting_.empty()) bytes.remove_prefix(HandOut(bytes));
   if (closed_ || bytes.empty()) return;
+  if (waiting_.size() + bytes.size() > kWindowBytes / 4)
+    waiting_.reserve(kWindowBytes);  // doubling could overshoot the window
   waiting_.append(bytes);
   DCHECK(waiting_.size() <= kWindowBytes);
   if (reading_) Later();

@@ -1,8 +1,10 @@
 """No client makes a server exceed the memory limit of its process."""
 
+import glob
 import os
 import resource
 import struct
+import tempfile
 import unittest
 
 import servers
@@ -73,12 +75,13 @@ def fill(client: Connection, size: int) -> int:
     return first + 100 - refused
 
 
-class AddressSpace(unittest.TestCase):
-    option = "--as"
+class DataSegment(unittest.TestCase):
+    """What depends on the kind of limit. AddressSpace repeats it."""
+    option = "--data"
 
     def setUp(self) -> None:
         self.server = self.enterContext(servers.cloakroom(
-            "--save", "", "--maxmemory-policy", "allkeys-lru",
+            "--save", "", "--appendfsync", "no", "--maxmemory-policy", "allkeys-lru",
             under=("prlimit", f"{self.option}={LIMIT}")))
         self.client = self.connect()
         self.client.call("SET", "value", VALUE)
@@ -87,6 +90,28 @@ class AddressSpace(unittest.TestCase):
         client: Connection = self.server.connect()
         self.addCleanup(client.close)
         return client
+
+    def test_a_full_server_refuses_writes_and_evicts_nothing(self) -> None:
+        for size in (100_000, 3000):  # from malloc, then from the slabs
+            self.client.call("FLUSHALL", "SYNC")
+            stored = fill(self.client, size)
+            self.assertGreater(stored * size, LIMIT / 4)
+            self.assertEqual(self.client.call("DBSIZE"), stored)
+            self.assertIn(b"-OOM", exchange(self.client, ("MGET", *[f"{size}:0"] * 90_000))[:4])
+            self.assertEqual(self.client.call("DEL", f"{size}:0"), 1)
+        self.assertIn(b"\nmaxmemory:0\r", self.client.call("INFO", "memory"))
+
+    def test_the_last_log_line_names_a_failed_allocation(self) -> None:
+        self.client.call("CONFIG", "SET", "maxmemory-clients", 0, "maxmemory", HUGE)
+        # The first fails in operator new, the second in malloc.
+        words = REFUSED[0] if self.option == "--as" else ("SETRANGE", "out", 500 * MB, "x")
+        self.assertRaises((EOFError, OSError), self.client.call, *words)
+        self.assertEqual(self.server.process.wait(), 1)
+        self.assertIn("Out of memory", self.server.log().splitlines()[-1])
+
+
+class AddressSpace(DataSegment):
+    option = "--as"
 
     def write_large_keys(self) -> None:
         call = self.client.call
@@ -113,16 +138,6 @@ class AddressSpace(unittest.TestCase):
                 reply = exchange(self.client, tuple(line.split()), ("DEL", "out"))
                 self.assertRegex(bytes(reply[:200]), b"^([^-]|-OOM)")
 
-    def test_a_full_server_refuses_writes_and_evicts_nothing(self) -> None:
-        for size in (100_000, 3000):  # from malloc, then from the slabs
-            self.client.call("FLUSHALL", "SYNC")
-            stored = fill(self.client, size)
-            self.assertGreater(stored * size, LIMIT / 4)
-            self.assertEqual(self.client.call("DBSIZE"), stored)
-            self.assertIn(b"-OOM", exchange(self.client, ("MGET", *[f"{size}:0"] * 90_000))[:4])
-            self.assertEqual(self.client.call("DEL", f"{size}:0"), 1)
-        self.assertIn(b"\nmaxmemory:0\r", self.client.call("INFO", "memory"))
-
     def test_a_compressed_payload_is_not_expanded(self) -> None:
         runs = 1_000_000
         lzf = b"\0x" + b"\xe0\xff\0" * runs
@@ -142,7 +157,7 @@ class AddressSpace(unittest.TestCase):
     def test_many_clients_that_stand_still(self) -> None:
         for _ in range(30):
             self.connect().send_bytes(encode(("GET", "value")) * 100)
-            self.connect().send_bytes(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n" + VALUE * 4)
+            self.connect().socket.send(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n" + VALUE * 4)
             self.connect().call("SUBSCRIBE", "news")
             self.connect().call("MONITOR")
         for _ in range(200):
@@ -158,17 +173,45 @@ class AddressSpace(unittest.TestCase):
         self.client.call("SET", "a", "b")
         self.assertEqual(self.client.call("GET", "value"), VALUE)
 
-    def test_the_last_log_line_names_a_failed_allocation(self) -> None:
-        self.client.call("CONFIG", "SET", "maxmemory-clients", 0, "maxmemory", HUGE)
-        # The first fails in operator new, the second in malloc.
-        words = REFUSED[0] if self.option == "--as" else ("SETRANGE", "out", 500 * MB, "x")
-        self.assertRaises((EOFError, OSError), self.client.call, *words)
-        self.assertEqual(self.server.process.wait(), 1)
-        self.assertIn("Out of memory", self.server.log().splitlines()[-1])
+    def test_many_small_requests_that_block(self) -> None:
+        request = encode(("BLPOP", *range(5000), 0))
+        for waiter in [self.connect() for _ in range(400)]:
+            waiter.send_bytes(request)
+        wait_for(lambda: b"evicted_clients:0" not in self.client.call("INFO", "stats"))
+
+    def test_a_transaction_frees_what_it_overwrites(self) -> None:
+        self.client.call("SADD", "set", *(os.urandom(2000) for _ in range(500)))
+        for key in ("value", "set"):
+            copies = [("COPY", key, "out", "REPLACE")] * 200
+            self.assertIn(b":1\r\n" * 200, exchange(self.client, ("MULTI",), *copies, ("EXEC",)))
+
+    def test_the_script_cache_is_bounded(self) -> None:
+        loads = [("SCRIPT", "LOAD", f"return {i} --{'x' * 60_000}") for i in range(600)]
+        self.assertIn(b"-OOM the script cache", exchange(self.client, *loads))
+        self.client.call(*loads[0])
+        self.assertEqual(self.client.call("EVAL", "return 1", 0), 1)
+
+    def test_diagnostics_that_grow_with_a_request(self) -> None:
+        self.connect().call("MONITOR")
+        self.assertEqual(self.client.call("EXISTS", bytes(18 * MB)), 0)
+        self.client.call("CLIENT", "SETNAME", "x" * MB)
+        ids = [self.client.call("CLIENT", "ID")] * 300
+        self.assertRaisesRegex(ReplyError, "OOM", self.client.call, "CLIENT", "LIST", "ID", *ids)
 
 
-class DataSegment(AddressSpace):
-    option = "--data"
+class FullReplica(unittest.TestCase):
+    def test_replication_and_loading_go_beyond_the_limit_for_writes(self) -> None:
+        client = self.enterContext(servers.cloakroom("--save", "")).connect()
+        self.addCleanup(client.close)
+        send_all(client, [("SETRANGE", i, 500_000, "x") for i in range(70)])
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for options in (("--replicaof", *client.socket.getpeername()), ()):
+            with servers.cloakroom(*options, folder=folder,
+                                   under=("prlimit", f"--as={125 * MB}")) as server:
+                reader = server.connect()
+                self.addCleanup(reader.close)
+                wait_for(lambda reader=reader: b"keys=70," in reader.call("INFO", "keyspace"))
+                wait_for(lambda: glob.glob(f"{folder}/*70.img"))
 
 
 class LateLimit(unittest.TestCase):
@@ -196,6 +239,14 @@ class Forwarding(ShardsCase):
             self.connect(nodes[0]).send_bytes(b"".join(map(encode, reads * 10)))
         self.assertEqual(exchange(client, *reads).count(VALUE), len(keys))
         self.assertEqual([node.call("DBSIZE") for node in nodes], [len(keys)] * 3)
+
+    def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
+        node = self.grow(2, 0)[0]
+        client = self.connect(node)
+        client.call("MSET", "a", VALUE, "b", VALUE)
+        before = int(node.info("used_memory"))
+        exchange(client, ("MGET", *"ab" * 20))
+        self.assertLess(int(node.info("used_memory")), before + 15 * MB)
 
 
 if __name__ == "__main__":
