@@ -4,7 +4,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_room.h"
-#include "store/cluster/links/link_channel.h"
+#include "redis_compat/forwarding/loopback.h"
 
 namespace cloakroom {
 
@@ -99,8 +99,9 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   const size_t whole = partial_bytes + (gathering_ == nullptr ? 0 : gathering_->received_bytes());
   connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
   // Backpressure bounds early replies, unless requests were rerouted.
-  if (whole <= BufferBudget::kSmallBytes && early_bytes_ <= 16 * ReplyWriter::kOutputEnough)
-    return true;
+  const bool piles_up =
+      early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * Loopback::kWindowBytes;
+  if (whole <= BufferBudget::kSmallBytes && !piles_up) return true;
   ClientMemory& memory = context_.turn.client_memory();
   memory.Count(connection_);
   // Merging makes another copy, and an index of the elements.
@@ -108,7 +109,8 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   BufferBudget& budget = memory.budget();
   if (peak >= budget.HardRoom()) budget.Measure();
   if (connection_.queue == Connection::Queue::kClosed ||
-      (whole < budget.BurstRoomFor(connection_.client) && peak < budget.HardRoom()))
+      (whole < budget.BurstRoomFor(connection_.client) && peak < budget.HardRoom() &&
+       (!piles_up || budget.RoomWithin(3) > 0)))
     return true;
   if (gathering_ == nullptr || !gathers_read_ || split_ != nullptr) {
     context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
@@ -133,7 +135,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
     // A channel that is not read buffers a window of replies.
     if (!channel->empty() &&
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
-      connection_.gathered_bytes += LinkChannel::kWindowBytes;
+      connection_.gathered_bytes += Loopback::kWindowBytes;
   }
   connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;
