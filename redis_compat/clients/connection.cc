@@ -58,14 +58,14 @@ void Connection::ParseAgain() {
 
 namespace {
 
-/// Replaces the stream that Release has handed over.
+/// Replaces a stream that is broken or was handed over. It discards all output.
 class NoStream final : public Stream {
  public:
   [[nodiscard]] Info info() const override { return {}; }
   void SetEvents(StreamEvents* /*events*/) override {}
   void StartReading() override {}
   void StopReading() override {}
-  [[nodiscard]] size_t TryWrite(std::string_view /*bytes*/) override { return 0; }
+  [[nodiscard]] size_t TryWrite(std::string_view bytes) override { return bytes.size(); }
   void Write(std::string /*bytes*/, size_t /*from*/) override {}
   [[nodiscard]] size_t Unwritten() const override { return 0; }
   void SetKeepAlive(int /*seconds*/) override {}
@@ -83,6 +83,11 @@ StreamPtr Connection::Release(std::string& received) {
   SetReading(false);
   stream_->SetEvents(nullptr);
   return std::exchange(stream_, StreamPtr(new NoStream));
+}
+
+void Connection::DropStream() {
+  stream_ = StreamPtr(new NoStream);
+  Ended();
 }
 
 std::span<char> Connection::ReadSpace() {

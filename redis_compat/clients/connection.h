@@ -102,6 +102,9 @@ class Connection final : public StreamEvents {
   /// connection has no stream afterwards and must be destroyed.
   [[nodiscard]] StreamPtr Release(std::string& received);
 
+  /// Closes a broken stream. The input that has arrived is executed, and the replies are discarded.
+  void DropStream();
+
   /// Starts or stops reading from the peer. A new connection does not read.
   void SetReading(bool reading);
   [[nodiscard]] bool reading() const { return reading_; }

@@ -540,6 +540,17 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
   if (client_memory_.budget().limited()) evictor_.CheckRequests(connection);
 }
 
+// A client may send logouts and close without reading. A single server has executed them before its
+// first write fails, so requests that wait for other nodes are finished too.
+void Turn::Lost(Connection& connection) {
+  const bool is_unfinished = connection.input().size() > 0 || connection.forwarded_bytes > 0;
+  if (forwarder_ == nullptr || !is_unfinished || connection.client.is_forwarded ||
+      connection.queue == Queue::kStalled || connection.queue == Queue::kClosed)
+    return queues_.Close(connection);
+  connection.DropStream();
+  replies_.Drained(connection);
+}
+
 void Turn::EmptyArena() {
   for (Connection* const connection : touched_) {
     connection->touched = false;

@@ -105,7 +105,7 @@ class Turn final : public ConnectionEvents {
   }
   void Readable(Connection& connection, size_t new_bytes) override;
   void Drained(Connection& connection) override { replies_.Drained(connection); }
-  void Lost(Connection& connection) override { queues_.Close(connection); }
+  void Lost(Connection& connection) override;
 
  private:
   using Queue = Connection::Queue;

@@ -97,7 +97,7 @@ void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) con
   const SpentToken spent = SpentToken::Read(entry);
   const Found session = Find(spent.session, now);
   if (session.entry == nullptr) {
-    found.elsewhere = spent.session;
+    if (now >= spent.grace_until) found.elsewhere = spent.session;
     return;
   }
   found = session;

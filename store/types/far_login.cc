@@ -20,11 +20,6 @@ constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // messages between shards are ne
 
 constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // a command has reached all shards by then
 
-SessionKey InSlot(SessionKey key, uint16_t slot) {
-  StoreInt(key.bytes.data(), slot);
-  return key;
-}
-
 SessionKey ReceiptOf(SessionKey ticket) {
   ticket.bytes.back() = static_cast<char>(~ticket.bytes.back());
   return ticket;
@@ -59,6 +54,11 @@ bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& sessio
 }
 
 }  // namespace
+
+SessionKey InSlot(SessionKey key, uint16_t slot) {
+  StoreInt(key.bytes.data(), slot);
+  return key;
+}
 
 bool IsLeaving(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
   if (found.entry == nullptr) return false;
@@ -133,12 +133,16 @@ void EndLeaving(const SessionSpace& space, const LeavingSession& leaving, TimeMs
   SessionSpace::Placed session;
   const bool said = space.PlaceOf(leaving.parked, now, ~SlotSet(), session);
   if (!said || session.op.form != Form::kSession) return;
-  const TimeMs tombstone_ms = space.PolicyOf(space.FindNamespace(session.op.ns)).tombstone_ms;
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(session.op.ns));
+  // This shard never learns when the session ends. To detect theft, it assumes the latest time.
+  const TimeMs life_ms = policy.on_reuse == OnReuse::kRevoke
+                             ? std::max(session.op.abs_ms, policy.abs_ms)
+                             : session.op.idle_ms;
   for (const PlacedToken& token : session.op.tokens) {
     SessionPlaceOp op;
     op.key = token.key;
     op.form = Form::kSpent;
-    op.until = now + std::max(session.op.idle_ms + tombstone_ms, token.nonce.ends_ms());
+    op.until = now + std::max(life_ms + policy.tombstone_ms, token.nonce.ends_ms());
     op.spent = token;
     op.spent.key = leaving.next;
     Add(batch, op);

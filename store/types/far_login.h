@@ -33,6 +33,9 @@ struct LeavingSession {
   SessionKey next;    // of the new token, or the ticket
 };
 
+/// The key with the same hash in another slot.
+[[nodiscard]] SessionKey InSlot(SessionKey key, uint16_t slot);
+
 /// Whether `found` was found by the token of a session that waits. The token gives no access now.
 [[nodiscard]] bool IsLeaving(const SessionSpace& space, const SessionSpace::Found& found,
                              TimeMs now);
@@ -71,7 +74,7 @@ struct ArrivalRequest {
   std::optional<SessionCap> cap;
   std::optional<SessionKey> to{};  // the chosen token
   bool is_login = true;
-  bool knows_revocation = false;  // what WasJustRevoked says in the shard that it leaves
+  bool knows_revocation = false;  // no revocation in progress can miss the session
   SetSessionRequest changes{};
 };
 /// Whether the user's sessions were revoked so lately that other shards may not know of it yet.

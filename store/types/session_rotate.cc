@@ -120,7 +120,7 @@ bool Disarms(const SessionSpace& space, const SessionView& session, const Rotate
 
 Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs now) {
   if (space.Find(id, now).state == SessionSpace::TokenState::kUnknown) return {};
-  return Fail(Code::kVerbatim, "EXISTS a session has this id, or had it a short while ago");
+  return IdExists();
 }
 
 Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken& token,

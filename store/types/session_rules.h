@@ -118,6 +118,9 @@ void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy,
 [[nodiscard]] inline tl::unexpected<Error> NoSession() {
   return Fail(Code::kNoSession, "no such session");
 }
+[[nodiscard]] inline tl::unexpected<Error> IdExists() {
+  return Fail(Code::kVerbatim, "EXISTS a session has this id, or had it a short while ago");
+}
 /// Checks that `bytes` are within max-bytes.
 ///   errors  kTooBig
 [[nodiscard]] Result<void> CheckSize(uint64_t bytes, const SessionPolicy& policy);

@@ -32,7 +32,7 @@ Footprint TokenFootprint(const FootprintContext& context, std::string_view ns) {
 /// As TokenFootprint, for the namespace of the option NS. It parses only if that can matter.
 Footprint ParseTokenFootprint(Args args, size_t options_at, uint64_t taken,
                               const FootprintContext& context) {
-  const Footprint of_any = TokenFootprint(context, "");
+  Footprint of_any = TokenFootprint(context, "");
   if (of_any.conflicts != Footprint::kSessions) return of_any;
   const Result<SessionOptions> options = ParseSessionOptions(args, options_at, taken);
   return options ? TokenFootprint(context, options->ns) : of_any;
@@ -85,6 +85,9 @@ Footprint SessionReadFootprint(Args args, const FootprintContext& context) {
 }
 
 Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
+  for (const std::string_view word : args.words())  // it may end the session in another shard
+    if (EqualsIgnoreCase(word, "LOGOUT"))
+      return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
   return ParseTokenFootprint(args, 2, ~kOptNames, context);
 }
 

@@ -132,7 +132,9 @@ Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                                       .user = std::string(user),
                                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                                       .cap = cap,
-                                      .self = self});
+                                      .self = self,
+                                      .slot = slot_,
+                                      .destination = destination_});
   if (!outcome) {
     ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return false;
@@ -146,6 +148,7 @@ Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
   if (logins() == nullptr || user.empty()) return true;
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) return true;
+  slot_ = token.key.slot();
   return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));
 }
 
@@ -157,6 +160,7 @@ Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user = found.view.anonymous() ? options_.user : found.view.user;
   if (user.empty()) return true;
+  slot_ = token.key.slot();
   return Agree(ns, user, found.view.anonymous() ? std::nullopt : std::optional(found.view.handle()),
                options_.has(kOptTo) && SlotOf(options_.token) != SlotOf(user));
 }
@@ -214,6 +218,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
     TRY_VOID(CheckNodesKnow(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
   goes_far_ = !request.to || request.to->key.slot() == SlotOf(user);
+  destination_ = request.to ? request.to->key : InSlot({}, SlotOf(user));
   // Nothing may be evicted for a login that cannot succeed.
   if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
     TRY_VOID(CheckRotation(found, request));
@@ -327,6 +332,21 @@ void OtherShards::HoldForHeirs(size_t count) {
     return *ended ? fmt::format(":{}\r\n", count + **ended) : kHeirIsSilent;
   };
   if (!HoldForReuse(ctx_, poll)) HoldReply(ctx_, poll);
+}
+
+bool OtherShards::EndSeparated(const ShownToken& token) {
+  const std::optional<SpentToken> spent = ctx_.keys.sessions().SpentAt(token.key, ctx_.now);
+  if (logins() == nullptr || !spent || ctx_.now >= spent->grace_until ||
+      ctx_.keys.sessions().Owns(spent->session.slot()))
+    return false;
+  HoldReply(ctx_,
+            [cross_shard = logins(), job = logins()->End({spent->session}, AllowedNamespaces()),
+             client = ctx_.client.id]() -> std::optional<std::string> {
+              const std::optional<Result<size_t>> ended = cross_shard->EndedBy(job, client);
+              if (!ended) return std::nullopt;
+              return *ended ? "" : kHeirIsSilent;
+            });
+  return true;
 }
 
 bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {

@@ -37,7 +37,9 @@ class OtherShards {
   OtherShards& operator=(const OtherShards&) = delete;
 
   [[nodiscard]] Result<bool> AgreeToCreate(std::string_view ns, std::string_view user) {
-    return checks_ == nullptr ? true : Agree(ns, user, std::nullopt, false);
+    if (checks_ == nullptr) return true;
+    slot_ = SlotOf(user);
+    return Agree(ns, user, std::nullopt, false);
   }
   [[nodiscard]] Result<bool> AgreeToPut(std::string_view ns, const ShownToken& token,
                                         std::string_view user);
@@ -59,6 +61,9 @@ class OtherShards {
   [[nodiscard]] Result<size_t> EndHeirs(WordSpan tokens);
   /// In a transaction, holds the reply until those sessions have ended, and adds them to `count`.
   void HoldForHeirs(size_t count);
+  /// Ends the session of an old token that is in its grace, if a slot move has separated the two.
+  /// Returns whether it holds the reply for that; the handler must succeed then.
+  [[nodiscard]] bool EndSeparated(const ShownToken& token);
 
  private:
   [[nodiscard]] CrossShardLogins* logins() const;
@@ -72,10 +77,12 @@ class OtherShards {
 
   CommandContext& ctx_;
   const SessionOptions& options_;
-  ClusterControl* const cluster_;  // nullptr: there is no cluster, or EXEC is only probing
-  UserChecks* const checks_;       // nullptr: no other shard can be asked
-  uint64_t heirs_job_ = 0;         // that EndHeirs has begun in a transaction
-  bool goes_far_ = false;          // the user's shard will get the session, and check AUTHAT then
+  ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
+  UserChecks* const checks_;               // nullptr: no other shard can be asked
+  uint64_t heirs_job_ = 0;                 // that EndHeirs has begun in a transaction
+  uint32_t slot_ = 0;                      // of the command
+  std::optional<SessionKey> destination_;  // see UserChecks::Request
+  bool goes_far_ = false;  // the user's shard will get the session, and check AUTHAT then
 };
 
 /// If the command has reused an old token whose session is in another shard, holds the reply until

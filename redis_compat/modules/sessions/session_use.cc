@@ -120,6 +120,8 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT needs"));
   const auto version =
       SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
+  if (!version && options.has(kOptLogout) && OtherShards(ctx, options).EndSeparated(token))
+    return reply.Error(version.error());
   if (!version) return Refuse(ctx, version.error(), reply);
   ctx.ends_login = options.has(kOptLogout);
   if (ctx.ends_login) WaitAsPolicySays(ctx, token);

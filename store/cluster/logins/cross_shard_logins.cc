@@ -263,7 +263,7 @@ bool CrossShardLogins::Step() {
 void CrossShardLogins::OnTopologyChanged() {
   for (auto& [number, job] : jobs_)
     if (job.stage <= Stage::kRefuses && !rpc_.Owns(job.slot()))
-      Finish(job, TryAgain("the visitor's session has moved to another shard"));
+      Finish(job, TryAgain("the session has moved to another shard"));
 }
 
 void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) {
@@ -302,7 +302,7 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
 void CrossShardLogins::OnTimeout(Job& job) {
   if (job.stage == Stage::kAsks)
     return Finish(job, TryAgain("the shard of the session's new id has not answered"));
-  Settle(job, TryAgain("the user's shard has not answered. The visitor's token will be valid "
+  Settle(job, TryAgain("the other shard has not answered. The old token will be valid "
                        "again when it does"));
   Refuse(job);
 }
@@ -363,7 +363,10 @@ std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message
   message.auth_wall = job.request.auth_wall;
   message.cap = job.request.cap;
   message.is_login = job.request.is_login;
-  message.knows_revocation = message.to && WasJustRevoked(sessions, described.op, shard_.now());
+  // Where transits are reported, a revocation that overlaps with this one is repeated.
+  message.knows_revocation =
+      message.to && (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits) ||
+                     WasJustRevoked(sessions, described.op, shard_.now()));
   message.idle_ms = job.request.idle_ms;
   message.abs_ms = job.request.abs_ms;
   return Encode(message);

@@ -115,7 +115,8 @@ bool LoginArrivals::Reuse(const LoginMessage& message, LoginAnswer& answer) {
   if (found.entry == nullptr || !rpc_.Owns(found.key.slot())) {
     if (!AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return true;
     answer.state = LoginAnswer::State::kEnded;
-    answer.heir = found.entry == nullptr ? found.elsewhere : found.key;
+    if (const auto spent = sessions.SpentAt(message.next, shard_.now()))
+      answer.heir = spent->session;
     return true;
   }
   if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
@@ -139,6 +140,10 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
     level_ = CrossShardLevel(sessions, sessions.NamespaceOf(found.view).name, false);
     const ShownToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
+  } else if (found.elsewhere && !heir) {
+    if (message.namespaces.empty()) sessions.NoteReuseElsewhere(*found.elsewhere, "");
+    for (const std::string& ns : message.namespaces)
+      sessions.NoteReuseElsewhere(*found.elsewhere, ns);
   }
   return true;
 }

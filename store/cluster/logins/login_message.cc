@@ -30,13 +30,6 @@ uint64_t NumberOf(Code code) {
   return 4;
 }
 
-SessionKey ReadKey(ByteReader& in) {
-  const std::string_view bytes = in.Bytes(SessionKey::kBytes);
-  const SessionKey key = in.ok() ? SessionKey::FromBytes(bytes) : SessionKey();
-  if (key.slot() >= kSlotCount) in.Fail();
-  return key;
-}
-
 }  // namespace
 
 std::string Encode(const LoginMessage& message) {

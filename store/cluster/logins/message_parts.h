@@ -19,6 +19,13 @@ inline TimeMs ReadTime(ByteReader& in) {
   return static_cast<TimeMs>(ms);
 }
 
+inline SessionKey ReadKey(ByteReader& in) {
+  const std::string_view bytes = in.Bytes(SessionKey::kBytes);
+  const SessionKey key = in.ok() ? SessionKey::FromBytes(bytes) : SessionKey();
+  if (key.slot() >= kSlotCount) in.Fail();
+  return key;
+}
+
 inline SessionHandle ReadHandle(ByteReader& in) {
   const std::string_view bytes = in.Bytes(SessionHandle::kBytes);
   return in.ok() ? SessionHandle::FromBytes(bytes) : SessionHandle();

@@ -120,6 +120,12 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     transits.DelayDepartures(message.ns, message.user, *message.delay_ms);
     answer.quiet_us = static_cast<uint32_t>(
         std::min<int64_t>(transits.QuietUs(message.ns, message.user), UINT32_MAX));
+    if (message.destination && rpc_.Serves(message.destination->slot())) {
+      if (shard_.budget().limited() && rpc_.MayLog() && !shard_.MakeRoom())
+        answer.obstacle = UserAnswer::Obstacle::kNoMemory;
+      else if (!CheckUnused(rpc_.sessions(), *message.destination, shard_.now()))
+        answer.obstacle = UserAnswer::Obstacle::kExists;
+    }
   }
   const SessionSpace& sessions = rpc_.sessions();
   if (const Namespace* const ns = sessions.FindNamespace(message.ns)) {

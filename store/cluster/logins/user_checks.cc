@@ -4,6 +4,7 @@
 
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/topology/features.h"
+#include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
@@ -80,6 +81,12 @@ void UserChecks::RestartRivals(NodeId from, const UserMessage& count) {
   }
 }
 
+bool UserChecks::IsEvicting(const SlotSet& slots) const {
+  return std::ranges::any_of(jobs_, [&slots](const auto& each) {
+    return each.second.evicts && slots[each.second.request.slot];
+  });
+}
+
 void UserChecks::Step() {
   for (auto next = jobs_.begin(); next != jobs_.end();)
     if (const Job& job = (next++)->second; job.outcome && rpc_.NowUs() - job.settled_us > kKeptUs)
@@ -147,8 +154,10 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
   job.count = 0;
   job.counted.clear();
   UserMessage message = MessageOf(job, UserMessage::Verb::kCount);
-  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
+  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) {
     message.delay_ms = static_cast<uint16_t>(delay_ms);
+    message.destination = job.request.destination;
+  }
   for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
 }
 
@@ -156,6 +165,11 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   // If two shards disagreed on the owner of a slot, its sessions would count twice, or not at all.
   if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
     return CallStatus::kRetrySoon;
+  if (answer.obstacle != UserAnswer::Obstacle::kNone) {
+    Settle(job, answer.obstacle == UserAnswer::Obstacle::kExists ? IdExists()
+                                                                 : Fail(Code::kNoMemory, ""));
+    return CallStatus::kDone;
+  }
   job.count += answer.count;
   // The other wall clock is believed as far as the times of question and answer allow.
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
@@ -178,6 +192,9 @@ void UserChecks::Decide(Job& job) {
   if (live <= cap.max) return Settle(job, {});
   if (cap.on_limit == OnLimit::kReject)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
+  job.is_outdated = !rpc_.Serves(job.request.slot);  // the command may go to another shard
+  if (job.is_outdated) return Settle(job, {});
+  job.evicts = true;
   std::ranges::stable_sort(job.counted, {}, &Counted::seen_wall);
   // A shard may have further sessions behind those that it has listed, one of which may be `self`.
   const uint64_t over = live - cap.max;

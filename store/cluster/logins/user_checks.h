@@ -27,6 +27,9 @@ class UserChecks {
     SessionCap cap{};                   // for the sessions of all shards
     /// The session that is rotated. It counts already, and stays. No value: a session is added.
     std::optional<SessionHandle> self{};
+    uint32_t slot = 0;  // of the command
+    /// The session's key in another shard. Nothing is evicted if that shard would refuse it.
+    std::optional<SessionKey> destination{};
     friend bool operator==(const Request&, const Request&) = default;
   };
 
@@ -39,7 +42,7 @@ class UserChecks {
   /// Begins the check of a client's login, or looks how it has ended. After a success the caller
   /// makes or starts the login in the same command.
   ///   returns  no value: the check is under way, and wakes the client when it ends
-  ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard has not answered
+  ///   errors   kRevoked, kSessionLimit, kNoMemory, EXISTS; PARTIAL: a shard has not answered
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
   /// Ends the check of a client, if it has one.
   ///   returns  the handles of the sessions that it has ended, least recently seen first
@@ -48,6 +51,9 @@ class UserChecks {
   /// Called when this shard answers a `count`. Other logins of that user that have begun to count
   /// here start over: they have lost the lock, and that answer does not include them.
   void RestartRivals(NodeId from, const UserMessage& count);
+  /// Whether a command of these slots evicts sessions. Another shard could not name them in its
+  /// reply.
+  [[nodiscard]] bool IsEvicting(const SlotSet& slots) const;
   /// Ends the checks whose clients have not come back for their outcomes.
   void Step();
 
@@ -63,6 +69,7 @@ class UserChecks {
     Request request;
     int64_t until_us = 0;
     std::vector<SessionHandle> evicted{};
+    bool evicts = false;
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // whose answers are missing
     TimeMs asked_wall = 0;

@@ -16,6 +16,7 @@ std::string Encode(const UserMessage& message) {
   if (message.auth_wall) AppendVarint(out, static_cast<uint64_t>(*message.auth_wall));
   AppendHandles(out, message.handles);
   if (message.delay_ms) AppendInt(out, *message.delay_ms);
+  if (message.destination) out += message.destination->view();
   return out;
 }
 
@@ -31,6 +32,8 @@ std::string Encode(const UserAnswer& answer) {
     AppendVarint(out, static_cast<uint64_t>(session.unseen_ms));
   }
   if (answer.quiet_us) AppendInt(out, *answer.quiet_us);
+  if (answer.obstacle != UserAnswer::Obstacle::kNone)
+    AppendInt(out, static_cast<uint8_t>(answer.obstacle));
   return out;
 }
 
@@ -47,6 +50,7 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   if (in.Varint() != 0) message.auth_wall = ReadTime(in);
   message.handles = ReadHandles(in);
   if (in.left() > 0) message.delay_ms = in.Int<uint16_t>();
+  if (in.left() > 0) message.destination = ReadKey(in);
   if (!in.ok() || in.left() > 0 || message.user.empty())
     return Fail(Code::kDamaged, "a malformed message about a user");
   return message;
@@ -69,6 +73,7 @@ Result<UserAnswer> DecodeUserAnswer(std::string_view bytes) {
     answer.sessions.push_back({handle, ReadTime(in)});
   }
   if (in.left() > 0) answer.quiet_us = in.Int<uint32_t>();
+  if (in.left() > 0) answer.obstacle = UserAnswer::Obstacle{in.Int<uint8_t>()};
   if (!in.ok() || in.left() > 0) return Fail(Code::kDamaged, "a malformed answer about a user");
   return answer;
 }

@@ -35,6 +35,8 @@ struct UserMessage {
   std::vector<SessionHandle> handles{};  // kEvict
   /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
+  /// With `delay_ms`: the key under which the owner of its slot is to receive the session.
+  std::optional<SessionKey> destination{};
 };
 
 struct UserAnswer {
@@ -56,6 +58,8 @@ struct UserAnswer {
   std::vector<Session> sessions{};
   /// For a message with `delay_ms`: see SessionTransits::QuietUs.
   std::optional<uint32_t> quiet_us{};
+  /// With `quiet_us`: why the message's `destination` would be refused.
+  enum class Obstacle : uint8_t { kNone = 0, kNoMemory = 1, kExists = 2 } obstacle{};
 };
 
 [[nodiscard]] std::string Encode(const UserMessage& message);

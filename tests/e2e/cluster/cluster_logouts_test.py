@@ -106,6 +106,20 @@ class LogoutsTest(ShardsCase):
         self.nodes[1].call("CLIENT", "UNPAUSE")
         self.assertEqual(revoking.read(), 1)
 
+    def test_a_move_during_a_grace_is_no_reuse_and_misses_no_logout(self) -> None:
+        self.start()
+        self.pipeline("SESSION.POLICY web SET on-reuse revoke grace-ms 600000")
+        pairs = [(self.id_at(0), self.id_at(0)) for _ in range(40)]
+        for old, new in pairs:
+            self.pipeline(f"SESSION.PUT web {old} ana", f"SESSION.ROTATE {old} TO {new}")
+        self.client.call("CLUSTER", "SET", "MOVES", "YES")
+        self.nodes[0].manage("reweigh", shard_of(self.nodes[0]), 0.3)
+        self.assertIn(None, [self.client.call("SESSION.GET", old) for old, _ in pairs])
+        self.assertNotIn(None, [self.client.call("SESSION.GET", new) for _, new in pairs])
+        replies = self.pipeline(*(f"SESSION.SET {old} LOGOUT" for old, _ in pairs),
+                                "SESSION.LIST web ana")
+        self.assertEqual(replies[-1][1], [])
+
     def id_at(self, node: int) -> str:
         """An unused id whose slot that node serves."""
         while True:
@@ -118,6 +132,34 @@ class LogoutsTest(ShardsCase):
     def pipeline(self, *lines: str) -> list[typing.Any]:
         self.client.send_bytes(b"".join(encode(line.split()) for line in lines))
         return [decode(self.client.read_raw()) for _ in lines]
+
+    def check_logouts_outlive_their_connection(self, ns: str) -> None:
+        ids = [self.id_at(number % 2) for number in range(20)]
+        self.pipeline(*(f"SESSION.PUT {ns} {each} {each}" for each in ids))
+        leaving = self.connect(self.nodes[0])
+        leaving.send_bytes(b"".join(encode(["SESSION.DESTROY", each]) for each in ids))
+        leaving.close()
+        wait_for(lambda: not any(self.pipeline(*(f"SESSION.GET {each}" for each in ids))))
+
+    def check_refused_login_evicts_nothing(self, ns: str) -> None:
+        user, device, visitor, taken = (self.id_at(node) for node in (0, 0, 0, 1))
+        self.client.call("SESSION.POLICY", ns, "SET", "max", 1)
+        for token, owner in ((device, user), (visitor, ""), (taken, "")):
+            self.client.call("SESSION.PUT", ns, token, owner)
+        for limit, to, error in ((1, self.id_at(1), b"^-OOM"), (0, taken, b"^-EXISTS")):
+            self.nodes[1].call("CONFIG", "SET", "maxmemory", limit)
+            self.assertRegex(self.client.raw("SESSION.ROTATE", visitor, "TO", to, "USER", user),
+                             error)
+            self.assertTrue(self.client.call("SESSION.GET", device))
+
+    def check_spared_session_renews_after_a_revocation(self, ns: str) -> None:
+        user, away, back = self.id_at(0), self.id_at(1), self.id_at(0)
+        token = self.client.call("SESSION.CREATE", ns, user)[1]
+        self.client.call("BLPOP", ns, "0.1")  # a transit shifts the login time by its duration
+        self.client.call("SESSION.REVOKE", ns, user, "ALL", "EXCEPT", token)
+        self.client.call("SESSION.ROTATE", token, "TO", away)
+        self.client.call("SESSION.ROTATE", away, "TO", back)
+        self.assertTrue(self.client.call("SESSION.GET", back))
 
     def check_pipeline_follows_a_session(self, ns: str) -> None:
         user, old, new = self.id_at(0), self.id_at(1), self.id_at(0)
