@@ -128,7 +128,7 @@ void AddSpan(const Topology& topology, uint32_t first, uint32_t last, SlotSet& s
   }
 }
 
-/// AssignSlots for the `ranges` that cover the kSlotCount slots from `first` on.
+/// AssignSlots for the `ranges` that cover the kSlotCount slots from `first` on. `slots` ascend.
 void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first, std::span<const SlotSpan> slots,
                   ShardId shard) {
   const std::vector<SlotRange> before = std::exchange(ranges, {});
@@ -211,8 +211,11 @@ SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard) {
 }
 
 void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard) {
-  AssignRanges(topology.slots, 0, slots, shard);
-  if (!topology.friend_slots.empty()) AssignRanges(topology.friend_slots, kSlotCount, slots, shard);
+  std::vector<SlotSpan> sorted = slots;
+  std::ranges::sort(sorted, {}, &SlotSpan::first);
+  AssignRanges(topology.slots, 0, sorted, shard);
+  if (!topology.friend_slots.empty())
+    AssignRanges(topology.friend_slots, kSlotCount, sorted, shard);
 }
 
 uint32_t CountSlots(std::span<const SlotRange> ranges, ShardId shard) {

@@ -179,7 +179,7 @@ inline constexpr std::string_view kMovesSetting = "slots-move";
 
 [[nodiscard]] SlotSet SlotsOwnedBy(const Topology& topology, ShardId shard);
 
-/// Makes `shard` the owner of `slots`, which ascend. Joins adjacent ranges of one shard.
+/// Makes `shard` the owner of `slots`. Joins adjacent ranges of one shard.
 void AssignSlots(Topology& topology, const std::vector<SlotSpan>& slots, ShardId shard);
 
 /// How many slots of `ranges` belong to `shard`.
