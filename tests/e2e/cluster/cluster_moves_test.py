@@ -369,10 +369,10 @@ class MovesTest(MovesCase):
         for node in self.nodes:
             self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0)
         limit = max(int(node.info("used_memory")) for node in self.nodes) + MB
-        version = primary.status()["version"]
-        for node in self.nodes:
+        for node in self.nodes:  # one at a time, because concurrent changes share a version
+            version = primary.status()["version"]
             node.call("CONFIG", "SET", "maxmemory", limit)
-        wait_for(lambda: primary.status()["version"] >= version + len(self.nodes))
+            wait_for(lambda: primary.status()["version"] > version)
         primary.call("CLUSTER", "SET", "MOVES", "YES")
         for words in (("FORGET", leaving), ("REWEIGH", self.source, 0), ("SET", "SHARDS", 1)):
             with self.assertRaisesRegex(ReplyError, "does not fit"):
