@@ -45,6 +45,7 @@ class Forwarding final : public Forwarder {
   /// Called when another node has become the primary of `shard`, or when there is none any more.
   ///   is_here  whether this node is the primary
   void PrimaryChanged(ShardId shard, bool is_here);
+  [[nodiscard]] ShardId led_shard() const { return primaries_.led_shard(); }
   /// Called when the topology is another one.
   void TopologyChanged();
   /// Called when a channel can be opened again, as after a link was lost.

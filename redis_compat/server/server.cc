@@ -536,7 +536,9 @@ void ServerImpl::PrimaryChanged(bool is_here) {
     clients_.EndForwarded();
     clients_.DirtyWatches();  // the next primary does not know what they watch
   }
-  forwarding_->PrimaryChanged(forwarding_->router().home(), is_here);
+  // If its shard was removed, this node has another home already, whose primary has not changed.
+  const ShardId left = is_here ? kNoShard : forwarding_->led_shard();
+  forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().home(), is_here);
   turn_.waiters().WakeAll();  // a waiting command may concern the other primary
 }
 
