@@ -158,6 +158,8 @@ class TimedShard {
     for (const auto& [name, ms] : longest_) state.counters[name] = ms;
     state.SetIterationTime(worst_ms_ / 1e3);
     state.SetLabel(worst_);
+    if (size_ >= 5'000'000 && worst_ms_ > 20)
+      error_ = fmt::format("{} took {:.1f} ms, more than 20", worst_, worst_ms_);
     if (!error_.empty()) state.SkipWithError(error_.c_str());
   }
 

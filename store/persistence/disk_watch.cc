@@ -62,7 +62,8 @@ void DiskWatch::OpenProbe() {
                if (alive.expired()) return;
                // A lack of descriptors or permissions says nothing about the disk.
                if (!file)
-                 return EndProbe(file.error().code == Code::kNoSpace ? file.error().message : "");
+                 return EndProbe(file.error().code == Code::kNoSpace ? file.error().message
+                                                                     : probe_error_);
                probe_file_ = *std::move(file);
                disk_.Remove(probe_path_, [](const Result<void>& /*removed*/) {});
                WriteProbe();

@@ -44,7 +44,7 @@ void KeepMappingOut(const void* address) {
 
 }  // namespace
 
-// The extents that it got before this call are in one mapping.
+// The extents that jemalloc got before this call are in one mapping.
 void KeepHeapOutOfCoreDumps() {
   if (mallctl == nullptr) return;
   size_t size = sizeof(void*);  // both values are pointers

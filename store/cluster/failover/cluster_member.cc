@@ -168,6 +168,7 @@ void ClusterMember::DiscountStall() {
   if (stall_us == 0) return;
   has_stalled_ = true;
   leases_.DiscountStall(stall_us);
+  if (register_) register_->heartbeats().DiscountStall(stall_us);
   if (replicas_) replicas_->OnOwnStall(stall_us);
 }
 

@@ -93,7 +93,12 @@ void Heartbeats::TakeReport(const Topology& topology, std::string_view report) {
 void Heartbeats::OnVoterBusy() {
   const int64_t now_us = clock_.BootUs();
   if (now_us - report_us_ < kReportLateUs) return;
-  const int64_t pause_us = now_us - std::exchange(paused_us_, now_us);
+  DiscountStall(now_us - paused_us_);
+}
+
+void Heartbeats::DiscountStall(int64_t stall_us) {
+  const int64_t pause_us = std::min(stall_us, clock_.BootUs() - paused_us_);
+  paused_us_ += pause_us;
   for (auto& [node, peer] : peers_)
     if (peer.reported_us) *peer.reported_us += pause_us;
 }

@@ -47,6 +47,8 @@ class Heartbeats {
   void TakeReport(const Topology& topology, std::string_view report);
   /// A voter has sent a busy notice. If no other one reports, the last reports do not age.
   void OnVoterBusy();
+  /// Keeps the reports from ageing for a time in which none could be received.
+  void DiscountStall(int64_t stall_us);
   /// How long ago a voter has heard `node`. Reports on neighbours are not taken.
   [[nodiscard]] std::optional<TimeMs> ReportedSilentMs(NodeId node) const;
 

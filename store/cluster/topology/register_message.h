@@ -20,8 +20,9 @@ namespace cloakroom {
 ///   kRefused   ballot; other: the promised ballot, which is higher
 ///   kAccept    ballot, document
 ///   kAccepted  ballot
-///   kChosen    ballot: the one in which the document was chosen; document; version: 1 asks to
-///   relay it kNews      version: the newest one that the sender knows as chosen, or 0
+///   kChosen    ballot: the one in which the document was chosen; document;
+///              version: 1 asks to relay it
+///   kNews      version: the newest one that the sender knows as chosen, or 0
 ///              UINT64_MAX only asks for that of the receiver; report: see Heartbeats
 ///   kSubmit    document: a change that the receiver shall propose together with others
 struct RegisterMessage {

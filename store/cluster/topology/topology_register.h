@@ -117,7 +117,7 @@ class TopologyRegister {
   /// The newest document that this node has heard of, whether it is chosen or not. nullptr: none.
   [[nodiscard]] const Topology* newest_heard() const;
 
-  [[nodiscard]] const Heartbeats& heartbeats() const { return heartbeats_; }
+  [[nodiscard]] Heartbeats& heartbeats() { return heartbeats_; }
 
   /// Whether the primaries of all shards have said that they know `version`. The others are asked,
   /// and get newest(). Precondition: there is one.

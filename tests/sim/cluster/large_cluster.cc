@@ -86,7 +86,8 @@ class LargeCluster {
 
   void LosePrimary() {
     Host& primary = AnyPrimary();
-    if (primary.number % kZones != doomed_zone_) return;
+    if (primary.number % kZones != doomed_zone_)
+      return world_.Problem("the zone has no primary to lose");
     PowerOff(primary);
     Measure("ms to fail over", MsToServe({*topology().ShardWith(primary.id)}), 1000);
   }

@@ -31,6 +31,14 @@ TEST_F(HeartbeatsTest, OneOlderNodeKeepsTheFullMesh) {
   EXPECT_TRUE(IsFullMesh(topology));
 }
 
+TEST_F(HeartbeatsTest, ReportsDoNotAgeDuringAStallOfTheirReceiver) {
+  voter.Heard(6);
+  node.TakeReport(topology, voter.Report(topology));
+  clock.Advance(4100);
+  node.DiscountStall(4'000'000);
+  EXPECT_EQ(node.ReportedSilentMs(6), 100);
+}
+
 TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
   EXPECT_EQ(voter.NextRound(topology).neighbours.size(), 8U);
   EXPECT_EQ(node.NextRound(topology).neighbours, (Ids{1, 2, 3, 5}));
