@@ -30,6 +30,10 @@ size_t RoomForReply(BufferBudget& budget, const ClientState& client, size_t byte
 
 Error ReplyTooLarge() { return {Code::kNoMemory, "reply is larger than the available memory"}; }
 
+Error ReplyCrowdedOut() {
+  return {Code::kNoMemory, "other clients hold the memory for this reply, try again later"};
+}
+
 size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start) {
   constexpr size_t kShortReplyBytes = 512;  // still fits after EXEC has used up the budget
   if ((spec.flags & kRunsQueue) != 0 || (!client.in_exec && WritesSessionsOrRows(spec)))
@@ -76,6 +80,7 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
           await::ReplyRoom{allocated, value_bytes, ctx.shard.steady() + kReplyRoomWaitMs};
       client.wait.until_ms = ctx.shard.steady() + kReplyRoomPollMs;
     }
+    return tl::unexpected(ReplyCrowdedOut());
   }
   return tl::unexpected(ReplyTooLarge());
 }
@@ -90,7 +95,7 @@ Result<bool> AwaitReplyRoom(BufferBudget& budget, ClientState& client, TimeMs no
     return true;
   }
   client.wait.until_ms = kNoDeadline;
-  if (!fits) return tl::unexpected(ReplyTooLarge());
+  if (!fits) return tl::unexpected(ReplyCrowdedOut());
   return false;
 }
 

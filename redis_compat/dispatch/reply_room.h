@@ -26,5 +26,7 @@ namespace cloakroom {
 
 /// The error for a reply that does not fit.
 [[nodiscard]] Error ReplyTooLarge();
+/// The error for a reply that would fit without the buffers of other clients.
+[[nodiscard]] Error ReplyCrowdedOut();
 
 }  // namespace cloakroom

@@ -67,7 +67,8 @@ class Gathering {
   void Drop(size_t part);
   /// Called when a part will be answered anew.
   void Forget(size_t part) {
-    parts_[part].reply.clear();
+    received_bytes_ -= parts_[part].reply.size();
+    std::string().swap(parts_[part].reply);
     parts_[part].restarted = true;
   }
   [[nodiscard]] bool done() const { return ended_ == parts_.size(); }

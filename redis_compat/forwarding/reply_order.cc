@@ -4,7 +4,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_room.h"
-#include "redis_compat/forwarding/loopback.h"
+#include "store/cluster/links/link_channel.h"
 
 namespace cloakroom {
 
@@ -100,7 +100,7 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
   // Backpressure bounds early replies, unless requests were rerouted.
   const bool piles_up =
-      early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * Loopback::kWindowBytes;
+      early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * LinkChannel::kWindowBytes;
   if (whole <= BufferBudget::kSmallBytes && !piles_up) return true;
   ClientMemory& memory = context_.turn.client_memory();
   memory.Count(connection_);
@@ -135,7 +135,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
     // A channel that is not read buffers a window of replies.
     if (!channel->empty() &&
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
-      connection_.gathered_bytes += Loopback::kWindowBytes;
+      connection_.gathered_bytes += LinkChannel::kWindowBytes;
   }
   connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;
