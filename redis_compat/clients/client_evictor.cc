@@ -53,7 +53,7 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
       IsReplicating(client) || connection.parser().discards())
     return Fit::kNow;
   memory_.Count(connection);
-  if (connection.queue == Connection::Queue::kStalled) return Fit::kNow;  // see MayReadAhead
+  if (connection.AwaitsReader()) return Fit::kNow;  // see MayReadAhead
   const size_t missing = request - std::min(request, input.own_bytes());
   // Execution copies a request into a batch, and a queue also into the record and the logs.
   const size_t copies = 2 * request + 6 * queued + kBytesPerWord * connection.parser().words();
@@ -165,7 +165,7 @@ void ClientEvictor::EvictStuck() {
     return &each->client == budget_.bursting();
   };
   const auto awaits_burst = [&](const Connection* each) {
-    return each->queue == Connection::Queue::kStalled && !each->reading() && !bursts(each);
+    return each->AwaitsReader() && !each->reading() && !bursts(each);
   };
   if (const auto holder = std::ranges::find_if(stuck, bursts);
       holder != stuck.end() && std::ranges::any_of(stuck, awaits_burst)) {

@@ -168,7 +168,7 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   using Queue = Connection::Queue;
   if (connection.queue == Queue::kClosed) return;
   if (connection.PendingBytes() > 0 && turn_.replies().CheckOutputLimit(connection)) return;
-  if (connection.queue == Queue::kStalled)
+  if (connection.AwaitsReader())
     turn_.replies().NeedsFlush(connection);  // its share may have grown
   if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
     turn_.queues().Close(connection);

@@ -91,7 +91,7 @@ void Connection::DropStream() {
 }
 
 std::span<char> Connection::ReadSpace() {
-  if (client.wait.pop_stage() != Wait::Pop::kNone || queue == Queue::kStalled) [[unlikely]]
+  if (client.wait.pop_stage() != Wait::Pop::kNone || AwaitsReader()) [[unlikely]]
     return input_.Space(events_.arena(), 0);
   // A connection reads nothing more while it has a backlog.
   if (queue != Queue::kIdle && queue != Queue::kFresh) return {};

@@ -109,6 +109,13 @@ class Connection final : public StreamEvents {
   void SetReading(bool reading);
   [[nodiscard]] bool reading() const { return reading_; }
 
+  /// Whether its next request waits until the peer reads replies, local or forwarded ones.
+  [[nodiscard]] bool AwaitsReader() const {
+    return queue == Queue::kStalled ||
+           (queue == Queue::kForwarding && !client.is_forwarded &&
+            client.wait.pop_stage() == Wait::Pop::kNone && stream_->Unwritten() > 0);
+  }
+
   /// Output that is not sent: in the buffer, held back, or with the stream.
   [[nodiscard]] size_t PendingBytes() const {
     return output.size() + output.queued_bytes() + output.hold_bytes() + stream_->Unwritten();

@@ -128,12 +128,15 @@ size_t ReplyWriter::OutputShare() const {
 }
 
 bool ReplyWriter::IsThrottled(const Connection& connection) const {
-  if (connection.PendingBytes() < OutputShare()) return false;
+  return connection.PendingBytes() >= OutputShare() && !TakeBurst(connection);
+}
+
+bool ReplyWriter::TakeBurst(const Connection& connection) const {
   if (MayReadAhead(connection) || TooMuchUnsent(connection) || connection.client.is_forwarded)
-    return true;
+    return false;
   BufferBudget& budget = client_memory_.budget();
-  return budget.HardRoom() < 3 * connection.output.size() ||
-         !budget.TakePipelineBurst(connection.client, connection.PendingBytes());
+  return budget.HardRoom() >= 3 * connection.output.size() &&
+         budget.TakePipelineBurst(connection.client, connection.PendingBytes());
 }
 
 bool ReplyWriter::MayReadAhead(const Connection& connection) const {
@@ -243,6 +246,9 @@ void ReplyWriter::Flush(Connection& connection) {
     const bool wait = TooMuchUnsent(connection) || IsThrottled(connection);
     connection.SetReading(!wait || MayReadAhead(connection));
     if (!wait) queues_.MoveTo(connection, Queue::kBacklog);
+  } else if (connection.queue == Queue::kForwarding &&
+             connection.client.wait.pop_stage() == Wait::Pop::kNone) {
+    connection.SetReading(connection.AwaitsReader() && MayReadAhead(connection));
   }
 }
 

@@ -68,6 +68,8 @@ class ReplyWriter {
   /// Whether a stalled connection is still read. A client that writes its whole pipeline before it
   /// reads would otherwise deadlock.
   [[nodiscard]] bool MayReadAhead(const Connection& connection) const;
+  /// Whether a connection that cannot be read ahead may exceed its share of the output instead.
+  [[nodiscard]] bool TakeBurst(const Connection& connection) const;
   /// How long one reply can be, so that its client is not sure to be disconnected for it.
   [[nodiscard]] size_t ReplyBytesMax(const Connection& connection) const {
     const bool is_free = LimitOf(connection).hard_bytes == 0 && settings_.clients_memory_max == 0;

@@ -364,6 +364,7 @@ bool Turn::Forwards(const Item& item) {
       return true;
     case Forwarder::Verdict::kWait:
       Suspend(item, Queue::kForwarding);
+      if (connection.AwaitsReader()) replies_.NeedsFlush(connection);  // to read ahead
       return true;
     case Forwarder::Verdict::kForwarded:
       dispatcher_.executor().Abandon(connection.client);
@@ -532,7 +533,7 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
-  } else if (connection.queue == Queue::kStalled) [[unlikely]] {
+  } else if (connection.AwaitsReader()) [[unlikely]] {
     client_memory_.Count(connection);
     connection.SetReading(replies_.MayReadAhead(connection));
     replies_.NeedsFlush(connection);

@@ -463,7 +463,9 @@ void PrimaryChannel::Lose(bool none_executed) {
 
 /// Whether the replies that the client has not taken reach their limit, divided by `divisor`.
 bool PrimaryChannel::IsBackedUp(size_t divisor) const {
-  const size_t bytes = divisor * (connection_.PendingBytes() + order_.EarlyBytesFor(requests_));
+  const bool bursts = connection_.AwaitsReader() && context_.turn.replies().TakeBurst(connection_);
+  const size_t unsent = bursts ? 0 : connection_.PendingBytes();
+  const size_t bytes = divisor * (unsent + order_.EarlyBytesFor(requests_));
   return bytes >= ReplyWriter::kOutputUnchecked &&
          bytes >= std::min(ReplyWriter::kOutputEnough, context_.turn.replies().OutputShare());
 }

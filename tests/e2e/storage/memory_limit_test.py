@@ -240,6 +240,15 @@ class Forwarding(ShardsCase):
         self.assertEqual(exchange(client, *reads).count(VALUE), len(keys))
         self.assertEqual([node.call("DBSIZE") for node in nodes], [len(keys)] * 3)
 
+    def test_a_long_pipeline_is_written_before_it_is_read(self) -> None:
+        client = self.connect(self.grow(2, 0)[0])
+        value = VALUE[:50_000]
+        client.call("MSET", "a", value, "b", value)
+        for limit in (0, 30 * MB):
+            client.call("CONFIG", "SET", "maxmemory", limit)
+            swaps = [("GETSET", key, value) for key in "ab" * 400]
+            self.assertEqual(exchange(client, *swaps).count(value), len(swaps))
+
     def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
         node = self.grow(2, 0)[0]
         client = self.connect(node)
