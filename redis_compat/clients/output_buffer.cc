@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 std::string StringPool::Take() {
@@ -83,39 +85,72 @@ void OutputBuffer::Write(Stream& stream, std::string bytes, size_t from) {
   stream.Write(std::move(bytes), from);
 }
 
-size_t OutputBuffer::FlushQueue(Stream& stream) {
+void OutputBuffer::Enqueue(Chunk chunk) {
+  constexpr size_t kCopiedBytesMax = size_t{2} << 20;
+  if (chunk.text.size() <= kCopiedBytesMax) chunk.text.shrink_to_fit();
+  Backlog& backlog = EnsureBacklog();
+  backlog.holds += chunk.holds.size();
+  backlog.bytes += chunk.text.size() + (chunk.shared ? chunk.shared->size() : 0);
+  if (!chunk.text.empty()) backlog.allocated += AllocationSize(chunk.text.capacity());
+  if (chunk.shared) backlog.allocated += kSharedPieceBytes;
+  backlog.chunks.push_back(std::move(chunk));
+}
+
+void OutputBuffer::AppendShared(std::shared_ptr<const std::string> message) {
+  DCHECK(!awaits_replicas());
+  Enqueue({.text = std::exchange(text_, {}),
+           .shared = std::move(message),
+           .holds = std::exchange(holds_, {})});
+}
+
+size_t OutputBuffer::FlushQueue(Stream& stream, Reached reached) {
   const size_t before = queued_bytes();
+  for (auto at = backlog_->chunks.begin(); backlog_->holds > 0; ++at) {
+    backlog_->holds -= std::erase_if(
+        at->holds, [&](const Hold& hold) { return reached(hold.level, hold.sequence); });
+    if (!at->holds.empty()) break;
+  }
   while (stream.Unwritten() == 0 && !backlog_->chunks.empty()) {
-    std::string& chunk = backlog_->chunks.front();
-    backlog_->bytes -= chunk.size();
-    backlog_->allocated -= AllocationSize(chunk.capacity());
-    if (const size_t taken = stream.TryWrite(chunk); taken < chunk.size())
-      Write(stream, std::move(chunk), taken);
+    Chunk& chunk = backlog_->chunks.front();
+    if (!chunk.holds.empty()) break;
+    if (std::string text = std::exchange(chunk.text, {}); !text.empty()) {
+      backlog_->bytes -= text.size();
+      backlog_->allocated -= AllocationSize(text.capacity());
+      if (const size_t taken = stream.TryWrite(text); taken < text.size())
+        Write(stream, std::move(text), taken);
+      if (chunk.shared) continue;
+    } else {
+      const std::string_view rest = std::string_view(*chunk.shared).substr(chunk.shared_sent);
+      const size_t taken = stream.TryWrite(rest);
+      // The stream reports free space only after it has written a buffer of its own.
+      const std::string_view piece = rest.substr(taken, kSharedPieceBytes - 1);
+      if (!piece.empty()) Write(stream, std::string(piece), 0);
+      backlog_->bytes -= taken + piece.size();
+      chunk.shared_sent += taken + piece.size();
+      if (chunk.shared_sent < chunk.shared->size()) continue;
+      backlog_->allocated -= kSharedPieceBytes;
+    }
     backlog_->chunks.pop_front();
   }
-  if (stream.Unwritten() == 0) backlog_.reset();
+  if (stream.Unwritten() == 0 && backlog_->chunks.empty()) backlog_.reset();
   return before - queued_bytes();
 }
 
 size_t OutputBuffer::Flush(Stream& stream, StringPool& pool, Reached reached) {
   constexpr size_t kChunkBytesMin = size_t{256} << 10;
-  constexpr size_t kCopiedBytesMax = size_t{2} << 20;
-  const size_t sent = backlog_ != nullptr ? FlushQueue(stream) : 0;
+  const size_t sent = backlog_ != nullptr ? FlushQueue(stream, reached) : 0;
   if (text_.empty()) {
     if (memory_bytes() > 0) pool.Give(std::exchange(text_, {}));
     return sent;
   }
-  const bool is_writing = stream.Unwritten() > 0;
+  const bool is_writing = backlog_ != nullptr || stream.Unwritten() > 0;
   if (is_writing && text_.size() < kChunkBytesMin) return sent;
   size_t ready = held() ? Releasable(reached) : text_.size();
   if (ready == 0) return sent;
   if (awaits_replicas()) [[unlikely]]
     ready = PutErrors(ready);
   if (is_writing) {
-    std::string& chunk = EnsureBacklog().chunks.emplace_back(TakeFront(ready));
-    if (ready <= kCopiedBytesMax) chunk.shrink_to_fit();
-    backlog_->bytes += ready;
-    backlog_->allocated += AllocationSize(chunk.capacity());
+    Enqueue({.text = TakeFront(ready)});
     return sent;
   }
   const size_t taken = stream.TryWrite(std::string_view(text_).substr(0, ready));

@@ -70,6 +70,12 @@ class OutputBuffer {
     holds_.push_back({offset, level, sequence});
   }
 
+  /// The memory that AppendShared takes in this buffer.
+  static constexpr size_t kSharedPieceBytes = 4096;
+  /// Appends a message without copying it. Earlier offsets become invalid.
+  ///   precondition  !awaits_replicas()
+  void AppendShared(std::shared_ptr<const std::string> message);
+
   /// Holds a reply, and the output after it, until CheckAcks releases it.
   void HoldForReplicas(ReplicaHold hold);
   [[nodiscard]] bool awaits_replicas() const { return replica_holds_ != nullptr; }
@@ -97,7 +103,9 @@ class OutputBuffer {
   }
   [[nodiscard]] bool empty() const { return text_.empty(); }
   /// Whether any output is held.
-  [[nodiscard]] bool held() const { return !holds_.empty() || awaits_replicas(); }
+  [[nodiscard]] bool held() const {
+    return !holds_.empty() || awaits_replicas() || (backlog_ != nullptr && backlog_->holds > 0);
+  }
   /// The memory for replies that wait for replicas.
   [[nodiscard]] size_t hold_bytes() const {
     return awaits_replicas() ? replica_holds_->memory_bytes() : 0;
@@ -119,12 +127,21 @@ class OutputBuffer {
   [[nodiscard]] size_t PutErrors(size_t ready);
   [[nodiscard]] std::string TakeFront(size_t bytes);
   void Write(Stream& stream, std::string bytes, size_t from);
-  [[nodiscard]] size_t FlushQueue(Stream& stream);
+  [[nodiscard]] size_t FlushQueue(Stream& stream, Reached reached);
+
+  struct Chunk {
+    std::string text{};
+    std::shared_ptr<const std::string> shared{};  // follows the text; may be nullptr
+    size_t shared_sent = 0;
+    std::vector<Hold> holds{};  // each holds the whole chunk
+  };
+  void Enqueue(Chunk chunk);
 
   // The backlog of a slow reader is kept in chunks. One string would be copied as it grows, and
   // freed only when all of it is sent.
   struct Backlog {
-    std::list<std::string> chunks;
+    std::list<Chunk> chunks;
+    size_t holds = 0;
     size_t bytes = 0;
     size_t allocated = 0;
     size_t writing = 0;  // allocated for the chunk that the stream has

@@ -23,18 +23,39 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
 // hears of a change finds it, even after a crash.
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
-  if (!AdmitMessage(connection, message.size())) return;
-  std::string& out = connection.output.Writer(pool_);
   const AckLevel level = shard_.durability().promised();
   if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
-    connection.output.HoldFrom(out.size(), level, shard_.last_change());
-  out.append(message);
+    connection.output.HoldFrom(connection.output.size(), level, shard_.last_change());
+  if (!AppendMessage(connection, message)) return;
   NeedsFlush(connection);
   if (!in_turn_) {
     pushed_late_ = true;
     scheduler_.RequestTurn();
   }
   if (connection.PendingBytes() > kOutputUnchecked) CheckOutputLimit(connection);
+}
+
+/// Once other clients hold much memory, the subscribers share one copy of a large message. Returns
+/// false if the client was closed.
+bool ReplyWriter::AppendMessage(Connection& connection, std::string_view message) {
+  BufferBudget& budget = client_memory_.budget();
+  const ClientState& client = connection.client;
+  if (message.size() < kOutputUnchecked || !budget.limited() || client.takes_dump ||
+      connection.output.awaits_replicas() ||
+      budget.used() - client.buffer_bytes <= BufferBudget::kReservedBytes) {
+    if (!AdmitMessage(connection, message.size())) return false;
+    connection.output.Writer(pool_).append(message);
+    return true;
+  }
+  std::weak_ptr<const std::string>& last = shared_[client.protocol == 3 ? 1 : 0];
+  std::shared_ptr<const std::string> copy = last.lock();
+  const size_t allocated = copy && *copy == message ? 0 : AllocationSize(message.size() + 1);
+  if (!AdmitGrowth(connection, message.size(), allocated + OutputBuffer::kSharedPieceBytes))
+    return false;
+  if (allocated > 0) last = copy = budget.Share(message, allocated);
+  connection.output.AppendShared(std::move(copy));
+  client_memory_.Count(connection);
+  return true;
 }
 
 void ReplyWriter::CloseAfterReply(Connection& connection) {
@@ -99,13 +120,21 @@ bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
 }
 
 bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
-  BufferBudget& budget = client_memory_.budget();
-  const ClientState& client = connection.client;
-  if (!budget.limited() || client.takes_dump) return true;
+  if (!client_memory_.budget().limited() || connection.client.takes_dump) return true;
   std::string& out = connection.output.Writer(pool_);
   const size_t size = out.size() + bytes;
   if (size <= out.capacity()) return true;
   const size_t growth = std::max(size, 2 * out.capacity());
+  if (!AdmitGrowth(connection, bytes, AllocationSize(growth))) return false;
+  out.reserve(growth);
+  client_memory_.Count(connection);
+  return true;
+}
+
+/// Whether a message of `bytes` may take `allocated` more memory. If not, closes its receiver.
+bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t allocated) {
+  BufferBudget& budget = client_memory_.budget();
+  const ClientState& client = connection.client;
   const size_t pending = connection.PendingBytes();
   const bool keeps_up = connection.stream().Unwritten() == 0 || pending <= 2 * bytes;
   const size_t room = client.no_evict ? budget.HardRoom()
@@ -114,13 +143,9 @@ bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
   const bool is_small = pending + bytes <= BufferBudget::kSmallBytes &&
                         (budget.HardRoom() > 0 || budget.used() <= BufferBudget::kReservedBytes);
   // Each client leaves a part of its backlog free, so the slowest one is closed first.
-  if (!is_small && AllocationSize(growth) + pending / 2 > room) {
-    CloseForReply(connection, pending + bytes);
-    return false;
-  }
-  out.reserve(growth);
-  client_memory_.Count(connection);
-  return true;
+  if (is_small || allocated + pending / 2 <= room) return true;
+  CloseForReply(connection, pending + bytes);
+  return false;
 }
 
 size_t ReplyWriter::OutputShare() const {

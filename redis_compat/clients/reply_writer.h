@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -119,6 +120,8 @@ class ReplyWriter {
   static constexpr size_t kAnyReplyBytes = SIZE_MAX / 2;
 
   void Flush(Connection& connection);
+  [[nodiscard]] bool AdmitGrowth(Connection& connection, size_t bytes, size_t allocated);
+  [[nodiscard]] bool AppendMessage(Connection& connection, std::string_view message);
   [[nodiscard]] bool TooMuchUnsent(const Connection& connection) const;
   [[nodiscard]] const OutputLimit& LimitOf(const Connection& connection) const {
     return connection.client.subscribed() ? settings_.output_limit_pubsub
@@ -139,6 +142,7 @@ class ReplyWriter {
   bool pushed_late_ = false;
   size_t unsent_bytes_ = 0;  // the sum of Connection::counted_output
   StringPool pool_;
+  std::weak_ptr<const std::string> shared_[2];  // the last shared message, in RESP2 and RESP3
   std::vector<Connection*> flushing_;
 };
 

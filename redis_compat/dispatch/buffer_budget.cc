@@ -54,6 +54,16 @@ void BufferBudget::Charge(ClientState& client, size_t bytes) {
     process_->PurgeMemory();
 }
 
+std::shared_ptr<const std::string> BufferBudget::Share(std::string_view text, size_t bytes) {
+  used_ += bytes;
+  Debit(bytes);
+  reply_bytes_max_ = 0;
+  return {new std::string(text), [this, bytes](const std::string* copy) {
+            used_ -= bytes;
+            delete copy;
+          }};
+}
+
 size_t BufferBudget::ScratchRoom() {
   constexpr size_t kFactor = 8;  // the estimates are worst cases
   if (margin_ == 0) return HardRoom();

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "redis_compat/command/client_state.h"
@@ -43,7 +46,9 @@ class BufferBudget {
   void Debit(size_t bytes) { debited_ += bytes; }
   /// Sets ClientState::buffer_bytes.
   void Charge(ClientState& client, size_t bytes);
-  /// The sum of ClientState::buffer_bytes.
+  /// A copy of `text` for several clients. It counts as `bytes` until the last one drops it.
+  [[nodiscard]] std::shared_ptr<const std::string> Share(std::string_view text, size_t bytes);
+  /// The sum of ClientState::buffer_bytes and of the shared copies.
   [[nodiscard]] size_t used() const { return used_; }
 
   /// The distance to the hard limit.

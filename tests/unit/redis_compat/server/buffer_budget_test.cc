@@ -106,6 +106,34 @@ TEST_F(BufferBudgetTest, ALargeMessageReachesAllSubscribersThatKeepUp) {
   for (const SimPeerPtr& each : subscribers) EXPECT_GT(each->Take().size(), 900'000U);
 }
 
+TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
+  StartWithValue(1);
+  std::vector<SimPeerPtr> subscribers(100);
+  for (SimPeerPtr& each : subscribers) {
+    each = SlowReader("SUBSCRIBE c\r\n");
+    each->Take();
+  }
+  std::string expected;
+  for (const std::string& text : {Times(150'000, "1234567"), Times(1, "x"), Times(99'000, "y")}) {
+    const std::string words = fmt::format("$1\r\nc\r\n${}\r\n{}\r\n", text.size(), text);
+    EXPECT_EQ(Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n" + words), ":100\r\n");
+    expected += "*3\r\n$7\r\nmessage\r\n" + words;
+  }
+  EXPECT_LT(Used(), 8 * kMb);
+  for (const SimPeerPtr& each : subscribers) {
+    each->window_bytes = SIZE_MAX;
+    EXPECT_TRUE(Ask(each, "PING\r\n").starts_with(expected));
+  }
+  EXPECT_EQ(Used(), 0U);
+}
+
+TEST(SharedOutputTest, WaitsForTheHoldsBeforeIt) {
+  OutputBuffer output;
+  output.HoldFrom(0, AckLevel::kDisk, 1);
+  output.AppendShared(std::make_shared<std::string>("message"));
+  EXPECT_TRUE(output.held());
+}
+
 TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
   StartWithValue(kMb);
   const std::string mget = "MGET" + Times(25, " k") + "\r\n";
@@ -159,8 +187,9 @@ TEST_F(BufferBudgetTest, OnlySlowSubscribersAreClosed) {
   const SimPeerPtr fast = Connect();
   Ask(fast, "SUBSCRIBE c\r\n");
   for (int i = 0; i < 10; ++i) SlowReader("SUBSCRIBE c\r\n");
-  for (int i = 0; i < 60; ++i) {
-    Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$100000\r\n" + std::string(100'000, 'm') + "\r\n");
+  for (int i = 0; i < 300; ++i) {
+    Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$100000\r\n" + std::string(100'000, "mn"[i % 2]) +
+                  "\r\n");
     ASSERT_GT(fast->Take().size(), 100'000U);
     ASSERT_LT(Used(), 24 * kMb);
   }
