@@ -10,7 +10,6 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kReplyRoomPollMs = 10;
-constexpr TimeMs kReplyRoomWaitMs = 10'000;
 
 /// Whether the handler may have had an effect in another shard. Its reply is of bounded size.
 bool WritesSessionsOrRows(const CommandSpec& spec) {

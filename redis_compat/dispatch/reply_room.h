@@ -11,6 +11,9 @@ namespace cloakroom {
 // measured from there on. Its handler then runs again with a buffer of the exact size, at once or
 // when other clients have released theirs. Otherwise the command is refused, and has no effect.
 
+/// How long a command waits for memory that other clients hold.
+inline constexpr TimeMs kReplyRoomWaitMs = 10'000;
+
 /// The size of the output beyond which the reply that begins at `start` is cut.
 [[nodiscard]] size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start);
 

@@ -46,6 +46,8 @@ struct ChannelContext {
 
   std::vector<PrimaryChannel*> flushing{};  // have something to send at the end of the turn
   std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not
+  // Their gathered reads did not fit. They are repeated one at a time, from the front.
+  std::vector<Connection*> crowded_out{};
   Counters counters{};
   std::array<char, size_t{64} << 10> read_space{};
 };

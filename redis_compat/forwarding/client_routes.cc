@@ -79,7 +79,7 @@ void ClientRoutes::Retry() {
   });
   if (std::exchange(holds_paused_, false)) context_.turn.waiters().Wake(await::Slot{});
   if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
-  if (!context_.flushing.empty()) scheduler_.RequestTurn();
+  if (!context_.flushing.empty() || !context_.crowded_out.empty()) scheduler_.RequestTurn();
 }
 
 void ClientRoutes::RetrySoon() {
@@ -109,10 +109,25 @@ void ClientRoutes::Leave(Connection& connection) {
   for (const auto& channel : std::exchange(connection.route, nullptr)->channels())
     for (auto* const list : {&context_.flushing, &context_.held_up, &waiting_})
       std::erase(*list, channel.get());
+  std::erase(context_.crowded_out, &connection);
   routes_.erase(connection.client.id);
 }
 
+void ClientRoutes::RepeatReads() {
+  for (Connection* const connection : std::vector(context_.crowded_out)) {
+    ClientRoute& route = *connection->route;
+    route.order().RepeatRead([&](const Command& command, Args words, bool silent) {
+      if ((command.spec->flags & kSplitsKeys) != 0)
+        gatherer_.AskByKeys(route, command, words, silent);
+      else
+        gatherer_.AskAll(route, command, words, silent);
+    });
+  }
+  RetrySoon();
+}
+
 void ClientRoutes::Flush() {
+  if (!context_.crowded_out.empty()) RepeatReads();
   // A channel may hand requests on to others.
   for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
   context_.flushing.clear();
@@ -126,7 +141,8 @@ bool ClientRoutes::EndIdle() {
   const int64_t now_us = context_.clock.MonotonicUs();
   if (routes_.size() > kFewRoutes && now_us < leave_us_) return false;
   std::erase_if(routes_, [](const auto& each) {
-    const bool ends = std::all_of(each.second->channels().begin(), each.second->channels().end(),
+    const bool ends = each.second->order().idle() &&
+                      std::all_of(each.second->channels().begin(), each.second->channels().end(),
                                   [](const auto& channel) { return channel->EndIfIdle(); });
     if (ends) each.second->Detach();
     return ends;

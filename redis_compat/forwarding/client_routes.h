@@ -50,6 +50,7 @@ class ClientRoutes {
   void CheckWritesToGone(ShardId shard);
   void AwaitPrimary(PrimaryChannel& channel);
   void RetrySoon();
+  void RepeatReads();
 
   Scheduler& scheduler_;
   ServerControl& control_;

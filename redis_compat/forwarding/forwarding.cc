@@ -312,7 +312,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   if (!is_idle) return AwaitReplies(connection);
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   const bool silent = Count(connection.client, command);
-  routes_.Of(connection).order().set_gathers_read((spec.flags & kReadonly) != 0);
+  if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, words);
   if (to.kind == Kind::kAll)
     routes_.gatherer().AskAll(routes_.Of(connection), command, words, silent);
   else

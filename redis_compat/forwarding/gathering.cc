@@ -120,7 +120,6 @@ std::vector<const Gathering::Part*> Gathering::Answers() const {
 
 void Gathering::Abandon() {
   is_abandoned_ = true;
-  received_bytes_ = 0;
   for (Part& part : parts_) std::string().swap(part.reply);
 }
 

@@ -48,11 +48,11 @@ class Gathering {
   ///   returns  the number of the part, for Append and End
   size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
   void Append(size_t part, std::string_view piece) {
-    if (is_abandoned_) return;
-    parts_[part].reply += piece;
+    if (!is_abandoned_) parts_[part].reply += piece;
     received_bytes_ += piece.size();
   }
   [[nodiscard]] size_t received_bytes() const { return received_bytes_; }
+  [[nodiscard]] size_t kept_bytes() const { return is_abandoned_ ? 0 : received_bytes_; }
   /// Drops all replies, including those still to come. Reply must not be called afterwards.
   void Abandon();
   [[nodiscard]] bool is_abandoned() const { return is_abandoned_; }

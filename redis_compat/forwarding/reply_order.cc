@@ -7,6 +7,13 @@
 #include "store/cluster/links/link_channel.h"
 
 namespace cloakroom {
+namespace {
+
+// The memory that a gathered reply needs, in multiples of its size.
+constexpr size_t kGatherFactor = 3;  // of the budget: strings that double, and the merged copy
+constexpr size_t kMergeFactor = 5;   // of the process: also an index of the elements
+
+}  // namespace
 
 bool ReplyOrder::idle() const {
   return gathering_ == nullptr &&
@@ -96,7 +103,7 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
 /// Counts the replies that are held here, and drops them if they do not fit. Returns false if the
 /// client was closed for that.
 bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
-  const size_t whole = partial_bytes + (gathering_ == nullptr ? 0 : gathering_->received_bytes());
+  const size_t whole = partial_bytes + (gathering_ == nullptr ? 0 : gathering_->kept_bytes());
   connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
   // Backpressure bounds early replies, unless requests were rerouted.
   const bool piles_up =
@@ -104,15 +111,17 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   if (whole <= BufferBudget::kSmallBytes && !piles_up) return true;
   ClientMemory& memory = context_.turn.client_memory();
   memory.Count(connection_);
-  // Merging makes another copy, and an index of the elements.
-  const size_t peak = 5 * (whole + early_bytes_);
+  const size_t peak = kMergeFactor * (whole + early_bytes_);
   BufferBudget& budget = memory.budget();
   if (peak >= budget.HardRoom()) budget.Measure();
+  // New reads leave the burst to those that wait for it.
+  const bool yields = read_.size() > 0 && gives_up_ms_ == 0 && !context_.crowded_out.empty();
+  const size_t room =
+      yields ? budget.RoomFor(connection_.client) : budget.BurstRoomFor(connection_.client);
   if (connection_.queue == Connection::Queue::kClosed ||
-      (whole < budget.BurstRoomFor(connection_.client) && peak < budget.HardRoom() &&
-       (!piles_up || budget.RoomWithin(3) > 0)))
+      (whole < room && peak < budget.HardRoom() && (!piles_up || budget.RoomWithin(3) > 0)))
     return true;
-  if (gathering_ == nullptr || !gathers_read_ || split_ != nullptr) {
+  if (gathering_ == nullptr || read_.size() == 0) {
     context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
     return false;
   }
@@ -125,10 +134,10 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
 void ReplyOrder::Report(size_t partial_bytes) {
   ReplyWriter& replies = context_.turn.replies();
   if (gathering_ != nullptr && connection_.queue != Connection::Queue::kClosed &&
-      gathering_->received_bytes() > replies.ReplyBytesMax(connection_))
+      gathering_->kept_bytes() > replies.ReplyBytesMax(connection_))
     return replies.CloseForReply(connection_, gathering_->received_bytes());
   if (!KeepWithinBudget(partial_bytes)) return;
-  if (gathering_ != nullptr && gathering_->done()) EndGathering();
+  if (gathering_ != nullptr && gathering_->done() && !AwaitRoom()) EndGathering();
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) {
     bytes += channel->bytes();
@@ -137,6 +146,8 @@ void ReplyOrder::Report(size_t partial_bytes) {
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
       connection_.gathered_bytes += LinkChannel::kWindowBytes;
   }
+  // A read that waits for memory is unanswered too. One whose channel has ended is not.
+  if (gathering_ != nullptr && (bytes > 0 || gathering_->done())) bytes += read_.memory_bytes();
   connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded && idle()) {
@@ -146,15 +157,51 @@ void ReplyOrder::Report(size_t partial_bytes) {
   replies.Answered(connection_, unanswered() <= continue_at_);
 }
 
+/// Whether the finished gathering was abandoned, and waits for memory that other clients hold.
+bool ReplyOrder::AwaitRoom() {
+  constexpr int kRepeatsMax = 3;
+  if (!gathering_->is_abandoned() || repeats_ == kRepeatsMax) return false;
+  BufferBudget& budget = context_.turn.client_memory().budget();
+  const size_t bytes = gathering_->received_bytes();
+  if (kGatherFactor * bytes >= budget.Capacity(0) ||
+      kMergeFactor * bytes >= budget.HardRoom() + budget.used())
+    return false;
+  if (gives_up_ms_ == 0) {
+    gives_up_ms_ = context_.shard.steady() + kReplyRoomWaitMs;
+    context_.crowded_out.push_back(&connection_);
+  }
+  return context_.shard.steady() < gives_up_ms_;
+}
+
+void ReplyOrder::RepeatRead(FunctionRef<void(const Command&, Args, bool)> ask) {
+  if (!gathering_->done()) return;
+  if (!AwaitRoom()) return Report();
+  if (context_.crowded_out.front() != &connection_) return;
+  BufferBudget& budget = context_.turn.client_memory().budget();
+  const size_t bytes = gathering_->received_bytes();
+  if (kGatherFactor * bytes >= budget.BurstRoomFor(connection_.client) ||
+      kMergeFactor * bytes >= budget.HardRoom())
+    return budget.NoteShortage();
+  ++repeats_;
+  const bool silent = std::exchange(gathering_, nullptr)->silent();
+  read_.ForEach([&](const Command& command, Args words) { ask(command, words, silent); });
+}
+
 void ReplyOrder::EndGathering() {
   const std::unique_ptr<Gathering> gathering = std::move(gathering_);
   connection_.gathered_bytes = 0;
   std::optional<std::string> reply;
   if (gathering->is_abandoned())
-    AppendError(reply.emplace(), ReplyTooLarge());
+    AppendError(reply.emplace(), gives_up_ms_ != 0 && context_.shard.steady() >= gives_up_ms_
+                                     ? ReplyCrowdedOut()
+                                     : ReplyTooLarge());
   else
     reply = context_.conclude(connection_, *gathering);
-  if (!reply || gathering->silent()) return;
+  if (!reply) return;
+  read_ = MultiQueue();
+  repeats_ = 0;
+  if (std::exchange(gives_up_ms_, 0) != 0) std::erase(context_.crowded_out, &connection_);
+  if (gathering->silent()) return;
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
   if (out.empty() && reply->size() > out.capacity())
     out.swap(*reply);

@@ -41,8 +41,12 @@ class ReplyOrder {
     gathering_ = std::move(gathering);
   }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
-  /// Whether the gathered command only reads, so that it can be refused after it has run.
-  void set_gathers_read(bool reads) { gathers_read_ = reads; }
+  /// Keeps the command of the next gathering. It only reads, so if its reply does not fit, it can
+  /// be repeated or refused.
+  void KeepRead(const Command& command, Args words) { read_.Add(command, words); }
+  /// For a client of ChannelContext::crowded_out: calls `ask` if its turn has come and the reply
+  /// fits, or refuses the read if it has waited too long.
+  void RepeatRead(FunctionRef<void(const Command& command, Args words, bool silent)> ask);
   /// The next gatherings are the rounds of `split`. nullptr: they are not.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
@@ -78,6 +82,7 @@ class ReplyOrder {
     bool ended = false;
   };
   void EndGathering();
+  [[nodiscard]] bool AwaitRoom();
   [[nodiscard]] bool KeepWithinBudget(size_t partial_bytes);
 
   ChannelContext& context_;
@@ -89,7 +94,9 @@ class ReplyOrder {
   uint32_t first_ticket_ = 1;
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
-  bool gathers_read_ = false;
+  MultiQueue read_;         // empty, or the command of KeepRead
+  TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::crowded_out
+  int repeats_ = 0;
   bool last_is_alone_ = false;  // see Admit
 };
 

@@ -6,6 +6,7 @@ import resource
 import struct
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import servers
 from clusters import Node, ShardsCase, is_level
@@ -248,6 +249,19 @@ class Forwarding(ShardsCase):
             client.call("CONFIG", "SET", "maxmemory", limit)
             swaps = [("GETSET", key, value) for key in "ab" * 400]
             self.assertEqual(exchange(client, *swaps).count(value), len(swaps))
+
+    def test_concurrent_reads_across_shards_take_turns(self) -> None:
+        node = self.grow(2, 0)[0]
+        clients = [self.connect(node) for _ in range(12)]
+        keys = [f"key{i}" for i in range(8)]
+        send_all(clients[0], [("SET", key, VALUE) for key in keys])
+        node.call("CONFIG", "SET", "maxmemory", 30 * MB)
+        for words in (keys, keys[:2] * 4):
+            for client in clients:
+                client.send_bytes(encode(("MGET", *words)))
+            with ThreadPoolExecutor(len(clients)) as pool:
+                counts = [reply.count(VALUE) for reply in pool.map(exchange, clients)]
+            self.assertEqual(counts, [8] * len(clients))
 
     def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
         node = self.grow(2, 0)[0]
