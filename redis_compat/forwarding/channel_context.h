@@ -46,8 +46,8 @@ struct ChannelContext {
 
   std::vector<PrimaryChannel*> flushing{};  // have something to send at the end of the turn
   std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not
-  // Their gathered reads did not fit. They are repeated one at a time, from the front.
-  std::vector<Connection*> crowded_out{};
+  // Clients that gather a large read, the oldest first. If memory is short, only that one goes on.
+  std::vector<Connection*> large_reads{};
   Counters counters{};
   std::array<char, size_t{64} << 10> read_space{};
 };

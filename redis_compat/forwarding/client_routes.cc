@@ -79,7 +79,7 @@ void ClientRoutes::Retry() {
   });
   if (std::exchange(holds_paused_, false)) context_.turn.waiters().Wake(await::Slot{});
   if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
-  if (!context_.flushing.empty() || !context_.crowded_out.empty()) scheduler_.RequestTurn();
+  if (!context_.flushing.empty() || !context_.large_reads.empty()) scheduler_.RequestTurn();
 }
 
 void ClientRoutes::RetrySoon() {
@@ -109,12 +109,12 @@ void ClientRoutes::Leave(Connection& connection) {
   for (const auto& channel : std::exchange(connection.route, nullptr)->channels())
     for (auto* const list : {&context_.flushing, &context_.held_up, &waiting_})
       std::erase(*list, channel.get());
-  std::erase(context_.crowded_out, &connection);
+  std::erase(context_.large_reads, &connection);
   routes_.erase(connection.client.id);
 }
 
 void ClientRoutes::RepeatReads() {
-  for (Connection* const connection : std::vector(context_.crowded_out)) {
+  for (Connection* const connection : std::vector(context_.large_reads)) {
     ClientRoute& route = *connection->route;
     route.order().RepeatRead([&](const Command& command, Args words, bool silent) {
       if ((command.spec->flags & kSplitsKeys) != 0)
@@ -127,7 +127,7 @@ void ClientRoutes::RepeatReads() {
 }
 
 void ClientRoutes::Flush() {
-  if (!context_.crowded_out.empty()) RepeatReads();
+  if (!context_.large_reads.empty()) RepeatReads();
   // A channel may hand requests on to others.
   for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
   context_.flushing.clear();

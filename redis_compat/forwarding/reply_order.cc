@@ -100,6 +100,14 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
   }
 }
 
+/// Whether a read must give up its memory for the oldest one. Otherwise incomplete reads could fill
+/// the budget, while their missing parts wait for it.
+bool ReplyOrder::MustYield() const {
+  return gives_up_ms_ != 0 && context_.large_reads.front() != &connection_ && !gathering_->done() &&
+         gathering_->kept_bytes() > BufferBudget::kSmallBytes &&
+         context_.turn.client_memory().budget().RoomWithin(2) == 0;
+}
+
 /// Counts the replies that are held here, and drops them if they do not fit. Returns false if the
 /// client was closed for that.
 bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
@@ -114,12 +122,13 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   const size_t peak = kMergeFactor * (whole + early_bytes_);
   BufferBudget& budget = memory.budget();
   if (peak >= budget.HardRoom()) budget.Measure();
-  // New reads leave the burst to those that wait for it.
-  const bool yields = read_.size() > 0 && gives_up_ms_ == 0 && !context_.crowded_out.empty();
-  const size_t room =
-      yields ? budget.RoomFor(connection_.client) : budget.BurstRoomFor(connection_.client);
+  if (read_.size() > 0 && gives_up_ms_ == 0 && budget.limited()) {
+    gives_up_ms_ = context_.shard.steady() + kReplyRoomWaitMs;
+    context_.large_reads.push_back(&connection_);
+  }
   if (connection_.queue == Connection::Queue::kClosed ||
-      (whole < room && peak < budget.HardRoom() && (!piles_up || budget.RoomWithin(3) > 0)))
+      (!MustYield() && whole < budget.BurstRoomFor(connection_.client) &&
+       peak < budget.HardRoom() && (!piles_up || budget.RoomWithin(3) > 0)))
     return true;
   if (gathering_ == nullptr || read_.size() == 0) {
     context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
@@ -166,17 +175,14 @@ bool ReplyOrder::AwaitRoom() {
   if (kGatherFactor * bytes >= budget.Capacity(0) ||
       kMergeFactor * bytes >= budget.HardRoom() + budget.used())
     return false;
-  if (gives_up_ms_ == 0) {
-    gives_up_ms_ = context_.shard.steady() + kReplyRoomWaitMs;
-    context_.crowded_out.push_back(&connection_);
-  }
   return context_.shard.steady() < gives_up_ms_;
 }
 
 void ReplyOrder::RepeatRead(FunctionRef<void(const Command&, Args, bool)> ask) {
+  if (MustYield()) return Report();
   if (!gathering_->done()) return;
   if (!AwaitRoom()) return Report();
-  if (context_.crowded_out.front() != &connection_) return;
+  if (context_.large_reads.front() != &connection_) return;
   BufferBudget& budget = context_.turn.client_memory().budget();
   const size_t bytes = gathering_->received_bytes();
   if (kGatherFactor * bytes >= budget.BurstRoomFor(connection_.client) ||
@@ -200,7 +206,7 @@ void ReplyOrder::EndGathering() {
   if (!reply) return;
   read_ = MultiQueue();
   repeats_ = 0;
-  if (std::exchange(gives_up_ms_, 0) != 0) std::erase(context_.crowded_out, &connection_);
+  if (std::exchange(gives_up_ms_, 0) != 0) std::erase(context_.large_reads, &connection_);
   if (gathering->silent()) return;
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
   if (out.empty() && reply->size() > out.capacity())

@@ -44,8 +44,8 @@ class ReplyOrder {
   /// Keeps the command of the next gathering. It only reads, so if its reply does not fit, it can
   /// be repeated or refused.
   void KeepRead(const Command& command, Args words) { read_.Add(command, words); }
-  /// For a client of ChannelContext::crowded_out: calls `ask` if its turn has come and the reply
-  /// fits, or refuses the read if it has waited too long.
+  /// For a client of ChannelContext::large_reads: drops its replies if memory is short, calls `ask`
+  /// when its turn has come and the reply fits, or refuses the read if it has waited too long.
   void RepeatRead(FunctionRef<void(const Command& command, Args words, bool silent)> ask);
   /// The next gatherings are the rounds of `split`. nullptr: they are not.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
@@ -82,6 +82,7 @@ class ReplyOrder {
     bool ended = false;
   };
   void EndGathering();
+  [[nodiscard]] bool MustYield() const;
   [[nodiscard]] bool AwaitRoom();
   [[nodiscard]] bool KeepWithinBudget(size_t partial_bytes);
 
@@ -95,7 +96,7 @@ class ReplyOrder {
   size_t early_bytes_ = 0;
   size_t continue_at_ = 0;
   MultiQueue read_;         // empty, or the command of KeepRead
-  TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::crowded_out
+  TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::large_reads
   int repeats_ = 0;
   bool last_is_alone_ = false;  // see Admit
 };

@@ -252,16 +252,15 @@ class Forwarding(ShardsCase):
 
     def test_concurrent_reads_across_shards_take_turns(self) -> None:
         node = self.grow(2, 0)[0]
-        clients = [self.connect(node) for _ in range(12)]
+        clients = [self.connect(node) for _ in range(24)]
         keys = [f"key{i}" for i in range(8)]
         send_all(clients[0], [("SET", key, VALUE) for key in keys])
         node.call("CONFIG", "SET", "maxmemory", 30 * MB)
-        for words in (keys, keys[:2] * 4):
-            for client in clients:
-                client.send_bytes(encode(("MGET", *words)))
-            with ThreadPoolExecutor(len(clients)) as pool:
-                counts = [reply.count(VALUE) for reply in pool.map(exchange, clients)]
-            self.assertEqual(counts, [8] * len(clients))
+        for client in clients:
+            client.send_bytes(encode(("MGET", *keys)))
+        with ThreadPoolExecutor(len(clients)) as pool:
+            counts = [reply.count(VALUE) for reply in pool.map(exchange, clients)]
+        self.assertEqual(counts, [len(keys)] * len(clients))
 
     def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
         node = self.grow(2, 0)[0]
