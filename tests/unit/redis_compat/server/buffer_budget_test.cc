@@ -113,6 +113,7 @@ TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
     each = SlowReader("SUBSCRIBE c\r\n");
     each->Take();
   }
+  const size_t subscriptions = Used();
   std::string expected;
   for (const std::string& text : {Times(150'000, "1234567"), Times(1, "x"), Times(99'000, "y")}) {
     const std::string words = fmt::format("$1\r\nc\r\n${}\r\n{}\r\n", text.size(), text);
@@ -124,14 +125,22 @@ TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
     each->window_bytes = SIZE_MAX;
     EXPECT_TRUE(Ask(each, "PING\r\n").starts_with(expected));
   }
-  EXPECT_EQ(Used(), 0U);
+  EXPECT_EQ(Used(), subscriptions);
 }
 
-TEST(SharedOutputTest, WaitsForTheHoldsBeforeIt) {
+TEST_F(BufferBudgetTest, ASharedMessageWaitsForTheLog) {
+  StartWithValue(1);
+  Stream& stream = server->turn().client_memory().Largest()->stream();
+  StringPool pool;
   OutputBuffer output;
   output.HoldFrom(0, AckLevel::kDisk, 1);
   output.AppendShared(std::make_shared<std::string>("message"));
+  output.Writer(pool) += " next";
+  EXPECT_EQ(output.Flush(stream, pool, [](AckLevel, uint64_t) { return false; }), 0U);
   EXPECT_TRUE(output.held());
+  output.Flush(stream, pool, [](AckLevel, uint64_t) { return true; });
+  EXPECT_FALSE(output.held());
+  EXPECT_EQ(peer->Take(), "message next");
 }
 
 TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
