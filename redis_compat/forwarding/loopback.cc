@@ -6,8 +6,6 @@
 #include <string>
 #include <string_view>
 
-#include "store/cluster/links/link_channel.h"
-
 namespace cloakroom {
 
 class Loopback::End final : public Stream {
@@ -62,8 +60,6 @@ class Loopback::End final : public Stream {
   }
 
  private:
-  static constexpr size_t kWindowBytes = LinkChannel::kWindowBytes;  // may wait to be read
-
   void Read() {
     while (!closed_ && reading_ && !arrived_.empty()) {
       const std::span<char> space = events_->ReadSpace();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <list>
 #include <utility>
 #include <vector>
@@ -12,6 +13,9 @@ namespace cloakroom {
 /// Streams within this process. What is written to one end can be read from the other.
 class Loopback {
  public:
+  /// How much may wait to be read. A channel to another node has the same window.
+  static constexpr size_t kWindowBytes = size_t{64} << 10;
+
   explicit Loopback(Scheduler& scheduler);
   ~Loopback();
   Loopback(const Loopback&) = delete;

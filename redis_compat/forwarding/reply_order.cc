@@ -4,7 +4,7 @@
 
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_room.h"
-#include "store/cluster/links/link_channel.h"
+#include "redis_compat/forwarding/loopback.h"
 
 namespace cloakroom {
 namespace {
@@ -115,7 +115,7 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
   // Backpressure bounds early replies, unless requests were rerouted.
   const bool piles_up =
-      early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * LinkChannel::kWindowBytes;
+      early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * Loopback::kWindowBytes;
   if (whole <= BufferBudget::kSmallBytes && !piles_up) return true;
   ClientMemory& memory = context_.turn.client_memory();
   memory.Count(connection_);
@@ -153,7 +153,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
     // A channel that is not read buffers a window of replies.
     if (!channel->empty() &&
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
-      connection_.gathered_bytes += LinkChannel::kWindowBytes;
+      connection_.gathered_bytes += Loopback::kWindowBytes;
   }
   // A read that waits for memory is unanswered too. One whose channel has ended is not.
   if (gathering_ != nullptr && (bytes > 0 || gathering_->done())) bytes += read_.memory_bytes();
