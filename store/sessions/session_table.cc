@@ -97,7 +97,8 @@ void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) con
   const SpentToken spent = SpentToken::Read(entry);
   const Found session = Find(spent.session, now);
   if (session.entry == nullptr) {
-    if (now >= spent.grace_until) found.elsewhere = spent.session;
+    found.elsewhere = spent.session;
+    found.reused_elsewhere = now >= spent.grace_until;
     return;
   }
   found = session;

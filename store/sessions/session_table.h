@@ -77,6 +77,7 @@ class SessionTable {
     SessionNonce nonce;            // old_token: from which the newer token is computed
     /// kEnded: the token is spent, and its session was here last. It may be in another shard.
     std::optional<SessionKey> elsewhere{};
+    bool reused_elsewhere = false;  // `elsewhere` is set, and the grace of the token is over
   };
   /// Finds the session of a token. O(1): one lookup, or two for an old token.
   [[nodiscard]] Found Find(const SessionKey& token, TimeMs now) const;

@@ -129,7 +129,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
   if (found.state != TokenState::kLive && found.entry != nullptr &&
       space.NamespaceOf(found.view).name == request.ns)
     found = LookUp(space, token.key, true, now, batch);
-  if (found.elsewhere) space.NoteReuseElsewhere(*found.elsewhere, request.ns);
+  if (found.reused_elsewhere) space.NoteReuseElsewhere(*found.elsewhere, request.ns);
   if (found.state == TokenState::kEnded || found.state == TokenState::kSpent) return NoSession();
   const bool exists = found.state == TokenState::kLive;
   if (exists ? condition.only_new : condition.only_existing) return PutSessionResult{};

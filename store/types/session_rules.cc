@@ -89,7 +89,7 @@ FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may
     return found;
   if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
     AddCut(space, found, now, batch);
-  if (found.elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, only_ns);
+  if (found.reused_elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, only_ns);
   if (found.state != SessionSpace::TokenState::kSpent || HasUndeliveredToken(space, found, now) ||
       IsLeaving(space, found, now))
     return found;

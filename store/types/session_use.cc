@@ -250,7 +250,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
     const std::optional<SessionKey> heir = found.state == TokenState::kLive && !found.old_token
                                                ? std::nullopt
                                                : HeirOf(space, token.key, now);
-    if (found.elsewhere && !heir) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+    if (found.reused_elsewhere && !heir) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
     // The owner of the heir's slot ends the session. What is here may be a copy on its way.
     if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||

@@ -27,7 +27,8 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
   if (ctx.client.wait.has_call() || ctx.shard.following()) return;
   space.namespaces().ForEach([&](const Namespace& ns) {
-    if ((only_ns.empty() || only_ns == ns.name) && MayUseNamespace(rights, ctx.command, ns.name))
+    if (found.reused_elsewhere && (only_ns.empty() || only_ns == ns.name) &&
+        MayUseNamespace(rights, ctx.command, ns.name))
       space.NoteReuseElsewhere(*found.elsewhere, ns.name);
   });
 }

@@ -115,8 +115,7 @@ bool LoginArrivals::Reuse(const LoginMessage& message, LoginAnswer& answer) {
   if (found.entry == nullptr || !rpc_.Owns(found.key.slot())) {
     if (!AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return true;
     answer.state = LoginAnswer::State::kEnded;
-    if (const auto spent = sessions.SpentAt(message.next, shard_.now()))
-      answer.heir = spent->session;
+    answer.heir = found.entry == nullptr ? found.elsewhere : found.key;
     return true;
   }
   if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
@@ -140,7 +139,7 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
     level_ = CrossShardLevel(sessions, sessions.NamespaceOf(found.view).name, false);
     const ShownToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
-  } else if (found.elsewhere && !heir) {
+  } else if (found.reused_elsewhere && !heir) {
     if (message.namespaces.empty()) sessions.NoteReuseElsewhere(*found.elsewhere, "");
     for (const std::string& ns : message.namespaces)
       sessions.NoteReuseElsewhere(*found.elsewhere, ns);
