@@ -197,6 +197,10 @@ void Link::TrackLogin(std::span<const std::string> words) {
     for (size_t i = 2; i + 2 < words.size(); i += 2)  // the other option is SETNAME name
       if (IsAnyOf(words[i], {"AUTH"})) return TrackLogin(words.subspan(i, 3));
   }
+  if (IsAnyOf(words[0], {"RESET"})) {
+    endpoint_->database = 0;
+    endpoint_->user = endpoint_->password = "";
+  }
   if (!IsAnyOf(words[0], {"AUTH"})) return;
   endpoint_->user = words.size() > 2 ? words[1] : "";
   endpoint_->password = last;

@@ -91,7 +91,9 @@ Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply, size_
   return {};
 }
 
-Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
+namespace {
+
+Result<void> TakeHardRoom(const CommandContext& ctx, Args args) {
   const CommandSpec& spec = *ctx.command.spec;
   if (!MayGrow(spec) || (ctx.client.in_exec && !ctx.client.is_script)) return {};
   BufferBudget& budget = ctx.executor.buffers();
@@ -109,6 +111,22 @@ Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
   budget.Debit(ctx.batch.bytes().capacity());
   bytes = std::max(bytes, logged) + (kBatchCopies - 1) * logged;
   return budget.TakeScratch(bytes + bytes / 4);  // the allocator rounds up
+}
+
+}  // namespace
+
+Result<void> CheckHardLimit(Shard& shard, const CommandContext& ctx, Args args) {
+  constexpr size_t kDrainedAtOnce = 4096;
+  Result<void> fits = TakeHardRoom(ctx, args);
+  const size_t detached = fits ? 0 : shard.keys().Detached();
+  if (detached == 0) return fits;
+  // Flushed data is freed in the background. The write helps, and waits while that makes progress.
+  shard.keys().DrainDetached(kDrainedAtOnce);
+  ctx.executor.buffers().Measure();
+  fits = TakeHardRoom(ctx, args);
+  if (!fits && !ctx.client.in_exec && shard.keys().Detached() < detached)
+    ctx.client.wait.reason = await::Room{};
+  return fits;
 }
 
 Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
