@@ -69,6 +69,10 @@ struct Wait {
     uint64_t id = 0;
   };
   struct Promotion {};
+  /// A write that needs the memory of flushed data.
+  struct Freeing {
+    TimeMs gives_up_ms = 0;
+  };
   /// A blocking command. Its connection is still read, so that a disconnect is noticed.
   struct Pop {
     enum Stage : uint8_t { kNone, kNotRun, kOnKeys, kForwarded, kUnblocking };
@@ -83,7 +87,7 @@ struct Wait {
 
   WaitReason reason;              // cleared before each run
   TimeMs until_ms = kNoDeadline;  // steady time at which it is woken, whatever the reason
-  std::variant<std::monostate, Job, Call, CopyOut, Promotion, Pop> progress;
+  std::variant<std::monostate, Job, Call, CopyOut, Promotion, Freeing, Pop> progress;
 
   [[nodiscard]] bool suspended() const { return reason.index() != 0; }
   [[nodiscard]] const await::Room* room() const { return std::get_if<await::Room>(&reason); }

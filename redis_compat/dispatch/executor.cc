@@ -113,8 +113,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   if (reply.is_cut() && reply.bytes_max() < client.output_bytes_max && done && !ctx.suspended())
       [[unlikely]]
     done = MakeRoomForReply(ctx, args, reply, start);
-  if (buffers_.has_hard_limit() && !batch_.empty() && done)
-    done = CheckHardLimit(shard_, ctx, args);
+  if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.has_sequences() && done) [[unlikely]]
     done = gate_.CheckSequences();
   if (shard_.budget().limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {

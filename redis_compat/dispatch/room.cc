@@ -115,17 +115,19 @@ Result<void> TakeHardRoom(const CommandContext& ctx, Args args) {
 
 }  // namespace
 
-Result<void> CheckHardLimit(Shard& shard, const CommandContext& ctx, Args args) {
-  constexpr size_t kDrainedAtOnce = 4096;
-  Result<void> fits = TakeHardRoom(ctx, args);
-  const size_t detached = fits ? 0 : shard.keys().Detached();
-  if (detached == 0) return fits;
-  // Flushed data is freed in the background. The write helps, and waits while that makes progress.
-  shard.keys().DrainDetached(kDrainedAtOnce);
+// Flushed data is freed in the background, after any snapshot that still reads it.
+Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
+  constexpr TimeMs kPollMs = 10;
+  constexpr TimeMs kWaitMaxMs = 4000;
+  if (TakeHardRoom(ctx, args)) return {};
   ctx.executor.buffers().Measure();
-  fits = TakeHardRoom(ctx, args);
-  if (!fits && !ctx.client.in_exec && shard.keys().Detached() < detached)
-    ctx.client.wait.reason = await::Room{};
+  Result<void> fits = TakeHardRoom(ctx, args);
+  if (fits || ctx.client.in_exec || ctx.keys.Detached() == 0) return fits;
+  auto& progress = ctx.client.wait.progress;
+  if (std::holds_alternative<std::monostate>(progress))
+    progress = Wait::Freeing{ctx.shard.steady() + kWaitMaxMs};
+  const auto* const freeing = std::get_if<Wait::Freeing>(&progress);
+  if (freeing != nullptr && ctx.shard.steady() < freeing->gives_up_ms) ctx.RetryAfter(kPollMs);
   return fits;
 }
 

@@ -28,7 +28,7 @@ inline constexpr size_t kBatchCopies = 3;
 
 /// Checks that the process can allocate what the commit of the batch needs. Unlike maxmemory, this
 /// counts fragmentation and temporary copies, and also stops a script that has already written.
-[[nodiscard]] Result<void> CheckHardLimit(Shard& shard, const CommandContext& ctx, Args args);
+[[nodiscard]] Result<void> CheckHardLimit(const CommandContext& ctx, Args args);
 
 /// Makes room for the batch, by evicting if needed. If that has evicted an entry which the handler
 /// may have read, the handler runs again. Not for commands inside EXEC: their room was made before
