@@ -26,12 +26,12 @@ void BufferBudget::Configure(Process& process, Limits limits) {
 
 void BufferBudget::Measure() {
   debited_ = reply_bytes_max_ = 0;
-  std::optional<size_t> free = process_ == nullptr ? std::nullopt : process_->FreeBytes();
-  if (free && DirtyBytes(process_->AllocatorFigures()) > *free / 4) {
+  size_t free = process_ == nullptr ? kUnlimited : process_->FreeBytes().value_or(kUnlimited);
+  if (free < kUnlimited && DirtyBytes(process_->AllocatorFigures()) > free / 4) {
     process_->PurgeMemory();
-    free = process_->FreeBytes();
+    free = process_->FreeBytes().value_or(kUnlimited);
   }
-  measured_free_ = std::min(free.value_or(kUnlimited), kUnlimited);
+  measured_free_ = std::min(free, kUnlimited);
   limited_ = margin_ != 0 || has_hard_limit();
 }
 
