@@ -140,6 +140,14 @@ enum class Bug : uint8_t {
   kRestoreAnswersEarly,    // a step is confirmed before it is safe
   kRestoreSettlesEarly,    // outboxes and locks are processed on partial data
   kRestoreLetsSlotsMove,   // slots move during a restore
+  // Session reads at replicas.
+  kDropsReaderEarly,        // replies stop waiting for a lagging replica before its lease is over
+  kHandsOverWithoutRecall,  // a primary gives up its role while read leases still hold
+  kMovesWithoutRecall,      // slots change their owner while read leases still hold
+  kReplicaSkipsSlide,       // a replica answers a read that has to extend the session
+  // Client-side caching.
+  kKeepsCacheAfterLoss,    // a client is not told that it may have missed an invalidation
+  kInvalidationOvertakes,  // an invalidation arrives before the reply that it outdates
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

@@ -35,6 +35,9 @@ enum class Feature : uint8_t {
   kLinkLabels = 8,
   kLargeClusters = 8,  // batched changes of the topology, and heartbeats through the voters
   kBackups = 8,        // consistent snapshots of a cluster, and the restore into a running one
+  kReadLeases = 8,
+  kRingPlacement = 8,
+  kTracking = 8,  // invalidations for clients of other nodes
 };
 
 /// The first release that has `feature`.
