@@ -16,12 +16,21 @@ class ClusterControl;
 /// Where the first key of a command is among its words. 0: it has none.
 [[nodiscard]] size_t FirstKeyAt(const CommandSpec& spec, Args args);
 
+/// Whether the command reads or changes sessions.
+[[nodiscard]] inline bool UsesSessions(const CommandSpec& spec) {
+  return spec.group == "session" && NeedsPrimary(spec);
+}
+
+/// Whether this replica may answer the command for a client that accepts slightly old data. That
+/// holds for reads of keys and rows, but never for sessions.
+[[nodiscard]] bool AllowsStaleRead(const CommandSpec& spec, Args args, ClusterControl& cluster);
+
 /// The error MOVED, by which a node that is not the primary sends a cluster-aware client to the one
 /// that is. Without a primary the error is CLUSTERDOWN. No value: this node may execute the
-/// command, because it has no key, or because it reads and the client has said READONLY.
+/// command, because it has no key, or because the client has said READONLY and AllowsStaleRead
+/// holds.
 [[nodiscard]] std::optional<Error> Redirection(const ClientState& client, Args args,
-                                               const CommandSpec& spec,
-                                               const ClusterControl& cluster);
+                                               const CommandSpec& spec, ClusterControl& cluster);
 
 /// The error MOVED for a slot, or CLUSTERDOWN if no other node can serve it.
 [[nodiscard]] Error MovedTo(const ClientState& client, uint32_t slot,

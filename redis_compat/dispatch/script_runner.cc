@@ -5,6 +5,7 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
+#include "redis_compat/dispatch/redirection.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
@@ -290,9 +291,10 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                    "CROSSSLOT This command asks several shards, so a script cannot call it"};
     parts_.meter.forecast().NoteInScript(Obstacle::kScriptAsksAll);
   }
-  // A script without keys has not been redirected to the primary.
-  if (caller_->cluster_aware && !caller_->reads_here && parts_.shard.following() &&
-      IsOfNamespaces(spec) && NeedsPrimary(spec))
+  // A script without keys, or one that hides its calls, has not been sent to the primary.
+  if (parts_.shard.following() && parts_.server.cluster != nullptr && IsOfNamespaces(spec) &&
+      NeedsPrimary(spec) &&
+      (UsesSessions(spec) || (caller_->cluster_aware && !caller_->reads_here)))
     return Error{Code::kInvalid, "Script attempted to access sessions on a replica"};
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;

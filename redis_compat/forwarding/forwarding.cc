@@ -116,7 +116,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     if ((command->spec->flags & kAwaitsWrites) != 0 && !connection.route->BeforeWait(is_here()))
       return Verdict::kWait;
   }
-  if (!GoesToPrimary(connection, command)) return RunHere(connection, command, false);
+  if (!GoesToPrimary(connection, command, words)) return RunHere(connection, command, false);
   // The cluster may have got further shards, of which this node has not heard yet.
   const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
@@ -154,7 +154,7 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
   if (command == nullptr || client.in_multi) return false;
   const CommandSpec& spec = *command->spec;
-  if ((spec.flags & kNeverMoved) != 0) return true;
+  if ((spec.flags & kNeverMoved) != 0 || (!is_here() && UsesSessions(spec))) return true;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
@@ -192,12 +192,13 @@ void Forwarding::Unblock(Connection& connection) {
 }
 
 /// Whether only the primary can execute a command outside MULTI.
-bool Forwarding::GoesToPrimary(const Connection& connection, const Command* command) const {
+bool Forwarding::GoesToPrimary(const Connection& connection, const Command* command,
+                               Args words) const {
   if (command == nullptr || !NeedsPrimary(*command->spec)) return false;
   if (is_here() && !router_.has_many()) return false;
   const CommandSpec& spec = *command->spec;
   const ClientState& client = connection.client;
-  if (!router_.has_many() && ReadsHere(connection, spec)) return false;
+  if (!router_.has_many() && ReadsHere(connection, spec, words)) return false;
   // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
   if (client.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
@@ -207,12 +208,13 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 
 /// Whether the command reads, and may do so here. While the primary watches keys, it also answers
 /// the reads: a key that this node shows may have changed there before it was watched.
-bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec) const {
-  if ((spec.flags & kReadonly) == 0) return false;
+bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec,
+                           Args words) const {
+  if (!connection.client.reads_here && (!settings_.replica_reads || settings_.apply_delay_s > 0))
+    return false;
   // A replica may not have heard yet that a namespace is scattered.
   if ((spec.flags & (kAsksHome | kOfUserAnywhere)) != 0 && router_.has_many()) return false;
-  if (!connection.client.reads_here && !settings_.replica_reads) return false;
-  if (!control_.cluster->has_fresh_copy()) return false;
+  if (!AllowsStaleRead(spec, words, *control_.cluster)) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
 
@@ -291,7 +293,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       if (has_slot) connection.client.watched_at_moves = router_.moves();
     }
     if (shard == kNoShard) shard = router_.home();
-    if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec))
+    if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, words))
       return RunHere(connection, &command, false);
     // A request is in flight until its reply only if it takes a channel, even to this node.
     if (is_idle && is_here() && shard == router_.own() && (spec.flags & kDeliversLater) == 0) {
@@ -325,7 +327,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
 bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                const KeyRef& first_key) {
   const Topology* const topology = control_.cluster->topology();
-  const bool reads_here = client.reads_here && (spec.flags & kReadonly) != 0;
+  const bool reads_here = client.reads_here && AllowsStaleRead(spec, words, *control_.cluster);
   if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   if (to.kind != Kind::kSlot) return false;
@@ -336,6 +338,16 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
   if (primaries_.SinceChangeUs(owner->id) >= kAwareWaitMs * 1000) return false;
   routes_.WakePausedSoon();
   return true;
+}
+
+/// Whether this replica must redirect the EXEC of a cluster-aware client. Commands without a key
+/// were not redirected when they were queued, and the role may have changed since.
+bool Forwarding::QueueNeedsPrimary(const ClientState& client) const {
+  if (is_here() || !client.cluster_aware || client.multi_broken) return false;
+  return std::ranges::any_of(client.queue.commands(), [&client](const MultiQueue::Queued& each) {
+    const CommandSpec& spec = *each.command->spec;
+    return UsesSessions(spec) || (!client.reads_here && IsOfNamespaces(spec) && NeedsPrimary(spec));
+  });
 }
 
 /// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
@@ -350,16 +362,11 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return Verdict::kPaused;
   if (command == nullptr || HasBegun(client, *command)) return Verdict::kHere;
   const CommandSpec& spec = *command->spec;
-  if (!router_.has_many()) {
-    // Commands without a key were not redirected when they were queued.
-    const auto uses_sessions = [](const MultiQueue::Queued& each) {
-      return IsOfNamespaces(*each.command->spec) && NeedsPrimary(*each.command->spec);
-    };
-    const bool is_stale = !is_here() && client.cluster_aware && !client.reads_here &&
-                          (spec.flags & kRunsQueue) != 0 && !client.multi_broken &&
-                          std::ranges::any_of(client.queue.commands(), uses_sessions);
-    return is_stale ? Misroute(MovedTo(client, 0, *control_.cluster).message) : Verdict::kHere;
+  if ((spec.flags & kRunsQueue) != 0 && QueueNeedsPrimary(client)) {
+    const auto slot = static_cast<uint32_t>(std::max(PlanOf(connection).slot(), 0));
+    return Misroute(MovedTo(client, slot, *control_.cluster).message);
   }
+  if (!router_.has_many()) return Verdict::kHere;
   if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
     const TransactionPlan plan = PlanOf(connection);
     std::string error = plan.BoundError();
@@ -410,7 +417,7 @@ FootprintContext Forwarding::footprint_context() const {
 
 TransactionPlan Forwarding::PlanOf(const Connection& connection) const {
   return {connection.client, router_, footprint_context(), settings_.databases,
-          [&](const CommandSpec& spec) { return ReadsHere(connection, spec); }};
+          [&](const CommandSpec& spec, Args words) { return ReadsHere(connection, spec, words); }};
 }
 
 Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& command,

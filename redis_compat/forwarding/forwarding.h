@@ -76,8 +76,11 @@ class Forwarding final : public Forwarder {
                                 Args words) const;
   [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command,
                                 Args words) const;
-  [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command) const;
-  [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec) const;
+  [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command,
+                                   Args words) const;
+  [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec,
+                               Args words) const;
+  [[nodiscard]] bool QueueNeedsPrimary(const ClientState& client) const;
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
   [[nodiscard]] FootprintContext footprint_context() const;
   [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;

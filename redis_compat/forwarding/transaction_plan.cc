@@ -13,13 +13,13 @@ std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words, uint32_t
 
 TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& router,
                                  const FootprintContext& context, uint32_t databases,
-                                 FunctionRef<bool(const CommandSpec&)> reads_here)
+                                 FunctionRef<bool(const CommandSpec&, Args)> reads_here)
     : client_(client), router_(router) {
   std::set<std::string_view> scattered;  // by earlier commands of the queue
   client.queue.ForEach([&](const Command& command, Args words) {
     const CommandSpec& spec = *command.spec;
     if (NeedsPrimary(spec)) {
-      if (router.has_many() || !reads_here(spec)) needs_primary_ = true;
+      if (router.has_many() || !reads_here(spec, words)) needs_primary_ = true;
       if (!IsRepeatable(spec)) repeatable_ = false;
       KeyPlace place = router.Find(spec, words, {});
       if ((spec.flags & kOfUserAnywhere) != 0 &&

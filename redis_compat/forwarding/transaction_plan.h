@@ -36,7 +36,7 @@ class TransactionPlan {
   /// `reads_here` tells whether this node may answer a command although it is no primary.
   TransactionPlan(const ClientState& client, const SlotRouter& router,
                   const FootprintContext& context, uint32_t databases,
-                  FunctionRef<bool(const CommandSpec&)> reads_here);
+                  FunctionRef<bool(const CommandSpec&, Args)> reads_here);
 
   /// Decides for a client of `port`.
   ///   watching  the shard whose primary watches keys through a channel; kNoShard: none

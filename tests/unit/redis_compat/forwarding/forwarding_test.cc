@@ -238,6 +238,21 @@ TEST_F(ForwardingTest, ReadOnlyConnectionsReadHere) {
   EXPECT_EQ(Ask(peer, "GET k\r\n"), "$2\r\n01\r\n") << "this node has no copy that it could read";
 }
 
+// Only the primary has the session and the key, so each reply shows which node has answered.
+TEST_F(ForwardingTest, ReadOnlyDoesNotConcernSessions) {
+  const std::string id = "an-id-of-the-application";
+  Ask(Connect(0), "SET k 0\r\nSESSION.PUT web " + id + " ana\r\n");
+  const SimPeerPtr peer = Connect(1);
+  Ask(peer, "READONLY\r\nCONFIG SET replica-reads yes\r\n");
+  for (const std::string& read :
+       {"SESSION.GET " + id, "MULTI\r\nSESSION.GET " + id + "\r\nEXEC",
+        "EVAL_RO \"return redis.call('session.get', KEYS[1])\" 1 " + id,
+        "EVAL_RO \"return redis.pcall('sess' .. 'ion.get', KEYS[1])\" 1 " + id,
+        "EVAL_RO \"return redis.call(ARGV[1], KEYS[1])\" 1 " + id + " SESSION.GET"})
+    EXPECT_NE(Ask(peer, read + "\r\n").find("\r\nana\r\n"), std::string::npos) << read;
+  EXPECT_EQ(Ask(peer, "EVAL_RO \"return redis.call( 'GET' , KEYS[1])\" 1 k\r\n"), "$-1\r\n");
+}
+
 TEST_F(ForwardingTest, ForwardedClientsDoNotCountForTheLimit) {
   const SimPeerPtr first = Connect(0);
   EXPECT_EQ(Ask(first, "CONFIG SET maxclients 2\r\nCONFIG SET requirepass secret\r\n"),
