@@ -155,6 +155,7 @@ enum class ReplyMerge : uint8_t {
   kSamePolicy,      // the policy of a namespace, which all shards must agree on
   kNewestSessions,  // a list of sessions, last seen first, with a cursor for each shard
   kNewestEnded,     // the history of a user, the newest first
+  kCardinality,     // the count of the union of HyperLogLogs; each part is the GET of one key
 };
 
 /// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL

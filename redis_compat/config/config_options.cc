@@ -224,7 +224,7 @@ constexpr Option kOptions[] = {
      Clamped<&Settings::hash_packed_entries_max>},
     {"hash-max-listpack-value", "hash-max-ziplist-value", kMemory, 0, "64", 0, kInt64Max, "",
      Clamped<&Settings::hash_packed_value_bytes_max>},
-    {"hll-sparse-max-bytes", "", kMemory, kNoEffect, "3000", 0, kInt64Max},
+    {"hll-sparse-max-bytes", "", kMemory, 0, "3000", 0, kInt64Max},
     {"hz", "", kInteger, kNoEffect, "10", 0, kIntMax, "", Number<&Settings::hz>},
     {"id-margin", "", kInteger, 0, "1000000", 0, int64_t{1} << 52, "", IdMargin},
     {"ignore-warnings", "", kText, kNoEffect, ""},

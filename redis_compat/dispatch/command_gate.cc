@@ -106,6 +106,11 @@ bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command
   return shard_.durability().CanAccept(bytes);
 }
 
+bool CommandGate::MayWrite() const {
+  return server_.clients.paused() == PauseMode::kOff && shard_.durability().CanAccept(0) &&
+         !guarded();
+}
+
 bool CommandGate::AnyQueued(const ClientState& client, IsSo is) {
   return std::ranges::any_of(client.queue.commands(), [is](const MultiQueue::Queued& queued) {
     return is(*queued.command->spec, queued.words.size());

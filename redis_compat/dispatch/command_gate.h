@@ -48,6 +48,8 @@ class CommandGate {
                                                  const Command& command) const;
   /// Whether the log accepts what the command may write.
   [[nodiscard]] bool TakesWrite(const ClientState& client, Args args, const Command& command) const;
+  /// Whether a read may log a side effect, such as a session's new deadline. Memory is not checked.
+  [[nodiscard]] bool MayWrite() const;
 
   using IsSo = bool (*)(const CommandSpec& spec, size_t words);
   /// Whether `is` holds for any queued command.

@@ -238,7 +238,7 @@ uint64_t Executor::UndoLogin(const UndeliveredToken& undelivered) {
 Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const Command& command,
                                          const KeyRef& first_key, TimeMs ahead_ms) {
   const CommandSpec& spec = *command.spec;
-  CHECK((spec.flags & kWrite) != 0 && shard_.time_held() && batch_.empty());
+  CHECK((spec.flags & (kWrite | kReadonly)) != 0 && shard_.time_held() && batch_.empty());
   if (!ArityFits(spec.arity, args.size()))
     return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command.full_name);
   LookupCounters uncounted;  // the lookup counters are for our own clients

@@ -8,6 +8,7 @@
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
 #include "store/cluster/logins/session_transits.h"
+#include "store/hyperloglog/hyperloglog.h"
 
 namespace cloakroom {
 namespace {
@@ -133,6 +134,7 @@ void Gathering::Drop(size_t part) {
 std::string Gathering::Reply() const {
   const std::vector<const Part*> answers = Answers();
   if (answers.empty()) return "-CLUSTERDOWN No shard has answered\r\n";
+  if (merge_ == ReplyMerge::kCardinality) return Cardinality();
   if (std::ranges::any_of(answers, Fails)) return Errors();
   if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
   const std::string& first = answers.front()->reply;
@@ -183,6 +185,26 @@ std::string Gathering::Sum(bool least) const {
                 : sum + FirstToken(part->reply).number;
   std::string reply;
   AppendFormat(reply, ":{}\r\n", sum);
+  return reply;
+}
+
+/// The first key that fails decides the error, as on a single server.
+std::string Gathering::Cardinality() const {
+  HyperLogLog::Registers registers{};
+  const auto merge = [&registers](std::string_view bytes) -> Result<void> {
+    TRY(const HyperLogLog hll, HyperLogLog::Parse(bytes));
+    hll.MergeInto(registers);
+    return hll.CheckRuns();
+  };
+  for (const Part* const part : Answers()) {
+    if (Fails(part)) return part->reply;
+    const ReplyToken value = FirstToken(part->reply);
+    if (value.kind == ReplyKind::kNil) continue;
+    if (const Result<void> done = merge(value.text); !done)
+      return "-" + done.error().message + "\r\n";
+  }
+  std::string reply;
+  AppendFormat(reply, ":{}\r\n", HyperLogLog::Estimate(registers));
   return reply;
 }
 

@@ -101,6 +101,7 @@ class Gathering {
   [[nodiscard]] std::string Pairs() const;
   [[nodiscard]] std::string Newest() const;
   [[nodiscard]] std::string NewestEnded() const;
+  [[nodiscard]] std::string Cardinality() const;
   [[nodiscard]] std::string Errors() const;
   [[nodiscard]] std::string PolicyDifference() const;
 

@@ -38,11 +38,15 @@ KeyPlace SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& fir
 std::vector<SlotRouter::Part> SlotRouter::Split(const CommandSpec& spec, Args words) {
   std::vector<size_t> keys;
   (void)FindKeys(spec, words, keys);
+  std::vector<Part> parts;
+  if (spec.merge == ReplyMerge::kCardinality) {
+    for (const size_t key : keys) parts.push_back({SlotOf(words[key]), {"GET", words[key]}, {}});
+    return parts;
+  }
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
   std::map<uint32_t, std::vector<size_t>> by_slot;  // places in `keys`
   for (size_t i = 0; i < keys.size(); ++i) by_slot[SlotOf(words[keys[i]])].push_back(i);
   const size_t end = keys.back() + step;  // further words concern all keys
-  std::vector<Part> parts;
   for (auto& [slot, its_keys] : by_slot) {
     Part& part = parts.emplace_back();
     part.slot = slot;

@@ -105,7 +105,6 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
         return Fail(Code::kUnavailable, "command {}: {}", args[0], taken.error().message);
       break;
     case kStores:
-    case kWritesString:
       if (key) Add(command.db, *key);
       break;
     case kEmptiesSlots:

@@ -20,6 +20,7 @@ bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> name
 std::optional<ValueType> TypeThatIsRead(const CommandSpec& spec) {
   if (spec.group == "list") return ValueType::kList;
   if (spec.group == "sorted-set") return ValueType::kSortedSet;
+  if (spec.group == "hyperloglog") return ValueType::kString;
   if (IsOneOf(spec.name, {"append", "setrange", "setbit", "bitfield", "bitop", "incr", "incrby",
                           "decr", "decrby", "incrbyfloat"}))
     return ValueType::kString;
@@ -97,11 +98,6 @@ void LeftOutKeys::Skip(uint32_t db, Args args, const UnsupportedCommand& command
   if (!key) return;
   if (command.effect == kTakes) Doubt(db, args[1]);
   if (command.effect == kStores) LeaveOut(db, *key, {.type = ValueType::kSortedSet});
-  if (command.effect != kWritesString || NoteOf(db, *key).type == ValueType::kString) return;
-  const Entry* const entry = Stored(db, *key);
-  LeaveOut(
-      db, *key,
-      {.type = ValueType::kString, .deadline = entry == nullptr ? kNoDeadline : entry->deadline()});
 }
 
 LeftOutKeys::Verdict LeftOutKeys::Take(uint32_t db, Args args, const CommandSpec& spec,
@@ -166,12 +162,14 @@ LeftOutKeys::Verdict LeftOutKeys::Write(uint32_t db, Args args, const CommandSpe
   const std::string_view first = args[keys_[0]];
   const std::optional<ValueType> read = TypeThatIsRead(spec);
   const auto is_left_out = [read](const Note& note) { return read && note.type == read; };
-  const bool stores = spec.name == "bitop" || (spec.flags & (kStoresUnion | kStoresSubset)) != 0;
+  const bool merges = spec.name == "pfmerge";  // also reads its destination
+  const bool stores =
+      merges || spec.name == "bitop" || (spec.flags & (kStoresUnion | kStoresSubset)) != 0;
   if (spec.name == "sort" && keys_.size() > 1 && NoteOf(db, first).type) {
     LeaveOut(db, args[keys_.back()], {.type = ValueType::kList});
     return {.done = true, .left_out = args[keys_.back()]};
   }
-  if (any_key(stores ? 1 : 0, is_left_out)) {
+  if (any_key(stores && !merges ? 1 : 0, is_left_out)) {
     if (stores) LeaveOut(db, first, {.type = read});
     for (const size_t i : keys_)
       if (!stores && !is_left_out(NoteOf(db, args[i]))) LeaveOut(db, args[i], {.type = read});

@@ -22,7 +22,7 @@ namespace cloakroom {
 /// the Redis, or not at all:
 ///
 ///   RENAME stream k          deletes k
-///   PFADD k a, APPEND k x    k stays away, and does not become "x"
+///   ZADD k 1 m               has no effect if k is the result of a GEOSEARCHSTORE
 ///   SET stream v KEEPTTL     v gets the deadline of the stream
 ///
 /// So it remembers the names of strings and sorted sets that are left out, and of other keys that

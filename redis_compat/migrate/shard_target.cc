@@ -161,7 +161,8 @@ Result<void> ShardTarget::Execute(const StreamCommand& command) {
       absolute_.Rewrite(decided_.Rewrite(command.args), ToWall(shard_.now(), ahead_ms_));
   const Command* const found = Resolve(args);
   if (found == nullptr) return TakeUnsupported(command);
-  if ((found->spec->flags & kWrite) == 0) return {};  // a command that only reads
+  // PFCOUNT is the one read that changes a value: it caches the count.
+  if ((found->spec->flags & kWrite) == 0 && found->spec->name != "pfcount") return {};
   return Change(command, args, *found);
 }
 

@@ -36,10 +36,6 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"arseek", kAdds, "array"},
     {"ardel", kTakes, "array"},
     {"ardelrange", kTakes, "array"},
-    {"pfadd", kWritesString, "hyperloglog"},
-    {"pfmerge", kWritesString, "hyperloglog"},
-    {"pfdebug", kWritesString, "hyperloglog", 2},
-    {"pfcount", kNothing},  // caches the count beside the value
     // The modules that come with Redis 8 and with Valkey. Each writes only keys of its own type.
     {"vadd", kAdds, "vector set"},
     {"vsetattr", kAdds, "vector set"},

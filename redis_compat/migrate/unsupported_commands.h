@@ -16,7 +16,6 @@ struct UnsupportedCommand {
     kAdds,          // creates or changes a key of its type, which exists afterwards
     kTakes,         // changes a key of its type, and deletes it if it is left empty
     kStores,        // replaces a key of any type with a sorted set that we cannot compute
-    kWritesString,  // creates or changes a string, in a way that we cannot compute
     kWritesNoKey,   // changes something that is no key
     kEmptiesSlots,  // deletes the keys of EmptiedSlots
     kScript,        // changes what its script says

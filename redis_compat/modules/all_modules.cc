@@ -28,6 +28,7 @@ void RegisterAllModules(Registry& registry) {
   RegisterCluster(registry);
   RegisterStrings(registry);
   RegisterBitmaps(registry);
+  RegisterHyperLogLogs(registry);
   RegisterLcs(registry);
   RegisterConditionalStrings(registry);
   RegisterHashes(registry);

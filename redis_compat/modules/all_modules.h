@@ -29,6 +29,7 @@ void RegisterDatabases(Registry& registry);
 void RegisterCluster(Registry& registry);
 void RegisterStrings(Registry& registry);
 void RegisterBitmaps(Registry& registry);
+void RegisterHyperLogLogs(Registry& registry);
 void RegisterLcs(Registry& registry);
 void RegisterConditionalStrings(Registry& registry);
 void RegisterHashes(Registry& registry);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "store/base/check.h"
 #include "store/base/number.h"
 
 namespace cloakroom {
@@ -20,6 +21,15 @@ TimeMs DeadlineOf(const LocatedKey& at) {
 /// Whether `size + more` passes `bytes_max`, without overflow.
 bool Exceeds(uint64_t size, uint64_t more, uint64_t bytes_max) {
   return more > bytes_max || size > bytes_max - more;
+}
+
+/// The first offset from `at` on where `value` differs from `old`, or `old` has ended.
+size_t NextDifference(std::string_view old, std::string_view value, size_t at) {
+  constexpr size_t kBlock = 128;
+  while (at + kBlock <= old.size() && old.substr(at, kBlock) == value.substr(at, kBlock))
+    at += kBlock;
+  while (at < old.size() && old[at] == value[at]) ++at;
+  return at;
 }
 
 }  // namespace
@@ -75,6 +85,24 @@ Result<uint64_t> WriteString(const LocatedKey& at, uint64_t offset, std::string_
   if (Exceeds(offset, bytes.size(), bytes_max)) return Fail(Code::kTooLong, "");
   batch.WriteString(at.db, at.key, offset, bytes);
   return std::max(size, offset + bytes.size());
+}
+
+void PatchString(const LocatedKey& at, std::string_view value, size_t head_bytes,
+                 WriteBatch& batch) {
+  DCHECK(head_bytes > 0 && head_bytes <= value.size());
+  std::string_view old = at.entry == nullptr ? std::string_view() : at.entry->value();
+  if (value.size() < old.size()) {
+    batch.PutString(at.db, at.key, value, DeadlineOf(at));
+    old = value;
+  }
+  const size_t gap = at.key.bytes.size() + 16;  // so many equal bytes cost as much as another op
+  for (size_t begin = 0; begin < value.size();) {
+    size_t end = std::max(begin + 1, head_bytes);
+    while (end < old.size() && old.substr(end, gap) != value.substr(end, gap)) end += gap;
+    if (end >= old.size()) end = value.size();
+    batch.WriteString(at.db, at.key, begin, value.substr(begin, end - begin));
+    begin = NextDifference(old, value, end);
+  }
 }
 
 std::string_view StringRange(std::string_view value, int64_t first, int64_t last) {

@@ -49,6 +49,11 @@ void SetString(const LocatedKey& at, std::string_view value, TimeMs deadline, Ti
                                            std::string_view bytes, uint64_t bytes_max,
                                            WriteBatch& batch);
 
+/// Sets the key to `value`, and keeps its deadline. Unless the string shrinks, it logs only the
+/// first `head_bytes`, which must be 1 to value.size(), and the ranges that differ.
+void PatchString(const LocatedKey& at, std::string_view value, size_t head_bytes,
+                 WriteBatch& batch);
+
 /// The bytes from `first` to `last`, both included. Negative places count from the end: -1 is the
 /// last byte. Places outside of the string are left out.
 [[nodiscard]] std::string_view StringRange(std::string_view value, int64_t first, int64_t last);

@@ -51,6 +51,11 @@ BITFIELD {s} [GET {bits} {place}] [SET {bits} {place} {int}] [INCRBY {bits} {pla
 BITFIELD {s} OVERFLOW <WRAP|SAT|FAIL> [SET {bits} {place} {int}] [INCRBY {bits} {place} {int}]
 BITFIELD_RO {s} [GET {bits} {place}] [SET {bits} {place} {int}]
 LCS {s} {s} [LEN] [IDX] [MINMATCHLEN {count}] [WITHMATCHLEN]
+PFADD {p} {field+}
+PFCOUNT {p+}
+PFMERGE {p} {p+}
+PFDEBUG <ENCODING|DECODE> {p}
+GET {p}
 HSET {h} {fv+}
 HMSET {h} {fv+}
 HSETNX {h} {field} {val}
@@ -415,6 +420,10 @@ class Generator:
 
     def x(self):
         return self.rng.choice((b"x:0", b"x:1") * 6 + (b"x:string", b"x:none"))
+
+    def p(self):
+        """The key of a HyperLogLog, which no other line damages, or of another value."""
+        return self.rng.choice((b"p:0", b"p:1", b"p:2") * 4 + (b"x:string", b"x:0"))
 
     def w(self):
         """The key of a weight for SORT."""

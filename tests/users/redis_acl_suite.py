@@ -28,7 +28,7 @@ STAND_INS = {
     r"function\|list": "script|load",
     r" XLEN\b": "",
 }
-ABSENT = "FCALL_RO|MIGRATE|GEORADIUS|PFCOUNT"
+ABSENT = "FCALL_RO|MIGRATE|GEORADIUS"
 ABOUT_ABSENT = rf"(?m)^.*\[r ACL DRYRUN \S+ ({ABSENT}) .*\n"
 
 

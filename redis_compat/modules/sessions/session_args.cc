@@ -391,12 +391,6 @@ Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply) {
   return tl::unexpected<Error>(error);
 }
 
-bool MayWrite(const CommandContext& ctx) {
-  const Shard& shard = ctx.shard;
-  return ctx.server.clients.paused() == PauseMode::kOff && shard.durability().CanAccept(0) &&
-         !shard.following() && !ctx.executor.gate().role_limits().lacks_replicas;
-}
-
 void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
   if (policy.ack == PolicyAck::kServer) [[likely]]
     return;

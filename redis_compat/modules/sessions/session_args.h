@@ -156,8 +156,4 @@ void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy);
 void WaitAsPolicySays(CommandContext& ctx, std::string_view ns);
 void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token);
 
-/// Whether a read may record a new deadline, or the reuse of a token. Neither needs memory, so this
-/// does not depend on free memory.
-[[nodiscard]] bool MayWrite(const CommandContext& ctx);
-
 }  // namespace cloakroom

@@ -8,6 +8,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -124,7 +125,7 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession current;
   if (options.has(kOptCurrent))
-    current = FindNamed(ctx, args[1], args[2], options.token, MayWrite(ctx));
+    current = FindNamed(ctx, args[1], args[2], options.token, ctx.executor.gate().MayWrite());
   TRY(SessionPage page, ListSessions(space, args[1], args[2], PositionOf(ctx, args, options.cursor),
                                      options.count, ctx.now));
   if (current.ended)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -80,7 +81,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened =
       OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
-                  MayWrite(ctx), ctx.now, ctx.batch, !ctx.client.no_touch);
+                  ctx.executor.gate().MayWrite(), ctx.now, ctx.batch, !ctx.client.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     HoldForReuse(ctx);

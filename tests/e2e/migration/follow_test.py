@@ -87,6 +87,7 @@ def random_command(rng):
         ("SET", key, text), ("SET", key, rng.randrange(10 ** 6)), ("SET", key, text, "EX", 1000),
         ("SET", key, text, "PX", rng.randrange(1, 300)), ("SET", key, text, "KEEPTTL"),
         ("SETEX", key, 2000, text), ("PSETEX", key, rng.randrange(1, 300), text),
+        ("PFADD", key, text), ("PFCOUNT", key), ("PFMERGE", key),
         ("APPEND", key, text), ("SETRANGE", key, rng.randrange(100), text), ("INCR", key),
         ("INCRBYFLOAT", key, "1.5"), ("GETSET", key, text), ("GETDEL", key),
         ("GETEX", key, "EX", 3000), ("GETEX", key, "PERSIST"), ("MSET", key, text, key2, text),
@@ -296,7 +297,6 @@ class FollowTest(unittest.TestCase):
         client.call("HSET", "h small 1", "f", "v")
         wait_for(lambda: in_sync(client))
         expected = contents(client)
-        del expected[0, b"hyperloglog"]  # no PFADD: left out rather than wrong
         found = contents(copy)
         self.assertEqual(sorted(found), sorted(expected))
         self.assertEqual(found, expected)

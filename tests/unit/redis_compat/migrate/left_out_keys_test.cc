@@ -33,6 +33,11 @@ class LeftOutKeysTest : public FollowTest {
     Say(bytes);
     EXPECT_EQ(error, "") << commands;
   }
+  /// Commands that leave out the string at `key`, because its deadline is in doubt.
+  static std::string LeftOutString(const std::string& key) {
+    return "PEXPIREAT " + key + " " + kFar + " ; ARDEL " + key + " 0 ; SET " + key +
+           " v KEEPTTL ; ";
+  }
   /// The value of k after `commands`, in an empty copy.
   std::string After(const std::string& commands) {
     Restart();
@@ -43,10 +48,9 @@ class LeftOutKeysTest : public FollowTest {
 
 TEST_F(LeftOutKeysTest, AKeyThatIsReplacedGoes) {
   for (const std::string command :
-       {"GEOSEARCHSTORE k z", "RENAME stream k", "COPY stream k REPLACE", "PFADD k a",
-        "PFMERGE k other", "GEORADIUS z 1 2 3 km STORE other STORE k",
-        "GEORADIUS z 1 2 3 km STOREDIST k", "GEORADIUSBYMEMBER z store 3 km STORE k",
-        "SELECT 1 ; COPY stream k DB 0 REPLACE"}) {
+       {"GEOSEARCHSTORE k z", "RENAME stream k", "COPY stream k REPLACE",
+        "GEORADIUS z 1 2 3 km STORE other STORE k", "GEORADIUS z 1 2 3 km STOREDIST k",
+        "GEORADIUSBYMEMBER z store 3 km STORE k", "SELECT 1 ; COPY stream k DB 0 REPLACE"}) {
     EXPECT_EQ(After("SET k v ; " + command), "none") << command;
     EXPECT_EQ(target->skipped().commands, 1U);
   }
@@ -61,8 +65,8 @@ TEST_F(LeftOutKeysTest, OtherKeysStay) {
   for (const std::string command :
        {"XADD stream k", "GEORADIUS k 1 2 3 km STORE other",
         "GEORADIUS z 1 2 3 km STORE k STORE other", "FT.CREATE k SCHEMA f TEXT",
-        "GEOSEARCHSTORE z k", "PFMERGE other k", "JSON.SET j $ k", "VADD v VALUES 1 1 k",
-        "ARSET array 0 k", "COPY stream k DB 1", "FUNCTION DELETE k"})
+        "GEOSEARCHSTORE z k", "JSON.SET j $ k", "VADD v VALUES 1 1 k", "ARSET array 0 k",
+        "COPY stream k DB 1", "FUNCTION DELETE k"})
     EXPECT_EQ(After("SET k v ; " + command), "string v") << command;
 }
 
@@ -76,15 +80,17 @@ TEST_F(LeftOutKeysTest, CountsCommandsByName) {
 TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
   EXPECT_EQ(After("XADD k x ; SET k v XX"), "string v");
   EXPECT_EQ(After("XADD k x ; MSETEX 1 k v XX"), "string v");
-  EXPECT_EQ(After("PFADD k x ; SET k v IFNE w"), "string v");
+  EXPECT_EQ(After(LeftOutString("k") + "SET k v IFNE w"), "string v");
 }
 
 TEST_F(LeftOutKeysTest, NoPartOfAStringComesBack) {
-  for (const std::string commands :
-       {"PFADD k a ; APPEND k x", "PFADD k a ; SETRANGE k 3 x", "PFADD k a ; SETBIT k 3 1",
-        "PFADD h a ; RENAME h k ; APPEND k x", "PFADD h a ; SET k v ; BITOP OR k k h ; APPEND k x",
-        "SELECT 1 ; PFADD k a ; MOVE k 0 ; SELECT 0 ; APPEND k x",
-        "SELECT 1 ; PFADD k a ; SWAPDB 0 1 ; SELECT 0 ; APPEND k x"})
+  const std::string k = LeftOutString("k"), h = LeftOutString("h");
+  for (const std::string& commands :
+       {k + "APPEND k x", k + "PFADD k a", k + "PFMERGE k o", h + "PFMERGE k h",
+        k + "SETRANGE k 3 x", k + "SETBIT k 3 1", h + "RENAME h k ; APPEND k x",
+        h + "SET k v ; BITOP OR k k h ; APPEND k x",
+        "SELECT 1 ; " + k + "MOVE k 0 ; SELECT 0 ; APPEND k x",
+        "SELECT 1 ; " + k + "SWAPDB 0 1 ; SELECT 0 ; APPEND k x"})
     EXPECT_EQ(After(commands), "none") << commands;
 }
 
@@ -99,14 +105,14 @@ TEST_F(LeftOutKeysTest, ANameIsFreeWhenItsKeyHasGone) {
   for (const std::string command :
        {"DEL other k", "FLUSHDB", "FLUSHALL", "RENAME k other", "MOVE k 1", "SWAPDB 0 1",
         "GEOSEARCHSTORE k none", "CLUSTER FLUSHSLOT 7629", "SET o v ; RENAME o k ; DEL k"})
-    EXPECT_EQ(After("PFADD k a ; " + command + " ; APPEND k x"), "string x") << command;
+    EXPECT_EQ(After(LeftOutString("k") + command + " ; APPEND k x"), "string x") << command;
 }
 
 TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
   const std::string expire = "PEXPIREAT k " + kFar;
   for (const std::string& commands :
-       {"XADD k x ; " + expire + " ; XADD k y", "SET k v PXAT " + kFar + " ; PFADD k a",
-        "ARDEL k 0 ; " + expire, "PEXPIREAT stream " + kFar + " ; COPY stream k"}) {
+       {"XADD k x ; " + expire + " ; XADD k y", "ARDEL k 0 ; " + expire,
+        "PEXPIREAT stream " + kFar + " ; COPY stream k"}) {
     EXPECT_EQ(After(commands + " ; SET k v KEEPTTL"), "string v @" + kFar) << commands;
     EXPECT_EQ(After(commands + " ; MSETEX 2 k u k v KEEPTTL"), "string v @" + kFar) << commands;
   }

@@ -1,0 +1,256 @@
+#include "store/hyperloglog/hyperloglog.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <cstring>
+#include <numbers>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/base/format.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kHllMagic = "HYLL";
+constexpr std::string_view kCorruptHll = "INVALIDOBJ Corrupted HLL object detected";
+constexpr size_t kRankBits = 50;  // of the hash
+
+uint64_t HashOfElement(std::string_view element) {
+  constexpr uint64_t kFactor = 0xc6a4a7935bd1e995;
+  const auto fold = [](uint64_t word) { return word ^ (word >> 47); };
+  uint64_t hash = 0xadc83b19 ^ (element.size() * kFactor);
+  for (; element.size() >= 8; element.remove_prefix(8))
+    hash = (hash ^ (fold(LoadInt<uint64_t>(element.data()) * kFactor) * kFactor)) * kFactor;
+  if (!element.empty()) {
+    uint64_t tail = 0;
+    std::memcpy(&tail, element.data(), element.size());
+    hash = (hash ^ tail) * kFactor;
+  }
+  return fold(fold(hash) * kFactor);
+}
+
+/// Consecutive registers of one rank in a sparse value.
+struct SparseRun {
+  static constexpr uint8_t kRankMax = 32;
+  static constexpr size_t kRankedLengthMax = 4;
+
+  uint8_t rank;
+  size_t length;
+  size_t size_bytes;
+
+  /// A truncated run reads the terminator of the string, so `at + size_bytes` may pass the end.
+  static SparseRun At(const std::string& bytes, size_t at) {
+    const size_t code = static_cast<uint8_t>(bytes[at]);
+    if (code >= 0x80) return {static_cast<uint8_t>((code - 0x80) / 4 + 1), code % 4 + 1, 1};
+    if (code < 0x40) return {0, code + 1, 1};
+    return {0, (code - 0x40) * 256 + static_cast<uint8_t>(bytes[at + 1]) + 1, 2};
+  }
+};
+
+/// The shortest encoding of a run. Empty if `length` is 0.
+std::string EncodeSparseRun(size_t rank, size_t length) {
+  if (length == 0) return {};
+  const size_t last = length - 1;
+  if (rank != 0) return {static_cast<char>(0x80 + (rank - 1) * 4 + last)};
+  if (last < 0x40) return {static_cast<char>(last)};
+  return {static_cast<char>(0x40 + last / 256), static_cast<char>(last)};
+}
+
+/// Four dense registers fill three bytes. These are the bits of such a group.
+uint32_t LoadRegisterGroup(const char* group) {
+  return LoadInt<uint16_t>(group) | uint32_t{static_cast<uint8_t>(group[2])} << 16;
+}
+
+// The series sigma and tau of Otmar Ertl's estimator correct for empty and for saturated registers.
+// Equal counts with Redis depend on the order of the floating-point operations.
+
+double ErtlSigma(double share) {
+  double sum = share;
+  for (int k = 0;; ++k) {
+    share *= share;
+    const double next = sum + std::ldexp(share, k);
+    if (std::exchange(sum, next) == next) return sum;
+  }
+}
+
+double ErtlTau(double share) {
+  if (share == 0) return 0;
+  double sum = 1 - share;
+  for (int k = 1;; ++k) {
+    share = std::sqrt(share);
+    const double next = sum - std::ldexp((1 - share) * (1 - share), -k);
+    if (std::exchange(sum, next) == next) return sum / 3;
+  }
+}
+
+}  // namespace
+
+HyperLogLog::HyperLogLog() : bytes_(kHllMagic) {
+  bytes_.resize(kHeaderBytes);
+  bytes_[kEncodingAt] = 1;
+  bytes_ += EncodeSparseRun(0, kRegisters);
+}
+
+Result<HyperLogLog> HyperLogLog::Parse(std::string_view bytes) {
+  const bool has_header = bytes.size() >= kHeaderBytes && bytes.starts_with(kHllMagic);
+  if (!has_header ||
+      (bytes[kEncodingAt] == 0 ? bytes.size() != kDenseBytes : bytes[kEncodingAt] != 1))
+    return Fail(Code::kVerbatim, "WRONGTYPE Key is not a valid HyperLogLog string value.");
+  if (bytes.size() > kHeaderBytes + 2 * kRegisters) return Fail(Code::kVerbatim, "{}", kCorruptHll);
+  return HyperLogLog(bytes);
+}
+
+Result<void> HyperLogLog::CheckRuns() const {
+  if (is_dense()) return {};
+  size_t at = kHeaderBytes, covered = 0;
+  while (at < bytes_.size()) {
+    const SparseRun run = SparseRun::At(bytes_, at);
+    covered += run.length;
+    at += run.size_bytes;
+  }
+  if (at != bytes_.size() || covered != kRegisters) return Fail(Code::kVerbatim, "{}", kCorruptHll);
+  return {};
+}
+
+std::string HyperLogLog::DescribeRuns() const {
+  DCHECK(!is_dense());
+  std::string text;
+  for (size_t at = kHeaderBytes; at < bytes_.size();) {
+    const SparseRun run = SparseRun::At(bytes_, at);
+    if (!text.empty()) text += ' ';
+    if (run.rank != 0)
+      AppendFormat(text, "v:{},{}", int{run.rank}, run.length);
+    else
+      AppendFormat(text, "{}:{}", run.size_bytes == 1 ? "z" : "Z", run.length);
+    at += run.size_bytes;
+  }
+  return text;
+}
+
+bool HyperLogLog::Add(std::string_view element, size_t sparse_bytes_max) {
+  const uint64_t hash = HashOfElement(element);
+  const int zeros = std::countr_zero(hash / kRegisters | uint64_t{1} << kRankBits);
+  if (!Raise(hash % kRegisters, static_cast<uint8_t>(zeros + 1), sparse_bytes_max)) return false;
+  InvalidateCount();
+  return true;
+}
+
+void HyperLogLog::Merge(const Registers& from, size_t sparse_bytes_max) {
+  Registers own{};
+  MergeInto(own);
+  for (size_t index = 0; index < kRegisters; ++index)
+    if (from[index] > own[index]) Raise(index, from[index], sparse_bytes_max);
+  InvalidateCount();
+}
+
+void HyperLogLog::MergeInto(Registers& to) const {
+  uint8_t* next = to.data();
+  const uint8_t* const end = next + kRegisters;
+  if (is_dense()) {
+    for (const char* group = &bytes_[kHeaderBytes]; next != end; group += 3) {
+      const uint32_t bits = LoadRegisterGroup(group);
+      for (int shift = 0; shift < 24; shift += 6, ++next)
+        *next = std::max(*next, static_cast<uint8_t>(bits >> shift & 63));
+    }
+    return;
+  }
+  for (size_t at = kHeaderBytes; at < bytes_.size();) {
+    const SparseRun run = SparseRun::At(bytes_, at);
+    if (std::cmp_greater(run.length, end - next)) return;
+    for (size_t i = 0; run.rank != 0 && i < run.length; ++i) next[i] = std::max(next[i], run.rank);
+    next += run.length;
+    at += run.size_bytes;
+  }
+}
+
+void HyperLogLog::MakeDense() {
+  if (is_dense()) return;
+  Registers registers{};
+  MergeInto(registers);
+  bytes_[kEncodingAt] = 0;
+  bytes_.resize(kHeaderBytes);
+  bytes_.resize(kDenseBytes);
+  for (size_t index = 0; index < kRegisters; ++index) RaiseDense(index, registers[index]);
+}
+
+bool HyperLogLog::RaiseDense(size_t index, uint8_t rank) {
+  DCHECK(index < kRegisters && rank < 64);
+  char* const group = &bytes_[kHeaderBytes + index / 4 * 3];
+  const size_t shift = index % 4 * 6;
+  uint32_t bits = LoadRegisterGroup(group);
+  const uint32_t old = bits >> shift & 63;
+  if (rank <= old) return false;
+  bits += (rank - old) << shift;
+  std::memcpy(group, &bits, 3);
+  return true;
+}
+
+bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max) {
+  if (rank > SparseRun::kRankMax) MakeDense();
+  if (is_dense()) return RaiseDense(index, rank);
+  size_t offset = index;  // from the start of the run at `at`
+  for (size_t at = kHeaderBytes, previous = at; at < bytes_.size();) {
+    const SparseRun run = SparseRun::At(bytes_, at);
+    if (offset >= run.length) {
+      offset -= run.length;
+      previous = at;
+      at += run.size_bytes;
+      continue;
+    }
+    if (rank <= run.rank) return false;
+    std::string split = EncodeSparseRun(run.rank, offset);
+    split += EncodeSparseRun(rank, 1);
+    split += EncodeSparseRun(run.rank, run.length - offset - 1);
+    bytes_.replace(at, run.size_bytes, split);
+    if (split.size() > run.size_bytes && bytes_.size() > sparse_bytes_max)
+      MakeDense();
+    else
+      JoinRuns(previous);
+    return true;
+  }
+  return false;
+}
+
+/// Joins neighbouring runs of one rank. Redis stops after five steps, and the bytes must be equal.
+void HyperLogLog::JoinRuns(size_t at) {
+  for (int step = 0; step < 5 && at + 1 < bytes_.size(); ++step) {
+    const SparseRun run = SparseRun::At(bytes_, at), next = SparseRun::At(bytes_, at + 1);
+    const size_t length = run.length + next.length;
+    if (run.rank != 0 && run.rank == next.rank && length <= SparseRun::kRankedLengthMax)
+      bytes_.replace(at, 2, EncodeSparseRun(run.rank, length));
+    else
+      at += run.size_bytes;
+  }
+}
+
+int64_t HyperLogLog::Estimate(const Registers& registers) {
+  constexpr double kAll = kRegisters;
+  std::array<uint32_t, 64> with_rank{};
+  for (const uint8_t rank : registers) ++with_rank[rank];
+  if (with_rank[0] == kRegisters) return 0;
+  double sum = kAll * ErtlTau(1 - with_rank[kRankBits + 1] / kAll);
+  for (size_t rank = kRankBits; rank > 0; --rank) sum = (sum + with_rank[rank]) / 2;
+  sum += kAll * ErtlSigma(with_rank[0] / kAll);
+  constexpr double kScale = std::numbers::log2e / 2 * kAll * kAll;
+  return sum > kScale / 0x1p63 ? std::llround(kScale / sum) : INT64_MAX;
+}
+
+int64_t HyperLogLog::Count() {
+  if (!has_cached_count()) {
+    Registers registers{};
+    MergeInto(registers);
+    StoreInt(&bytes_[kCountAt], Estimate(registers));
+  }
+  return LoadInt<int64_t>(&bytes_[kCountAt]);
+}
+
+bool HyperLogLog::has_cached_count() const { return LoadInt<int64_t>(&bytes_[kCountAt]) >= 0; }
+
+void HyperLogLog::InvalidateCount() {
+  StoreInt(&bytes_[kCountAt], LoadInt<uint64_t>(&bytes_[kCountAt]) | uint64_t{1} << 63);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+
+namespace cloakroom {
+
+/// An editable copy of a string in Redis's HyperLogLog format, which README.md describes.
+class HyperLogLog {
+ public:
+  static constexpr size_t kRegisters = 16384;
+  static constexpr size_t kHeaderBytes = 16;
+  static constexpr size_t kDenseBytes = kHeaderBytes + kRegisters * 6 / 8;
+  using Registers = std::array<uint8_t, kRegisters>;
+
+  /// An empty, sparse value.
+  HyperLogLog();
+  /// Checks the header and the size of `bytes`. The errors are Redis's, as kVerbatim.
+  [[nodiscard]] static Result<HyperLogLog> Parse(std::string_view bytes);
+  /// Checks that the runs of a sparse value cover exactly all registers.
+  [[nodiscard]] Result<void> CheckRuns() const;
+
+  [[nodiscard]] std::string_view bytes() const { return bytes_; }
+  [[nodiscard]] bool is_dense() const { return bytes_[kEncodingAt] == 0; }
+  /// The runs of a sparse value, as PFDEBUG DECODE shows them.
+  [[nodiscard]] std::string DescribeRuns() const;
+
+  /// Returns whether a register has changed. A sparse value becomes dense instead of growing beyond
+  /// `sparse_bytes_max`.
+  bool Add(std::string_view element, size_t sparse_bytes_max);
+  /// Raises each register to that of `from`, and invalidates the cached count.
+  void Merge(const Registers& from, size_t sparse_bytes_max);
+  /// Raises each register of `to` to that of this value.
+  void MergeInto(Registers& to) const;
+  void MakeDense();
+
+  /// The estimated number of distinct elements. Saturates at INT64_MAX.
+  [[nodiscard]] static int64_t Estimate(const Registers& registers);
+  /// The cached count, which is computed first if it is stale.
+  int64_t Count();
+  [[nodiscard]] bool has_cached_count() const;
+  void InvalidateCount();
+
+ private:
+  static constexpr size_t kEncodingAt = 4;
+  static constexpr size_t kCountAt = 8;
+
+  explicit HyperLogLog(std::string_view bytes) : bytes_(bytes) {}
+  bool Raise(size_t index, uint8_t rank, size_t sparse_bytes_max);
+  bool RaiseDense(size_t index, uint8_t rank);
+  void JoinRuns(size_t at);
+
+  std::string bytes_;
+};
+
+}  // namespace cloakroom
