@@ -37,6 +37,7 @@ struct ClusterArguments {
   std::string table;
   ClusterRules rules;
   WantedCluster wanted;
+  int added_shards = 0;
   bool stops = false;
   bool json = false;
   LocalClusterOptions local;
@@ -63,6 +64,26 @@ Result<std::string> Status(const Endpoint& endpoint, bool json) {
   if (json) return text + "\n";
   TRY(const ClusterReport report, ReadClusterReport(text));
   return ClusterTables(report);
+}
+
+/// Sends a command that replies with JSON. Unless `json` is set, `format` makes that readable.
+Result<std::string> Query(const Endpoint& endpoint, const std::vector<std::string>& words,
+                          bool json, std::string (*format)(std::string_view reply)) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const std::string text, AskNode(link, words));
+  return json ? text + "\n" : format(text);
+}
+
+/// Moves the NAME of `cluster locate` into `name`, and leaves a placeholder for the parser, which
+/// would take a token that begins with a dash for an option.
+std::vector<std::string> TakeLocatedName(std::vector<std::string> words, std::string& name) {
+  if (words.size() < 3 || words[1] != "locate") return words;
+  auto word = std::find_if(words.begin() + 2, words.end(), [](const std::string& each) {
+    return each != "--json" && each != "--help";
+  });
+  if (word != words.end() && *word == "--") word = words.erase(word);
+  if (word != words.end()) name = std::exchange(*word, "NAME");
+  return words;
 }
 
 /// Tells the new node where the cluster is.
@@ -205,6 +226,26 @@ void AddClientRules(CLI::App& command, ClusterRules& rules) {
       ->check(CLI::IsMember({"own", "all"}, CLI::ignore_case));
 }
 
+CLI::App* AddSetCommand(CLI::App& app, ClusterRules& rules) {
+  CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
+  set->add_option("--replicas", rules.replicas, "How many replicas each shard has");
+  set->add_option("--shards", rules.shards,
+                  "How many shards there are at most; 0: as many as there are nodes for");
+  set->add_option("--failover-timeout", rules.failover_timeout,
+                  "Milliseconds of silence after which a primary is replaced: 500 to 60000");
+  set->add_option("--placement", rules.placement,
+                  "ring: future moves follow the consistent-hash ring; ranges: adjacent slots move")
+      ->check(CLI::IsMember({"ring", "ranges"}, CLI::ignore_case));
+  AddClientRules(*set, rules);
+  return set;
+}
+
+CLI::App* AddQueryCommand(CLI::App& app, const char* name, const char* help, bool& json) {
+  CLI::App* const command = app.add_subcommand(name, help);
+  command->add_flag("--json", json, "Print them as JSON");
+  return command;
+}
+
 /// Adds a subcommand whose arguments are all nodes that the cluster shall have.
 CLI::App* AddWantedCommand(CLI::App& app, const char* name, const char* help,
                            WantedCluster& wanted) {
@@ -240,13 +281,33 @@ CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
   return local;
 }
 
+CLI::App* AddPlanCommand(CLI::App& app, ClusterArguments& arguments) {
+  constexpr int kAddedShardsMax = 1000;
+  CLI::App* const command =
+      AddQueryCommand(app, "plan", "Print the slots that new shards would take", arguments.json);
+  command->add_option("--add", arguments.added_shards, "How many shards join")
+      ->check(CLI::Range(0, kAddedShardsMax))
+      ->required();
+  return command;
+}
+
+/// Returns the exit code.
+int PrintClusterResult(const Result<std::string>& text) {
+  if (!text) {
+    fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);
+    return text.error().code == Code::kInvalid ? kWrongClusterUsage : kClusterFailed;
+  }
+  fmt::print("{}", *text);
+  return std::fflush(stdout) == 0 ? 0 : kClusterFailed;
+}
+
 }  // namespace
 
 bool ManagesCluster(const std::vector<std::string>& words) {
   constexpr std::string_view kCommands[] = {"create",   "status",    "add",    "remove", "failover",
                                             "forget",   "recover",   "secret", "local",  "drain",
                                             "reweigh",  "rebalance", "set",    "backup", "abandon",
-                                            "dedicate", "apply",     "shrink"};
+                                            "dedicate", "apply",     "shrink", "locate", "plan"};
   return words.front() == "cluster" &&
          (words.size() == 1 || words[1].starts_with('-') ||
           std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
@@ -263,8 +324,12 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   app.require_subcommand(1);
   CLI::App* const create =
       app.add_subcommand("create", "Found a cluster with this node as its only one");
-  CLI::App* const status = app.add_subcommand("status", "Print nodes, shards and warnings");
-  status->add_flag("--json", arguments.json, "Print them as JSON");
+  CLI::App* const status =
+      AddQueryCommand(app, "status", "Print nodes, shards and warnings", arguments.json);
+  CLI::App* const locate = AddQueryCommand(
+      app, "locate", "Print the slot, ring point, shard and nodes of a name", arguments.json);
+  locate->add_option("NAME", "A key, session token or user")->required();
+  CLI::App* const plan = AddPlanCommand(app, arguments);
   CLI::App* const add = app.add_subcommand("add", "Have an empty node join the cluster");
   add->add_option("ADDRESS", arguments.node, "Where clients reach the new node")
       ->option_text("HOST:PORT")
@@ -303,13 +368,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
           "NAME", arguments.name,
           "The file's name in each backup-dir; %Y %m %d %H %M %S and %F are the time in UTC")
       ->required();
-  CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
-  set->add_option("--replicas", arguments.rules.replicas, "How many replicas each shard has");
-  set->add_option("--shards", arguments.rules.shards,
-                  "How many shards there are at most; 0: as many as there are nodes for");
-  set->add_option("--failover-timeout", arguments.rules.failover_timeout,
-                  "Milliseconds of silence after which a primary is replaced: 500 to 60000");
-  AddClientRules(*set, arguments.rules);
+  CLI::App* const set = AddSetCommand(app, arguments.rules);
   CLI::App* const apply = AddWantedCommand(
       app, "apply", "Found or grow the cluster of these nodes, and wait for it", arguments.wanted);
   AddClientRules(*apply, arguments.wanted.rules);
@@ -321,11 +380,16 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
   CLI::App* const local = AddLocalCommand(app, arguments.local);
 
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, TakeLocatedName(words, arguments.name))) return *code;
   if (local->parsed()) return RunLocalCluster(arguments.local);
   Result<std::string> text = std::string();
   if (create->parsed()) text = Create(endpoint);
   if (status->parsed()) text = Status(endpoint, arguments.json);
+  if (locate->parsed())
+    text = Query(endpoint, {"CLUSTER", "LOCATE", arguments.name}, arguments.json, LocationText);
+  if (plan->parsed())
+    text = Query(endpoint, {"CLUSTER", "PLAN", std::to_string(arguments.added_shards)},
+                 arguments.json, PlanText);
   if (add->parsed()) text = Add(endpoint, arguments.node);
   if (remove->parsed()) text = Remove(endpoint, arguments.node, false);
   if (forget->parsed()) text = Remove(endpoint, arguments.node, true);
@@ -344,12 +408,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   if (apply->parsed()) text = ApplyCluster(endpoint, arguments.wanted);
   if (shrink->parsed()) text = ShrinkCluster(endpoint, arguments.wanted);
   if (secret->parsed()) text = Secret();
-  if (!text) {
-    fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);
-    return text.error().code == Code::kInvalid ? kWrongClusterUsage : kClusterFailed;
-  }
-  fmt::print("{}", *text);
-  return std::fflush(stdout) == 0 ? 0 : kClusterFailed;
+  return PrintClusterResult(text);
 }
 
 }  // namespace cloakroom

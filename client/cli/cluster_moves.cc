@@ -173,12 +173,14 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
 
 Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules) {
   const std::pair<std::string_view, const std::string&> words[] = {
-      {"role", rules.role},         {"multi", rules.multi},
-      {"events", rules.events},     {"failover-timeout", rules.failover_timeout},
-      {"replicas", rules.replicas}, {"shards", rules.shards}};
+      {"role", rules.role},           {"multi", rules.multi},
+      {"events", rules.events},       {"failover-timeout", rules.failover_timeout},
+      {"placement", rules.placement}, {"replicas", rules.replicas},
+      {"shards", rules.shards}};
   if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
-    return Fail(Code::kInvalid,
-                "name --replicas, --shards, --role, --multi, --events or --failover-timeout");
+    return Fail(
+        Code::kInvalid,
+        "name --replicas, --shards, --role, --multi, --events, --placement or --failover-timeout");
   TRY(Link link, Link::Open(endpoint));
   std::string text;
   for (const auto& [word, value] : words) {

@@ -34,6 +34,7 @@ struct ClusterRules {
   std::string multi;
   std::string events;
   std::string failover_timeout;
+  std::string placement;
 };
 [[nodiscard]] Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules);
 

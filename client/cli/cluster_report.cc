@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/cli/words/text_layout.h"
+#include "store/base/hash.h"
 
 namespace cloakroom {
 namespace {
@@ -117,6 +118,14 @@ std::string ShardTable(const ClusterReport& report) {
   return TextTable(rows);
 }
 
+void AddOwnerRows(std::vector<TextRow>& rows, const std::string& prefix, const json& owner) {
+  rows.push_back({prefix + "shard", Member(owner, "shard").dump()});
+  if (Member(owner, "moving_to").is_number())
+    rows.back().back() += fmt::format(", moving to shard {}", Number(owner, "moving_to"));
+  for (const json& node : Member(owner, "nodes"))
+    rows.push_back({prefix + Text(node, "role"), NameOf(ReadNode(node))});
+}
+
 }  // namespace
 
 const ClusterReport::Node* ClusterReport::Find(std::string_view id) const {
@@ -138,6 +147,7 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   ClusterReport report;
   report.cluster = Text(object, "cluster");
   report.version = Number(object, "version");
+  report.placement = Text(object, "placement");
   report.self = Text(object, "self");
   for (const json& node : Member(object, "nodes"))
     if (node.is_object()) report.nodes.push_back(ReadNode(node));
@@ -180,6 +190,7 @@ std::string ClusterTables(const ClusterReport& report) {
     text = fmt::format("cluster {}, version {}", report.cluster, report.version);
     if (report.failover_timeout_ms > kDefaultFailoverTimeoutMs)
       text += fmt::format(", failover timeout {} ms", report.failover_timeout_ms);
+    if (!report.placement.empty()) text += ", placement " + report.placement;
     text += "\n\n";
     std::vector<TextRow> rows = {
         {"node", "id", "role", "shard", "votes", "in step", "silent for", "newest record"}};
@@ -209,6 +220,51 @@ std::string ClusterTables(const ClusterReport& report) {
   }
   if (!text.empty() && !report.warnings.empty()) text += "\n";
   for (const std::string& warning : report.warnings) text += "warning: " + warning + "\n";
+  return text;
+}
+
+std::string LocationText(std::string_view reply) {
+  const json location = json::parse(reply, nullptr, false);
+  const uint64_t slot = Number(location, "slot");
+  std::vector<TextRow> rows = {
+      {"slot", std::to_string(slot)},
+      {"point", fmt::format("{}, {:.1f} degrees on the ring", Text(location, "point"),
+                            360.0 * static_cast<double>(slot) / kSlotCount)}};
+  AddOwnerRows(rows, "", location);
+  const json shard = Member(location, "shard");
+  if (const json node = Member(location, "virtual_node"); node.is_object())
+    rows.push_back(
+        {"next virtual node",
+         fmt::format(
+             "of shard {}, at slot {}{}", Number(node, "shard"), Number(node, "slot"),
+             Member(node, "shard") == shard ? "" : "; balancing placed the slot elsewhere")});
+  if (const json friends = Member(location, "friends"); Member(friends, "shard") != shard)
+    AddOwnerRows(rows, "friendships: ", friends);
+  return TextTable(rows);
+}
+
+std::string PlanText(std::string_view reply) {
+  const json plan = json::parse(reply, nullptr, false);
+  const auto cell = [](const json& object, const char* name) {
+    return std::to_string(Number(object, name));
+  };
+  const auto counted = [&plan](const char* name, const char* noun) {
+    return fmt::format("{} {}{}", Number(plan, name), noun, Number(plan, name) == 1 ? "" : "s");
+  };
+  std::string text = fmt::format("adding {} of {} would move {}, with placement {}\n\n",
+                                 counted("add", "shard"), counted("nodes_per_shard", "node"),
+                                 counted("slots_to_move", "slot"), Text(plan, "placement"));
+  std::vector<TextRow> rows = {{"shard", "slots now", "slots after"}};
+  for (const json& shard : Member(plan, "shards"))
+    rows.push_back({cell(shard, "id"), cell(shard, "slots"), cell(shard, "slots_after")});
+  text += TextTable(rows);
+  rows = {{"from", "to", "slots"}};
+  for (const json& move : Member(plan, "moves"))
+    rows.push_back({cell(move, "from"), cell(move, "to"),
+                    cell(move, "slots") + (Flag(move, "friends") ? " friend slots" : "")});
+  if (rows.size() > 1) text += "\n" + TextTable(rows);
+  for (const json& warning : Member(plan, "warnings"))
+    if (warning.is_string()) text += "\nwarning: " + warning.get<std::string>() + "\n";
   return text;
 }
 

@@ -47,7 +47,8 @@ struct ClusterReport {
 
   std::string cluster;  // empty: the node belongs to none
   uint64_t version = 0;
-  std::string self;  // the id of the node that answers
+  std::string self;       // the id of the node that answers
+  std::string placement;  // empty: the node is too old to report it
   std::vector<Node> nodes;
   std::vector<Shard> shards;
   uint64_t slots_to_move = 0;
@@ -73,6 +74,10 @@ struct ClusterReport {
 
 /// The report as tables for people, with a line feed at the end.
 [[nodiscard]] std::string ClusterTables(const ClusterReport& report);
+
+/// The replies of CLUSTER LOCATE and CLUSTER PLAN for people, with a line feed at the end.
+[[nodiscard]] std::string LocationText(std::string_view reply);
+[[nodiscard]] std::string PlanText(std::string_view reply);
 
 /// How people call a node: "10.0.0.1:6379".
 [[nodiscard]] std::string NameOf(const ClusterReport::Node& node);

@@ -126,8 +126,9 @@ void ApplyUrl(const CLI::App& app, const std::string& text, Endpoint& endpoint, 
   tls.on = tls.on || url->tls;
 }
 
-bool AsksClusterStatus(const std::vector<std::string>& words) {
-  return words.size() > 1 && words[0] == "cluster" && words[1] == "status";
+bool QueriesCluster(const std::vector<std::string>& words) {
+  return words.size() > 1 && words[0] == "cluster" &&
+         (words[1] == "status" || words[1] == "locate" || words[1] == "plan");
 }
 
 /// The commands of the tool that also work at the prompt and from standard input.
@@ -135,14 +136,14 @@ std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::st
                                  bool as_json) {
   if (server.in_transaction()) return std::nullopt;
   if (words.front() == "sessions") return RunSessionsCommand(server, words, as_json);
-  if (!AsksClusterStatus(words)) return std::nullopt;
+  if (!QueriesCluster(words)) return std::nullopt;
   std::vector<std::string> all = words;
   if (as_json) all.emplace_back("--json");
   return RunClusterCommand(server.endpoint(), all);
 }
 
 int RunWords(const ShellOptions& options, const std::vector<std::string>& words) {
-  if (words.empty() || AsksClusterStatus(words)) return RunShell(options, words);
+  if (words.empty() || QueriesCluster(words)) return RunShell(options, words);
   const std::string& name = words.front();
   if (name.starts_with('-')) return Misused("there is no option " + name);
   if (name == "doctor")
@@ -159,7 +160,9 @@ int RunWords(const ShellOptions& options, const std::vector<std::string>& words)
   if (name == "table") part = RunTableCommand;
   if (part == nullptr) return RunShell(options, words);
   if (options.form == ReplyForm::kJson)
-    return Misused("--json is for commands of the server, doctor, sessions and cluster status");
+    return Misused(
+        "--json is for commands of the server, doctor, sessions and cluster status, locate and "
+        "plan");
   return part(options.endpoint, words);
 }
 

@@ -83,6 +83,8 @@ MAY_INCLUDE = {
     "redis_compat/modules/rows": [*COMMANDS, *STATE, "redis_compat/modules/sessions", "store/rows",
                                   "store/types", "store/cluster/rows", "store/cluster/logins"],
     "redis_compat/modules/cluster": [*COMMANDS, "store/cluster/topology", "store/cluster/logins",
+                                     "store/cluster/failover/shard_plan.h",
+                                     "store/cluster/slots/slot_plan.h",
                                      "store/keyspace/restore_mark.h"],
     "redis_compat/modules/server": [*COMMANDS, *STATE, "redis_compat/modules/data",
                                     "redis_compat/modules/sessions", "redis_compat/script",

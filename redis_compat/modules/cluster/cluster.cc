@@ -8,6 +8,7 @@
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
@@ -118,13 +119,16 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"INFO", "The state of the cluster as name:value."},
        {"KEYSLOT <key>", "The slot of a key."},
        {"LINKS", "The connections to other nodes."},
+       {"LOCATE <name>", "The slot, shard and nodes of a key, token or user, in JSON."},
        {"MEET <ip> <port> [<cluster-port>]", "Has this empty node join the cluster of that one."},
        {"MYID", "The id of this node."},
        {"NODES", "A line for each node."},
+       {"PLAN <count>", "What would move if that many shards joined, in JSON."},
        {"REPLICAS <node-id>", "The replicas of a node."},
        {"REWEIGH <shard> <weight>", "Gives the shard more or fewer slots. 0: none."},
        {"SET <REPLICAS|SHARDS> <count>", "How many replicas a shard has, and how many shards."},
        {"SET MOVES <YES|NO>", "Whether slots may move between shards."},
+       {"SET PLACEMENT <RING|RANGES>", "How a rebalance chooses the slots that move."},
        {"SHARDS", "The shards with their slots and nodes."},
        {"SLOTS", "Which nodes have which slots."},
        {"STATUS", "The state of the cluster in JSON, with warnings."}});
@@ -137,6 +141,14 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint64_t flags, std:
                           std::string_view summary, std::string_view syntax, Handler handler,
                           std::string_view tips = {}) {
   return {name, arity, flags, {}, "", "cluster", since, summary, syntax, handler, tips};
+}
+
+/// Keeps the arguments of a subcommand out of logs, since they may be session tokens.
+constexpr CommandSpec WithSecretArguments(CommandSpec row) {
+  row.redact = [](std::span<std::string> words) {
+    for (size_t i = 2; i < words.size(); ++i) words[i] = kRedacted;
+  };
+  return row;
 }
 
 const CommandSpec kClusterSubcommands[] = {
@@ -179,6 +191,9 @@ const CommandSpec kClusterSubcommands[] = {
     Row("keyslot", 3, kStale, "3.0.0", "Tells the slot of a key.", "key", KeySlot),
     Row("links", 2, kStale, "7.0.0", "Lists the links to other nodes.", "", InCluster<ClusterLinks>,
         kTipVaries),
+    WithSecretArguments(Row("locate", 3, kStale, "7.0.0",
+                            "Finds the shard and nodes of a key, token or user.", "name",
+                            InCluster<ClusterLocate>, kTipVaries)),
     Row("meet", -4, kChange, "3.0.0", "Introduces another node.", "ip port [cluster-bus-port]",
         InCluster<ClusterMeet>),
     Row("myid", 2, kStale, "3.0.0", "Tells the id of this node.", "", InCluster<ClusterMyId>),
@@ -186,6 +201,8 @@ const CommandSpec kClusterSubcommands[] = {
     Row("owners", 2, kStale, "7.0.0",
         "Tells a number that names the owners of all slots, as this node knows them.", "",
         InCluster<ClusterOwners>),
+    Row("plan", 3, kAdmin | kStale, "7.0.0", "Predicts which slots move when shards join.", "count",
+        InCluster<ClusterPlan>, kTipVaries),
     Row("recover", 2, kChange | kNoScript | kNoMulti, "7.0.0",
         "Founds a new cluster with this node and its data, after the old one was lost.", "",
         InCluster<ClusterRecover>),
@@ -202,7 +219,7 @@ const CommandSpec kClusterSubcommands[] = {
     Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes the rules for all shards.",
         "<REPLICAS count | SHARDS count | MOVES <YES | NO> | ROLE <MASTER | TRUE> | "
         "MULTI <SPLIT | REFUSE> | EVENTS <OWN | ALL> | FAILOVER-TIMEOUT milliseconds | CHECKED "
-        "table>",
+        "table | PLACEMENT <RING | RANGES>>",
         InCluster<ClusterSet>),
     Row("set-config-epoch", 3, kChange, "3.0.0", "Sets the epoch of a new node.", "config-epoch",
         InCluster<Unneeded<kEpochInstead>>),

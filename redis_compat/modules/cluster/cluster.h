@@ -33,6 +33,10 @@ Result<void> ClusterLinks(CommandContext& ctx, Args args, Reply& reply);
 
 /// CLUSTER STATUS -> a JSON text for tools and people; in cluster_status.cc.
 Result<void> ClusterStatus(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER LOCATE name -> JSON: the slot, ring point, shard and nodes of a key, token or user.
+Result<void> ClusterLocate(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER PLAN count -> JSON: the slots that would move if `count` shards joined.
+Result<void> ClusterPlan(CommandContext& ctx, Args args, Reply& reply);
 
 // What changes a cluster; in cluster_requests.cc. Each answers OK when the change is done.
 

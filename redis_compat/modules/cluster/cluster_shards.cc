@@ -16,6 +16,7 @@
 #include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -73,6 +74,15 @@ Result<JobId> SetFailoverTimeout(ClusterControl& cluster, std::string_view text)
   return cluster.requests().SetEverywhere(kFailoverTimeoutSetting, std::to_string(timeout_ms));
 }
 
+Result<JobId> SetPlacement(ClusterControl& cluster, Args args) {
+  if (!args.Is(3, "RING") && !args.Is(3, "RANGES"))
+    return Fail(Code::kInvalid, "Invalid value {}, must be ring or ranges", args[3]);
+  TRY_VOID(
+      CheckSupport(cluster.topology(), Feature::kRingPlacement, "CLUSTER SET PLACEMENT needs"));
+  return cluster.requests().SetEverywhere(
+      kPlacementSetting, (args.Is(3, "RING") ? kPlaceByRing : kPlaceByRanges).setting);
+}
+
 /// Ends the request for a `table check` of a table such as "users web".
 Result<JobId> SetChecked(ClusterControl& cluster, std::string_view table) {
   const std::string name = NamespaceSetting(kTableCheckSetting, table);
@@ -122,14 +132,15 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
                                                    : "yes";
       return ctx.server.cluster->requests().Set(setting.name, value);
     }
+    if (args.Is(2, "PLACEMENT")) return SetPlacement(*ctx.server.cluster, args);
     if (args.Is(2, "CHECKED")) return SetChecked(*ctx.server.cluster, args[3]);
     if (args.Is(2, "FAILOVER-TIMEOUT")) return SetFailoverTimeout(*ctx.server.cluster, args[3]);
     for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
       if (args.Is(2, rule.word)) return Switch(*ctx.server.cluster, rule, args);
     return Fail(
         Code::kInvalid,
-        "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI, EVENTS, CHECKED or "
-        "FAILOVER-TIMEOUT",
+        "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI, EVENTS, CHECKED, "
+        "PLACEMENT or FAILOVER-TIMEOUT",
         args[2]);
   });
 }

@@ -1,4 +1,4 @@
-// CLUSTER STATUS: the cluster as a JSON text, with warnings for people.
+// CLUSTER STATUS, LOCATE and PLAN: the replies in JSON.
 
 #include <absl/strings/str_replace.h>
 #include <fmt/format.h>
@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <boost/locale/utf.hpp>
 #include <iterator>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
@@ -18,14 +19,18 @@
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
 #include "store/base/format.h"
+#include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/cluster/topology/slot_placement.h"
 #include "store/keyspace/restore_mark.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr size_t kFailoverVotersMin = 3;
+constexpr int64_t kPlannedShardsMax = 1000;
 constexpr size_t kNamedUsersMax = 50;
 
 using Json = nlohmann::ordered_json;
@@ -252,7 +257,120 @@ std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& 
   return warnings;
 }
 
+/// A string, since a JSON number cannot hold 64 bits.
+Json PointJson(uint64_t point) { return fmt::format("0x{:016x}", point); }
+
+Json VirtualNodeJson(const HashRing::VirtualNode& node) {
+  return {{"slot", SlotAtPoint(node.point)}, {"shard", node.shard}};
+}
+
+/// The owner of a key slot or friend slot, and its nodes with the primary first.
+Json OwnerJson(const ClusterView& view, const ClusterHealth& health, uint32_t slot) {
+  const Topology& topology = view.topology();
+  Json owner = {{"shard", nullptr}, {"moving_to", nullptr}, {"nodes", Json::array()}};
+  const TopologyShard* const shard = topology.OwnerOf(slot);
+  if (shard == nullptr) return owner;
+  owner["shard"] = shard->id;
+  if (SlotsOf(topology, shard->transfer)[slot]) owner["moving_to"] = shard->transfer.to;
+  for (const bool is_primary : {true, false})
+    for (const ShardReplica& replica : shard->replicas)
+      if ((replica.node == shard->primary) == is_primary)
+        owner["nodes"].push_back(NodeJson(view, health, *topology.Find(replica.node)));
+  return owner;
+}
+
+/// Adds the slots that change their owner to a plan, with one entry for each pair of shards.
+void AddPlannedMoves(Json& plan, const SlotMap& before, const SlotMap& after, bool of_friends) {
+  std::map<std::pair<ShardId, ShardId>, std::pair<size_t, Json>> moves;
+  const auto owners = [&](uint16_t slot) {
+    return std::pair(before.OwnerOf(slot), after.OwnerOf(slot));
+  };
+  for (uint16_t end = 0; end < kSlotCount;) {
+    const uint16_t first = end;
+    while (end < kSlotCount && owners(end) == owners(first)) ++end;
+    if (before.OwnerOf(first) == after.OwnerOf(first)) continue;
+    auto& [count, ranges] = moves[owners(first)];
+    count += end - first;
+    ranges.push_back(Json::array({first, end - 1}));
+  }
+  for (const auto& [shards, slots] : moves) {
+    plan["slots_to_move"] = plan["slots_to_move"].get<size_t>() + slots.first;
+    plan["moves"].push_back({{"from", shards.first},
+                             {"to", shards.second},
+                             {"slots", slots.first},
+                             {"friends", of_friends},
+                             {"ranges", slots.second}});
+  }
+}
+
+/// What would keep the cluster from growing into `after`.
+Json GrowthWarnings(const Topology& now, const Topology& after) {
+  Json warnings = Json::array();
+  const size_t limit = ShardRules::Of(now).shards_max;
+  const auto staying =
+      static_cast<size_t>(std::ranges::count(after.shards, false, &TopologyShard::leaves));
+  if (limit != 0 && staying > limit)
+    warnings.push_back(fmt::format(
+        "The number of shards is limited to {}. Raise it with `cluster set --shards`", limit));
+  if (!MayMoveSlots(now))
+    warnings.push_back("No slot moves until `cluster rebalance` is called");
+  else if (after.shards.size() > now.shards.size() + 1)
+    warnings.push_back(
+        "Shards that join at different times move more slots. To follow this plan, run `cluster "
+        "rebalance --stop` before they join, and `cluster rebalance` afterwards");
+  return warnings;
+}
+
+Result<void> CheckHasShards(const Topology& topology) {
+  if (!topology.shards.empty()) return {};
+  return Fail(Code::kUnavailable, "this node belongs to no cluster");
+}
+
 }  // namespace
+
+Result<void> ClusterLocate(CommandContext& ctx, Args args, Reply& reply) {
+  const ClusterView view(ctx);
+  const Topology& topology = view.topology();
+  TRY_VOID(CheckHasShards(topology));
+  const ClusterHealth health = ctx.server.cluster->Health();
+  const uint16_t slot = SlotOf(args[2]);
+  const HashRing ring = RingOf(topology);
+  Json location = {
+      {"slot", slot},
+      {"point", PointJson(SlotPoint(slot))},
+      {"placement", SlotPlacementOf(topology).name()},
+      {"virtual_node",
+       ring.nodes().empty() ? Json() : VirtualNodeJson(ring.NextNode(SlotPoint(slot)))}};
+  location.update(OwnerJson(view, health, slot));
+  location["friends"] = OwnerJson(view, health, kSlotCount + slot);
+  return reply.Bulk(JsonBytes(location));
+}
+
+Result<void> ClusterPlan(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const int64_t count, args.Integer(2));
+  if (count < 0 || count > kPlannedShardsMax)
+    return Fail(Code::kOutOfRange, "Invalid number of shards {}, must be 0 to {}", count,
+                kPlannedShardsMax);
+  const ClusterView view(ctx);
+  const Topology& now = view.topology();
+  TRY_VOID(CheckHasShards(now));
+  const Topology after = ForecastGrowth(now, static_cast<size_t>(count));
+  Json plan = {{"placement", SlotPlacementOf(now).name()},
+               {"add", count},
+               {"nodes_per_shard", ShardRules::Of(now).replication_factor()},
+               {"slots_to_move", 0},
+               {"ranges_after", after.slots.size()},
+               {"shards", Json::array()},
+               {"moves", Json::array()},
+               {"warnings", GrowthWarnings(now, after)}};
+  for (const TopologyShard& shard : after.shards)
+    plan["shards"].push_back({{"id", shard.id},
+                              {"slots", CountSlots(now.slots, shard.id)},
+                              {"slots_after", CountSlots(after.slots, shard.id)}});
+  AddPlannedMoves(plan, OwnersOf(now.slots), OwnersOf(after.slots), false);
+  AddPlannedMoves(plan, OwnersOf(now.friend_slots), OwnersOf(after.friend_slots), true);
+  return reply.Bulk(JsonBytes(plan));
+}
 
 Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ClusterView view(ctx);
@@ -273,6 +391,8 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
       {"move_bytes_per_second", moves.bytes_per_second},
       {"move_seconds_left", moves.seconds},
       {"failover_timeout_ms", FailoverTimeoutMs(topology)},
+      {"placement", topology.shards.empty() ? Json() : Json(SlotPlacementOf(topology).name())},
+      {"virtual_nodes", Json::array()},
       {"scattered", Json::array()},
       {"second_shard_refuses", Json::array()},
       {"warnings", Json::array()}};
@@ -289,6 +409,9 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
     status["nodes"].push_back(NodeJson(view, health, node));
   for (const TopologyShard& shard : topology.shards)
     status["shards"].push_back(ShardJson(topology, shard));
+  const HashRing ring = RingOf(topology);
+  for (const HashRing::VirtualNode& node : ring.nodes())
+    status["virtual_nodes"].push_back(VirtualNodeJson(node));
   if (const RestoreMark mark = RestoreMark::Of(ctx.keys); mark.exists())
     status["warnings"].push_back(
         JsonText("Clients get LOADING during the restore of " + mark.name +

@@ -10,6 +10,7 @@
 #include "store/base/log.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -141,9 +142,12 @@ Topology ClusterMember::Alone(uint64_t epoch) const {
 Result<void> ClusterMember::Bootstrap() {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   Topology first = Alone(std::max<uint64_t>(host_->newest().epoch, 1) + 1);
-  if (const auto origin = DecodeTopology(std::string(host_->origin())))
+  if (const auto origin = DecodeTopology(std::string(host_->origin()))) {
     for (const auto& setting : (*origin)->topology.settings)
       if (SurvivesRecovery(setting.first)) first.settings.insert(setting);
+  } else {
+    first.settings.emplace(kPlacementSetting, kPlaceByRing.setting);
+  }
   return register_->Bootstrap(std::move(first));
 }
 

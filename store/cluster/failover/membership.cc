@@ -5,6 +5,7 @@
 
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -41,7 +42,7 @@ bool EnterNode(Topology& next, const TopologyNode& self) {
   updated.later = place->later;
   updated.shard = place->shard;
   if (*place == updated) return false;
-  *place = updated;
+  KeepRingAfterUpgrade(next, std::exchange(*place, updated));
   return true;
 }
 

@@ -172,8 +172,7 @@ bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
 ShardId ComingShard(const Topology& topology, SilenceOf silent_ms) {
   if (Staying(topology) < topology.shards.size() || !MayAddShard(topology, silent_ms))
     return kNoShard;
-  return static_cast<ShardId>(
-      std::max<size_t>(NumberIn(topology, kMadeSetting, 0), topology.shards.back().id + size_t{1}));
+  return NextShardId(topology);
 }
 
 /// Makes the shard `id`, once the nodes that are meant for it are free.
@@ -217,6 +216,11 @@ std::map<std::string, std::string> ShardRules::SettingsOf(size_t replicas, size_
 
 bool HasSlots(const Topology& topology, ShardId shard) {
   return CountSlots(topology.slots, shard) > 0 || CountSlots(topology.friend_slots, shard) > 0;
+}
+
+ShardId NextShardId(const Topology& topology) {
+  return static_cast<ShardId>(
+      std::max<size_t>(NumberIn(topology, kMadeSetting, 0), topology.shards.back().id + size_t{1}));
 }
 
 std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms) {

@@ -38,6 +38,9 @@ struct ShardRules {
 /// Whether a shard owns any key slot or friend slot.
 [[nodiscard]] bool HasSlots(const Topology& topology, ShardId shard);
 
+/// The id that the next new shard gets. Precondition: the topology has a shard.
+[[nodiscard]] ShardId NextShardId(const Topology& topology);
+
 /// Why the cluster keeps a single shard although it has nodes for two. Empty: it does not.
 [[nodiscard]] std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms);
 

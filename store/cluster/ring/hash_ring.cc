@@ -36,9 +36,12 @@ HashRing::HashRing(std::span<const WeightedShard> shards, uint32_t vnodes) {
 }
 
 ShardId HashRing::OwnerOf(uint64_t point) const {
-  if (nodes_.empty()) return kNoShard;
+  return nodes_.empty() ? kNoShard : NextNode(point).shard;
+}
+
+const HashRing::VirtualNode& HashRing::NextNode(uint64_t point) const {
   const auto at = std::ranges::lower_bound(nodes_, point, {}, &VirtualNode::point);
-  return at == nodes_.end() ? nodes_.front().shard : at->shard;
+  return at == nodes_.end() ? nodes_.front() : *at;
 }
 
 }  // namespace cloakroom

@@ -48,6 +48,8 @@ class HashRing {
   /// The owner of `point`: the shard of the first virtual node at or after it, clockwise. kNoShard
   /// if the ring is empty. Cost: a binary search.
   [[nodiscard]] ShardId OwnerOf(uint64_t point) const;
+  /// The first virtual node at or after `point`. Precondition: the ring is not empty.
+  [[nodiscard]] const VirtualNode& NextNode(uint64_t point) const;
 
   /// The virtual nodes in order of their points. Equal points (never seen) are in order of their
   /// shards.

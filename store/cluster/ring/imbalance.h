@@ -33,6 +33,7 @@ class Imbalance {
   [[nodiscard]] uint32_t OwnerOf(uint32_t slot) const { return owner_[slot]; }
   [[nodiscard]] uint32_t NeedOf(uint32_t shard) const { return need_[shard]; }
   [[nodiscard]] uint32_t SurplusOf(uint32_t shard) const { return surplus_[shard]; }
+  [[nodiscard]] uint32_t moves_left() const { return missing_; }
   [[nodiscard]] bool is_level() const { return missing_ == 0; }
 
   /// Precondition: the slot's owner has a surplus, and `to` is in need.

@@ -54,13 +54,13 @@ class NeedyRing {
   std::vector<uint32_t> next_;
 };
 
-/// The order in which slots move, smallest first. A slot at its natural owner comes last, because
-/// its next shard is never as near as the first. Then come the way along the ring and the slot
-/// number.
+/// Adjacent slots with one owner and one next virtual node. Candidates move in ascending order.
+/// Those at their natural owner come last, then the way along the ring and the slot number decide.
 struct RingCandidate {
   bool at_natural;
   uint32_t steps;
   uint16_t slot;
+  uint16_t end;  // one past the last slot
   bool operator>(const RingCandidate& other) const {
     return std::tie(at_natural, steps, slot) > std::tie(other.at_natural, other.steps, other.slot);
   }
@@ -70,20 +70,28 @@ struct RingCandidate {
 /// longer as shards are filled. So an outdated candidate is queued again with its new way.
 void MoveAlongRing(Imbalance& imbalance, NeedyRing needy, std::span<const uint32_t> first_node) {
   std::priority_queue<RingCandidate, std::vector<RingCandidate>, std::greater<>> queue;
-  for (uint16_t slot = 0; slot < kSlotCount; ++slot)
-    if (const uint32_t owner = imbalance.OwnerOf(slot); imbalance.SurplusOf(owner) > 0)
-      queue.push(
-          {owner == needy.ShardAt(first_node[slot]), needy.StepsFrom(first_node[slot]), slot});
+  for (uint16_t end = 0; end < kSlotCount;) {
+    const uint16_t slot = end;
+    const uint32_t owner = imbalance.OwnerOf(slot);
+    const uint32_t node = first_node[slot];
+    while (end < kSlotCount && imbalance.OwnerOf(end) == owner && first_node[end] == node) ++end;
+    if (imbalance.SurplusOf(owner) > 0)
+      queue.push({owner == needy.ShardAt(node), needy.StepsFrom(node), slot, end});
+  }
   while (!imbalance.is_level()) {
     CHECK(!queue.empty());
     RingCandidate next = queue.top();
     queue.pop();
-    if (imbalance.SurplusOf(imbalance.OwnerOf(next.slot)) == 0) continue;
+    const uint32_t surplus = imbalance.SurplusOf(imbalance.OwnerOf(next.slot));
+    if (surplus == 0) continue;
     const uint32_t steps = needy.StepsFrom(first_node[next.slot]);
-    if (std::exchange(next.steps, steps) == steps)
-      imbalance.Move(next.slot, needy.ShardAt(first_node[next.slot] + steps));
-    else
-      queue.push(next);
+    if (std::exchange(next.steps, steps) == steps) {
+      const uint32_t taker = needy.ShardAt(first_node[next.slot] + steps);
+      const uint32_t end =
+          std::min<uint32_t>(next.end, next.slot + std::min(surplus, imbalance.NeedOf(taker)));
+      while (next.slot < end) imbalance.Move(next.slot++, taker);
+    }
+    if (next.slot < next.end) queue.push(next);
   }
 }
 
@@ -105,8 +113,11 @@ Result<std::vector<SlotMove>> RebalancePlan(const SlotMap& owners,
     ++natural_count[shard_of_node[node % shard_of_node.size()]];
   Imbalance imbalance(owners, shards, shares, natural_count);
   MoveAlongRing(imbalance, NeedyRing(std::move(shard_of_node), imbalance), first_node);
-  std::vector<SlotMove> moves = imbalance.moves();
-  std::ranges::sort(moves, {}, &SlotMove::slot);
+  std::vector<SlotMove> moves;
+  moves.reserve(before.moves_left());
+  for (uint16_t slot = 0; slot < kSlotCount; ++slot)
+    if (const uint32_t owner = imbalance.OwnerOf(slot); owner != before.OwnerOf(slot))
+      moves.push_back({slot, owners.OwnerOf(slot), shards[owner].id});
   return moves;
 }
 

@@ -15,7 +15,8 @@ namespace cloakroom {
 ///
 /// Among such plans it picks the one that follows the ring of `shards`. Again and again, the slot
 /// moves that passes the fewest virtual nodes on its way to a shard in need. So a slot goes to its
-/// natural owner if it can, and one that is at its natural owner leaves last.
+/// natural owner if it can, and one that is at its natural owner leaves last. After any subset of
+/// the moves, a new plan consists of exactly the others.
 ///
 ///   vnodes   virtual nodes for weight one, above 0; must be the same on all nodes
 ///   shares   one number for each shard, in proportion to its weight but more exact. If they are

@@ -15,6 +15,11 @@ namespace cloakroom {
 /// proportional to its length. The points have the order of the table's index (Position::Prefix).
 [[nodiscard]] inline uint64_t SlotPoint(uint16_t slot) { return uint64_t{slot} << 50; }
 
+/// The last slot at or before a point of the ring.
+[[nodiscard]] inline uint16_t SlotAtPoint(uint64_t point) {
+  return static_cast<uint16_t>(point >> 50);
+}
+
 /// A slot that changes its owner. `from` is kNoShard if it had none.
 struct SlotMove {
   uint16_t slot = 0;

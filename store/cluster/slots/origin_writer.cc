@@ -8,6 +8,7 @@
 #include "store/base/check.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/cluster/topology/slot_placement.h"
 #include "store/cluster/topology/topology_document.h"
 
 namespace cloakroom {
@@ -15,7 +16,11 @@ namespace {
 
 /// Whether all nodes know the op, and a recovery needs more than the data.
 bool NeedsOrigin(const Topology& topology) {
-  const auto survives = [](const auto& setting) { return SurvivesRecovery(setting.first); };
+  const auto survives = [](const auto& setting) {
+    const bool is_default =
+        setting.first == kPlacementSetting && setting.second == kPlaceByRing.setting;
+    return SurvivesRecovery(setting.first) && !is_default;
+  };
   return AllSupport(topology, Feature::kOriginOp) &&
          (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, survives));
 }

@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "store/cluster/failover/shard_plan.h"
+#include "store/cluster/ring/imbalance.h"
 #include "store/cluster/ring/range_plan.h"
-#include "store/cluster/topology/features.h"
+#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -53,6 +54,7 @@ enum class Transfers : uint8_t { kUndone, kDone };
 
 /// The moves that level the cluster. There are none if no shard gets slots.
 std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Transfers::kUndone) {
+  const SlotPlacement placement = SlotPlacementOf(topology);
   std::vector<SlotMove> moves;
   for (const uint32_t first : {0U, uint32_t{kSlotCount}}) {
     const bool of_friends = first != 0;
@@ -62,11 +64,10 @@ std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Tr
       for (const TopologyShard& shard : topology.shards)
         AssignOwners(owners, first, shard.transfer.slots, shard.transfer.to);
     const ShardShares shares = SharesOf(topology, of_friends);
-    // Older builds follow the ring. Shards with different plans would move too many slots.
     const Result<std::vector<SlotMove>> plan =
-        AllSupport(topology, Feature::kSlotRanges)
-            ? RangePlan(owners, shares.rounded, shares.exact)
-            : RebalancePlan(owners, shares.rounded, kVirtualNodes, shares.exact);
+        placement.uses_ring()
+            ? RebalancePlan(owners, shares.rounded, placement.virtual_nodes, shares.exact)
+            : RangePlan(owners, shares.rounded, shares.exact);
     if (!plan) continue;
     for (const SlotMove& move : *plan)
       moves.push_back({static_cast<uint16_t>(first + move.slot), move.from, move.to});
@@ -82,6 +83,18 @@ bool MayHaveSurplus(const Topology& topology, ShardId shard, bool of_friends) {
   const auto index = static_cast<size_t>(topology.FindShard(shard) - topology.shards.data());
   const uint64_t total = std::reduce(shares.begin(), shares.end());
   return total > 0 && owned > kSlotCount * shares[index] / total;
+}
+
+std::vector<SlotSpan> JoinedSpans(std::vector<uint16_t> slots) {
+  std::ranges::sort(slots);
+  std::vector<SlotSpan> spans;
+  for (const uint16_t slot : slots) {
+    if (!spans.empty() && spans.back().last + 1U == slot)
+      spans.back().last = slot;
+    else
+      spans.push_back({slot, slot});
+  }
+  return spans;
 }
 
 }  // namespace
@@ -125,6 +138,33 @@ ShardShares SharesOf(const Topology& topology, bool of_friends) {
     shares.push_back({topology.shards[i].id, static_cast<Weight>(weight)});
   }
   return {std::move(worths), std::move(shares)};
+}
+
+HashRing RingOf(const Topology& topology) {
+  const SlotPlacement placement = SlotPlacementOf(topology);
+  if (!placement.uses_ring()) return HashRing({});
+  return HashRing(SharesOf(topology).rounded, placement.virtual_nodes);
+}
+
+Topology ForecastGrowth(Topology topology, size_t count) {
+  const size_t replicas = ShardRules::Of(topology).replication_factor();
+  for (TopologyShard& shard : topology.shards) {
+    // New nodes first let a leaving shard stay.
+    if (count > 0 && std::exchange(shard.leaves, false)) --count;
+    // Every shard counts as ready for slots.
+    for (ShardReplica& replica : shard.replicas) replica.in_step = true;
+    while (!shard.replicas.empty() && shard.replicas.size() < replicas)
+      shard.replicas.push_back(shard.replicas.front());
+    if (shard.transfer.to != kNoShard)
+      AssignSlots(topology, shard.transfer.slots, shard.transfer.to);
+  }
+  for (; count > 0; --count)
+    topology.shards.push_back(
+        {.id = NextShardId(topology), .replicas = topology.shards.back().replicas});
+  std::map<ShardId, std::vector<uint16_t>> gains;
+  for (const SlotMove& move : MovesOf(topology)) gains[move.to].push_back(move.slot);
+  for (const auto& [shard, slots] : gains) AssignSlots(topology, JoinedSpans(slots), shard);
+  return topology;
 }
 
 Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMemory>& memory) {
@@ -177,19 +217,21 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
     if ((size > size_max && !slots.empty()) || slots.size() == slots_max) break;
     slots.push_back(move.slot);
   }
-  std::ranges::sort(slots);
-  for (const uint16_t slot : slots) {
-    if (!next.slots.empty() && next.slots.back().last + 1U == slot)
-      next.slots.back().last = slot;
-    else
-      next.slots.push_back({slot, slot});
-  }
+  next.slots = JoinedSpans(std::move(slots));
   return next;
 }
 
 uint32_t SlotPlan::Left(const Topology& topology) {
   if (topology.shards.size() < 2) return 0;
-  return static_cast<uint32_t>(MovesOf(topology).size());
+  uint32_t left = 0;
+  for (const bool of_friends : {false, true}) {
+    if (of_friends && topology.friend_slots.empty()) break;
+    const SlotMap owners = OwnersOf(of_friends ? topology.friend_slots : topology.slots);
+    const ShardShares shares = SharesOf(topology, of_friends);
+    if (CheckShards(shares.rounded))
+      left += Imbalance(owners, shares.rounded, shares.exact).moves_left();
+  }
+  return left;
 }
 
 }  // namespace cloakroom

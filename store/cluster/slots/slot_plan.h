@@ -27,6 +27,14 @@ struct ShardShares {
 /// to all.
 [[nodiscard]] ShardShares SharesOf(const Topology& topology, bool of_friends = false);
 
+/// The virtual nodes that place the key slots. Empty if the cluster places by ranges.
+[[nodiscard]] HashRing RingOf(const Topology& topology);
+
+/// The topology after `count` shards have joined together and all moves have ended. They have the
+/// memory of the newest shard. Only its shard ids and slot owners are meaningful.
+///   precondition  the topology has a shard
+[[nodiscard]] Topology ForecastGrowth(Topology topology, size_t count);
+
 /// This part of a shard's memory stays free of slots that move in. Otherwise the shard would evict,
 /// or refuse its own clients.
 inline constexpr uint64_t kFreePart = 10;
@@ -38,7 +46,7 @@ inline constexpr uint64_t kFreePart = 10;
 [[nodiscard]] Result<void> CheckRoom(const Topology& topology,
                                      const std::map<ShardId, NodeMemory>& memory);
 
-/// Knows which slots a shard should hand over, by the RangePlan of the cluster.
+/// Knows which slots a shard should hand over, by the SlotPlacement of the cluster.
 class SlotPlan {
  public:
   /// The next slots that `from` should hand over to one other shard, in order. No value: none.

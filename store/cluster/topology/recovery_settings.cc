@@ -8,6 +8,7 @@
 #include "store/base/utf8.h"
 #include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/features.h"
+#include "store/cluster/topology/slot_placement.h"
 
 namespace cloakroom {
 namespace {
@@ -34,8 +35,8 @@ std::vector<std::string_view> UncheckedTables(const std::map<std::string, std::s
 bool SurvivesRecovery(std::string_view name) {
   return name.starts_with(kUserSetting) || name.starts_with(kTableCheckSetting) ||
          name.starts_with(kSingleShardSetting) || name == kIdFloorSetting ||
-         name == kFailoverTimeoutSetting || name == "cluster-role" || name == "cluster-multi" ||
-         name == "cluster-events" || name == "notify-keyspace-events";
+         name == kFailoverTimeoutSetting || name == kPlacementSetting || name == "cluster-role" ||
+         name == "cluster-multi" || name == "cluster-events" || name == "notify-keyspace-events";
 }
 
 void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip) {

@@ -327,6 +327,8 @@ class Pages(ShardsCase):
         page.sees("0 records")
         self.assertEqual(sum(int(last) - int(first) + 1 for first, last in re.findall(
             r"(\d+) to (\d+)", page.text(".ring title"))), 16384)
+        page.sees("24 virtual nodes")
+        self.assertEqual(page.text(".ring title").count("Virtual node of shard 2"), 8)
         self.check_looks("cluster")
         call("SESSION.PUT", "shop", "an-id-in-the-first-shard-2", 1)  # so REVOKE asks all shards
         call("CLUSTER", "SET", "MOVES", "NO")

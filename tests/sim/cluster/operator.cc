@@ -92,6 +92,8 @@ class Operator {
       Try("replicas set", {"CLUSTER", "SET", "REPLICAS", world_.Chance(70) ? "1" : "2"});
     if (world_.Chance(30))
       Try("shards set", {"CLUSTER", "SET", "SHARDS", std::to_string(world_.random().Below(4))});
+    if (world_.Chance(30))
+      Try("placement set", {"CLUSTER", "SET", "PLACEMENT", world_.Chance(50) ? "RING" : "RANGES"});
   }
 
   void Limit() {

@@ -28,17 +28,32 @@ function arc(shard, first, last) {
     h('title', `Shard ${shard}: slots ${first} to ${last}`));
 }
 
-/** @param {any[][]} shards the reply of CLUSTER SHARDS @param {Map<string, Fields>} nodes */
-function ring(shards, nodes) {
+/** @param {Fields} node @param {number} radius */
+function virtualNode({ slot, shard }, radius) {
+  const angle = 2 * Math.PI * (slot + 1) / SLOTS;
+  return make(`circle.${colour(shard)}`,
+    { cx: 102 * Math.sin(angle), cy: -102 * Math.cos(angle), r: radius },
+    h('title', `Virtual node of shard ${shard}, at slot ${slot}`));
+}
+
+/**
+ * @param {any[][]} shards the reply of CLUSTER SHARDS
+ * @param {Map<string, Fields>} nodes
+ * @param {Fields[]} points the virtual nodes
+ */
+function ring(shards, nodes, points = []) {
+  const radius = Math.max(1, Math.min(3.5, 200 / points.length));
   const arcs = shards.map(named).flatMap(({ slots, nodes: [copy = []] }) => {
     const shard = nodes.get(named(copy).id)?.shard ?? null;
     return shard === null ? [] : Array.from({ length: slots.length / 2 },
       (_, i) => arc(shard, slots[2 * i], slots[2 * i + 1]));
   });
-  return make('svg.ring', { viewBox: '-100 -100 200 200', role: 'img',
+  return make('svg.ring', { viewBox: '-107 -107 214 214', role: 'img',
     'aria-label': 'The slots of each shard, on a ring' }, ...arcs,
-  make('text.big', { y: 2 }, count(shards.length, 'shard')),
-  make('text', { y: 20 }, count(SLOTS, 'slot')));
+  ...points.map(point => virtualNode(point, radius)),
+  make('text.big', { y: -2 }, count(shards.length, 'shard')),
+  make('text', { y: 16 }, count(SLOTS, 'slot')),
+  points.length > 0 && make('text', { y: 31 }, count(points.length, 'virtual node')));
 }
 
 /** @param {Fields} shard @param {Fields | undefined} primary */
@@ -101,7 +116,7 @@ function cluster(views) {
   return [
     card('Shards', warnings.length > 0 ? h('span.badge.warn', count(warnings.length, 'warning'))
       : h('span.badge.good', 'No warnings'),
-    h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId),
+    h('div.shards', Array.isArray(status.arcs) && ring(status.arcs, byId, status.virtual_nodes),
       table(['Shard', 'Primary', 'Slots', 'Epoch', 'State'],
         shards.map(shard => shardRow(shard, byId.get(shard.primary)))))),
     h('div.notices', moves(status), ...warnings.map(text => h('p.notice.warn', text))),

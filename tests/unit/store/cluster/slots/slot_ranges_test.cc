@@ -1,6 +1,7 @@
 // How many ranges the slots of a cluster form. Shards hand slots over in small transfers and in a
 // random order, and each plans for itself.
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -9,9 +10,10 @@
 #include <map>
 #include <vector>
 
+#include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/slots/slot_plan.h"
-#include "store/cluster/topology/features.h"
+#include "store/cluster/topology/slot_placement.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/seeds.h"
 
@@ -69,6 +71,10 @@ class MovingCluster {
     const size_t fewest = by_ring();
     EXPECT_EQ(Level(), fewest);
     EXPECT_EQ(by_ring(), 0U);
+  }
+
+  void Place(const SlotPlacement& placement) {
+    topology.settings[kPlacementSetting] = placement.setting;
   }
 
   Weight AnyWeight() { return static_cast<Weight>(250 + random.Below(3750)); }
@@ -175,6 +181,97 @@ TEST(SlotRangesTest, AnUpgradeMovesNothingAndLaterChangesJoinRanges) {
   cluster.topology.nodes.back().build = kNodeBuild;
   cluster.LevelWithFewestMoves();
   EXPECT_LT(cluster.ranges(), before);
+}
+
+// Shards replan before each transfer and in any order, yet must arrive at the forecast. With
+// ranges, only the counts are independent of that order.
+TEST(SlotPlacementTest, JoinsEndExactlyAsForecast) {
+  for (uint64_t seed = 0; seed < SeedCount(6); ++seed) {
+    MovingCluster cluster(seed);
+    SCOPED_TRACE(testing::Message() << "seed " << seed);
+    const SlotPlacement placement = seed % 2 == 0 ? kPlaceByRing : kPlaceByRanges;
+    cluster.Place(placement);
+    while (cluster.topology.shards.size() < 10) {
+      const size_t count = 1 + cluster.random.Below(3);
+      const Topology forecast = ForecastGrowth(cluster.topology, count);
+      for (size_t i = 0; i < count; ++i) cluster.AddShard();
+      cluster.LevelWithFewestMoves();
+      EXPECT_TRUE(!placement.uses_ring() || cluster.topology.slots == forecast.slots);
+      for (const TopologyShard& shard : forecast.shards)
+        EXPECT_EQ(CountSlots(cluster.topology.slots, shard.id),
+                  CountSlots(forecast.slots, shard.id));
+      if (seed % 3 == 0) cluster.topology.shards.back().weight = cluster.AnyWeight();
+    }
+  }
+}
+
+TEST(SlotPlacementTest, ThreeShardsHaveFewRangesWheneverTheThirdJoins) {
+  for (uint64_t steps = 0; steps < 30; ++steps) {
+    MovingCluster cluster(steps);
+    cluster.Place(kPlaceByRing);
+    cluster.AddShard();
+    cluster.Step(steps);
+    cluster.AddShard();
+    cluster.Level();
+    EXPECT_GT(cluster.ranges(), 10U);
+    EXPECT_LE(cluster.ranges(), 30U);
+  }
+}
+
+TEST(SlotPlacementTest, ChangingThePlacementAddsNoMove) {
+  MovingCluster cluster(1);
+  for (int round = 0; round < 6; ++round) {
+    cluster.Place(round % 2 == 0 ? kPlaceByRing : kPlaceByRanges);
+    cluster.Step(10);
+    EXPECT_EQ(cluster.Level(), 0U);
+    cluster.AddShard(cluster.AnyWeight());
+    cluster.Step(3);
+    cluster.Place(round % 2 == 0 ? kPlaceByRanges : kPlaceByRing);
+    cluster.LevelWithFewestMoves();
+    cluster.Place(kPlaceByDenseRing);
+    EXPECT_TRUE(ForecastGrowth(cluster.topology, 0).slots == cluster.topology.slots);
+  }
+}
+
+TEST(SlotPlacementTest, AnUpgradeDuringARebalanceKeepsThePlacement) {
+  for (const uint32_t build : {3U, 7U}) {
+    MovingCluster cluster(1, build);
+    const Topology forecast = ForecastGrowth(cluster.topology, 2);
+    cluster.AddShard();
+    cluster.AddShard();
+    for (TopologyNode node : std::vector(cluster.topology.nodes)) {
+      cluster.Step(3);
+      node.build = kNodeBuild;
+      EXPECT_TRUE(EnterNode(cluster.topology, node));
+      EXPECT_EQ(SlotPlacementOf(cluster.topology).virtual_nodes, build == 7 ? 0U : 256U);
+    }
+    cluster.Level();
+    EXPECT_TRUE(cluster.topology.slots == forecast.slots);
+  }
+}
+
+TEST(SlotPlacementTest, AnOlderNodeOverridesTheSettingUntilItIsUpgraded) {
+  MovingCluster cluster(1, 7);
+  cluster.Place(kPlaceByRing);
+  EXPECT_EQ(SlotPlacementOf(cluster.topology).name(), "ranges");
+  cluster.topology.nodes[0].build = kNodeBuild;
+  EXPECT_EQ(RingOf(cluster.topology).nodes().size(), 8U);
+}
+
+TEST(SlotPlacementTest, RangesOfGrowingClusters) {
+  for (const SlotPlacement& placement : {kPlaceByRing, kPlaceByRanges}) {
+    MovingCluster cluster(1);
+    cluster.Place(placement);
+    Topology grown = cluster.topology;
+    for (const size_t shards : {2U, 3U, 6U, 12U, 32U, 128U}) {
+      while (grown.shards.size() < shards) grown = ForecastGrowth(grown, 1);
+      const size_t at_once = ForecastGrowth(cluster.topology, shards - 1).slots.size();
+      EXPECT_LE(at_once, 12 * shards);
+      EXPECT_LE(grown.slots.size(), (8 + shards / 2) * shards);
+      fmt::print("{}, {} shards: {} ranges at once, {} one by one\n", placement.name(), shards,
+                 at_once, grown.slots.size());
+    }
+  }
 }
 
 }  // namespace
