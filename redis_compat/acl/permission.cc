@@ -118,6 +118,12 @@ bool MayReadAllKeys(const AclUser& user, const Command& command, Args args) {
   });
 }
 
+bool MayReadKey(const AclUser& user, std::string_view key) {
+  return std::ranges::any_of(user.selectors, [key](const Selector& selector) {
+    return selector.AllowsKey(key, kReadsKey);
+  });
+}
+
 bool MayListChannel(const AclUser& user, std::string_view channel) {
   return AnySelector(
       user, [&](const Selector& selector) { return selector.AllowsChannel(channel, false); });

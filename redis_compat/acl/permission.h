@@ -62,6 +62,8 @@ class Permissions {
                               std::string_view key);
 /// Whether `command`, which has a key, may read any other, as SORT does by its patterns.
 [[nodiscard]] bool MayReadAllKeys(const AclUser& user, const Command& command, Args args);
+/// Whether a key pattern lets `user` read `key`. The ceiling is left to the forwarding node.
+[[nodiscard]] bool MayReadKey(const AclUser& user, std::string_view key);
 [[nodiscard]] bool MayListChannel(const AclUser& user, std::string_view channel);
 /// Whether INFO shows `user` the figures of `ns`. A user with neither namespaces nor keys is one
 /// for monitoring, and sees all.

@@ -211,6 +211,13 @@ void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
   peers_.ForEach(visit);
 }
 
+ClientState* Clients::Find(uint64_t id) {
+  const auto found = connections_.find(id);
+  if (found == connections_.end() || found->second->queue >= Connection::Queue::kClosing)
+    return nullptr;
+  return &found->second->client;
+}
+
 size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
   const TimeMs now = dispatcher_.shard().steady();
   size_t killed = 0;

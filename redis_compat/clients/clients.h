@@ -67,6 +67,7 @@ class Clients final : public ClientControl {
 
   // ClientControl
   void ForEach(FunctionRef<void(ClientState&)> visit) override;
+  [[nodiscard]] ClientState* Find(uint64_t id) override;
   size_t Kill(const ClientFilter& filter, const ClientState& self) override;
   void Push(ClientState& client, std::string_view message) override;
   bool Unblock(uint64_t id, bool with_error) override;

@@ -32,7 +32,8 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
     pushed_late_ = true;
     scheduler_.RequestTurn();
   }
-  if (connection.PendingBytes() > kOutputUnchecked) CheckOutputLimit(connection);
+  if (connection.PendingBytes() > kOutputUnchecked)
+    CheckOutputLimit(connection, !connection.client.takes_dump);
 }
 
 /// Once other clients hold much memory, the subscribers share one copy of a large message. Returns
@@ -96,10 +97,10 @@ void ReplyWriter::CloseForReply(Connection& connection, size_t reply_bytes) {
   queues_.Close(connection);
 }
 
-bool ReplyWriter::CheckOutputLimit(Connection& connection) {
+bool ReplyWriter::CheckOutputLimit(Connection& connection, bool is_pushed) {
   const size_t pending_bytes = connection.PendingBytes();
   // Subscribers and monitors get output without requests, so not serving them does not stop it.
-  const bool unasked = connection.client.monitor || connection.client.subscribed();
+  const bool unasked = is_pushed || connection.client.monitor || connection.client.subscribed();
   const bool hopeless = unasked && TooMuchUnsent(connection);
   if (!hopeless && !connection.watch.Exceeded(LimitOf(connection), pending_bytes, shard_.steady()))
     return false;

@@ -58,7 +58,8 @@ class ReplyWriter {
   // Output limits.
 
   /// Closes a connection whose unsent output is over the limit. Returns whether it was.
-  bool CheckOutputLimit(Connection& connection);
+  ///   is_pushed  the output has just grown without a request
+  bool CheckOutputLimit(Connection& connection, bool is_pushed = false);
   /// Whether a message of `bytes` for a subscriber or monitor fits the budget. If not, closes it.
   [[nodiscard]] bool AdmitMessage(Connection& connection, size_t bytes);
   /// The unsent output at which a client is slowed down. It shrinks as the budget fills, so that

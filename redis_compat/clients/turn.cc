@@ -8,6 +8,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/migrate/command_text.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
 
@@ -186,6 +187,7 @@ void Turn::EndDue() {
   Shard& shard = dispatcher_.shard();
   if (!stopped_ && !shard.loading() && control_.clients.paused() == PauseMode::kOff)
     shard.EndDue(kDueBudget);
+  dispatcher_.executor().tracking().Step();
 }
 
 Connection* Turn::Pick() {

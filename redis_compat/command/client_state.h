@@ -2,8 +2,10 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +34,20 @@ inline constexpr std::string_view kUnblockedReply =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
 inline constexpr std::string_view kDefaultUser = "default";
+
+/// The options of CLIENT TRACKING ON.
+struct TrackingMode {
+  using Prefixes = std::set<std::string, std::less<>>;
+
+  bool bcast = false;
+  bool optin = false;
+  bool optout = false;
+  bool noloop = false;
+  bool caching = false;  // CLIENT CACHING applies to the next command
+  bool is_redirect_broken = false;
+  uint64_t redirect = 0;  // the id of the client that gets the invalidations; 0: this one
+  Prefixes prefixes;      // of BCAST
+};
 
 /// What commands know of a client. The connection owns it, and handlers may change it. It has no
 /// socket and no buffers. The server refreshes the sizes that CLIENT LIST prints.
@@ -65,6 +81,12 @@ struct ClientState {
   bool takes_dump = false;        // it has sent SYNC
   bool knows_nodes = false;       // it has sent CLUSTER NODES, as `redis-cli --cluster` does
   ReplyMode reply_mode = ReplyMode::kOn;
+
+  TrackingMode* tracking = nullptr;  // owned by Tracking; nullptr: off
+  /// The reply to CLIENT GETREDIR.
+  [[nodiscard]] int64_t redirect() const {
+    return tracking == nullptr ? -1 : static_cast<int64_t>(tracking->redirect);
+  }
 
   // See BufferBudget.
   size_t buffer_bytes = 0;  // allocated for this client
@@ -108,7 +130,7 @@ struct ClientState {
 
   // SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. PubSub maintains these.
   std::array<uint32_t, 3> subscriptions{};  // number of subscriptions by Topic
-  size_t subscription_memory_bytes = 0;     // about how much they take, here and in PubSub
+  size_t subscription_memory_bytes = 0;     // about how much they and BCAST prefixes take
   [[nodiscard]] uint32_t subscriptions_of(Topic topic) const {
     return subscriptions[static_cast<size_t>(topic)];
   }

@@ -87,7 +87,12 @@ void KeyEvents::set_classes(uint32_t classes) {
   const bool observes = on_ && (classes & kObserved) != 0;
   if (observes == observes_) return;
   observes_ = observes;
-  shard_.keys().set_event_observer(observes ? this : nullptr);
+  SetKeyObserver(key_observer_);
+}
+
+void KeyEvents::SetKeyObserver(EventObserver* observer) {
+  key_observer_ = observer;
+  shard_.keys().set_event_observer(observes_ ? this : observer);
 }
 
 void KeyEvents::PublishPending(std::string& out, size_t shift) {
@@ -99,15 +104,18 @@ void KeyEvents::PublishPending(std::string& out, size_t shift) {
 }
 
 void KeyEvents::KeyExpired(uint32_t db, std::string_view key) {
+  if (key_observer_ != nullptr) key_observer_->KeyExpired(db, key);
   Publish(EventClass::kExpired, "expired", db, key);
 }
 
 void KeyEvents::FieldsExpired(uint32_t db, std::string_view key, bool key_ends) {
+  if (key_observer_ != nullptr) key_observer_->FieldsExpired(db, key, key_ends);
   Publish(EventClass::kHash, "hexpired", db, key);
   if (key_ends) Publish(EventClass::kGeneric, "del", db, key);
 }
 
 void KeyEvents::KeyEvicted(uint32_t db, std::string_view key) {
+  if (key_observer_ != nullptr) key_observer_->KeyEvicted(db, key);
   Publish(EventClass::kEvicted, "evicted", db, key);
 }
 

@@ -38,6 +38,8 @@ class KeyEvents final : public EventObserver {
   KeyEvents& operator=(const KeyEvents&) = delete;
 
   void set_classes(uint32_t classes);
+  /// `observer` also gets the expiries and evictions of keys, whatever the classes. nullptr: none.
+  void SetKeyObserver(EventObserver* observer);
   /// In a cluster, only the primary of a shard publishes events, and other nodes get them from it.
   void set_remote(RemoteListeners* remote) { remote_ = remote; }
 
@@ -49,7 +51,9 @@ class KeyEvents final : public EventObserver {
     return &pending_;
   }
   /// Whether anybody may receive events of expired keys or fields, or of sessions.
-  [[nodiscard]] bool HasExpiryListeners() const { return expiry_enabled_ && HasListeners(); }
+  [[nodiscard]] bool HasExpiryListeners() const {
+    return key_observer_ != nullptr || (expiry_enabled_ && HasListeners());
+  }
 
   /// Publishes the events of the list in order, and clears the list. `out` holds the reply, and has
   /// grown by `shift` bytes before it since the events were added.
@@ -74,6 +78,7 @@ class KeyEvents final : public EventObserver {
   PubSub& pubsub_;
   Shard& shard_;
   RemoteListeners* remote_ = nullptr;
+  EventObserver* key_observer_ = nullptr;
   KeyEventList pending_;
   bool on_ = false;
   bool expiry_enabled_ = false;

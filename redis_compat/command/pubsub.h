@@ -78,6 +78,8 @@ class PubSub {
 
   /// Begins a command of `client`. Until EndCommand, messages to that client are kept.
   void BeginCommand(const ClientState& client) { running_ = &client; }
+  /// The client whose command is running, or nullptr.
+  [[nodiscard]] const ClientState* running() const { return running_; }
   /// Whether there are kept messages for Place.
   [[nodiscard]] bool HasKept() const { return !kept_.empty() && !holds_; }
   [[nodiscard]] size_t kept_bytes() const { return kept_.size(); }

@@ -186,6 +186,8 @@ class ClientControl {
   /// Visits each client, with the figures that CLIENT LIST shows. The connections to the primary
   /// and to replicas count as clients.
   virtual void ForEach(FunctionRef<void(ClientState&)> visit) = 0;
+  /// The client with this id. nullptr: there is none, or it is being closed.
+  [[nodiscard]] virtual ClientState* Find(uint64_t id) = 0;
   /// Closes the clients that match, and returns how many. The connection of `self` is closed after
   /// its reply.
   virtual size_t Kill(const ClientFilter& filter, const ClientState& self) = 0;

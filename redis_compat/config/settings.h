@@ -141,6 +141,7 @@ struct Settings {
   TimeMs busy_reply_ms = 0;
   uint64_t script_bytes_max = 0;
   uint64_t slow_log_entries_max = 0;
+  uint64_t tracked_keys_max = 0;
 
   uint32_t hash_packed_entries_max = 0;
   uint32_t hash_packed_value_bytes_max = 0;

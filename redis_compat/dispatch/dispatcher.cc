@@ -8,6 +8,7 @@
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/base/hash.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/sessions/session_space.h"
@@ -44,6 +45,13 @@ bool MayRunScripts(const ClientState& client, const Command& command) {
 Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
   client.wait.reason = reason;
   return {.postponed = true};
+}
+
+/// A forwarding node expects no error for the commands with which it sets up tracking.
+bool RunsWhileBusy(const ClientState& client, const Command& command) {
+  return (command.spec->flags & kAllowBusy) != 0 ||
+         (client.is_forwarded &&
+          (command.full_name == "client|tracking" || command.full_name == "client|caching"));
 }
 
 bool UsesData(const Command* command) {
@@ -242,6 +250,8 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
     out += pubsub().placed();
     if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
   }
+  if (executor_.tracking().active()) [[unlikely]]
+    executor_.tracking().EndCommand(client, command, out);
   // The reply to a read does not depend on what the read records, such as a session's new deadline.
   const bool reads = command != nullptr && (command->spec->flags & kReadonly) != 0;
   uint64_t depends_on = reads ? newest : shard_.last_change();
@@ -285,7 +295,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   const size_t start = out.size();
   const Command* const command = prepared.command;
   std::optional<Error> refusal = gate().Refusal(client, args, command);
-  if (!refusal && (command->spec->flags & kAllowBusy) == 0) refusal = Error{Code::kBusy, ""};
+  if (!refusal && !RunsWhileBusy(client, *command)) refusal = Error{Code::kBusy, ""};
   ++client.commands;
   client.output_bytes_max = client.output_budget = SIZE_MAX;  // these replies are short
   if (client.reply_mode == ReplyMode::kSkipNext) client.reply_mode = ReplyMode::kSkip;
@@ -301,6 +311,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
     executor_.Call(client, args, *command, prepared.first_key, prepared.token(), out);
     executor_.acks() = std::move(of_script);
   }
+  Tracking::EndCaching(client, command);
   if (client.reply_mode == ReplyMode::kOn) return;
   out.resize(start);
   if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;

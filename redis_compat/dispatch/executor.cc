@@ -14,6 +14,7 @@
 #include "redis_compat/dispatch/reply_room.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/cluster/logins/user_checks.h"
@@ -51,6 +52,7 @@ Executor::Executor(const Registry& registry, ShardRpc& rpc, ServerControl& serve
       random_(random),
       pubsub_(server, shard_.keys()),
       key_events_(pubsub_, shard_),
+      tracking_(std::make_unique<Tracking>(shard_, server, pubsub_, key_events_)),
       rows_(std::make_unique<ShardRows>(rpc)),
       restore_(std::make_unique<RestoreTarget>(rpc)),
       gate_(registry, shard_, *rows_, server),
@@ -164,6 +166,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     AskForSafety(ctx, start, out.size());
   if (ctx.awaited != nullptr && done) [[unlikely]]
     acks_.Await(*ctx.awaited, shard_.durability().promised(), start, out.size());
+  if ((of_script ? scripts_->caller() : client).tracking != nullptr) [[unlikely]]
+    TrackRead(client, *command.spec, args);
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;
@@ -179,6 +183,14 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   if (!was_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts_->EndCall();
+}
+
+void Executor::TrackRead(const ClientState& client, const CommandSpec& spec, Args args) {
+  if (!Tracking::ReadsKeys(spec)) return;
+  if (client.is_script)
+    tracking_->NoteRead(scripts_->caller(), spec, args, scripts_->TakeDeclaredKeys());
+  else
+    tracking_->NoteRead(client, spec, args, {});
 }
 
 void Executor::Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
@@ -299,6 +311,7 @@ void Executor::ExecuteQueue(ClientState& client, const Command& exec, Reply& rep
 void Executor::Leave(ClientState& client) {
   Forget(client);
   pubsub_.Forget(client);
+  tracking_->Stop(client);
   rows_->EndCommand(client.id);
 }
 

@@ -19,6 +19,7 @@ namespace cloakroom {
 class ScriptRunner;
 struct ShardRpc;
 class RestoreTarget;
+class Tracking;
 
 /// Runs handlers, and commits their batches on success. It owns the state that commands share
 /// besides the data. Handlers reach it through their context; it never hands out the shard.
@@ -54,8 +55,8 @@ class Executor {
   void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
   /// Drops a client's watches and its MULTI queue.
   void Forget(ClientState& client) { transactions_.Forget(client); }
-  /// Drops a client's watches, MULTI queue and subscriptions. Called for RESET, and when the client
-  /// disconnects.
+  /// Drops a client's watches, MULTI queue, subscriptions and tracking. Called for RESET, and when
+  /// the client disconnects.
   void Leave(ClientState& client);
   /// Releases what a suspended command holds in other shards, because its handler will not run
   /// again.
@@ -94,6 +95,7 @@ class Executor {
   [[nodiscard]] BufferBudget& buffers() { return buffers_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] KeyEvents& key_events() { return key_events_; }
+  [[nodiscard]] Tracking& tracking() { return *tracking_; }
   [[nodiscard]] ShardRows& rows() { return *rows_; }
   [[nodiscard]] RestoreTarget& restore() { return *restore_; }
   [[nodiscard]] CommandGate& gate() { return gate_; }
@@ -108,6 +110,7 @@ class Executor {
     return batch_.empty() || shard_.HasLogRoom(batch_.bytes().size());
   }
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
+  void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);
   /// Counts a command for INFO, and feeds SLOWLOG and MONITOR.
   void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
                int64_t duration_us);
@@ -119,6 +122,7 @@ class Executor {
   Random& random_;
   PubSub pubsub_;
   KeyEvents key_events_;
+  std::unique_ptr<Tracking> tracking_;
   WriteBatch batch_;
   BufferBudget buffers_{shard_.budget()};
   std::unique_ptr<ShardRows> rows_;

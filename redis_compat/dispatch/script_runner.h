@@ -89,6 +89,10 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] std::string TakeMonitored() { return std::exchange(monitored_, {}); }
   /// Whether the words of the script, or of the commands that it calls, may contain secrets.
   [[nodiscard]] bool MayHaveSecrets();
+  /// The running script's KEYS, only at the first call. Empty if they may be session tokens.
+  [[nodiscard]] std::span<const std::string_view> TakeDeclaredKeys() {
+    return MayHaveSecrets() ? keys_.first(0) : std::exchange(keys_, {});
+  }
   /// Whether the script has called commands and has not failed. Otherwise its words may hold a
   /// token for a command that it did not reach.
   [[nodiscard]] bool has_succeeded() const { return calls_ && !failed_; }

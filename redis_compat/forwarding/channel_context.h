@@ -13,6 +13,7 @@
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/slot_router.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/env/clock.h"
 
 namespace cloakroom {
@@ -35,6 +36,7 @@ struct ChannelContext {
   Turn& turn;
   const SlotRouter& router;
   Primaries& primaries;
+  Tracking& tracking;
 
   /// Has the channel opened when there is a primary.
   std::function<void(PrimaryChannel& channel)> await_primary;
@@ -48,6 +50,7 @@ struct ChannelContext {
   std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not
   // Clients that gather a large read, the oldest first. If memory is short, only that one goes on.
   std::vector<Connection*> large_reads{};
+  bool lacks_broadcasts = false;  // a client with BCAST may have no channel to some shard
   Counters counters{};
   std::array<char, size_t{64} << 10> read_space{};
 };

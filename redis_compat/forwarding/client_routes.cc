@@ -18,6 +18,7 @@ ClientRoutes::ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatc
                .turn = turn,
                .router = router,
                .primaries = primaries_,
+               .tracking = dispatcher.executor().tracking(),
                .await_primary = std::bind_front(&ClientRoutes::AwaitPrimary, this),
                .channel_to = [](Connection& connection, ShardId shard) -> PrimaryChannel& {
                  return connection.route->To(shard);
@@ -25,7 +26,36 @@ ClientRoutes::ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatc
                .conclude =
                    [this](Connection& connection, const Gathering& last) {
                      return gatherer_.Conclude(*connection.route, last);
-                   }} {}
+                   }} {
+  context_.tracking.invalidations().set_routes(this);
+}
+
+bool ClientRoutes::SyncTracking(ClientState& client) {
+  if (const ClientRoute* const route = client.connection->route)
+    for (const auto& channel : route->channels()) channel->SyncTracking();
+  return ListenToAll(client);
+}
+
+/// Keeps a channel to each other primary for a client with BCAST. Returns whether none is missing.
+bool ClientRoutes::ListenToAll(const ClientState& client) {
+  const Tracker* const tracker = ClusterTrackerOf(client);
+  if (tracker == nullptr || !tracker->bcast ||
+      client.connection->queue >= Connection::Queue::kClosing)
+    return true;
+  const SlotRouter& router = context_.router;
+  bool hears_all = true;
+  for (const ShardId shard : router.shards())
+    if (router.HasSlots(shard) && (shard != router.home() || !primaries_.is_here()))
+      hears_all &= Of(*client.connection).To(shard).Listen();
+  context_.lacks_broadcasts |= !hears_all;
+  return hears_all;
+}
+
+bool ClientRoutes::HoldsPushes(ClientState& client) {
+  ClientRoute* const route = client.connection->route;
+  return route != nullptr && route->order().HoldsPushes(
+                                 std::ranges::any_of(route->channels(), &PrimaryChannel::is_torn));
+}
 
 void ClientRoutes::OnPrimaryChanged(ShardId shard, bool is_here) {
   if (is_here)
@@ -37,11 +67,16 @@ void ClientRoutes::OnPrimaryChanged(ShardId shard, bool is_here) {
     channel.PrimaryChanged();
     late_shards_.insert(shard);
   });
+  context_.lacks_broadcasts = true;
   Retry();
 }
 
 void ClientRoutes::OnTopologyChanged(const Topology& topology, bool slots_moved) {
-  if (slots_moved) changed_us_ = context_.clock.MonotonicUs();
+  if (slots_moved) {
+    changed_us_ = context_.clock.MonotonicUs();
+    context_.tracking.DropCaches();  // the new owners do not know who has read their keys
+    context_.lacks_broadcasts = true;
+  }
   for (const ShardId shard : primaries_.OnTopologyChanged(topology)) CheckWritesToGone(shard);
   Retry();
 }
@@ -77,8 +112,10 @@ void ClientRoutes::Retry() {
     ForEachChannelTo(shard, [](PrimaryChannel& channel) { channel.EndLate(); });
     return true;
   });
+  if (std::exchange(context_.lacks_broadcasts, false))
+    for (const auto& [id, tracker] : context_.tracking.trackers()) ListenToAll(*tracker.client);
   if (std::exchange(holds_paused_, false)) context_.turn.waiters().Wake(await::Slot{});
-  if (!waiting_.empty() || !late_shards_.empty()) RetrySoon();
+  if (!waiting_.empty() || !late_shards_.empty() || context_.lacks_broadcasts) RetrySoon();
   if (!context_.flushing.empty() || !context_.large_reads.empty()) scheduler_.RequestTurn();
 }
 
@@ -128,6 +165,7 @@ void ClientRoutes::RepeatReads() {
 
 void ClientRoutes::Flush() {
   if (!context_.large_reads.empty()) RepeatReads();
+  if (context_.lacks_broadcasts) RetrySoon();
   // A channel may hand requests on to others.
   for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
   context_.flushing.clear();

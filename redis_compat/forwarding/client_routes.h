@@ -14,7 +14,7 @@ namespace cloakroom {
 ///
 /// While there is no primary, requests wait. When there is one again, it gets those that were
 /// surely not executed, and those that only read. The others are answered with UNCERTAIN.
-class ClientRoutes {
+class ClientRoutes final : private TrackingRoutes {
  public:
   static constexpr TimeMs kRetryMs = 100;     // between two attempts to open channels
   static constexpr TimeMs kRetrySoonMs = 2;   // the same while the next primary is taking over
@@ -46,6 +46,9 @@ class ClientRoutes {
   }
 
  private:
+  bool SyncTracking(ClientState& client) override;
+  [[nodiscard]] bool HoldsPushes(ClientState& client) override;
+  bool ListenToAll(const ClientState& client);
   void ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChannel&)> visit);
   void CheckWritesToGone(ShardId shard);
   void AwaitPrimary(PrimaryChannel& channel);

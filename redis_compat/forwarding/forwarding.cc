@@ -214,6 +214,9 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
     return false;
   // A replica may not have heard yet that a namespace is scattered.
   if ((spec.flags & (kAsksHome | kOfUserAnywhere)) != 0 && router_.has_many()) return false;
+  // Only the primary knows who has written, and its broadcasts may be ahead of this copy.
+  const TrackingMode* const tracking = connection.client.tracking;
+  if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
   if (!AllowsStaleRead(spec, words, *control_.cluster)) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
@@ -241,6 +244,8 @@ bool Forwarding::IsPaused(bool repeatable) const {
 /// Accounts for a request that is forwarded. Returns whether CLIENT REPLY suppresses its reply.
 bool Forwarding::Count(ClientState& client, const Command& command) {
   ++routes_.counters().forwarded;
+  if (client.tracking != nullptr) [[unlikely]]
+    Tracking::NoteForwarded(client, *command.spec);
   ++client.commands;
   client.last_active_ms = dispatcher_.shard().steady();
   client.last_command = command.full_name;

@@ -33,7 +33,20 @@ bool PrimaryChannel::differs() const {
   return differs_ || told_rights_ != connection_.client.rights || told_.db != connection_.client.db;
 }
 
+/// Writes what must precede the client's next request.
+void PrimaryChannel::Prepare() {
+  if (differs()) TellChanges();
+  if (ChannelTracking::NeedsCaching(connection_.client))
+    requests_.Writer(context_.turn.replies().pool()).append(ChannelTracking::kCaching);
+}
+
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
+  if (connection_.client.tracking != nullptr) [[unlikely]]
+    Prepare();
+  Append(bytes, request);
+}
+
+void PrimaryChannel::Append(std::string_view bytes, const ForwardedRequests::Request& request) {
   if (differs()) [[unlikely]]
     TellChanges();
   requests_.Writer(context_.turn.replies().pool()).append(bytes);
@@ -77,7 +90,7 @@ void PrimaryChannel::Unblock() {
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   DCHECK(order_.idle());
-  if (differs()) TellChanges();
+  Prepare();
   const MultiQueue& queue = connection_.client.queue;
   std::string& out = requests_.Writer(context_.turn.replies().pool());
   out.append("MULTI\r\n");
@@ -94,7 +107,28 @@ void PrimaryChannel::Add(ForwardedRequests::Request request) {
   if (request.ticket == 0 && request.part == 0) request.ticket = order_.TakeTicket(requests_);
   requests_.Add(request);
   connection_.forwarded_bytes += requests_.back().bytes;
+  FlushSoon();
+}
+
+void PrimaryChannel::FlushSoon() {
   if (!std::exchange(flushing_, true)) context_.flushing.push_back(this);
+}
+
+void PrimaryChannel::SyncTracking() {
+  ClientState& client = connection_.client;
+  if (stream_ == nullptr || (tracking_ == nullptr && ClusterTrackerOf(client) == nullptr)) return;
+  DCHECK(!requests_.any_sent());
+  if (tracking_ == nullptr)
+    tracking_ = std::make_unique<ChannelTracking>(
+        context_.tracking.invalidations(), client, shard_,
+        context_.primaries.is_here() && shard_ == context_.router.home());
+  if (tracking_->Update()) FlushSoon();
+  if (client.tracking != nullptr && told_.user != client.user) TellChanges();
+}
+
+bool PrimaryChannel::Listen() {
+  if (stream_ == nullptr && idle() && !waiting_) static_cast<void>(Open());
+  return tracking_ != nullptr && !tracking_->awaits_reply();
 }
 
 void PrimaryChannel::NoteWatch(const CommandSpec& spec) {
@@ -166,6 +200,7 @@ bool PrimaryChannel::Open() {
   requests_.UpdateTimeout(opened_us_);
   stream_->SetEvents(this);
   stream_->StartReading();
+  SyncTracking();
   return true;
 }
 
@@ -187,7 +222,7 @@ bool PrimaryChannel::Reroute() {
     ShardId owner = is_gone ? router.keyless() : shard_;
     if (request.slot >= 0) owner = router.OwnerOf(static_cast<uint32_t>(request.slot));
     const bool goes = owner != shard_ && owner != kNoShard && request.fate == Fate::kSend;
-    (goes ? context_.channel_to(connection_, owner) : *this).Forward(bytes, request);
+    (goes ? context_.channel_to(connection_, owner) : *this).Append(bytes, request);
   });
   AnswerLost();
   if (!idle()) return true;
@@ -198,6 +233,7 @@ bool PrimaryChannel::Reroute() {
 
 void PrimaryChannel::Flush() {
   flushing_ = false;
+  if (tracking_ != nullptr) return Write();
   if (waiting_ || requests_.unsent().empty()) return;
   if (stream_ == nullptr && !Reroute()) return;
   if (stream_ == nullptr && !Open()) return Wait();
@@ -221,6 +257,7 @@ bool PrimaryChannel::Reopen() {
 
 void PrimaryChannel::Write() {
   if (late_) return;
+  if (tracking_ != nullptr) stream_->Send(tracking_->unsent());
   while (stream_->Unwritten() == 0 && !requests_.unsent().empty()) {
     const size_t taken = stream_->TryWrite(requests_.unsent());
     requests_.Sent(taken);
@@ -293,7 +330,11 @@ void PrimaryChannel::Received(size_t size_bytes) {
   std::string_view bytes(context_.read_space.data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
-    if (!idle() && requests_.front().blocks) is_served_ = true;
+    const bool is_of_tracking =
+        tracking_ != nullptr &&
+        (tracking_->awaits_reply() ||
+         (scanner_.unfinished() ? scanner_.is_push() : sign == '>' && mark_.empty()));
+    if (!idle() && requests_.front().blocks && !is_of_tracking) is_served_ = true;
     if (sign == kWriteMark || !mark_.empty()) {
       if (!TakeMark(bytes)) return EndStrange();
       continue;
@@ -302,10 +343,15 @@ void PrimaryChannel::Received(size_t size_bytes) {
     const ReplyScanner::Step step = scanner_.Next(bytes);
     const bool is_end = step.status == ReplyScanner::Status::kEnd;
     const bool is_push = scanner_.is_push();
-    if (step.status == ReplyScanner::Status::kError || (requests_.empty() && !is_push))
-      return EndStrange();
-    if (is_push || requests_.front().Shows(hidden_)) Show(bytes.substr(0, step.consumed), is_end);
+    if (step.status == ReplyScanner::Status::kError) return EndStrange();
+    const std::string_view piece = bytes.substr(0, step.consumed);
     bytes.remove_prefix(step.consumed);
+    if (is_of_tracking) [[unlikely]] {
+      if (!tracking_->Receive(piece, is_end, order_.FollowsOnly(requests_))) return EndStrange();
+      continue;
+    }
+    if (requests_.empty() && !is_push) return EndStrange();
+    if (is_push || requests_.front().Shows(hidden_)) Show(piece, is_end);
     if (is_end && !is_push) EndReply();
   }
   if (late_ && !requests_.any_sent()) return Lose(true);  // all its replies have come
@@ -425,6 +471,7 @@ void PrimaryChannel::Ended() {
 
 void PrimaryChannel::EndClient() {
   stream_.reset();
+  tracking_.reset();
   requests_.Clear(context_.turn.replies().pool());
   context_.turn.replies().CloseAfterReply(connection_);
   Report();
@@ -434,8 +481,10 @@ void PrimaryChannel::EndClient() {
 ///   none_executed  whether the primary has executed none of the requests that it has not answered
 void PrimaryChannel::Lose(bool none_executed) {
   // Until Written is called, the stream counts at least one byte as unwritten.
-  if (const size_t unwritten = stream_->Unwritten(); unwritten > 1) requests_.Unsend(unwritten - 1);
+  if (const size_t unwritten = stream_->Unwritten(); unwritten > 1 && requests_.any_sent())
+    requests_.Unsend(unwritten - 1);
   stream_.reset();
+  const std::unique_ptr<ChannelTracking> tracking = std::move(tracking_);
   scanner_ = {};
   hidden_ = 0;
   partial_.clear();
@@ -443,6 +492,10 @@ void PrimaryChannel::Lose(bool none_executed) {
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
   if (std::exchange(is_torn_, false)) return context_.turn.queues().Close(connection_);
+  if (tracking != nullptr) {
+    tracking->Lose();
+    context_.lacks_broadcasts = true;
+  }
   if (!idle()) order_.Restart(requests_.front());
   if (watches_) connection_.client.watch_dirty = true;
   // The mark of a pop leaves the primary at once, while its reply waits for the log and for
@@ -451,13 +504,17 @@ void PrimaryChannel::Lose(bool none_executed) {
   const bool was_waiting = connection_.client.wait.pop_stage() >= Wait::Pop::kForwarded &&
                            !std::exchange(is_served_, false);
   requests_.Lose(none_executed || was_waiting, static_cast<uint32_t>(changes_) + 1,
-                 [this](std::string_view bytes) { return context_.primaries.WasStalledBy(bytes); });
+                 [this](std::string_view bytes) {
+                   if (bytes.starts_with(ChannelTracking::kCaching))
+                     bytes.remove_prefix(ChannelTracking::kCaching.size());
+                   return context_.primaries.WasStalledBy(bytes);
+                 });
   AnswerLost();
   watches_ = watches_ && !idle();  // WATCH itself may be sent again
   if (!idle() && changes_ == context_.primaries.changes(shard_))
     Wait();
-  else if (!idle() && !std::exchange(flushing_, true))
-    context_.flushing.push_back(this);
+  else if (!idle())
+    FlushSoon();
   Report();
 }
 

@@ -12,6 +12,7 @@
 #include "redis_compat/clients/connection.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/forwarding/channel_context.h"
+#include "redis_compat/forwarding/channel_tracking.h"
 #include "redis_compat/forwarding/forwarded_requests.h"
 #include "redis_compat/forwarding/reply_order.h"
 #include "redis_compat/resp/reply_scanner.h"
@@ -84,6 +85,11 @@ class PrimaryChannel final : public StreamEvents {
   void AddLoss(WriteLoss loss);
   /// Notes in the client what it has written and lost, because this node answers its WAIT.
   void HandBackWrites();
+  /// Tells the primary the client's tracking mode, if that has changed.
+  void SyncTracking();
+  /// Opens the stream for BCAST even without a request. Returns whether the primary broadcasts.
+  [[nodiscard]] bool Listen();
+  [[nodiscard]] bool is_torn() const { return is_torn_; }
   /// Ends an idle channel. Returns false if it is in use.
   [[nodiscard]] bool EndIfIdle();
 
@@ -105,6 +111,9 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] bool Reroute();
   [[nodiscard]] bool Open();
   void Write();
+  void FlushSoon();
+  void Append(std::string_view bytes, const ForwardedRequests::Request& request);
+  void Prepare();
   void Wait();
   [[nodiscard]] bool differs() const;
   void TellChanges();
@@ -127,7 +136,8 @@ class PrimaryChannel final : public StreamEvents {
   Connection& connection_;
   ReplyOrder& order_;
   const ShardId shard_;
-  StreamPtr stream_;  // nullptr: not open
+  StreamPtr stream_;                           // nullptr: not open
+  std::unique_ptr<ChannelTracking> tracking_;  // nullptr: the stream has never tracked
   ForwardedRequests requests_;
   ReplyScanner scanner_;
   std::string partial_;  // the beginning of a reply that the client gets as a whole

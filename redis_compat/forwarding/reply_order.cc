@@ -5,6 +5,7 @@
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_room.h"
 #include "redis_compat/forwarding/loopback.h"
+#include "store/base/inject_bug.h"
 
 namespace cloakroom {
 namespace {
@@ -28,12 +29,25 @@ size_t ReplyOrder::unanswered() const {
 }
 
 bool ReplyOrder::Admit(bool alone) {
-  if ((alone || last_is_alone_ || gathering_ != nullptr) && !idle()) {
+  if ((alone || last_is_alone_ || holds_pushes_ || gathering_ != nullptr) && !idle()) {
     ContinueAt(0);
     return false;
   }
   last_is_alone_ = alone;
   return true;
+}
+
+bool ReplyOrder::HoldsPushes(bool is_torn) {
+  const Tracker* const tracker = TrackerOf(connection_.client);
+  // A command that may wait for ever must not keep the cache stale.
+  const bool may_pass = tracker == nullptr || idle() || InjectBug(Bug::kInvalidationOvertakes) ||
+                        (tracker->last_forwarded == Tracker::Request::kWait &&
+                         (gathering_ != nullptr || unanswered() == 1));
+  return holds_pushes_ = is_torn || !may_pass;
+}
+
+bool ReplyOrder::FollowsOnly(const ForwardedRequests& channel) const {
+  return tickets_.empty() && unanswered() == channel.size();
 }
 
 uint32_t ReplyOrder::TakeTicket(const ForwardedRequests& channel) {
@@ -163,6 +177,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
     client.wait.End();
     client.last_active_ms = context_.shard.steady();
   }
+  if (std::exchange(holds_pushes_, false)) context_.tracking.invalidations().Deliver(client);
   replies.Answered(connection_, unanswered() <= continue_at_);
 }
 

@@ -33,6 +33,14 @@ class ReplyOrder {
   ///   alone  no other request of the client may be under way together with it
   [[nodiscard]] bool Admit(bool alone);
 
+  // Invalidations.
+
+  /// See TrackingRoutes::HoldsPushes. While a push is held, no further request is admitted.
+  ///   is_torn  the client has got a part of a reply
+  [[nodiscard]] bool HoldsPushes(bool is_torn);
+  /// Whether replies reach the client exactly as they arrive on `channel`.
+  [[nodiscard]] bool FollowsOnly(const ForwardedRequests& channel) const;
+
   // Several replies for one request.
 
   /// The next requests with parts belong to `gathering`.
@@ -98,6 +106,7 @@ class ReplyOrder {
   MultiQueue read_;         // empty, or the command of KeepRead
   TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::large_reads
   int repeats_ = 0;
+  bool holds_pushes_ = false;
   bool last_is_alone_ = false;  // see Admit
 };
 

@@ -34,6 +34,7 @@
 #include "redis_compat/server/server_process.h"
 #include "redis_compat/server/server_replication.h"
 #include "redis_compat/server/server_setup.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
@@ -291,6 +292,7 @@ void ServerImpl::ApplyOptions() {
   role_.ApplyOptions();
   users_.accounts().log().set_items_max(now.denials_logged_max);
   dispatcher_.executor().key_events().set_classes(now.event_classes);
+  dispatcher_.executor().tracking().set_keys_max(now.tracked_keys_max);
   dispatcher_.meter().latency_events().set_threshold_ms(now.latency_threshold_ms);
   slow_log_.SetOptions({now.slow_log_threshold_us, now.slow_log_entries_max});
   process_.ApplyMemoryOptions();
@@ -401,6 +403,7 @@ bool ServerImpl::RunTurn() {
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
     if (RunUpkeep(executed)) more = true;
   }
+  if (dispatcher_.executor().tracking().Step()) more = true;
   if (turn_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {
     stop_.Advance();
@@ -562,6 +565,7 @@ void ServerImpl::PrimaryChanged(bool is_here) {
   // If its shard was removed, this node has another home already, whose primary has not changed.
   const ShardId left = is_here ? kNoShard : forwarding_->led_shard();
   forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().home(), is_here);
+  dispatcher_.executor().tracking().DropCaches();
   turn_.waiters().WakeAll();  // a waiting command may concern the other primary
 }
 

@@ -37,6 +37,7 @@ class Databases {
     AccessClock access;
     KeyObserver* observer = nullptr;
     EventObserver* event_observer = nullptr;
+    uint64_t resets = 0;  // how often Keyspace::Reset has replaced all data without an op
   };
   [[nodiscard]] Settings& settings() { return settings_; }
 

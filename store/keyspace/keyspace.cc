@@ -54,6 +54,7 @@ Keyspace::~Keyspace() = default;
 void Keyspace::Reset() {
   auto fresh = std::make_unique<Impl>(databases(), hash_seed());
   fresh->databases.settings() = impl_->databases.settings();
+  ++fresh->databases.settings().resets;
   fresh->compressor.set_options(impl_->compressor.options());
   fresh->own_slots = impl_->own_slots;
   fresh->held_slots = impl_->held_slots;

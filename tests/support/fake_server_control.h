@@ -167,6 +167,10 @@ class FakeServerControl final : public OptionControl,
   void ForEach(FunctionRef<void(ClientState&)> visit) override {
     for (ClientState* client : clients) visit(*client);
   }
+  [[nodiscard]] ClientState* Find(uint64_t id) override {
+    const auto found = std::ranges::find(clients, id, &ClientState::id);
+    return found == clients.end() ? nullptr : *found;
+  }
   size_t Kill(const ClientFilter& filter, const ClientState& self) override {
     size_t killed = 0;
     for (ClientState* client : clients) {

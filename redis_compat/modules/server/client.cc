@@ -174,37 +174,6 @@ Result<void> ClientMaxLag(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// CLIENT GETREDIR -> -1, because there is no tracking.
-Result<void> ClientGetRedir(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
-  return reply.Integer(-1);
-}
-
-/// CLIENT TRACKING OFF -> OK. ON is an error, because there is no tracking.
-Result<void> ClientTracking(CommandContext& /*ctx*/, Args args, Reply& reply) {
-  if (args.Is(2, "ON"))
-    return Fail(Code::kUnavailable, "CLIENT TRACKING ON is not supported: there is no tracking");
-  return args.Is(2, "OFF") ? reply.Ok() : SyntaxError();
-}
-
-/// CLIENT CACHING YES | NO -> an error, because tracking is off.
-Result<void> ClientCaching(CommandContext& /*ctx*/, Args /*args*/, Reply& /*reply*/) {
-  return Fail(Code::kInvalid,
-              "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
-              "OPTOUT mode enabled");
-}
-
-/// CLIENT TRACKINGINFO -> a map which says that tracking is off.
-Result<void> ClientTrackingInfo(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
-  static_cast<void>(reply.Map(3));
-  static_cast<void>(reply.Bulk("flags"));
-  static_cast<void>(reply.Set(1));
-  static_cast<void>(reply.Bulk("off"));
-  static_cast<void>(reply.Bulk("redirect"));
-  static_cast<void>(reply.Integer(-1));
-  static_cast<void>(reply.Bulk("prefixes"));
-  return reply.Array(0);
-}
-
 /// CLIENT UNBLOCK id [TIMEOUT | ERROR] -> 1, or 0 if that client is not blocked.
 Result<void> ClientUnblock(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 4) return SubcommandSyntaxError("CLIENT", args[1]);
@@ -219,8 +188,9 @@ Result<void> ClientHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(
       reply, "CLIENT",
       {
+          {"CACHING (YES|NO)", "Says whether the keys of the next command are tracked."},
           {"GETNAME", "Answers the name of this connection."},
-          {"GETREDIR", "Answers the client that tracking messages go to: -1, none."},
+          {"GETREDIR", "Answers the client that tracking messages go to."},
           {"ID", "Answers the number of this connection."},
           {"INFO", "Describes this connection."},
           {"KILL <ip:port>", "Closes the connection from that address."},
@@ -238,6 +208,9 @@ Result<void> ClientHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
           {"REPLY (ON|OFF|SKIP)", "Says whether commands of this connection are answered."},
           {"SETINFO (LIB-NAME <name> | LIB-VER <version>)", "Tells which client library this is."},
           {"SETNAME <name>", "Names this connection."},
+          {"TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix>] [OPTIN|OPTOUT] [NOLOOP]",
+           "Switches invalidations for a client-side cache on or off."},
+          {"TRACKINGINFO", "Describes the tracking of this connection."},
           {"UNBLOCK <id> [TIMEOUT|ERROR]", "Wakes a client that a command blocks."},
           {"UNPAUSE", "Ends the pause."},
       });
@@ -296,12 +269,14 @@ constexpr CommandSpec kClientCommands[] = {
               "Limits how far behind a replica may be for this connection",
               "<milliseconds | SERVER>", ClientMaxLag),
     ClientRow("getredir", 2, kClientAnytime, "6.0.0",
-              "Returns -1, because there is no client-side caching", "", ClientGetRedir),
+              "Returns the client that gets the invalidations", "", ClientGetRedir),
     ClientRow("tracking", -3, kClientAnytime, "6.0.0",
-              "Accepts only OFF, because there is no client-side caching", "<ON | OFF>",
+              "Switches invalidations for a client-side cache on or off",
+              "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
+              "[OPTOUT] [NOLOOP]",
               ClientTracking),
     ClientRow("caching", 3, kClientAnytime, "6.0.0",
-              "Always fails, because there is no client-side caching", "<YES | NO>", ClientCaching),
+              "Says whether the keys of the next command are tracked", "<YES | NO>", ClientCaching),
     ClientRow("trackinginfo", 2, kClientAnytime, "6.2.0",
               "Describes the tracking of the connection", "", ClientTrackingInfo),
     ClientRow("unblock", -3, kClientAnytime | kAdmin, "5.0.0",

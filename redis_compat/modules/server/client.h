@@ -27,4 +27,13 @@ namespace cloakroom {
 /// CLIENT KILL, in its old and its new form.
 Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply);
 
+/// CLIENT TRACKING ON | OFF [options] -> OK.
+Result<void> ClientTracking(CommandContext& ctx, Args args, Reply& reply);
+/// CLIENT CACHING YES | NO -> OK.
+Result<void> ClientCaching(CommandContext& ctx, Args args, Reply& reply);
+/// CLIENT GETREDIR -> the id of REDIRECT, 0 without one, or -1 if tracking is off.
+Result<void> ClientGetRedir(CommandContext& ctx, Args args, Reply& reply);
+/// CLIENT TRACKINGINFO -> a map of flags, redirect and prefixes.
+Result<void> ClientTrackingInfo(CommandContext& ctx, Args args, Reply& reply);
+
 }  // namespace cloakroom

@@ -10,6 +10,7 @@
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/server/client.h"
 #include "redis_compat/modules/told_role.h"
+#include "redis_compat/tracking/tracking.h"
 
 namespace cloakroom {
 namespace {
@@ -150,6 +151,7 @@ void RedactHello(std::span<std::string> words) {
 Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
   ctx.executor.Leave(client);
+  ctx.executor.tracking().Sync(client);
   client.monitor = false;
   client.db = 0;
   client.protocol = 2;

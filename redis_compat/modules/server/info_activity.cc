@@ -8,6 +8,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/info.h"
+#include "redis_compat/tracking/tracking.h"
 #include "store/rows/row_counts.h"
 
 namespace cloakroom {
@@ -106,9 +107,10 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("migrate_cached_sockets", 0);
   info.Field("slave_expires_tracked_keys", 0);
   NoDefragmentation(info);
-  info.Field("tracking_total_keys", 0);
-  info.Field("tracking_total_items", 0);
-  info.Field("tracking_total_prefixes", 0);
+  const Tracking& tracking = ctx.executor.tracking();
+  info.Field("tracking_total_keys", tracking.table().keys());
+  info.Field("tracking_total_items", tracking.table().items());
+  info.Field("tracking_total_prefixes", tracking.prefix_count());
   info.Field("unexpected_error_replies", 0);
   info.Field("total_error_replies", counters.error_replies);
   info.Field("dump_payload_sanitizations", ctx.lookups.payloads_read);

@@ -61,7 +61,9 @@ void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
 void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   size_t input_max = 0;
   size_t output_max = 0;
+  size_t tracking = 0;
   ctx.server.clients.ForEach([&](ClientState& client) {
+    if (client.tracking != nullptr && !client.is_forwarded) ++tracking;
     input_max = std::max(input_max, client.query_buffer_bytes);
     output_max = std::max(output_max, client.output_buffer_max_bytes);
   });
@@ -73,7 +75,7 @@ void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("client_recent_max_input_buffer", input_max);
   info.Field("client_recent_max_output_buffer", output_max);
   info.Field("blocked_clients", metrics.blocked_clients);
-  info.Field("tracking_clients", 0);
+  info.Field("tracking_clients", tracking);
   info.Field("clients_in_timeout_table", 0);
 }
 

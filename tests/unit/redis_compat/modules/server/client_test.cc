@@ -116,7 +116,7 @@ TEST_F(ClientTest, AcceptsSwitchesAndFindsNobodyToUnblock) {
   EXPECT_EQ(h.Run("CLIENT", "GETREDIR"), ":-1\r\n");
   EXPECT_EQ(h.Run("CLIENT", "UNBLOCK", "5"), ":0\r\n");
   EXPECT_EQ(h.Run("CLIENT", "TRACKING", "off"), "+OK\r\n");
-  EXPECT_EQ(h.Run("CLIENT", "TRACKING", "on")[0], '-');
+  EXPECT_EQ(h.Run("CLIENT", "TRACKING", "on"), "+OK\r\n");
   EXPECT_EQ(h.Run("CLIENT", "NOPE"), "-ERR unknown subcommand 'NOPE'. Try CLIENT HELP.\r\n");
   EXPECT_TRUE(h.Run("CLIENT", "HELP").ends_with("+HELP\r\n+    Prints this help.\r\n"));
 }

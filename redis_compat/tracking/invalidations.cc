@@ -1,0 +1,168 @@
+#include "redis_compat/tracking/invalidations.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "redis_compat/acl/permission.h"
+#include "redis_compat/command/reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/resp/reply_reader.h"
+#include "store/base/inject_bug.h"
+
+namespace cloakroom {
+namespace {
+
+/// A channel carries pushes whatever its client speaks.
+bool TakesPushes(const ClientState& client) { return client.protocol == 3 || client.is_forwarded; }
+
+/// Appends one message. Without keys it invalidates everything.
+void AppendInvalidation(std::string& out, const ClientState& to,
+                        std::span<const std::string> keys) {
+  out += TakesPushes(to) ? ">2\r\n$10\r\ninvalidate\r\n"
+                         : "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n";
+  Reply reply(out, TakesPushes(to) ? 3 : 2);
+  static_cast<void>(keys.empty() ? reply.Null() : reply.Array(keys.size()));
+  for (const std::string& key : keys) static_cast<void>(reply.Bulk(key));
+}
+
+/// One message for each key, or under BCAST for each prefix.
+std::string EncodeInvalidations(const Tracker& tracker, const ClientState& to, bool drops_all,
+                                std::vector<std::string>& keys) {
+  std::string out;
+  if (drops_all) {
+    AppendInvalidation(out, to, {});
+    return out;
+  }
+  if (tracker.bcast) {
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  }
+  for (size_t begin = 0, end = 1; begin < keys.size(); begin = end++) {
+    // Prefixes do not overlap, so that of a key is the last one that does not sort after it.
+    const auto after = tracker.prefixes.upper_bound(keys[begin]);
+    if (after != tracker.prefixes.begin())
+      while (end < keys.size() && keys[end].starts_with(*std::prev(after))) ++end;
+    AppendInvalidation(out, to, std::span(keys).subspan(begin, end - begin));
+  }
+  return out;
+}
+
+}  // namespace
+
+bool Invalidations::MayRead(const ClientState& client, std::string_view key) const {
+  return (client.authenticated || !server_.users.PasswordRequired()) &&
+         (client.rights == nullptr || MayReadKey(*client.rights, key));
+}
+
+bool Invalidations::Reserve(Queue& queue, size_t bytes) {
+  if (queue.bytes + bytes > kQueueBytesMax || bytes_ + bytes > kTotalBytesMax) return false;
+  queue.bytes += bytes;
+  bytes_ += bytes;
+  return true;
+}
+
+Invalidations::Queue Invalidations::Take(uint64_t id) {
+  Queue queue = std::move(queues_.extract(id).mapped());
+  bytes_ -= queue.bytes;
+  return queue;
+}
+
+void Invalidations::AddKey(Tracker& tracker, std::string_view key) {
+  if (!MayRead(*tracker.client, key)) {
+    // The client may have cached the key under its earlier rights.
+    if (!tracker.bcast || tracker.rights != tracker.client->rights) AddLoss(tracker);
+    return;
+  }
+  Queue& queue = queues_[tracker.client->id];
+  queue.drops_all = queue.drops_all || !Reserve(queue, sizeof(std::string) + key.size());
+  if (!queue.drops_all) queue.keys.emplace_back(key);
+}
+
+// Each shard reports a FLUSHALL. One message is enough while the client reads nothing.
+void Invalidations::AddFlush(Tracker& tracker, ShardId shard) {
+  const bool is_covered =
+      !tracker.bcast && !tracker.flushed_by.empty() && !tracker.flushed_by.contains(shard);
+  if (!is_covered) {
+    tracker.flushed_by.clear();
+    queues_[tracker.client->id].drops_all = true;
+  }
+  tracker.flushed_by.insert(shard);
+}
+
+void Invalidations::AddLoss(Tracker& tracker) {
+  if ((tracker.bcast || tracker.has_read) && !InjectBug(Bug::kKeepsCacheAfterLoss))
+    queues_[tracker.client->id].drops_all = true;
+}
+
+void Invalidations::Relay(Tracker& tracker, ShardId shard, std::string_view push, bool in_order) {
+  const std::vector<std::string_view> parts = EncodedElements(push);
+  if (parts.size() != 2) return;
+  const std::vector<std::string_view> keys = EncodedElements(parts[1]);
+  in_order = in_order && !queues_.contains(tracker.client->id);
+  if (keys.empty()) AddFlush(tracker, shard);
+  for (const std::string_view key : keys) AddKey(tracker, FirstToken(key).text);
+  Deliver(*tracker.client, nullptr, in_order);
+}
+
+void Invalidations::Deliver(ClientState& client) { Deliver(client, nullptr, false); }
+
+void Invalidations::DeliverAll(std::string* out) {
+  for (auto next = queues_.begin(); next != queues_.end();) {
+    const uint64_t id = next->first;
+    if (ClientState* const client = server_.clients.Find(id))
+      Deliver(*client, out, false);
+    else
+      static_cast<void>(Take(id));
+    next = queues_.upper_bound(id);
+  }
+}
+
+void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order) {
+  const bool is_running = &client == pubsub_.running();
+  const auto found = queues_.find(client.id);
+  if (found == queues_.end() || (is_running && out == nullptr)) return;
+  // Dropping everything resets has_read, so it must follow the later replies too.
+  if ((!in_order || found->second.drops_all) && routes_ != nullptr && routes_->HoldsPushes(client))
+    return;
+  Queue queue = Take(client.id);
+  Tracker* const tracker = TrackerOf(client);
+  if (tracker != nullptr && (queue.drops_all || !queue.keys.empty())) {
+    if (queue.drops_all) {
+      tracker->has_read = tracker->has_read_here = false;
+      tracker->rights = client.rights;
+    }
+    if (tracker->redirect != 0)
+      Redirect(*tracker, queue, out);
+    else if (TakesPushes(client))
+      queue.encoded += EncodeInvalidations(*tracker, client, queue.drops_all, queue.keys);
+  }
+  if (is_running)
+    *out += queue.encoded;
+  else if (!queue.encoded.empty())
+    server_.clients.Push(client, queue.encoded);
+}
+
+void Invalidations::Redirect(Tracker& tracker, Queue& queue, std::string* out) {
+  ClientState* const target = server_.clients.Find(tracker.redirect);
+  if (target == nullptr) {
+    tracker.is_redirect_broken = true;
+    if (TakesPushes(*tracker.client))
+      queue.encoded +=
+          ">2\r\n$21\r\ntracking-redir-broken\r\n:" + std::to_string(tracker.redirect) + "\r\n";
+    return;
+  }
+  if (!TakesPushes(*target) && !target->subscribed()) return;
+  const auto may_read = [&](const std::string& key) { return MayRead(*target, key); };
+  const bool drops_all = queue.drops_all || !std::ranges::all_of(queue.keys, may_read);
+  const std::string messages = EncodeInvalidations(tracker, *target, drops_all, queue.keys);
+  Queue& of_target = queues_[target->id];
+  if (Reserve(of_target, messages.size()))
+    of_target.encoded += messages;
+  else
+    of_target.encoded = EncodeInvalidations(tracker, *target, true, queue.keys);
+  // A target with keys of its own waits for DeliverAll, so a chain of redirects does not recurse.
+  if (of_target.keys.empty() && !of_target.drops_all) Deliver(*target, out, false);
+}
+
+}  // namespace cloakroom

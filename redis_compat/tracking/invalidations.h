@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/command/pubsub.h"
+#include "redis_compat/tracking/tracker.h"
+
+namespace cloakroom {
+
+/// Queues invalidations until they may enter a client's output. Applies REDIRECT and ACLs.
+class Invalidations {
+ public:
+  /// A longer queue is replaced by one invalidation of everything.
+  static constexpr size_t kQueueBytesMax = size_t{4} << 20;
+  /// The limit for the queues of all clients together.
+  static constexpr size_t kTotalBytesMax = size_t{16} << 20;
+
+  Invalidations(ServerControl& server, const PubSub& pubsub) : server_(server), pubsub_(pubsub) {}
+  void set_routes(TrackingRoutes* routes) { routes_ = routes; }
+  /// nullptr: the server is in no cluster.
+  [[nodiscard]] TrackingRoutes* routes() const { return routes_; }
+
+  void AddKey(Tracker& tracker, std::string_view key);
+  /// Queues the invalidation of everything for a flush of `shard`. kNoShard: this node's data.
+  void AddFlush(Tracker& tracker, ShardId shard);
+  /// Queues the invalidation of everything, unless the client's cache is known to be empty.
+  void AddLoss(Tracker& tracker);
+  /// Takes a push from the primary of `shard`.
+  ///   in_order  every reply that it may outdate is in the client's output
+  void Relay(Tracker& tracker, ShardId shard, std::string_view push, bool in_order);
+
+  /// Sends the client's queue, unless its command is running or its pushes are held.
+  void Deliver(ClientState& client);
+  /// Sends all queues that may leave.
+  ///   out  the output of the running client, if its reply is complete
+  void DeliverAll(std::string* out = nullptr);
+
+ private:
+  struct Queue {
+    std::vector<std::string> keys;
+    bool drops_all = false;
+    std::string encoded;  // messages that are ready for this client, also redirected ones
+    size_t bytes = 0;
+  };
+
+  [[nodiscard]] bool MayRead(const ClientState& client, std::string_view key) const;
+  [[nodiscard]] bool Reserve(Queue& queue, size_t bytes);
+  [[nodiscard]] Queue Take(uint64_t id);
+  void Deliver(ClientState& client, std::string* out, bool in_order);
+  void Redirect(Tracker& tracker, Queue& queue, std::string* out);
+
+  ServerControl& server_;
+  const PubSub& pubsub_;
+  TrackingRoutes* routes_ = nullptr;
+  std::map<uint64_t, Queue> queues_;  // by client id
+  size_t bytes_ = 0;
+};
+
+}  // namespace cloakroom
