@@ -55,6 +55,12 @@ bool Invalidations::MayRead(const ClientState& client, std::string_view key) con
          (client.rights == nullptr || MayReadKey(*client.rights, key));
 }
 
+Invalidations::Queue& Invalidations::QueueOf(const ClientState& client) {
+  const auto [found, is_new] = queues_.try_emplace(client.id);
+  if (is_new) new_ids_.push_back(client.id);
+  return found->second;
+}
+
 bool Invalidations::Reserve(Queue& queue, size_t bytes) {
   if (queue.bytes + bytes > kQueueBytesMax || bytes_ + bytes > kTotalBytesMax) return false;
   queue.bytes += bytes;
@@ -74,7 +80,7 @@ void Invalidations::AddKey(Tracker& tracker, std::string_view key) {
     if (!tracker.bcast || tracker.rights != tracker.client->rights) AddLoss(tracker);
     return;
   }
-  Queue& queue = queues_[tracker.client->id];
+  Queue& queue = QueueOf(*tracker.client);
   queue.drops_all = queue.drops_all || !Reserve(queue, sizeof(std::string) + key.size());
   if (!queue.drops_all) queue.keys.emplace_back(key);
 }
@@ -85,14 +91,14 @@ void Invalidations::AddFlush(Tracker& tracker, ShardId shard) {
       !tracker.bcast && !tracker.flushed_by.empty() && !tracker.flushed_by.contains(shard);
   if (!is_covered) {
     tracker.flushed_by.clear();
-    queues_[tracker.client->id].drops_all = true;
+    QueueOf(*tracker.client).drops_all = true;
   }
   tracker.flushed_by.insert(shard);
 }
 
 void Invalidations::AddLoss(Tracker& tracker) {
   if ((tracker.bcast || tracker.has_read) && !InjectBug(Bug::kKeepsCacheAfterLoss))
-    queues_[tracker.client->id].drops_all = true;
+    QueueOf(*tracker.client).drops_all = true;
 }
 
 void Invalidations::Relay(Tracker& tracker, ShardId shard, std::string_view push, bool in_order) {
@@ -108,14 +114,10 @@ void Invalidations::Relay(Tracker& tracker, ShardId shard, std::string_view push
 void Invalidations::Deliver(ClientState& client) { Deliver(client, nullptr, false); }
 
 void Invalidations::DeliverAll(std::string* out) {
-  for (auto next = queues_.begin(); next != queues_.end();) {
-    const uint64_t id = next->first;
-    if (ClientState* const client = server_.clients.Find(id))
-      Deliver(*client, out, false);
-    else
-      static_cast<void>(Take(id));
-    next = queues_.upper_bound(id);
-  }
+  if (out == nullptr && pubsub_.running() != nullptr) return;  // the end of its script sends them
+  for (size_t i = 0; i < new_ids_.size(); ++i)                 // a redirect appends to it
+    if (ClientState* const client = server_.clients.Find(new_ids_[i])) Deliver(*client, out, false);
+  new_ids_.clear();
 }
 
 void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order) {
@@ -156,7 +158,7 @@ void Invalidations::Redirect(Tracker& tracker, Queue& queue, std::string* out) {
   const auto may_read = [&](const std::string& key) { return MayRead(*target, key); };
   const bool drops_all = queue.drops_all || !std::ranges::all_of(queue.keys, may_read);
   const std::string messages = EncodeInvalidations(tracker, *target, drops_all, queue.keys);
-  Queue& of_target = queues_[target->id];
+  Queue& of_target = QueueOf(*target);
   if (Reserve(of_target, messages.size()))
     of_target.encoded += messages;
   else

@@ -37,9 +37,13 @@ class Invalidations {
 
   /// Sends the client's queue, unless its command is running or its pushes are held.
   void Deliver(ClientState& client);
-  /// Sends all queues that may leave.
+  /// Sends the new queues. Those that are held leave through Deliver.
   ///   out  the output of the running client, if its reply is complete
   void DeliverAll(std::string* out = nullptr);
+  /// Drops the queue of a client that disconnects or stops tracking.
+  void Forget(const ClientState& client) {
+    if (queues_.contains(client.id)) static_cast<void>(Take(client.id));
+  }
 
  private:
   struct Queue {
@@ -50,6 +54,7 @@ class Invalidations {
   };
 
   [[nodiscard]] bool MayRead(const ClientState& client, std::string_view key) const;
+  [[nodiscard]] Queue& QueueOf(const ClientState& client);
   [[nodiscard]] bool Reserve(Queue& queue, size_t bytes);
   [[nodiscard]] Queue Take(uint64_t id);
   void Deliver(ClientState& client, std::string* out, bool in_order);
@@ -59,6 +64,7 @@ class Invalidations {
   const PubSub& pubsub_;
   TrackingRoutes* routes_ = nullptr;
   std::map<uint64_t, Queue> queues_;  // by client id
+  std::vector<uint64_t> new_ids_;     // of the queues that DeliverAll has yet to try
   size_t bytes_ = 0;
 };
 

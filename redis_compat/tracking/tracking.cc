@@ -57,6 +57,7 @@ void Tracking::Start(ClientState& client, TrackingMode mode) {
 }
 
 void Tracking::Stop(ClientState& client) {
+  invalidations_.Forget(client);
   if (client.tracking == nullptr) return;
   RemovePrefixes(*TrackerOf(client));
   client.tracking = nullptr;
