@@ -49,6 +49,8 @@ void UseRows(World& world);
 void UseRenames(World& world);
 /// Sends transactions with keys of several slots. No part is executed twice or by halves.
 void UseSplitTransactions(World& world);
+/// Several clients cache keys under CLIENT TRACKING, in all modes. No cached value stays stale.
+void UseCaches(World& world);
 /// Sends a script once, and from then on calls it by its hash in all shards.
 void UseScripts(World& world);
 

@@ -39,6 +39,7 @@ std::string_view FaultFor(Bug bug) {
     case Bug::kLosesLoginAtHandOver:
     case Bug::kClaimSurvivesMove:
     case Bug::kRepeatsTransactionPart:
+    case Bug::kInvalidationOvertakes:
       return ClusterOptions::kNoFault;
     default:
       return {};
@@ -139,6 +140,12 @@ INSTANTIATE_TEST_SUITE_P(Renames, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(Transactions, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kRepeatsTransactionPart, "RepeatsPart")),
                          kName);
+
+INSTANTIATE_TEST_SUITE_P(
+    Caches, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kKeepsCacheAfterLoss, "KeepsCacheAfterLoss"),
+                    std::pair(Bug::kInvalidationOvertakes, "InvalidationOvertakes")),
+    kName);
 
 INSTANTIATE_TEST_SUITE_P(Scripts, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kForgetsScripts, "ForgetsScripts")), kName);

@@ -149,6 +149,8 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "Detours", "Evictions"),
                          kWorkloadName);
 
+INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);
+
 TEST(ClusterSimTest, ThePauseOfABackupEndsWithoutItsCoordinator) {
   uint64_t pauses = 0;
   for (uint64_t seed = 0; seed < SeedCount(4); ++seed) {

@@ -33,6 +33,7 @@ const std::vector<Workload>& Workloads() {
       {"SharedKeys", {}, UseSharedKeys},
       {"Rows", {}, UseRows},
       {"SlowReaders", {}, ReadSlowly},
+      {"Caches", {}, UseCaches},
       {"Renames", {}, UseRenames},
       {"Transactions", {}, UseSplitTransactions},
       {"Scripts", {}, UseScripts},
