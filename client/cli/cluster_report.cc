@@ -54,6 +54,7 @@ ClusterReport::Node ReadNode(const json& object) {
   if (Member(object, "shard").is_number_unsigned()) node.shard = Number(object, "shard");
   node.votes = Flag(object, "voter");
   node.in_step = Flag(object, "in_step");
+  node.reads = Flag(object, "reads");
   node.no_failover = Flag(object, "no_failover");
   if (Member(object, "silent_ms").is_number_unsigned())
     node.silent_ms = static_cast<int64_t>(Number(object, "silent_ms"));
@@ -203,6 +204,11 @@ std::string ClusterTables(const ClusterReport& report) {
                                      : "no",
                       Silence(report, node),
                       has_data && node.newest ? std::to_string(*node.newest) : "-"});
+    }
+    if (std::ranges::any_of(report.nodes, &ClusterReport::Node::reads)) {
+      rows.front().emplace_back("reads");
+      for (size_t i = 0; i < report.nodes.size(); ++i)
+        rows[i + 1].emplace_back(report.nodes[i].reads ? "yes" : "-");
     }
     text += TextTable(rows);
     if (!report.shards.empty()) text += "\n" + ShardTable(report);

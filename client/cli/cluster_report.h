@@ -22,6 +22,7 @@ struct ClusterReport {
     std::optional<uint64_t> shard;  // of which it has a copy
     bool votes = false;
     bool in_step = false;
+    bool reads = false;  // it is a replica that answers session reads
     bool no_failover = false;
     std::optional<int64_t> silent_ms;  // nullopt: it was never heard
     std::optional<uint64_t> newest;    // nullopt: it is not known

@@ -26,6 +26,8 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
   const AckLevel level = shard_.durability().promised();
   if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
     connection.output.HoldFrom(connection.output.size(), level, shard_.last_change());
+  if (const ReplicaAcks& acks = shard_.replica_acks(); acks.readers_lag())
+    connection.output.HoldFrom(connection.output.size(), AckLevel::kReaders, acks.session_change());
   if (!AppendMessage(connection, message)) return;
   NeedsFlush(connection);
   if (!in_turn_) {

@@ -449,6 +449,9 @@ void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, si
   if (outcome.level != AckLevel::kMemory && out.size() > start &&
       dispatcher_.shard().Reached(outcome.level) < outcome.depends_on)
     connection.output.HoldFrom(start, outcome.level, outcome.depends_on);
+  if (dispatcher_.executor().acks().awaits_readers() && out.size() > start) [[unlikely]]
+    connection.output.HoldFrom(start, AckLevel::kReaders,
+                               dispatcher_.shard().replica_acks().session_change());
   if (outcome.awaits_replicas) [[unlikely]]
     acks_.Hold(connection, outcome.depends_on);
 

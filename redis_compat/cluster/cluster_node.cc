@@ -71,7 +71,8 @@ TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
           .link_host = cluster.announce_hostname.empty() ? "" : cluster.announce_ip,
           .no_failover = cluster.no_failover || settings.replica_priority == 0,
           .clear_client_port = for_tls != 0 ? for_clear : uint16_t{0},
-          .tls_client_port = cluster.announce_tls_port};
+          .tls_client_port = cluster.announce_tls_port,
+          .reads = settings.replica_reads && settings.apply_delay_s == 0};
 }
 
 void ClusterNode::SetOptions(const Settings& settings) {
@@ -134,6 +135,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .busy_with = std::bind_front(&Watchdog::AddSuspect, &watchdog_),
            .change = [this](Topology& next) { return ChangeTopology(next); },
            .wind_down = [this] { return logins_->cross_shard().WindDown(!rows_->is_awaited()); },
+           .recall_reads = [this] { return read_grants_->Recall(); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
            .disk_hung_ms = [this](NodeId node) { return disks_->HungMs(node); },
            .may_be_second = [this] { return links_->MayBeSecond(); },
@@ -207,6 +209,8 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
                              .is_busy = [this] { return events_.is_busy(); },
                              .appointed = [this] { ConfigureWatchdog(); },
                              .failed = [this](const Error& error) { events_.failed(error); }});
+  read_lease_ = std::make_unique<ReadLease>(env_.clock, env_.scheduler, *member_, *copy_);
+  read_grants_ = std::make_unique<ReadGrants>(env_.clock, env_.scheduler, *member_, shard);
   requests_->Loaded(shard, *copy_);
   TRY_VOID(copy_->Begin(*member_));
   moves_ = std::make_unique<SlotMoves>(*rpc_, *member_, move_options_, [this] {
@@ -324,6 +328,7 @@ void ClusterNode::LearnSlots() {
   shard_->keys().SetOwnSlots(peers.own, peers.held);
   rows_->OnTopologyChanged(*member_->topology());
   logins_->OnTopologyChanged();
+  read_lease_->OnTopologyChanged();
 }
 
 void ClusterNode::TakeMessage(const NodeMessage& message) {
@@ -335,9 +340,18 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
     disks_->OnMessage(message.from, message.payload);
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
+  if (message.kind == NodeMessageKind::kReadLease || message.kind == NodeMessageKind::kReadGranted)
+    return TakeReadLeaseMessage(message);
   moves_->OnMessage(message);
   rpc_->transport.OnMessage(message);
   env_.scheduler.RequestTurn();
+}
+
+void ClusterNode::TakeReadLeaseMessage(const NodeMessage& message) {
+  const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
+  if (!read) return;
+  if (message.kind == NodeMessageKind::kReadGranted) return read_lease_->OnAnswer(*read);
+  read_grants_->OnRequest(message.from, *read, moves_->held().none() && !copy_->IsBusy());
 }
 
 bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
@@ -366,6 +380,7 @@ bool ClusterNode::BeginTurn() {
     if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
   if (copy_ == nullptr) return true;
   copy_->HandOnConfirmations();  // replies may wait for them
+  read_grants_->Advance();
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs());
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
@@ -398,7 +413,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
     event_relay_.Announce(*member_->topology(), self());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);
   }
-  if (event_relay_.any()) event_relay_.Flush(*topology(), self());
+  if (event_relay_.any()) event_relay_.Flush(*topology(), self(), rpc_->shard.replica_acks());
   if (!is_here_) return false;
   moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);

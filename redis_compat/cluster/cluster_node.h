@@ -34,6 +34,8 @@
 #include "store/env/random.h"
 #include "store/env/scheduler.h"
 #include "store/replication/cluster_replica.h"
+#include "store/replication/read_grants.h"
+#include "store/replication/read_lease.h"
 #include "store/replication/replication.h"
 #include "store/shard/shard.h"
 #include "store/tls/tls_layer.h"
@@ -137,13 +139,19 @@ class ClusterNode final : public ClusterControl {
   ///   returns  false: there is nothing to hand over, or it was tried already. `then` is not called
   [[nodiscard]] bool LeaveBeforeStop(std::function<void()> then);
   /// See ClusterMember::Withdraw.
-  void Withdraw() { member_->Withdraw(); }
+  void Withdraw() {
+    member_->Withdraw();
+    if (read_lease_) read_lease_->Withdraw();
+  }
 
   /// Called before each turn. Tells the server whether it may serve.
   ///   returns  false: in this turn nothing may be executed. See ClusterMember::RenewsLease
   [[nodiscard]] bool BeginTurn();
   /// Called before a turn in which a slow script goes on.
-  void BeginBusyTurn() { copy_->HandOnConfirmations(); }
+  void BeginBusyTurn() {
+    copy_->HandOnConfirmations();
+    read_grants_->Advance();
+  }
   /// Called after the commands of each turn. Moves slots for about `slice_us`.
   ///   served   how many requests the turn has taken
   ///   returns  whether the next turn should begin at once
@@ -164,6 +172,7 @@ class ClusterNode final : public ClusterControl {
     return member_->KnowsNewestTopology();
   }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
+  [[nodiscard]] bool HoldsReadLease() const override { return read_lease_ && read_lease_->Holds(); }
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;
   }
@@ -215,6 +224,7 @@ class ClusterNode final : public ClusterControl {
   void ConfigureWatchdog();
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
+  void TakeReadLeaseMessage(const NodeMessage& message);
   void NoteStranger(const PeerAddress& from, std::string_view message);
   [[nodiscard]] bool HasStranger() const;
 
@@ -246,6 +256,8 @@ class ClusterNode final : public ClusterControl {
   Shard* shard_ = nullptr;  // nullptr: it is loading
   const DiskWatch* disk_watch_ = nullptr;
   std::unique_ptr<ClusterReplica> copy_;
+  std::unique_ptr<ReadLease> read_lease_;
+  std::unique_ptr<ReadGrants> read_grants_;
   SlotMoves::Options move_options_;
   std::unique_ptr<SlotMoves> moves_;                     // nullptr: the shard is loading
   std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading

@@ -57,15 +57,18 @@ void EventRelay::Publish(std::string_view channel, std::string_view payload, boo
   if (!by_all_shards) Append(messages_, channel, payload, sharded);
 }
 
-void EventRelay::Flush(const Topology& newest, NodeId self) {
+void EventRelay::Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks) {
   const TopologyShard* const own = newest.ShardWith(self);
   const auto kind_for = [&newest](NodeId node) {
     const TopologyNode* const entry = newest.Find(node);
     const bool knows = entry != nullptr && Supports(*entry, Feature::kClusterSettings);
     return knows ? NodeMessageKind::kShardEvents : NodeMessageKind::kKeyEvents;
   };
+  if (!events_.empty()) held_.emplace_back(acks.session_change(), events_);
+  for (; !held_.empty() && held_.front().first <= acks.read_index(); held_.pop_front())
+    for (const auto& [node, until_us] : listeners_)
+      post_(node, kind_for(node), held_.front().second);
   for (const auto& [node, until_us] : listeners_) {
-    if (!events_.empty()) post_(node, kind_for(node), events_);
     if (all_messages_.empty()) continue;
     const TopologyShard* const its = newest.ShardWith(node);
     const std::string& missed =
@@ -77,6 +80,7 @@ void EventRelay::Flush(const Topology& newest, NodeId self) {
   all_messages_.clear();
   const int64_t now_us = listeners_.empty() ? 0 : clock_.MonotonicUs();
   std::erase_if(listeners_, [now_us](const auto& each) { return each.second < now_us; });
+  if (listeners_.empty()) held_.clear();
 }
 
 }  // namespace cloakroom

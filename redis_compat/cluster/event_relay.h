@@ -1,15 +1,18 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "redis_compat/command/key_events.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
+#include "store/shard/replica_acks.h"
 
 namespace cloakroom {
 
@@ -38,8 +41,8 @@ class EventRelay final : public RemoteListeners {
   /// nodes lack it, and the first shard sends it to them.
   void Publish(std::string_view channel, std::string_view payload, bool sharded,
                bool by_all_shards);
-  /// Sends what this turn has brought.
-  void Flush(const Topology& newest, NodeId self);
+  /// Sends what this turn has brought. Key events wait for the replicas that answer session reads.
+  void Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks);
 
   // RemoteListeners
   [[nodiscard]] bool any() const override { return !listeners_.empty(); }
@@ -53,6 +56,8 @@ class EventRelay final : public RemoteListeners {
   std::string events_;                   // of each: whether it is sharded, channel, payload
   std::string messages_;                 // the same for what only this shard publishes
   std::string all_messages_;             // the same for all that Publish got
+  // The events of each turn, with the read index that they wait for.
+  std::deque<std::pair<uint64_t, std::string>> held_;
   int64_t announced_us_ = 0;
   uint64_t version_ = 0;  // of the topology, when that was
 };

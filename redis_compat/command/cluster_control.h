@@ -88,6 +88,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
   /// Whether this node's copy is that of a moment ago, so that clients may read it here.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
+  /// See ReadLease::Holds.
+  [[nodiscard]] virtual bool HoldsReadLease() const { return false; }
   /// The slots that are on their way to another shard, so that nobody may use them now. nullptr:
   /// there are none.
   [[nodiscard]] virtual const SlotSet* held_slots() const { return nullptr; }

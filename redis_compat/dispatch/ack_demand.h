@@ -32,7 +32,7 @@ class AckDemand {
       asked_.reset();
       awaited_.clear();
     }
-    unasked_ = false;
+    unasked_ = awaits_readers_ = false;
   }
   /// Notes a change, and the level that its policy asks for: see CommandContext::ack.
   void NoteChange(const std::optional<AckLevel>& ack) {
@@ -52,6 +52,11 @@ class AckDemand {
   [[nodiscard]] AckLevel Level(AckLevel usual) const {
     return unasked_ ? std::max(usual, asked_.value_or(usual)) : asked_.value_or(usual);
   }
+
+  /// Makes the whole reply wait until the newest change of a session has reached
+  /// AckLevel::kReaders.
+  void AwaitReaders() { awaits_readers_ = true; }
+  [[nodiscard]] bool awaits_readers() const { return awaits_readers_; }
 
   /// Called before each handler.
   void ForgetToken() { undelivered_.verb = nullptr; }
@@ -82,7 +87,8 @@ class AckDemand {
 
  private:
   std::optional<AckLevel> asked_;
-  bool unasked_ = false;          // whether a change was made for which no policy asks anything
+  bool unasked_ = false;  // whether a change was made for which no policy asks anything
+  bool awaits_readers_ = false;
   std::vector<Awaited> awaited_;  // if there are any, asked_ is set
   UndeliveredToken undelivered_;  // the new token in the handler's reply
   DeliveryPtr polled_;

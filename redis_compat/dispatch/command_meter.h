@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -8,6 +9,7 @@
 
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/dispatch/replica_read.h"
 #include "redis_compat/dispatch/shard_forecast.h"
 #include "store/env/clock.h"
 #include "store/keyspace/keyspace.h"
@@ -27,6 +29,7 @@ class CommandMeter {
     uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
     int64_t longest_us = 0;              // duration of the slowest command
     const Command* longest = nullptr;    // the slowest command
+    std::array<uint64_t, kReplicaReadFields.size()> replica_reads{};
   };
 
   CommandMeter(Clock& clock, const ServerControl& server) : clock_(clock), forecast_(server) {}
@@ -41,6 +44,7 @@ class CommandMeter {
   }
   /// Counts an error reply, also one that the server sends by itself, such as a protocol error.
   void CountError(std::string_view reply);
+  void CountReplicaRead(ReplicaRead read) { ++counters_.replica_reads[static_cast<size_t>(read)]; }
   /// Resets all counters and the histograms. `counted` is what the keyspace has counted so far.
   void Reset(const Keyspace::Counters& counted);
 

@@ -11,6 +11,7 @@
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
+#include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/reply_room.h"
 #include "redis_compat/dispatch/room.h"
 #include "redis_compat/dispatch/script_runner.h"
@@ -40,6 +41,15 @@ Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& 
 void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
   if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(key)))
     entry->set_clock(*ctx.restored_clock);
+}
+
+/// Whether a reply may report the newest change of a session, which a reading replica still lacks.
+/// A command need not have made that change: a repeated logout finds nothing to end.
+bool ReportsSessionChange(const CommandContext& ctx, std::string_view reply) {
+  const CommandSpec& spec = *ctx.command.spec;
+  if (ctx.client.written == ctx.shard.replica_acks().session_change()) return true;
+  const bool has_found = IsSessionGet(spec) && (reply.starts_with('*') || reply.starts_with('%'));
+  return UsesSessions(spec) && !has_found;
 }
 
 }  // namespace
@@ -168,6 +178,9 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     acks_.Await(*ctx.awaited, shard_.durability().promised(), start, out.size());
   if ((of_script ? scripts_->caller() : client).tracking != nullptr) [[unlikely]]
     TrackRead(client, *command.spec, args);
+  if (shard_.replica_acks().readers_lag() &&
+      ReportsSessionChange(ctx, std::string_view(out).substr(start))) [[unlikely]]
+    acks_.AwaitReaders();
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;

@@ -21,6 +21,11 @@ class ClusterControl;
   return spec.group == "session" && NeedsPrimary(spec);
 }
 
+/// Whether the command is the one that a replica may answer under a read lease.
+[[nodiscard]] inline bool IsSessionGet(const CommandSpec& spec) {
+  return spec.name == "session.get";
+}
+
 /// Whether this replica may answer the command for a client that accepts slightly old data. That
 /// holds for reads of keys and rows, but never for sessions.
 [[nodiscard]] bool AllowsStaleRead(const CommandSpec& spec, Args args, ClusterControl& cluster);

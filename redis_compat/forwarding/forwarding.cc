@@ -8,6 +8,7 @@
 #include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/dispatch/replica_read.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
@@ -117,12 +118,38 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
       return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command, words)) return RunHere(connection, command, false);
+  if (settings_.replica_reads && !is_here() && (command->spec->flags & kReadonly) != 0 &&
+      UsesSessions(*command->spec))
+    return TakeSessionRead(connection, *command, words, first_key, bytes);
+  return TakeForPrimary(connection, *command, words, first_key, bytes);
+}
+
+/// Answers a session read under the read lease, or forwards it. A read that has to wait for earlier
+/// replies is probed again afterwards.
+Forwarding::Verdict Forwarding::TakeSessionRead(Connection& connection, const Command& command,
+                                                Args words, const KeyRef& first_key,
+                                                std::string_view bytes) {
+  ReplicaRead read = ProbeReplicaRead(*command.spec, words, dispatcher_.shard(), *control_.cluster);
+  if (read == ReplicaRead::kLocal &&
+      (dispatcher_.busy() || dispatcher_.gate().RoleRefusal(connection.client, words, command)))
+    read = ReplicaRead::kNoLease;
+  const Verdict verdict = read == ReplicaRead::kLocal
+                              ? RunHere(connection, &command, false)
+                              : TakeForPrimary(connection, command, words, first_key, bytes);
+  if (verdict == Verdict::kHere || verdict == Verdict::kForwarded)
+    dispatcher_.meter().CountReplicaRead(read);
+  return verdict;
+}
+
+Forwarding::Verdict Forwarding::TakeForPrimary(Connection& connection, const Command& command,
+                                               Args words, const KeyRef& first_key,
+                                               std::string_view bytes) {
   // The cluster may have got further shards, of which this node has not heard yet.
-  const SlotRouter::Route to = router_.Find(*command->spec, words, first_key);
+  const SlotRouter::Route to = router_.Find(*command.spec, words, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
-                        (command->spec->flags & (kWrite | kReadonly)) != 0;
-  if (router_.has_many() || asks_all) return TakeOfMany(connection, *command, words, to, bytes);
-  return ForwardTo(connection, router_.home(), *command, words, to, bytes);
+                        (command.spec->flags & (kWrite | kReadonly)) != 0;
+  if (router_.has_many() || asks_all) return TakeOfMany(connection, command, words, to, bytes);
+  return ForwardTo(connection, router_.home(), command, words, to, bytes);
 }
 
 /// Has a request wait until this node knows which shards there are. Every few seconds, those that

@@ -11,6 +11,7 @@ enum class AckLevel : uint8_t {
   kDisk,      // synced, and so survives a power cut
   kReplicas,  // on all copies in step, in a cluster
   kSafe,      // on all copies in step, and synced here if there is a log on disk
+  kReaders,   // visible at all replicas with a read lease. kReplicas and kSafe include this
 };
 
 }  // namespace cloakroom

@@ -43,11 +43,29 @@ class ReplicaAcks {
     return true;
   }
 
+  // The replicas that hold a read lease. AckLevel::kReaders depends on them.
+
+  static constexpr uint64_t kNoReaders = UINT64_MAX;
+  /// No replica answers a session read from a state older than this record.
+  [[nodiscard]] uint64_t read_index() const { return read_index_; }
+  void set_read_index(uint64_t index) {
+    read_index_ = index;
+    if (!has_readers()) session_change_ = 0;
+  }
+  [[nodiscard]] bool has_readers() const { return read_index_ != kNoReaders; }
+  /// The newest record that has changed a session. It is tracked only while there are readers.
+  [[nodiscard]] uint64_t session_change() const { return session_change_; }
+  void set_session_change(uint64_t sequence) { session_change_ = sequence; }
+  /// Whether a replica may still show a session as it was before session_change().
+  [[nodiscard]] bool readers_lag() const { return session_change_ > read_index_; }
+
  private:
   uint64_t epoch_ = 0;
   std::vector<uint64_t> reached_;  // [n]: the record that n + 1 replicas have had; descending
   std::optional<uint64_t> commit_index_;
   uint64_t awaited_ = 0;
+  uint64_t read_index_ = kNoReaders;
+  uint64_t session_change_ = 0;
 };
 
 }  // namespace cloakroom

@@ -36,6 +36,19 @@ uint64_t DrawSecret(Random& random) {
   return secret;
 }
 
+/// Whether `ops`, which are not applied yet, do more to any session than extend it. A replica that
+/// lacks an extension finds it due, and forwards the read.
+bool ChangesSessions(const SessionSpace& sessions, std::string_view ops, TimeMs now) {
+  OpReader reader(ops);
+  for (Op op; reader.Next(op);) {
+    SessionSlideOp slide;
+    const bool extends = op.kind == kOpSessionSlide && Decode(op, slide) &&
+                         sessions.Find(slide.key, now).view.idle_ms == slide.idle_ms;
+    if ((op.ForSessions() && !extends) || op.kind == OpKind::kFlushAll) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Shard::Shard(Clock& clock, Random& random, const Options& options)
@@ -94,6 +107,9 @@ uint64_t Shard::Commit(WriteBatch& batch) {
   if (!keeps_origin_ && !loading_ && !keys_.origin().empty()) [[unlikely]]
     batch.SetOrigin({});
   const RecordHeader header = NextHeader();
+  if (replica_acks_.has_readers() &&
+      ChangesSessions(keys_.sessions(), batch.bytes(), header.time_ms)) [[unlikely]]
+    replica_acks_.set_session_change(header.sequence);
   changes_ += std::max<size_t>(batch.positions().size(), 1);
   if (open_)
     open_ops_.append(batch.bytes());
@@ -241,11 +257,12 @@ bool Shard::HasLogRoom(uint64_t bytes) const {
 uint64_t Shard::Reached(AckLevel level) const {
   if (level == AckLevel::kMemory) return log_.last();
   if (level < AckLevel::kReplicas) return durability_.Reached(level);
+  if (level == AckLevel::kReaders) return replica_acks_.read_index();
   // The reply keeps the server's own promise, too.
   const bool syncs = level == AckLevel::kSafe && durability_.has_journal();
   const AckLevel promised = syncs ? AckLevel::kDisk : durability_.promised();
   const uint64_t here = promised == AckLevel::kReplicas ? log_.last() : Reached(promised);
-  return std::min(here, replica_acks_.commit_index().value_or(here));
+  return std::min({here, replica_acks_.commit_index().value_or(here), replica_acks_.read_index()});
 }
 
 void Shard::HurryToSafe(uint64_t sequence) {
@@ -254,7 +271,7 @@ void Shard::HurryToSafe(uint64_t sequence) {
 }
 
 bool Shard::HasReached(AckLevel level, uint64_t sequence) const {
-  return Reached(level) >= sequence || sequence <= released_;
+  return Reached(level) >= sequence || (sequence <= released_ && level != AckLevel::kReaders);
 }
 
 // Memory

@@ -86,6 +86,7 @@ uint64_t GroupCommit::Reached(AckLevel level) const {
       return InjectBug(Bug::kCountsUnsyncedAsSynced) ? appended_ : synced_;
     case AckLevel::kReplicas:
     case AckLevel::kSafe:
+    case AckLevel::kReaders:
       break;
   }
   return 0;

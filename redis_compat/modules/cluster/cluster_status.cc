@@ -95,6 +95,8 @@ Json NodeJson(const ClusterView& view, const ClusterHealth& health, const Topolo
       {"shard", shard == nullptr ? Json() : Json(shard->id)},
       {"voter", HasNode(view.topology().voters, node.id)},
       {"in_step", IsInStep(view.topology(), node.id)},
+      {"reads", node.reads && shard != nullptr && shard->primary != node.id &&
+                    IsInStep(view.topology(), node.id) && view.IsOnline(node.id)},
       {"silent_ms", silent_ms < 0 ? Json() : Json(silent_ms)},
       {"newest", newest == 0 && node.id != view.control().self() ? Json() : Json(newest)},
       {"newest_epoch", view.control().HeardOf(node.id).epoch},

@@ -123,6 +123,9 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("client_query_buffer_limit_disconnections", metrics.query_buffer_limit_disconnections);
   info.Field("client_output_buffer_limit_disconnections",
              metrics.output_buffer_limit_disconnections);
+  if (ctx.server.cluster != nullptr)
+    for (size_t i = 0; i < kReplicaReadFields.size(); ++i)
+      info.Field(kReplicaReadFields[i], counters.replica_reads[i]);
   InfoLoop(counters, metrics.loop, info);
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/failover/membership.h"
@@ -139,11 +140,13 @@ std::vector<NodeId> ClusterMember::FitHeirs(const Topology& next, TopologyShard 
 /// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
+  const bool has_readers = !InjectBug(Bug::kHandsOverWithoutRecall) && !RecallReads();
   bool has_live_heir = false;
   for (const NodeId heir : is_asked ? std::vector{shard.wanted} : FitHeirs(next, shard)) {
     if (!events_.may_take_over(heir)) continue;
     has_live_heir = has_live_heir || IsAlive(AbsentMs(heir));
-    if (!host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence)) continue;
+    if (has_readers || !host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence))
+      continue;
     DCHECK(!Serves());  // otherwise the successor could lack a later record
     ++shard.epoch;
     shard.primary = kNoNode;
@@ -169,6 +172,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   TopologyNode self = options_.self;
   self.id = node();
   self.build = kNodeBuild;
+  self.reads = self.reads && AllSupport(next, Feature::kReadLeases);
   const bool is_member = next.Find(self.id) != nullptr;
   // Until then this node would grant no lease, and the primary would lose its own.
   const bool may_vote = env_.clock.BootUs() - started_us_ >= LeaseVoter::kGrantMs * 1000;

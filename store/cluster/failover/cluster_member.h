@@ -69,6 +69,8 @@ class ClusterMember {
     /// This primary is about to hand over. Called again and again, until it returns that nothing
     /// is under way which only this node could finish.
     std::function<bool()> wind_down = [] { return true; };
+    /// Asks the replicas to release their read leases. Returns whether none holds one.
+    std::function<bool()> recall_reads = [] { return true; };
     /// Whether this primary may hand its role to the replica on `node`.
     std::function<bool(NodeId node)> may_take_over = [](NodeId /*node*/) { return true; };
     /// How long the disk of `node` has been hung, or 0.
@@ -151,6 +153,13 @@ class ClusterMember {
   [[nodiscard]] ShardId shard() const { return shard_; }
   /// The epoch in which this process is the primary. 0: it is not.
   [[nodiscard]] uint64_t led_epoch() const { return led_epoch_; }
+  /// The epoch whose primary this replica follows. 0: none.
+  [[nodiscard]] uint64_t followed_epoch() const { return followed_epoch_; }
+  [[nodiscard]] Lease& lease() { return *lease_; }
+  /// Precondition: leads().
+  [[nodiscard]] const ReplicasInStep& replicas() const { return *replicas_; }
+  /// See Events::recall_reads.
+  [[nodiscard]] bool RecallReads() const { return events_.recall_reads(); }
   /// Whether this process may execute commands on the shard's data now. Reads the clock: ask before
   /// each group of commands.
   [[nodiscard]] bool Serves() const { return MayAnswer() && leaving_ == Leaving::kNo; }

@@ -37,6 +37,7 @@ void Lease::End(ShardId shard) {
   ShardMessage ended{.kind = NodeMessageKind::kEnded, .run = run_};
   ended.shards.push_back({.id = shard, .epoch = held->second.epoch});
   shards_.erase(held);
+  if (has_readers_ && !InjectBug(Bug::kHandsOverWithoutRecall)) return;
   for (const NodeId voter : voters_) events_.send(voter, ended);
 }
 

@@ -48,9 +48,14 @@ class Lease {
   void Begin(ShardId shard, uint64_t epoch);
   /// Gives the lease back for good. The caller must have stopped serving.
   void End(ShardId shard);
+  /// While replicas hold read leases, End lets the grants of the voters expire.
+  void set_has_readers(bool has_readers) { has_readers_ = has_readers; }
 
   /// Whether this process may serve `shard` now. Reads the clock.
   [[nodiscard]] bool Holds(ShardId shard) const;
+
+  /// When the lease ends, by Clock::BootUs. Precondition: Holds(shard).
+  [[nodiscard]] int64_t UntilUs(ShardId shard) const { return shards_.at(shard).until_us; }
 
   /// Whether the lease was held within the last `span_ms`.
   [[nodiscard]] bool WasHeld(ShardId shard, TimeMs span_ms) const;
@@ -83,6 +88,7 @@ class Lease {
   const Events events_;
   std::unique_ptr<Timer> timer_;
   std::map<ShardId, Held> shards_;
+  bool has_readers_ = false;
 
   // From the newest topology.
   uint64_t version_ = 0;

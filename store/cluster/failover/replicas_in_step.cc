@@ -121,6 +121,13 @@ bool ReplicasInStep::Has(NodeId wanted, uint64_t sequence) const {
   });
 }
 
+uint64_t ReplicasInStep::ConfirmedBy(NodeId node, uint64_t incarnation) const {
+  const auto found = replicas_.find(node);
+  return found != replicas_.end() && found->second.incarnation == incarnation
+             ? found->second.confirmed
+             : 0;
+}
+
 /// Whether the replica is late with a record that was made long ago.
 bool ReplicasInStep::IsLate(const Replica& replica, bool is_last) const {
   const auto lacking =

@@ -52,6 +52,8 @@ class ReplicasInStep {
   /// Whether a replica in step besides the primary has confirmed record `sequence`. `wanted`: only
   /// this replica counts; kNoNode: any.
   [[nodiscard]] bool Has(NodeId wanted, uint64_t sequence) const;
+  /// Up to which record `node` has confirmed everything in this `incarnation`.
+  [[nodiscard]] uint64_t ConfirmedBy(NodeId node, uint64_t incarnation) const;
   /// An answer waits until record `sequence` is promised.
   void SetAwaited(uint64_t sequence) { awaited_ = sequence; }
 

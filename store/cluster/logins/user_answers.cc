@@ -50,6 +50,9 @@ bool UserAnswers::Handle(const RpcTransport::Message& asked) {
 }
 
 void UserAnswers::Reply(NodeId to, const UserAnswer& answer, AckLevel level) {
+  // Even an answer without a change of its own may report that a session has ended.
+  if (level == AckLevel::kMemory && rpc_.shard.replica_acks().readers_lag())
+    level = AckLevel::kReaders;
   rpc_.transport.Send(to, NodeMessageKind::kUserAnswer, Encode(answer), level);
 }
 

@@ -118,7 +118,7 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
     transfer.slots.clear();
     return std::exchange(transfer.to, kNoShard) != kNoShard;
   }
-  if (export_ && Fits(next, export_->attempt()) && (export_->committed() || export_->is_safe())) {
+  if (export_ && Fits(next, export_->attempt()) && (export_->committed() || MayCommit())) {
     if (!export_->committed()) slots_max_ = std::min<size_t>(2 * slots_max_, kSlotCount);
     // Exactly the slots that were copied change their owner, and no client can use them meanwhile.
     DCHECK(SlotsOf(next, transfer) == export_->slots() && held_ == export_->slots());
@@ -156,6 +156,13 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   following->number = transfer.number + 1;
   transfer = *std::move(following);
   return true;
+}
+
+/// Whether the slots may change their owner. A replica that misses that change must have stopped
+/// reading them, so read leases are recalled as soon as the slots are held.
+bool SlotMoves::MayCommit() {
+  return held_.any() && (InjectBug(Bug::kMovesWithoutRecall) || member_.RecallReads()) &&
+         export_->is_safe();
 }
 
 /// How many entries move with a slot of the topology.
@@ -283,7 +290,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());
   }
-  if (export_->is_safe() && !export_->committed()) member_.Consider();
+  if (!export_->committed() && MayCommit()) member_.Consider();
   return more;
 }
 

@@ -76,6 +76,7 @@ class SlotMoves {
   [[nodiscard]] uint64_t EntriesIn(uint32_t slot) const;
   [[nodiscard]] uint64_t EntryBytes() const;
   [[nodiscard]] bool ChangeTransfer(Topology& next);
+  [[nodiscard]] bool MayCommit();
   void UpdateOrigin();
   void BeginExport();
   bool StepExport(int64_t slice_us);

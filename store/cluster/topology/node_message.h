@@ -69,6 +69,9 @@ enum class NodeMessageKind : uint8_t {
   kForecast = 40,
   // Consistent backups: see redis_compat/jobs/snapshot/snapshot_message.h.
   kSnapshot = 41,
+  // Read leases: see store/cluster/failover/PROTOCOL.md.
+  kReadLease = 44,
+  kReadGranted = 45,
 };
 
 struct NodeMessage {

@@ -53,6 +53,7 @@ struct TopologyNode {
   bool no_failover = false;          // it becomes the primary only if no other replica can
   uint16_t clear_client_port = 0;    // in place of cluster_client_port for clients without TLS
   uint16_t tls_client_port = 0;      // and for those with it; 0: nothing takes its place
+  bool reads = false;                // as a replica, it asks for read leases
   std::string later{};
   friend bool operator==(const TopologyNode&, const TopologyNode&) = default;
 

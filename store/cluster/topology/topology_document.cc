@@ -14,6 +14,7 @@ constexpr uint64_t kLeaves = 2;
 constexpr uint64_t kDelayed = 4;
 // Further flags of a node. They stand apart, because older builds keep only those that they know.
 constexpr uint64_t kNoFailover = 1;
+constexpr uint64_t kReads = 2;
 
 // Flags of a shard.
 constexpr uint64_t kShardLeaves = 1;
@@ -62,7 +63,7 @@ void AppendNode(std::string& out, const TopologyNode& node) {
                         (node.delayed ? kDelayed : 0));
   const bool is_plain = node.build == 0 && node.memory_mib == 0 && node.shard == kNoShard;
   const bool has_more = !node.zone.empty() || !node.link_host.empty() || node.no_failover ||
-                        node.clear_client_port != 0 || node.tls_client_port != 0 ||
+                        node.reads || node.clear_client_port != 0 || node.tls_client_port != 0 ||
                         !node.later.empty();
   if (is_plain && !has_more) return;
   AppendVarint(out, node.build);
@@ -71,7 +72,7 @@ void AppendNode(std::string& out, const TopologyNode& node) {
   if (!has_more) return;
   AppendSized(out, node.zone);
   AppendSized(out, node.link_host);
-  AppendVarint(out, node.no_failover ? kNoFailover : 0);
+  AppendVarint(out, (node.no_failover ? kNoFailover : 0) | (node.reads ? kReads : 0));
   AppendVarint(out, node.clear_client_port);
   AppendVarint(out, node.tls_client_port);
 }
@@ -182,7 +183,9 @@ TopologyNode ReadNode(ByteReader& in) {
   if (in.left() == 0) return node;
   node.zone = in.Sized();
   node.link_host = in.Sized();
-  node.no_failover = (in.Varint() & kNoFailover) != 0;
+  const uint64_t more_flags = in.Varint();
+  node.no_failover = (more_flags & kNoFailover) != 0;
+  node.reads = (more_flags & kReads) != 0;
   node.clear_client_port = SmallVarint<uint16_t>(in);
   node.tls_client_port = SmallVarint<uint16_t>(in);
   return node;

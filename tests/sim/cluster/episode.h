@@ -118,6 +118,14 @@ void PageThroughSessions(Episode& episode);
 /// Rows, keys and sessions that were synced and replicated are never lost.
 void WriteDurably(Episode& episode);
 
+// read_episodes.cc
+
+/// A read at any node shows each change and each kind of ending that was confirmed before it began,
+/// also at a replica that misses the change, a handover or a slot move.
+void ReadEverywhere(Episode& episode);
+/// A read at a replica extends the session.
+void ExtendAtReplica(Episode& episode);
+
 // command_episodes.cc
 
 /// Random session commands, alone and in pipelines, are answered as by a single server.

@@ -184,6 +184,13 @@ INSTANTIATE_TEST_SUITE_P(Backups, WorkloadPlantedTest,
                                          std::pair(Bug::kBackupMixesTopologies,
                                                    "BackupMixesTopologies")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(ReplicaReads, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kDropsReaderEarly, "DropsReaderEarly"),
+                                         std::pair(Bug::kHandsOverWithoutRecall,
+                                                   "HandsOverWithoutRecall"),
+                                         std::pair(Bug::kMovesWithoutRecall, "MovesWithoutRecall"),
+                                         std::pair(Bug::kReplicaSkipsSlide, "ReplicaSkipsSlide")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Caps, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kCapMissesSession, "CapMissesSession")),
                          kName);

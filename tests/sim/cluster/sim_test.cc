@@ -146,7 +146,7 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                          testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "FirstStray",
                                          "Caps", "Pipelines", "Atomic", "Memory", "Pauses",
                                          "Outages", "Pages", "Reuse", "Backups", "Connections",
-                                         "Detours", "Evictions"),
+                                         "Detours", "Evictions", "ReplicaReads"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

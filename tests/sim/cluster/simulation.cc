@@ -48,6 +48,7 @@ const std::vector<Workload>& Workloads() {
       {"Pages", {PageThroughSessions}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
+      {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
       {"Detours", {RepeatRevocation}},
       {"Connections",
        {RaceWithWatch, RaceWithWatch, SendDeepPipeline, Subscribe, UseAccount, SendMixedTransaction,
@@ -72,6 +73,8 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
   std::erase(stories, RepeatRevocation);  // it cuts links, whatever the weather
   std::erase(stories, NameEvicted);       // it checks nothing under faults
+  if (!world.has_replica_reads)
+    for (const Story story : WorkloadNamed("ReplicaReads").stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
   if (world.weather == World::Weather::kFaults && world.Chance(25))
@@ -150,6 +153,16 @@ void CheckCopies(World& world) {
     world.Problem("the copies of a shard differ");
 }
 
+void CheckReadLeases(World& world) {
+  const auto reads = [&world](Host* host) {
+    const TopologyShard* const shard = world.topology().ShardWith(host->id);
+    return !host->runs() || shard == nullptr || shard->primary == host->id ||
+           host->server().control().cluster->HoldsReadLease();
+  };
+  if (!world.Await(5000, [&] { return std::ranges::all_of(world.Members(), reads); }))
+    world.Problem("a replica of a whole cluster gets no read lease");
+}
+
 void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   const Workload& workload = WorkloadNamed(options.workload);
   const bool has_episodes = !workload.stories.empty();
@@ -180,6 +193,7 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   world.closes = true;
   while (world.good() && world.actors() > 1) world.Sleep(10);
   CheckCopies(world);
+  if (world.has_replica_reads) CheckReadLeases(world);
 }
 
 }  // namespace
@@ -216,6 +230,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
   World world(seed, weather, outages, options.trace,
               {.hosts = WorldLayout().hosts + options.more_nodes});
+  if (options.workload == "ReplicaReads") world.has_replica_reads = true;
   return world.Run([&] { Direct(world, seed, options); });
 }
 

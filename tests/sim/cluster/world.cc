@@ -36,6 +36,7 @@ World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace
       outages(its_outages),
       has_log(Chance(75) || outages != Outages::kNone),
       replicas(Chance(80) ? 1 : 2),
+      has_replica_reads(seed % 7 == 3),
       network_(random_.Draw(), layout.hosts + 1, kBufferBytes),
       cut_until_ms_(layout.hosts * layout.hosts),
       has_names_(Chance(3) && layout.hosts == WorldLayout().hosts),
@@ -71,6 +72,7 @@ std::vector<Words> World::OptionsOf(const Host& host) {
       {"save", "3600 1"},
       {"enable-debug-command", "yes"},
       {"cluster-enabled", "yes"},
+      {"replica-reads", has_replica_reads ? "yes" : "no"},
       {"cluster-replicas", std::to_string(replicas)},
       {"cluster-shards", "1000"},  // it splits whichever commands the clients send
       {has_names_ ? "cluster-announce-hostname" : "cluster-announce-ip", host.address},

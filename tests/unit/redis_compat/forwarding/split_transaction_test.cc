@@ -57,7 +57,7 @@ class SplitTransactionTest : public testing::Test {
   }
   TransactionPlan::Decision Decide(ShardId watching = kNoShard) const {
     return TransactionPlan(client, router, {registry, router.settings()}, 16,
-                           [](const CommandSpec&) { return false; })
+                           [](const CommandSpec&, Args) { return false; })
         .Decide(watching, false);
   }
 

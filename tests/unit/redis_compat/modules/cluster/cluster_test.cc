@@ -352,6 +352,7 @@ TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
                                 {"newest_epoch", 2},
                                 {"zone", ""},
                                 {"disk", "ok"},
+                                {"reads", false},
                                 {"no_failover", false}};
   EXPECT_EQ(status["nodes"][0], first);
   EXPECT_EQ(status["nodes"][1]["host"], "a\"b\\c");

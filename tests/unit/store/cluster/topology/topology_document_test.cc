@@ -35,6 +35,7 @@ TEST(TopologyDocumentTest, LaterFieldsSurviveAChange) {
   newer.nodes[0].zone = "west";
   newer.nodes[0].link_host = "10.0.0.1";
   newer.nodes[0].no_failover = true;
+  newer.nodes[0].reads = true;
   newer.shards[0].later = "x";
   newer.shards[0].replicas[0].later = "y";
   Topology changed = (*DecodeTopology((*EncodeTopology(newer))->bytes))->topology;

@@ -1,0 +1,31 @@
+#include "redis_compat/dispatch/replica_read.h"
+
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/dispatch/redirection.h"
+#include "store/base/hash.h"
+#include "store/base/inject_bug.h"
+#include "store/keyspace/restore_mark.h"
+#include "store/shard/shard.h"
+#include "store/types/session_rules.h"
+
+namespace cloakroom {
+
+ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& shard,
+                             const ClusterControl& cluster) {
+  constexpr TimeMs kClockLagMaxMs = 1000;  // of a replica's store time
+  if (!IsSessionGet(spec) || args.size() < 2) return ReplicaRead::kCommand;
+  const SessionSpace& sessions = shard.keys().sessions();
+  if (!sessions.Owns(SlotOf(args[1]))) return ReplicaRead::kOtherShard;
+  if (!cluster.HoldsReadLease() || !cluster.has_fresh_copy() || HasRestoreMark(shard.keys()))
+    return ReplicaRead::kNoLease;
+  const FoundSession found = FindSession(sessions, spec.token_key(args[1]), shard.now());
+  if (found.state != SessionSpace::TokenState::kLive || found.old_token) return ReplicaRead::kToken;
+  const TimeMs deadline = found.entry->deadline();
+  const SessionPolicy& policy = sessions.PolicyOf(&sessions.NamespaceOf(found.view));
+  if (found.cut || (SlideIsDue(found.view, deadline, policy, shard.now()) &&
+                    !InjectBug(Bug::kReplicaSkipsSlide)))
+    return ReplicaRead::kSlide;
+  return deadline - shard.now() < kClockLagMaxMs ? ReplicaRead::kDeadline : ReplicaRead::kLocal;
+}
+
+}  // namespace cloakroom
