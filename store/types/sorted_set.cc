@@ -12,19 +12,13 @@
 namespace cloakroom {
 namespace {
 
-/// Adds the op that puts `members` into `set`, which may be nullptr. Redis keeps the sign of a zero
-/// only in a set that it calls a skiplist.
-void AddScores(const LocatedKey& at, const Entry* set, std::span<const Scored> members,
-               const PackedLimits& limits, WriteBatch& batch) {
+/// Adds the op that puts `members` into the set. The first `in_listpack` of them lose the sign of a
+/// zero, which Redis keeps only in a skiplist.
+void AddScores(const LocatedKey& at, std::span<const Scored> members, size_t in_listpack,
+               WriteBatch& batch) {
   static constexpr double kZero = 0;
-  const auto is_long = [&limits](const Scored& each) {
-    return each.member.size() > limits.sorted_member_bytes_max;
-  };
-  const bool is_listpack = (set == nullptr || set->encoding() == Encoding::kPlain) &&
-                           members.size() <= limits.sorted_entries_max &&
-                           std::ranges::none_of(members, is_long);
-  const auto value_of = [is_listpack](const Scored& each) {
-    return Scored::ValueOf(is_listpack && each.score == 0 ? kZero : each.score);
+  const auto value_of = [end = members.data() + in_listpack](const Scored& each) {
+    return Scored::ValueOf(&each < end && each.score == 0 ? kZero : each.score);
   };
   if (members.size() == 1)
     return batch.SortedAdd(at.db, at.key, {{members[0].member, value_of(members[0])}});
@@ -67,6 +61,16 @@ ItemRange FromTo(size_t first, size_t end) { return {first, end - std::min(first
 
 }  // namespace
 
+size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
+                      const PackedLimits& limits) {
+  if (set != nullptr && set->encoding() != Encoding::kPlain) return 0;
+  size_t count = 0;
+  while (count < members.size() && count < limits.sorted_entries_max &&
+         members[count].member.size() <= limits.sorted_member_bytes_max)
+    ++count;
+  return count;
+}
+
 Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> members,
                             const ScoreRules& rules, const PackedLimits& limits,
                             WriteBatch& batch) {
@@ -76,7 +80,7 @@ Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> member
     const bool changes = Decide(next, SortedScore(at.entry, next.member), rules, put);
     if (std::isnan(next.score))
       return Fail(Code::kInvalid, "resulting score is not a number (NaN)");
-    if (changes) AddScores(at, at.entry, {&next, 1}, limits, batch);
+    if (changes) AddScores(at, {&next, 1}, ListpackPrefix(at.entry, {&next, 1}, limits), batch);
     return put;
   }
   // A member may come again, and the verb does not see its own batch.
@@ -95,7 +99,7 @@ Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> member
       changes.push_back(next);
     }
   }
-  AddScores(at, at.entry, changes, limits, batch);
+  AddScores(at, changes, ListpackPrefix(at.entry, changes, limits), batch);
   return put;
 }
 
@@ -112,7 +116,8 @@ size_t RemoveScores(const LocatedKey& at, std::span<const std::string_view> memb
 void StoreScores(const LocatedKey& at, std::span<const Scored> members, const PackedLimits& limits,
                  WriteBatch& batch) {
   if (at.entry != nullptr) batch.Delete(at.db, at.key);
-  AddScores(at, nullptr, members, limits, batch);
+  const bool is_listpack = ListpackPrefix(nullptr, members, limits) == members.size();
+  AddScores(at, members, is_listpack ? members.size() : 0, batch);
 }
 
 ItemRange RanksBetween(const ItemView& set, ScoreBound min, ScoreBound max) {

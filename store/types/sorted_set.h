@@ -65,4 +65,8 @@ struct MemberBound {
 ///   cost  O(count log size) for a small part of the set, else O(size)
 [[nodiscard]] std::vector<Scored> SampleScores(const ItemView& set, size_t count, DrawBits draw);
 
+/// How many of `members` Redis adds to `set`, which may be nullptr, before that becomes a skiplist.
+[[nodiscard]] size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
+                                    const PackedLimits& limits);
+
 }  // namespace cloakroom

@@ -145,7 +145,13 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
   std::vector<Scored> members;
   TRY_VOID(CheckScratch(ctx, ScratchFor(ctx, entry, ranks.count)));
   members.reserve(ranks.count);
-  set.ForEach(ranks, false, [&](std::string_view item) { members.push_back(Scored::Of(item)); });
+  set.ForEach(ranks, query.backwards,
+              [&](std::string_view item) { members.push_back(Scored::Of(item)); });
+  // Redis adds them one by one, so the first ones lose the sign of a zero.
+  for (Scored& each :
+       std::span(members).first(ListpackPrefix(nullptr, members, ctx.keys.packed_limits())))
+    if (each.score == 0) each.score = 0;
+  if (query.backwards) std::reverse(members.begin(), members.end());
   return StoreScored(ctx, args, members, reply);
 }
 

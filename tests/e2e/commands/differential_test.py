@@ -273,6 +273,10 @@ def grow(pair, generator):
     key = rng.choice(KEYS["t"])
     pair.raw("DEL", key)
     compare([b"SADD"], *pair.raw("SADD", key, *range(rng.choice((500, 512, 513, 600)))))
+    key = b"zeros"  # only a skiplist keeps the sign of a zero
+    flush(pair, [[b"ZADD", key, b"-0", b"a", b"-0", b"b" * 65, b"-0", b"c"],
+                 [b"ZMSCORE", key, b"a", b"c"], [b"ZRANGESTORE", key, key, 0, -1, b"REV"],
+                 [b"ZPOPMIN", key, 3]])
     count = rng.choice((126, 127, 128, 129, 300, 300, 600, 4000))
     members = [b"%d" % number for number in rng.sample(range(count), count)]
     scored = [word for member in members for word in (b"%g" % (rng.randint(-40, 40) / 8), member)]
