@@ -53,7 +53,7 @@ BITFIELD_RO {s} [GET {bits} {place}] [SET {bits} {place} {int}]
 LCS {s} {s} [LEN] [IDX] [MINMATCHLEN {count}] [WITHMATCHLEN]
 PFADD {p} {field+}
 PFCOUNT {p+}
-PFMERGE {p} {p+}
+PFMERGE {p} {p} {p+}
 PFDEBUG <ENCODING|DECODE> {p}
 GET {p}
 HSET {h} {fv+}

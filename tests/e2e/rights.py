@@ -50,6 +50,8 @@ def is_unclear(words: Words) -> bool:
     """Whether a command is so malformed that its keys, or its use of them, are a guess. Both
     servers refuse it, but one for its words and the other for the user's rights."""
     name = words[0].upper()
+    if name == b"PFMERGE":  # without a source, Redis 7.0 finds no key and lets anybody write it
+        return len(words) == 2
     if name == b"BITFIELD":
         rest = words[2:]
         while rest and len(rest) >= BITFIELD_WORDS.get(rest[0].upper(), len(rest) + 1):

@@ -76,6 +76,12 @@ class OneServer(ReplicaCase):
                     self.assertIn(error, client.raw(*line.split()), line)
                 self.assertEqual(client.call("MGET", "k", "o"), [value, None])
 
+    def test_a_merge_without_sources_needs_the_right_to_its_key(self):
+        _, client = self.start()
+        client.call("ACL", "SETUSER", "default", "resetkeys", "~mine")
+        self.assertEqual(client.call("PFMERGE", "mine"), b"OK")
+        self.assertIn(b"-NOPERM", client.raw("PFMERGE", "other"))
+
     def test_counts_where_nothing_may_be_written(self):
         (server, client), (_, replica) = self.start(), self.start()
         self.follow(replica, server.port)

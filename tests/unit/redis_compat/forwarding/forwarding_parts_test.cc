@@ -29,7 +29,7 @@ const std::set<std::string_view> kHere = {
     "replicate", "reset",        "role",         "save",         "script",    "select",
     "shutdown",  "slaveof",      "slowlog",      "ssubscribe",   "subscribe", "sunsubscribe",
     "time",      "unsubscribe",  "latency",      "module",       "psync",     "replconf",
-    "sync",      "acl",          "id.uuid",      "session.help", "snapshot"};
+    "sync",      "acl",          "id.uuid",      "session.help", "snapshot",  "pfselftest"};
 // Subcommands of these that are for the primary.
 const std::set<std::string_view> kForPrimary = {
     "memory|usage",  "object|encoding", "object|freq", "object|idletime", "object|refcount",
