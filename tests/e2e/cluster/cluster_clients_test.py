@@ -110,7 +110,7 @@ class ClusterClientsTest(ShardsCase):
     def test_the_backup_of_redis_cli_has_each_key_once_while_slots_move(self):
         servers.need_model()
         nodes = self.grow(4, 0)
-        self.assertLessEqual(len(self.aware(nodes[0]).call("CLUSTER", "SLOTS")), 10)
+        self.assertLessEqual(len(self.aware(nodes[0]).call("CLUSTER", "SLOTS")), 10 * len(nodes))
         client = self.connect(nodes[0])
         keys = sorted(b"key:%d" % number for number in range(3000))
         call_all(client, [("SET", key, os.urandom(1000)) for key in keys])

@@ -11,6 +11,7 @@ import unittest.mock
 
 import dumps
 import servers
+from cluster.cluster_ring_test import owners
 from cluster.cluster_shards_test import Site
 from clusters import Node, ShardsCase, is_level, is_whole, primary_of
 from on_disk import wait_for
@@ -79,6 +80,32 @@ class AnyRelease(UpgradeCase):
 
 class From020(UpgradeCase):
     """A node of 0.1.0 hands its role over without waiting for logins between shards."""
+
+    def test_an_upgraded_cluster_keeps_its_ranges(self) -> None:
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes = self.grow(3, 0)
+        before = owners(nodes[0])
+        for node in nodes:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_level(node, 3))
+            self.assertEqual(node.status()["placement"], "ranges")
+        wait_for(lambda: subprocess.call(nodes[0].cli("set", "--placement", "ring")) == 0)
+        self.assertEqual(nodes[0].status()["slots_to_move"], 0)
+        wait_for(lambda: owners(nodes[0]) == before)
+
+    def test_an_old_node_suspends_the_ring_of_a_new_cluster(self) -> None:
+        first = self.grow(2, 0)[0]
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            old = self.join_one(first)
+        wait_for(lambda: is_level(first, 3))
+        self.assertEqual(first.status()["placement"], "ranges")
+        with self.assertRaisesRegex(ReplyError, f"upgrade .*:{old.port}"):
+            first.call("CLUSTER", "SET", "PLACEMENT", "RING")
+        old.server.stop()
+        old.start()
+        wait_for(lambda: first.status()["placement"] == "ring")
+        self.assertEqual(first.status()["slots_to_move"], 0)
 
     def test_a_backup_with_an_old_node_warns(self) -> None:
         nodes = self.form_old(3)
