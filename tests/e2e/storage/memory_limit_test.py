@@ -244,10 +244,10 @@ class Forwarding(ShardsCase):
     def test_a_long_pipeline_is_written_before_it_is_read(self) -> None:
         client = self.connect(self.grow(2, 0)[0])
         value = VALUE[:50_000]
-        client.call("MSET", "a", value, "b", value)
+        client.call("MSET", "y", value, "b", value)
         for limit in (0, 30 * MB):
             client.call("CONFIG", "SET", "maxmemory", limit)
-            swaps = [("GETSET", key, value) for key in "ab" * 400]
+            swaps = [("GETSET", key, value) for key in "yb" * 400]
             self.assertEqual(exchange(client, *swaps).count(value), len(swaps))
 
     def test_concurrent_reads_across_shards_take_turns(self) -> None:
@@ -265,9 +265,9 @@ class Forwarding(ShardsCase):
     def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
         node = self.grow(2, 0)[0]
         client = self.connect(node)
-        client.call("MSET", "a", VALUE, "b", VALUE)
+        client.call("MSET", "y", VALUE, "b", VALUE)
         before = int(node.info("used_memory"))
-        exchange(client, ("MGET", *"ab" * 20))
+        exchange(client, ("MGET", *"yb" * 20))
         self.assertLess(int(node.info("used_memory")), before + 15 * MB)
 
 
