@@ -321,6 +321,7 @@ void ClusterNode::LearnSlots() {
   if (moves_ == nullptr) return rows_->OnTopologyChanged(*member_->topology());
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
+  has_shard_ = member_->topology()->ShardWith(self()) != nullptr;
   had_many_ = had_many_ || has_many_;
   RpcPeers& peers = rpc_->peers;
   peers.own = has_many_ ? &moves_->own() : nullptr;
@@ -381,7 +382,7 @@ bool ClusterNode::BeginTurn() {
   if (copy_ == nullptr) return true;
   copy_->HandOnConfirmations();  // replies may wait for them
   read_grants_->Advance();
-  has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs());
+  has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs()) && has_shard_;
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
   if (serves && is_here_ && holds_replies_) {

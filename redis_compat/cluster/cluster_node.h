@@ -270,6 +270,7 @@ class ClusterNode final : public ClusterControl {
   std::vector<ShardId> with_new_primary_;  // the server has not been told
   bool is_here_ = false;                   // what the server was told last
   bool holds_replies_ = false;             // may_answer has last said no
+  bool has_shard_ = false;                 // by the newest topology
   bool has_fresh_copy_ = false;
   size_t voters_ = 0;        // how many the topology has
   std::string stranger_;     // a warning: see NoteStranger

@@ -155,6 +155,8 @@ bool ClusterReplica::IsFresh(int64_t now_us) {
   const ReplicaLink* const link = replication_.primary_link();
   if (member_->leads())
     level_us_ = now_us;
+  else if (IsOfAnotherShard(FirstEpochOf(member_->shard())))
+    level_us_.reset();
   else if (link != nullptr && link->online())
     level_us_ = link->caught_up_us();
   const bool is_fresh = level_us_ && now_us - *level_us_ < kFreshUs;

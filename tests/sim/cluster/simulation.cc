@@ -67,14 +67,22 @@ const Workload& WorkloadNamed(std::string_view name) {
   return *found;
 }
 
+/// Only the workloads that check nothing but sessions can run with replica-reads.
+bool HasReplicaReads(std::string_view workload, uint64_t seed) {
+  constexpr std::string_view kOfSessions[] = {"Transit",    "LatePuts", "StaleLogins",
+                                              "FirstStray", "Caps",     "Evictions",
+                                              "Pipelines",  "Atomic",   "Reuse"};
+  return workload == "ReplicaReads" ||
+         (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
+}
+
 void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::vector<Story> stories;
   for (const Workload& each : Workloads())
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
   std::erase(stories, RepeatRevocation);  // it cuts links, whatever the weather
   std::erase(stories, NameEvicted);       // it checks nothing under faults
-  if (!world.has_replica_reads)
-    for (const Story story : WorkloadNamed("ReplicaReads").stories) std::erase(stories, story);
+  for (const Story story : WorkloadNamed("ReplicaReads").stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
   if (world.weather == World::Weather::kFaults && world.Chance(25))
@@ -230,7 +238,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
   World world(seed, weather, outages, options.trace,
               {.hosts = WorldLayout().hosts + options.more_nodes});
-  if (options.workload == "ReplicaReads") world.has_replica_reads = true;
+  world.has_replica_reads = HasReplicaReads(options.workload, seed);
   return world.Run([&] { Direct(world, seed, options); });
 }
 

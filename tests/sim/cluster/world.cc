@@ -8,6 +8,7 @@
 
 #include "store/base/check.h"
 #include "store/base/hash.h"
+#include "store/shard/shard.h"
 
 namespace cloakroom {
 namespace {
@@ -27,6 +28,16 @@ const std::string& SecretFile() {
   return path;
 }
 
+/// Whether a replica that has left its shard would still answer reads from that data.
+bool ReadsFormerShard(Host& host) {
+  const Topology* const known = host.topology();
+  if (known == nullptr || !host.server().control().cluster->has_fresh_copy()) return false;
+  const TopologyShard* const own = known->ShardWith(host.id);
+  const RecordHeader newest = host.shard().newest();
+  return own == nullptr ||
+         (own->primary != host.id && newest.sequence > 0 && ShardOfEpoch(newest.epoch) != own->id);
+}
+
 }  // namespace
 
 World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace,
@@ -36,7 +47,6 @@ World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace
       outages(its_outages),
       has_log(Chance(75) || outages != Outages::kNone),
       replicas(Chance(80) ? 1 : 2),
-      has_replica_reads(seed % 7 == 3),
       network_(random_.Draw(), layout.hosts + 1, kBufferBytes),
       cut_until_ms_(layout.hosts * layout.hosts),
       has_names_(Chance(3) && layout.hosts == WorldLayout().hosts),
@@ -154,6 +164,8 @@ void World::StepHost(Host& host) {
     if (!host.failure.empty() && host.disk.faults.sync_fails == 0)
       Problem("host {} gives up: {}", host.number, host.failure);
   }
+  if (has_replica_reads && ReadsFormerShard(host))
+    Problem("host {} reads the data of its former shard", host.number);
 }
 
 /// Counts what has changed.
