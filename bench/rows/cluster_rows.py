@@ -4,23 +4,28 @@ forwarding costs."""
 import contextlib
 import functools
 import itertools
+import signal
 import threading
 import time
 import typing
 
 from peers import OURS, Peer, load  # type: ignore[attr-defined]  # see tls_rows.py
+from clusters import Node
 from context import Context
 from on_disk import wait_for
 from redis_tools import CLIENTS, PIPELINE
 from resp import Connection, ReplyError
 from row import Goal, Row
-from sites import Cluster, SentinelSite, Site
+from sites import Cluster, SentinelSite, Site, cpu_s
 from turns import Figures, Stopwatch, in_turns, median_of
 
 WRITERS = 4
 # The fastest settings that do not take a busy machine for a dead one.
 FAST = (f"down-after-milliseconds {SentinelSite.NAME} 500",
         f"failover-timeout {SentinelSite.NAME} 3000")
+READS_A_SECOND = 20_000
+READS_A_QUANTUM = 20
+QUANTUM_MS = 100
 WAITS = {"wait_ms": "longest wait for a write, ms", "lost": "writes lost that WAIT 1 had confirmed"}
 
 
@@ -144,6 +149,50 @@ def run_logout(context: Context) -> tuple[dict, dict]:
     return in_turns(context, 19, sides), {}
 
 
+def run_replica_reads(context: Context) -> tuple[dict, dict]:
+    """The reads arrive at a fixed rate, which sets how many a session gets in a quantum."""
+    site = Cluster()
+    context.stack.callback(site.stop)
+    primary, replica = site.nodes[site.primary()], site.nodes[site.primary() - 1]
+    assert primary.server is not None and replica.server is not None
+    measured, frozen = [primary.server], replica.server.process
+    replica.call("CONFIG", "SET", "replica-reads", "yes")
+    client = context.stack.enter_context(contextlib.closing(primary.connect()))
+    client.call("SESSION.POLICY", "bench", "SET", "quantum-ms", QUANTUM_MS)
+    token = client.call("SESSION.CREATE", "web", "ana")[1]
+    rate = context.count(READS_A_SECOND, 1000)
+    sessions = ("--workload", "session-get", "--tokens", f"{primary.folder}/tokens",
+                "--keys", rate * QUANTUM_MS // 1000 // READS_A_QUANTUM)
+    load(primary.server, *sessions, "--preload-only")
+    requests = int(rate * context.seconds(4))
+
+    def primary_us(node: Node) -> float:
+        before = cpu_s(measured)
+        if load(node.server, *sessions, "--rate", rate, "--requests", requests)["misses"]:
+            raise RuntimeError("an active session was not found")
+        return (cpu_s(measured) - before) / requests * 1e6
+
+    def reads() -> Figures:
+        replica.await_local_read(token)
+        replica.call("CONFIG", "RESETSTAT")
+        direct_us, replica_us = primary_us(primary), primary_us(replica)
+        return {"forwarded": 100 - 100 * int(replica.info("session_reads_local")) / requests,
+                "cpu": replica_us / direct_us, "direct_us": direct_us, "replica_us": replica_us}
+
+    def frozen_ms() -> float:
+        watch = Stopwatch()
+        replica.await_local_read(token)
+        frozen.send_signal(signal.SIGSTOP)
+        try:
+            watch.call(client, "SESSION.SET", token, "FIELDS", 1, "cart", "x")
+        finally:
+            frozen.send_signal(signal.SIGCONT)
+        return watch.us / 1e3
+
+    return in_turns(context, 3, {OURS: {
+        "reads": reads, "frozen_ms": lambda: max(frozen_ms() for _ in range(3))}}), {}
+
+
 ROWS = [
     Row("cluster-logout", "one client's SESSION.DESTROY, which waits for both replicas, against "
         "DEL and WAIT in one write", run_logout,
@@ -159,4 +208,11 @@ ROWS = [
         "all nodes, times that of a GET at the primary", run_forwarded,
         {"single": "one at a time", "pipelined": f"pipeline {PIPELINE}"},
         [Goal("single", "own", 2.5), Goal("pipelined", "own", 2.5)]),
+    Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET a second at a replica with replica-reads "
+        f"yes; {CLIENTS} clients, {READS_A_QUANTUM} reads of a session in a quantum",
+        run_replica_reads,
+        {"forwarded": "reads that the replica forwards, %",
+         "cpu": "CPU of the primary, times that for the same reads at the primary",
+         "frozen_ms": "SESSION.SET while the replica is frozen, ms"},
+        [Goal("forwarded", "own", 10), Goal("cpu", "own", 0.1), Goal("frozen_ms", "own", 250)]),
 ]

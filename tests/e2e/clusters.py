@@ -67,6 +67,12 @@ class Node:
     def status(self) -> dict:
         return json.loads(self.call("CLUSTER", "STATUS"))
 
+    def await_local_read(self, token: bytes) -> None:
+        """Reads a session until this replica has answered without its primary."""
+        before = self.info("session_reads_local")
+        wait_for(lambda: self.call("SESSION.GET", token)
+                 and self.info("session_reads_local") != before)
+
     def info(self, name: str) -> str:
         lines = self.call("INFO", "everything").decode().splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line).get(name, "")
@@ -173,6 +179,6 @@ class ShardsCase(ClusterCase):
         return client
 
     @staticmethod
-    def add(member: Node, nodes: list[Node]) -> None:
+    def add(member: Node, nodes: list[Node], *arguments: str) -> None:
         for node in nodes:
-            node.start("--cluster-join", f"{member.host}:{member.link_port}")
+            node.start("--cluster-join", f"{member.host}:{member.link_port}", *arguments)

@@ -60,6 +60,7 @@ class Place(contextlib.ExitStack):
 
 class Shards(Place):
     """Three shards with a replica each. The application's node stays a replica."""
+    options: tuple[str, ...] = ()
 
     def __init__(self) -> None:
         contextlib.ExitStack.__init__(self)
@@ -68,10 +69,10 @@ class Shards(Place):
             for node in self.nodes:
                 cleanup.callback(ClusterCase.end, node)
             self.node = self.nodes[0]
-            self.node.start("--cluster-replicas", "1")
+            self.node.start("--cluster-replicas", "1", *self.options)
             self.node.call("CLUSTER", "CREATE")
-            ShardsCase.add(self.node, self.nodes[1:])
-            self.mend()
+            ShardsCase.add(self.node, self.nodes[1:], *self.options)
+            Shards.mend(self)
             for node in self.nodes:
                 cleanup.callback(node.kill)  # a stop would hand its roles over first
             self.push(cleanup.pop_all())
@@ -129,7 +130,7 @@ class Shards(Place):
             wait_for(lambda: self.members(shard=shard, role="primary") not in ([], [primary])
                      and self.answers(user))
         finally:
-            primary.start()
+            primary.start(*self.options)
 
     @contextlib.contextmanager
     def without_another_shard(self) -> Iterator[str]:
@@ -144,3 +145,23 @@ class Shards(Place):
         finally:
             for process in processes:
                 process.send_signal(signal.SIGCONT)
+
+
+class ReadingShards(Shards):
+    """The application's node answers session reads itself, and all users are in its shard."""
+    options = ("--replica-reads", "yes")
+
+    def new_user(self, near: bool = False) -> str:
+        return super().new_user(near=True)
+
+    def mend(self) -> None:
+        super().mend()
+        replica, = self.members(shard=self.home, role="replica")
+        if replica is not self.node:
+            replica.call("CLUSTER", "FAILOVER")
+        self.node.await_local_read(self.call("SESSION.CREATE", "probe", self.new_user())[1])
+
+    def trouble(self, user: str) -> None:
+        self.node.call("CLUSTER", "FAILOVER")
+        wait_for(lambda: self.node in self.members(role="primary"))
+        self.mend()

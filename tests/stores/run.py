@@ -51,6 +51,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
     kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
     kinds["Shards"] = ours | {"place_type": places.Shards}
+    kinds["ReplicaReads"] = ours | {"place_type": places.ReadingShards}
     # The page compares the versions that Debian has, and another platform's may behave otherwise.
     if "plain" in about and not os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"}:
         kinds["Plain"] = ours | {"mode": "plain"} | {

@@ -61,6 +61,19 @@ class CablesTest(ClusterCase):
         self.assert_heals()
         client.close()
 
+    def test_a_replica_that_is_cut_off_admits_nobody_who_has_logged_out(self) -> None:
+        stays = self.others[0].connect_within()
+        self.addCleanup(stays.close)
+        stays.call("CONFIG", "SET", "replica-reads", "yes")
+        stays.call("READONLY")
+        token = self.first.call("SESSION.CREATE", "web", "ana")[1]
+        self.others[0].await_local_read(token)
+        self.others[0].unplug()
+        self.assertEqual(self.first.call("SESSION.DESTROY", token), 1)
+        self.assert_nobody_answers(stays, "SESSION.GET", token)
+        for node in self.nodes:
+            node.kill()  # a graceful stop would wait for the other side
+
     def test_a_primary_that_only_receives_is_replaced(self) -> None:
         for other in self.others:
             self.first.lose(other)

@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""A session read at a replica sees all confirmed changes, and has the effects of one at the
+primary."""
+
+import signal
+import unittest
+
+from clusters import ShardsCase, primary_of
+from on_disk import wait_for
+from resp import Connection, send_all
+
+
+class ReplicaReads(ShardsCase):
+    def setUp(self) -> None:
+        self.nodes = self.form(3, "--replica-reads", "yes")
+        for node in self.nodes:
+            self.addCleanup(node.kill)  # a stop would hand its role over first
+        self.primary = primary_of(self.nodes)
+        self.replicas = [node for node in self.nodes if node is not self.primary]
+        self.writer = self.connect(self.primary)
+
+    def login(self) -> bytes:
+        """The token of a session that both replicas have answered for by themselves."""
+        token = self.writer.call("SESSION.CREATE", "web", "ana")[1]
+        for node in self.replicas:
+            node.await_local_read(token)
+        return token
+
+    def assert_reads_extend(self, client: Connection, token: bytes) -> None:
+        def deadline() -> int:
+            session, = self.writer.call("SESSION.LIST", "web", "ana")[1]
+            return session[session.index(b"deadline") + 1]
+
+        self.writer.call("SESSION.POLICY", "web", "SET", "quantum-ms", 50)
+        first = deadline()
+        client.call("READONLY")
+        wait_for(lambda: client.call("SESSION.GET", token) and deadline() > first + 200)
+
+    def test_reads_extend_the_session_also_at_a_former_primary(self) -> None:
+        token = self.login()
+        self.assert_reads_extend(self.connect(self.replicas[0]), token)
+        aware = Connection(self.primary.client_port)
+        self.addCleanup(aware.close)
+        self.primary.call("CONFIG", "SET", "replica-reads", "no")
+        self.replicas[0].call("CLUSTER", "FAILOVER")
+        self.assert_reads_extend(aware, token)
+        self.assert_reads_extend(self.connect(self.primary), token)
+
+    def test_each_read_sees_the_change_before_it(self) -> None:
+        self.login()
+        one, other = map(self.connect, self.replicas)
+        for user in range(200):
+            token = one.call("SESSION.CREATE", "web", user)[1]
+            read = ("SESSION.GET", token, "BRIEF")
+            write = ("SESSION.SET", token, "FIELDS", 1, "cart")
+            self.assertIsNotNone(other.call(*read))
+            self.assertEqual(self.writer.call(*write, 1), other.call(*read)[1])
+            old, version, new = send_all(one, [read, (*write, 2), read])
+            self.assertEqual((old[1] + 1, new[1]), (version, version))
+            one.call(*(("SESSION.DESTROY", token), ("SESSION.REVOKE", "web", user, "ALL"),
+                       ("SESSION.REVOKEALL", "web"), ("FLUSHALL",))[user % 4])
+            self.assertIsNone(other.call(*read))
+
+    def test_an_old_token_revokes_its_session(self) -> None:
+        self.writer.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
+        old = self.login()
+        new = self.writer.call("SESSION.ROTATE", old, "GRACE", 0)[1]
+        self.assertIsNone(self.replicas[0].call("SESSION.GET", old))
+        self.assertIsNone(self.replicas[1].call("SESSION.GET", new))
+
+    def test_a_replica_that_wakes_up_admits_nobody_who_has_logged_out(self) -> None:
+        client, process = self.connect(self.replicas[0]), self.replicas[0].server.process
+        token = self.login()
+        process.send_signal(signal.SIGSTOP)
+        try:
+            self.assertEqual(self.writer.call("SESSION.DESTROY", token), 1)
+            client.send("SESSION.GET", token)
+        finally:
+            process.send_signal(signal.SIGCONT)
+        self.assertIsNone(client.read())
+        self.login()
+
+
+if __name__ == "__main__":
+    unittest.main()
