@@ -50,10 +50,10 @@ void Primaries::BeginLeading() {
 std::vector<ShardId> Primaries::OnTopologyChanged(const Topology& topology) {
   for (const TopologyShard& shard : topology.shards) {
     History& history = HistoryOf(shard.id);
-    const bool has_slots = std::ranges::count(topology.slots, shard.id, &SlotRange::shard) != 0;
     history.is_gone = false;
-    history.emptied_epoch = has_slots ? 0 : shard.epoch;
+    history.emptied_epoch = shard.epoch;
   }
+  for (const SlotRange& range : topology.slots) HistoryOf(range.shard).emptied_epoch = 0;
   std::vector<ShardId> gone;
   for (auto& [shard, history] : shards_)
     if (topology.FindShard(shard) == nullptr && !std::exchange(history.is_gone, true))
