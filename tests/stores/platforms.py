@@ -20,11 +20,11 @@ BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release
 SKIPPED = 77
 
 PHP = ["php-cli", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary", "php-msgpack",
-       "php-sqlite3", "dokuwiki"]
+       "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle", "dokuwiki"]
 RUBY = ["ruby", "ruby-redis", "ruby-redis-store", "ruby-connection-pool", "ruby-rack",
         "ruby-rackup", "ruby-rack-session", "ruby-rack-test", "ruby-webrick", "ruby-railties",
         "ruby-actionpack", "ruby-actioncable", "ruby-activerecord", "ruby-sqlite3", "ruby-bcrypt",
-        "ruby-orm-adapter"]
+        "ruby-orm-adapter", "puma"]
 # Debian 12 is the last release with these gems. They are pure Ruby, and go on the load path.
 BOOKWORM_GEMS = ["ruby-warden", "ruby-devise", "ruby-responders", "ruby-redis-rack",
                  "ruby-redis-actionpack"]
