@@ -194,8 +194,10 @@ class BusyNodes {
 ClusterSimulation SimulateBusyNodes(uint64_t seed, size_t more_nodes, bool trace) {
   World world(seed, World::Weather::kCalm, World::Outages::kNone, trace,
               {.hosts = WorldLayout().hosts + more_nodes});
-  world.has_replica_reads = seed % 7 == 3;
-  BusyNodes run(world, static_cast<Scenario>(seed % static_cast<uint64_t>(Scenario::kCount)));
+  const auto scenario = static_cast<Scenario>(seed % static_cast<uint64_t>(Scenario::kCount));
+  // The other scenarios need reads of keys to reach the primary.
+  world.has_replica_reads = seed % 7 == 3 && scenario <= Scenario::kSlowNetwork;
+  BusyNodes run(world, scenario);
   return world.Run([&] { run.Run(more_nodes); });
 }
 
