@@ -14,6 +14,7 @@ from cases import CART, DAY, SLACK, named
 from places import Place
 
 RELEASE = "c870e252"  # 0.2.0
+APPLICATIONS = ("django", "express", "flask", "laravel", "php", "rack", "rails")  # that it has
 
 
 class Released(unittest.TestCase):

@@ -49,6 +49,8 @@ def measured(case: Callable[[cases.Cases], None]) -> Callable[[cases.Cases], Non
 def suites(folder: pathlib.Path) -> dict[str, type]:
     about = apps.description(folder)
     ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
+    if not about.get("takeover", True):
+        ours[cases.Cases.test_12_the_switch_from_plain_keys.__name__] = None
     kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
     kinds["Shards"] = ours | {"place_type": places.Shards}
     kinds["ReplicaReads"] = ours | {"place_type": places.ReadingShards}
@@ -57,9 +59,11 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         kinds["Plain"] = ours | {"mode": "plain"} | {
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
     found = {name: (cases.Cases, members) for name, members in kinds.items()}
-    if "package" in about:
+    if (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
+    if folder.name in released.APPLICATIONS:
         found["Released"] = released.Released, ours
+    if "package" in about:
         for client in about.get("worker", {}).get("clients", about["clients"]):
             found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
     return {name: type(name, (base,), members) for name, (base, members) in found.items()}
