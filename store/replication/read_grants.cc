@@ -7,6 +7,11 @@
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
+namespace {
+
+constexpr int64_t kForgetReaderUs = 5 * ReadGrants::kGrantMs * 1000;
+
+}  // namespace
 
 ReadGrants::ReadGrants(Clock& clock, Scheduler& scheduler, ClusterMember& member, Shard& shard)
     : clock_(clock),
@@ -92,7 +97,6 @@ void ReadGrants::Advance() {
 
 /// Ends the grants that are over, and resumes whatever has waited for them.
 void ReadGrants::Expire() {
-  constexpr int64_t kForgetUs = 5 * kGrantMs * 1000;
   const int64_t now_us = clock_.BootUs();
   const int64_t early_us = InjectBug(Bug::kDropsReaderEarly) ? kGrantMs * 1000 / 2 : 0;
   int64_t next_us = INT64_MAX;
@@ -104,8 +108,9 @@ void ReadGrants::Expire() {
       if (std::exchange(reader.is_recalled, false)) member_.Consider();
     }
   }
-  std::erase_if(readers_,
-                [now_us](const auto& each) { return now_us - each.second.heard_us > kForgetUs; });
+  std::erase_if(readers_, [now_us](const auto& each) {
+    return now_us - each.second.heard_us > kForgetReaderUs;
+  });
   if (next_us != INT64_MAX) expiry_->Start((next_us - now_us) / 1000 + 1);
   const uint64_t before = acks_.read_index();
   Advance();
