@@ -7,6 +7,7 @@
 
 #include "store/op/op_reader.h"
 #include "store/sessions/session_space.h"
+#include "store/types/session.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 
@@ -292,6 +293,29 @@ TEST_F(ShardTest, RecordsDoNotNest) {
   EXPECT_DEATH(shard.Sweep(1), "broken invariant");
   shard.CloseRecord();
   EXPECT_DEATH(shard.CloseRecord(), "broken invariant");
+}
+
+TEST_F(ShardTest, ReadersAreAwaitedForEveryChangeOfASessionButItsExtension) {
+  ReplicaAcks& acks = shard.replica_acks();
+  const auto is_awaited = [&] {
+    acks.set_read_index(shard.newest().sequence);
+    EXPECT_FALSE(shard.HasReached(AckLevel::kReplicas, shard.Commit(batch)));
+    return acks.readers_lag();
+  };
+  SessionRequest request;
+  request.ns = "web";
+  request.idle_ms = 60'000;
+  const auto made = CreateSession(shard.keys().sessions(), request, shard.now(), random, batch);
+  ASSERT_TRUE(made);
+  EXPECT_TRUE(is_awaited());
+  batch.PutString(0, shard.keys().Ref("k"), "v", kNoDeadline);
+  EXPECT_FALSE(is_awaited());
+  Add(batch, SessionSlideOp{KeyOfToken(made->token), shard.now(), 60'000});
+  EXPECT_FALSE(is_awaited());
+  Add(batch, SessionSlideOp{KeyOfToken(made->token), shard.now(), 1000});
+  EXPECT_TRUE(is_awaited());
+  batch.FlushAll();
+  EXPECT_TRUE(is_awaited());
 }
 
 }  // namespace
