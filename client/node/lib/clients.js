@@ -14,6 +14,8 @@ const { close, withSpare } = require('./spare');
 const SAFE_TO_RESEND =
   /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
 
+const plain = { typeMapping: {} }; // overrides the reply types that the application has chosen
+
 /** Whether the server has sent the error. Class names do not tell, because minifiers change them.
  * @param {any} error */
 const isErrorReply = (error) => /^[A-Z]{3,}( |$)/.test(error?.message) && !error.syscall;
@@ -58,18 +60,59 @@ function ioredisSend(client, words) {
   return client.call.apply({ options: { keyPrefix, showFriendlyErrorStack }, sendCommand }, words);
 }
 
+/** Sends with a client that has one server. @param {any} client @param {string[]} words
+ * @returns {Promise<any>} */
+const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, words)
+  : promising(client).sendCommand(words, plain));
+
+/** False once the client neither has nor seeks a connection. @param {any} client */
+const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
+
+/** A copy of a client that has one server. It neither reconnects nor keeps the process alive.
+ * @param {any} client */
+function duplicateNode(client) {
+  if (isIoredis(client)) {
+    const copy = client.duplicate({
+      lazyConnect: true, retryStrategy: null, sentinelRetryStrategy: null,
+    });
+    return copy.on('connect', () => copy.stream.unref());
+  }
+  const reconnectStrategy = () => new Error('the connection has closed');
+  const copy = client.duplicate({
+    socket: { ...client.options?.socket, reconnectStrategy },
+    legacyMode: false,
+    pingInterval: undefined,
+    clientSideCache: undefined,
+  });
+  copy.unref?.();
+  return copy;
+}
+
+/** As `duplicateNode`, for any kind of client. In a cluster it picks a random primary.
+ * @param {any} client */
+async function duplicate(client) {
+  const pick = (/** @type {any[]} */ nodes) => nodes[Math.floor(Math.random() * nodes.length)];
+  if (client.isCluster) return duplicateNode(pick(client.nodes('master')));
+  if ('masters' in client) return duplicateNode(await client.nodeClient(pick(client.masters)));
+  if ('getMasterNode' in client) return client._execute(false, duplicateNode);
+  return client.duplicate ? duplicateNode(client) : client.execute(duplicateNode);
+}
+
+/** @param {any} copy from `duplicate` @param {string} channel
+ * @param {(message: string) => void} listener @returns {Promise<unknown>} */
+function subscribe(copy, channel, listener) {
+  if (!isIoredis(copy)) return copy.subscribe(channel, listener);
+  return copy.removeAllListeners('message')
+    .on('message', (/** @type {string[]} */ ...args) => listener(args[1])).subscribe(channel);
+}
+
 /** @param {any} client @returns {Driver} */
 function ioredisDriver(client) {
   if (client.isCluster) return { send: (_, words) => ioredisSend(client, words) };
   return withSpare(client, {
     send: ioredisSend,
-    isOpen: (each) => each.status !== 'end',
-    duplicate() {
-      const copy = client.duplicate({
-        lazyConnect: true, retryStrategy: null, sentinelRetryStrategy: null,
-      });
-      return copy.on('connect', () => copy.stream.unref());
-    },
+    isOpen,
+    duplicate: () => duplicateNode(client),
     reconnect: () => client.disconnect(true),
     hasOfflineQueue: client.options.enableOfflineQueue,
     timeoutMs: client.options.commandTimeout,
@@ -78,7 +121,6 @@ function ioredisDriver(client) {
 
 /** @param {any} client @returns {Driver} */
 function nodeRedisDriver(client) {
-  const plain = { typeMapping: {} }; // overrides the reply types that the application has chosen
   if ('masters' in client) {
     return { send: (key, words) => client.sendCommand(key, false, words, plain) };
   }
@@ -97,22 +139,11 @@ function nodeRedisDriver(client) {
       },
     };
   }
-  const send = (/** @type {any} */ each, /** @type {string[]} */ words) => (
-    promising(each).sendCommand(words, plain));
-  if (!client.duplicate) return { send: (_, words) => send(client, words) }; // a pool
+  if (!client.duplicate) return { send: (_, words) => sendToNode(client, words) }; // a pool
   const driver = withSpare(client, {
-    send,
-    isOpen: (each) => each.isOpen,
-    duplicate() {
-      const reconnectStrategy = () => new Error('the connection has closed');
-      const copy = client.duplicate({
-        socket: { ...client.options?.socket, reconnectStrategy },
-        pingInterval: undefined,
-        clientSideCache: undefined,
-      });
-      copy.unref?.();
-      return copy;
-    },
+    send: sendToNode,
+    isOpen,
+    duplicate: () => duplicateNode(client),
     reconnect: () => close(client).then(() => client.connect()),
     hasOfflineQueue: !client.options?.disableOfflineQueue,
     timeoutMs: client.options?.commandOptions?.timeout,
@@ -137,4 +168,4 @@ function driverOf(client) {
   return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
 }
 
-module.exports = { driverOf, isErrorReply, isIoredis };
+module.exports = { driverOf, duplicate, isErrorReply, isIoredis, isOpen, sendToNode, subscribe };

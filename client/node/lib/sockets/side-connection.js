@@ -1,0 +1,61 @@
+// A connection beside the application's, for commands that would hold up its requests. It runs one
+// command at a time, and is replaced after any failure but an error reply.
+'use strict';
+const { duplicate, isErrorReply, isOpen } = require('../clients');
+const { close } = require('../spare');
+
+class SideConnection {
+  #client;
+  #timeoutMs;
+  /** @type {{copy?: any}} replaced by `close`, so that a pending connect can tell */
+  #current = {};
+
+  /** @param {unknown} client the application's @param {number} timeoutMs */
+  constructor(client, timeoutMs) {
+    this.#client = client;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isOpen() {
+    return Boolean(this.#current.copy) && isOpen(this.#current.copy) && isOpen(this.#client);
+  }
+
+  /** @param {(copy: any) => Promise<any>} command */
+  async run(command) {
+    let timer;
+    const timeout = new Promise((_, reject) => {
+      timer = setTimeout(() => reject(new Error('timed out')), this.#timeoutMs).unref();
+    });
+    try {
+      return await Promise.race([this.#connect().then(command), timeout]);
+    } catch (error) {
+      if (!isErrorReply(error)) this.close();
+      throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  close() {
+    if (this.#current.copy) close(this.#current.copy);
+    this.#current = {};
+  }
+
+  async #connect() {
+    if (this.isOpen) return this.#current.copy;
+    this.close();
+    if (!isOpen(this.#client)) throw new Error('the client is closed');
+    const attempt = this.#current;
+    const copy = attempt.copy = (await duplicate(this.#client)).on('error', () => {});
+    try {
+      await copy.connect();
+      if (attempt !== this.#current) throw new Error('the connection has closed');
+      return copy;
+    } catch (error) {
+      close(copy);
+      throw error;
+    }
+  }
+}
+
+module.exports = { SideConnection };

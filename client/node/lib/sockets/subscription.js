@@ -1,0 +1,63 @@
+// A subscription to one channel that outlasts its connections.
+'use strict';
+const { isErrorReply, sendToNode, subscribe } = require('../clients');
+
+/** @import { SideConnection } from './side-connection' */
+/**
+ * @typedef {object} Listener
+ * @property {(message: string) => void} onMessage
+ * @property {() => void} onGap a time without messages has begun or ended
+ * @property {(error: unknown) => void} onError
+ */
+
+const RETRY_MS = 1000;
+const PING_MS = 5000;
+
+class Subscription {
+  #connection;
+  #channel;
+  #listener;
+  #isSubscribed = false;
+  /** When to send the next command. Infinity while one is in flight. */
+  #nextAt = 0;
+
+  /** @param {SideConnection} connection @param {string} channel @param {Listener} listener */
+  constructor(connection, channel, listener) {
+    this.#connection = connection;
+    this.#channel = channel;
+    this.#listener = listener;
+  }
+
+  /** Subscribes, or pings to detect a dead connection, if either is due. Call it regularly. */
+  async maintain() {
+    const { onMessage, onGap, onError } = this.#listener;
+    if (this.#isSubscribed && !this.#connection.isOpen) {
+      this.close();
+      onGap();
+    }
+    if (performance.now() < this.#nextAt) return;
+    this.#nextAt = Infinity;
+    try {
+      if (this.#isSubscribed) {
+        await this.#connection.run((client) => sendToNode(client, ['PING']))
+          .catch((error) => isErrorReply(error) || Promise.reject(error));
+      } else {
+        await this.#connection.run((client) => subscribe(client, this.#channel, onMessage));
+        this.#isSubscribed = true;
+        onGap();
+      }
+      this.#nextAt = performance.now() + PING_MS;
+    } catch (error) {
+      this.#nextAt = performance.now() + RETRY_MS;
+      onError(error);
+    }
+  }
+
+  close() {
+    this.#connection.close();
+    this.#isSubscribed = false;
+    if (this.#nextAt < Infinity) this.#nextAt = 0;
+  }
+}
+
+module.exports = { Subscription };

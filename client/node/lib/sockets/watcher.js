@@ -1,0 +1,276 @@
+// Tells sockets when their sessions end. A message of the server only prompts a check, and the
+// answer decides. Periodic checks make up for lost messages.
+//
+// A prompted check uses the application's connection. Periodic checks and retries can wait for a
+// shard that is down, so they have their own.
+'use strict';
+const { setTimeout: sleep } = require('node:timers/promises');
+const { sendToNode } = require('../clients');
+const { hasCode, record, sender } = require('../link');
+const { SideConnection } = require('./side-connection');
+const { Subscription } = require('./subscription');
+
+/** @import { CloseReason, Watch, WatchOptions } from '../../sockets' */
+/** @import { Options, Sessions } from '../core/sessions' */
+/**
+ * @typedef {object} Entry One watch. It keeps no token, because a renewal replaces that.
+ * @property {string} user
+ * @property {string} handle empty until the server has told it
+ * @property {number} mark changes with each password check
+ * @property {(reason: CloseReason) => void} [onEnd] unset when the watch is over
+ */
+
+const PAIRS_MAX = 1000;
+const TICK_MS = 250;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const OPEN_RETRY_MS = 3000; // well within the grace of a renewed token
+
+/** Removes as many entries as one check can name. @param {Set<Entry>} entries */
+function takeBatch(entries) {
+  const batch = [];
+  for (const entry of entries) {
+    entries.delete(entry);
+    if (batch.push(entry) === PAIRS_MAX) break;
+  }
+  return batch;
+}
+
+class Watcher {
+  #sessions;
+  #options;
+  #send;
+  #connection;
+  #subscription;
+  /** @type {Map<string, Set<Entry>>} */
+  #byHandle = new Map();
+  /** @type {Set<Entry>} to check in this turn of the event loop */
+  #prompted = new Set();
+  /** @type {Set<Entry>} to check in the next sweep */
+  #due = new Set();
+  /** @type {Map<Entry, number>} since when each has waited for an answer, the oldest first */
+  #unanswered = new Map();
+  #isSweeping = false;
+  /** @type {NodeJS.Timeout[]} empty while nothing is watched */
+  #timers = [];
+  /** @type {Set<string>} */
+  #warnings = new Set();
+
+  /** @param {Sessions} sessions
+   * @param {Pick<Options, 'client' | 'namespace' | 'warn'> & WatchOptions} options */
+  constructor(sessions, {
+    client, namespace, warn = console.warn, checkEvery = 10000, maxOutage = 30000,
+  }) {
+    if (!(checkEvery > 0 && checkEvery <= TIMER_MS_MAX && maxOutage > 0)) {
+      throw new RangeError('checkEvery and maxOutage must be positive numbers of milliseconds');
+    }
+    this.#sessions = sessions;
+    this.#options = { namespace, warn, checkEvery, maxOutage };
+    this.#send = sender(client);
+    const timeoutMs = Math.min(Math.max(maxOutage / 2, 1000), 15000);
+    this.#connection = new SideConnection(client, timeoutMs);
+    this.#subscription = new Subscription(
+      new SideConnection(client, timeoutMs), `__sessions__:${namespace}`, {
+        onMessage: (message) => this.#receive(message),
+        onGap: () => this.#checkAll(),
+        onError: (error) => this.#warnIfRefused(error),
+      });
+  }
+
+  /**
+   * Calls `onEnd` at most once, and only after the promise has resolved. It never rejects.
+   * A visitor is not watched, because a login would make the handle a user's.
+   * @param {{id: string, user: string} | undefined} session undefined if it could not be loaded
+   * @param {(reason: CloseReason) => unknown} onEnd @returns {Promise<Watch>}
+   */
+  watch(session, onEnd) {
+    if (typeof onEnd !== 'function') throw new TypeError('watch needs a callback');
+    return new Promise((resolve) => {
+      /** @type {Entry} */
+      const entry = { user: session?.user ?? '', handle: '', mark: 0 };
+      const watch = {
+        reason: /** @type {CloseReason | undefined} */ (undefined),
+        touch: () => this.#touch(entry),
+        stop: () => this.#remove(entry),
+      };
+      if (session && !session.user) return resolve(watch);
+      entry.onEnd = (reason) => {
+        watch.reason = reason;
+        resolve(watch);
+        setImmediate(() => Promise.resolve(reason).then(onEnd).catch((error) => (
+          this.#options.warn(`cloakroom-session: closing a socket has failed: ${error?.stack}`))));
+      };
+      if (session) return this.#open(entry, session.id).then(() => resolve(watch));
+      this.#warnOnce('the session middleware has not run for a socket');
+      this.#end(entry, 'unavailable');
+    });
+  }
+
+  /** @param {Entry} entry @param {string} id */
+  async #open(entry, id) {
+    this.#expectAnswer(entry);
+    this.#start();
+    const giveUp = performance.now() + OPEN_RETRY_MS;
+    let found;
+    while (entry.onEnd && !found) {
+      try {
+        found = record(await this.#sessions.onToken('GET', id, 'NODATA', 'NOTOUCH', 'MARK'));
+      } catch (error) {
+        this.#warnIfRefused(error);
+        if (!hasCode(error, 'ERR', 'NOPERM') && performance.now() < giveUp) await sleep(TICK_MS);
+        else this.#end(entry, 'unavailable');
+      }
+    }
+    // UTF-8 replaces a lone surrogate in a name.
+    if (!entry.onEnd || found?.user !== Buffer.from(entry.user).toString()) {
+      return this.#end(entry, 'ended');
+    }
+    Object.assign(entry, { handle: found.handle, mark: Number(found.mark) });
+    this.#byHandle.set(entry.handle, (this.#byHandle.get(entry.handle) ?? new Set()).add(entry));
+    this.#unanswered.delete(entry);
+    this.#prompt(entry); // a message may have overtaken the reply
+  }
+
+  /** @param {Entry} entry */
+  async #touch(entry) {
+    if (!entry.onEnd) return false;
+    return await this.#check([entry], (words) => this.#send(entry.user, words), 'TOUCH')
+      && Boolean(entry.onEnd);
+  }
+
+  /** @param {Entry} entry @param {CloseReason} reason */
+  #end(entry, reason) {
+    entry.onEnd?.(reason);
+    this.#remove(entry);
+  }
+
+  /** @param {Entry} entry */
+  #remove(entry) {
+    entry.onEnd = undefined;
+    const siblings = this.#byHandle.get(entry.handle);
+    for (const each of [siblings, this.#prompted, this.#due, this.#unanswered]) each?.delete(entry);
+    if (siblings?.size === 0) this.#byHandle.delete(entry.handle);
+  }
+
+  #start() {
+    if (this.#timers.length) return;
+    const isIdle = () => !this.#byHandle.size && !this.#unanswered.size;
+    this.#timers = [
+      setInterval(() => this.#tick(), TICK_MS),
+      setInterval(() => (isIdle() ? this.#stop() : this.#checkAll()), this.#options.checkEvery),
+    ].map((timer) => timer.unref());
+    this.#subscription.maintain();
+  }
+
+  #stop() {
+    for (const timer of this.#timers.splice(0)) clearInterval(timer);
+    this.#subscription.close();
+    this.#connection.close();
+  }
+
+  #tick() {
+    for (const [entry, since] of this.#unanswered) {
+      if (performance.now() - since < this.#options.maxOutage) break;
+      this.#end(entry, 'unavailable');
+    }
+    this.#subscription.maintain();
+    this.#sweep();
+  }
+
+  /** @param {string} text */
+  #receive(text) {
+    let message;
+    try {
+      message = JSON.parse(text);
+    } catch { /* not from the server */ }
+    // Waiting for the tick merges the messages of all shards, and staggers the web processes.
+    if (message?.event === 'check') this.#scheduleAll();
+    else this.#byHandle.get(message?.handle)?.forEach((entry) => this.#prompt(entry));
+  }
+
+  /** @param {Entry} entry */
+  #prompt(entry) {
+    if (this.#prompted.add(entry).size > 1) return;
+    setImmediate(() => {
+      while (this.#prompted.size) {
+        const batch = takeBatch(this.#prompted);
+        this.#check(batch, (words) => this.#send(batch[0].user, words));
+      }
+    });
+  }
+
+  /** @param {Entry} entry */
+  #expectAnswer(entry, now = performance.now()) {
+    if (!this.#unanswered.has(entry)) this.#unanswered.set(entry, now);
+  }
+
+  /** @param {Entry} entry */
+  #schedule(entry, now = performance.now()) {
+    if (!entry.onEnd) return;
+    this.#due.add(entry);
+    this.#expectAnswer(entry, now);
+  }
+
+  #scheduleAll() {
+    const now = performance.now();
+    for (const entries of this.#byHandle.values()) {
+      for (const entry of entries) this.#schedule(entry, now);
+    }
+  }
+
+  #checkAll() {
+    this.#scheduleAll();
+    this.#sweep();
+  }
+
+  /** Checks what is due, one batch at a time. What fails waits for the next tick. */
+  async #sweep() {
+    if (this.#isSweeping) return;
+    this.#isSweeping = true;
+    for (let left = this.#due.size; left > 0 && this.#due.size; left -= PAIRS_MAX) {
+      await this.#check(takeBatch(this.#due),
+        (words) => this.#connection.run((client) => sendToNode(client, words)));
+    }
+    this.#isSweeping = false;
+  }
+
+  /** @param {Entry[]} batch @param {(words: string[]) => Promise<any>} send
+   * @param {...string} options @returns {Promise<boolean>} whether all have got an answer */
+  async #check(batch, send, ...options) {
+    const { namespace } = this.#options;
+    const words = ['SESSION.CHECK', namespace, ...options, 'USERS', String(batch.length)];
+    for (const { user, handle } of batch) words.push(user, handle);
+    /** @type {unknown[] | undefined} */
+    let marks;
+    try {
+      marks = await send(words);
+    } catch (error) {
+      this.#warnIfRefused(error);
+    }
+    let isComplete = true;
+    batch.forEach((entry, i) => {
+      const mark = marks?.[i];
+      if (mark === null) this.#end(entry, 'ended');
+      else if (Number(mark) === entry.mark) this.#unanswered.delete(entry);
+      else if (Number(mark) > 0) this.#end(entry, 'reauth');
+      else {
+        isComplete = false;
+        this.#schedule(entry);
+      }
+    });
+    return isComplete;
+  }
+
+  /** Reports the errors that retries do not cure. @param {any} error */
+  #warnIfRefused(error) {
+    const refusal = /^(ERR|NOPERM|NOAUTH|WRONGPASS) [^,]*/.exec(error?.message);
+    if (refusal) this.#warnOnce(`the server refuses a command for sockets: ${refusal[0]}`);
+  }
+
+  /** @param {string} text */
+  #warnOnce(text) {
+    if (!this.#warnings.has(text)) this.#options.warn(`cloakroom-session: ${text}`);
+    this.#warnings.add(text);
+  }
+}
+
+module.exports = { Watcher };

@@ -1,0 +1,27 @@
+/**
+ * - `ended`: the session has ended.
+ * - `reauth`: a password check has replaced the cookie. The browser should reconnect.
+ * - `unavailable`: the server could not be asked. This is no logout.
+ */
+export type CloseReason = 'ended' | 'reauth' | 'unavailable';
+
+export interface WatchOptions {
+  /** The milliseconds between checks of all watched sessions. Default: 10000. */
+  checkEvery?: number;
+  /** For how many milliseconds checks may fail before a socket closes. Default: 30000. */
+  maxOutage?: number;
+}
+
+export interface Watch {
+  /** Set once the socket has to close. */
+  readonly reason?: CloseReason;
+  /** Restarts the session's idle time, and tells whether that has succeeded. Never rejects. */
+  touch(): Promise<boolean>;
+  /** Stops watching. The socket stays open. */
+  stop(): void;
+}
+
+/** A socket of Socket.IO or of `ws`. */
+export type Closable =
+  | { conn: unknown; disconnect(close?: boolean): unknown }
+  | { close(code?: number, reason?: string): void; terminate(): void };
