@@ -41,15 +41,18 @@ def description(folder: pathlib.Path) -> dict[str, typing.Any]:
 class App(contextlib.ExitStack):
     """The process of an application. It starts when made, and serves when entered, so that several
     can start at once. With `installed`, these variables replace those that lead to the checkout.
-    `worker` asks for one long-lived worker."""
+    `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
-                 timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT) -> None:
+                 timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
+                 sockets: dict[str, str] | None = None) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
             self.about |= self.about.get("worker", {})
+        if sockets:
+            self.about |= self.about["sockets"]
         self.mode = mode
         self.tap = self.enter_context(Tap(store_port))
         self.port = servers.free_port()
@@ -62,7 +65,7 @@ class App(contextlib.ExitStack):
                 word = word.replace(f"{{{name}}}", str(value))
             return word
 
-        own = self.about.get("env", {}) | (
+        own = self.about.get("env", {}) | (sockets or {}) | (
             self.about.get("checkout", {}) if installed is None else installed)
         environment = os.environ | {name: filled(value) for name, value in own.items()} | {
             "PORT": str(self.port), "STORE_PORT": str(self.tap.port),

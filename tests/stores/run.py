@@ -16,6 +16,7 @@ import faults  # noqa: E402
 import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
+import sockets  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
 
@@ -66,6 +67,10 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "package" in about:
         for client in about.get("worker", {}).get("clients", about["clients"]):
             found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
+    if "sockets" in about:
+        for client in about["sockets"].get("clients", about["clients"]):
+            found[f"Sockets_{client}"] = sockets.Sockets, ours | {"client": client}
+        found["SocketsInShards"] = sockets.SocketsInShards, ours | {"place_type": places.Shards}
     return {name: type(name, (base,), members) for name, (base, members) in found.items()}
 
 

@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import enum
 import re
+import select
 import socket
 import socketserver
 import threading
@@ -68,6 +69,8 @@ class Tap(socketserver.ThreadingTCPServer):
         self.port = self.server_address[1]
         self.hook: Callable[[bytes], bytes | None] | None = None
         self.plan: Plan | None = None
+        self.last: dict[bytes, list[bytes]] = {}  # the latest command of each name
+        self.allows_subscribers = True
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
@@ -77,6 +80,10 @@ class Tap(socketserver.ThreadingTCPServer):
             while True:
                 words = client.read()
                 name = words[0].upper()
+                self.last[name] = words
+                if name == b"SUBSCRIBE":
+                    store.send_bytes(encode(words) + client.buffer[client.at:])
+                    return self._relay({client.socket: store.socket, store.socket: client.socket})
                 hook, plan = (None, None) if name in GREETINGS else (self.hook, self.plan)
                 reply = hook(name) if hook else None
                 if reply is None:
@@ -89,6 +96,37 @@ class Tap(socketserver.ThreadingTCPServer):
                     client.send_spoiled(reply, plan)
                 else:
                     client.send_bytes(reply)
+
+    def _relay(self, peers: dict[socket.socket, socket.socket]) -> None:
+        """Copies a subscriber's bytes in both directions."""
+        while self.allows_subscribers:
+            for source in select.select(list(peers), [], [], 0.05)[0]:
+                data = source.recv(1 << 16)
+                if not data or not self.allows_subscribers:
+                    return
+                peers[source].sendall(data)
+
+    @contextlib.contextmanager
+    def without_subscribers(self) -> Iterator[None]:
+        """Meanwhile each connection that has subscribed is closed."""
+        self.allows_subscribers = False
+        try:
+            yield
+        finally:
+            self.allows_subscribers = True
+
+    @contextlib.contextmanager
+    def stalled(self) -> Iterator[None]:
+        """Meanwhile commands get no reply."""
+        def wait(_: bytes) -> None:
+            over.wait()
+
+        over = threading.Event()
+        with self.calling(wait):
+            try:
+                yield
+            finally:
+                over.set()
 
     @contextlib.contextmanager
     def calling(self, hook: Callable[[bytes], bytes | None]) -> Iterator[None]:

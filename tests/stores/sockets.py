@@ -1,0 +1,206 @@
+"""A socket closes when its session ends, and only then. Two web processes hold the sockets:
+`listening` checks so rarely that only a message can close one, and `polling` checks often."""
+
+import itertools
+import pathlib
+import time
+import typing
+import unittest
+
+from apps import NAMESPACE, App, Browser
+from cases import POLICY, named
+from on_disk import wait_for
+from places import Place, Shards
+from socket_clients import PROTOCOLS, WebSocket
+
+HOUR_MS = 3_600_000
+
+
+class SocketCase(unittest.TestCase):
+    folder: pathlib.Path
+    client: str
+    place_type: type[Place]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.place = cls.enterClassContext(cls.place_type())
+        cls.apps = [cls.start(HOUR_MS), cls.start(100)]
+        cls.listening, cls.polling = map(cls.enterClassContext, cls.apps)
+
+    @classmethod
+    def start(cls, check_every_ms: int, max_outage_ms: int = 2 * HOUR_MS) -> App:
+        app = App(cls.folder, cls.place.port, "cloakroom", cls.client, sockets={
+            "CHECK_EVERY_MS": str(check_every_ms), "MAX_OUTAGE_MS": str(max_outage_ms)})
+        cls.addClassCleanup(app.close)
+        return app
+
+    def setUp(self) -> None:
+        self.place.mend()
+        self.policy(POLICY | {"on-reuse": "revoke"})
+        self.name = self.place.new_user()
+
+    def policy(self, values: dict[str, typing.Any]) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *itertools.chain(*values.items()))
+
+    def connect(self, browser: Browser, *apps: App) -> list[WebSocket]:
+        """A socket of each protocol to each of these processes, by default to both."""
+        return [self.enterContext(PROTOCOLS[protocol](browser.copy(app)))
+                for app in apps or self.apps for protocol in app.about["protocols"]]
+
+    def login(self, name: str, *apps: App) -> tuple[Browser, list[WebSocket]]:
+        browser = Browser(self.listening)
+        browser.get("/login", user=name)
+        sockets = self.connect(browser, *apps)
+        self.assertEqual({each.user for each in sockets}, {name})
+        return browser, sockets
+
+    def token(self) -> bytes:
+        """The token with which the last socket was opened. Cookies may hide it."""
+        return self.polling.tap.last[b"SESSION.GET"][1]
+
+    def revoke(self, name: str) -> None:
+        self.place.call("SESSION.REVOKE", NAMESPACE, name, "ALL")
+
+    def assert_closed(self, sockets: list[WebSocket], reason: str = "ended") -> None:
+        self.assertEqual({each.close_reason() for each in sockets}, {reason})
+
+    def await_checks(self) -> None:
+        for _ in range(3):
+            self.polling.tap.last.pop(b"SESSION.CHECK", None)
+            wait_for(lambda: b"SESSION.CHECK" in self.polling.tap.last)
+
+    def assert_open(self, sockets: list[WebSocket]) -> None:
+        """Another user's logout first proves that both processes have handled earlier messages."""
+        name = self.place.new_user()
+        _, others = self.login(name)
+        self.await_checks()
+        self.revoke(name)
+        self.assert_closed(others)
+        self.assertEqual([each.ask() for each in sockets], [each.user for each in sockets])
+
+
+class Sockets(SocketCase):
+    def test_a_logout_closes_the_sockets_of_that_device_only(self) -> None:
+        _, others = self.login(self.name)
+        for path in ("/logout", "/leave"):
+            browser, sockets = self.login(self.name)
+            browser.get(path)
+            self.assert_closed(sockets)
+        self.assert_open(others)
+        browser, sockets = self.login(self.name)
+        browser.get("/end-all")
+        self.assert_closed(sockets + others)
+
+    def test_each_command_that_ends_a_session_closes_its_sockets(self) -> None:
+        for words in (("SESSION.SET", None, "LOGOUT"),
+                      ("SESSION.CREATE", NAMESPACE, self.name, "MAX", 1, "EVICT"),
+                      ("USER.DELETE", NAMESPACE, self.name),
+                      ("SESSION.REVOKEALL", NAMESPACE), ("FLUSHALL",)):
+            with self.subTest(words[0]):
+                _, sockets = self.login(self.name)
+                self.place.call(*(word or self.token() for word in words))
+                self.assert_closed(sockets)
+
+    def test_the_reuse_of_an_old_token_closes_them(self) -> None:
+        _, sockets = self.login(self.name)
+        old = self.token()
+        self.place.call("SESSION.ROTATE", old, "GRACE", 0)
+        self.assert_open(sockets)
+        self.place.call("SESSION.GET", old)
+        self.assert_closed(sockets)
+
+    def test_a_silent_socket_does_not_prolong_its_session(self) -> None:
+        sockets = []
+        for lifetime in ("IDLE", "ABS"):
+            sockets += self.login(self.name, self.polling)[1]
+            self.place.call("SESSION.SET", self.token(), lifetime, 1)
+        self.assert_closed(sockets)
+
+    def test_touch_prolongs_the_session_also_after_a_renewal(self) -> None:
+        def deadline() -> int:
+            return named(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1][0])["deadline"]
+
+        self.policy({"quantum-ms": 0})
+        _, sockets = self.login(self.name, self.polling)
+        self.place.call("SESSION.ROTATE", self.token(), "GRACE", 0, "IDLE", 600)
+        before = deadline()
+        self.assert_open(sockets)
+        self.assertEqual(deadline(), before)
+        sockets[0].ask("touch")
+        wait_for(lambda: deadline() > before)
+
+    def test_renewals_close_nothing(self) -> None:
+        browser, sockets = self.login(self.name)
+        for _ in range(20):
+            browser.get("/renew")
+        self.assert_open(sockets)
+        self.assertEqual(browser.user, self.name)
+        browser.get("/logout")
+        self.assert_closed(sockets)
+
+    def test_a_password_check_closes_the_sockets_of_the_old_token(self) -> None:
+        _, sockets = self.login(self.name)
+        self.place.call("SESSION.ROTATE", self.token(), "REAUTH")
+        self.assert_closed(sockets, "reauth")
+
+    def test_a_visitor_s_socket_never_becomes_the_user_s(self) -> None:
+        browser = Browser(self.listening)
+        browser.get("/set", key="cart", value="3")
+        sockets = self.connect(browser)
+        browser.get("/login", user=self.name)
+        self.assert_open(sockets + self.connect(browser))
+        self.assertEqual({each.ask("touch") for each in sockets}, {None})
+
+    def test_checks_make_up_for_lost_messages(self) -> None:
+        _, others = self.login(self.place.new_user())
+        browser, polled = self.login(self.name, self.polling)
+        told = self.connect(browser, self.listening)
+        with self.listening.tap.without_subscribers(), self.polling.tap.without_subscribers():
+            self.await_checks()
+            self.revoke(self.name)
+            self.assert_closed(polled)
+        self.assert_closed(told)
+        self.assert_open(others)
+
+    def test_an_error_is_no_logout(self) -> None:
+        _, sockets = self.login(self.name)
+        errors = [b"-PARTIAL a shard is away\r\n", b"-TRYAGAIN later\r\n", b"-ERR out of order\r\n"]
+        with self.polling.tap.calling(lambda _: errors.pop() if errors else None):
+            wait_for(lambda: not errors)
+        self.assert_open(sockets)
+
+    def test_a_store_that_does_not_answer_closes_them_without_a_logout(self) -> None:
+        with self.start(100, max_outage_ms=1500) as app:
+            browser, sockets = self.login(self.name, app)
+            with app.tap.stalled():
+                began = time.monotonic()
+                self.assert_closed(sockets, "unavailable")
+            self.assertGreater(time.monotonic() - began, 0.5)
+        self.assertEqual(browser.user, self.name)
+
+
+class SocketsInShards(SocketCase):
+    place: Shards
+
+    def setUp(self) -> None:
+        super().setUp()
+        names = [self.name, *(self.place.new_user(near=n < 2) for n in range(7))]
+        self.sockets = {name: self.login(name)[1] for name in names}
+
+    def assert_open_until_revoked(self) -> None:
+        self.assert_open(sum(self.sockets.values(), []))
+        for name, sockets in self.sockets.items():
+            self.revoke(name)
+            self.assert_closed(sockets)
+
+    def test_a_failover_closes_nothing(self) -> None:
+        self.place.trouble(self.name)
+        self.place.mend()
+        self.assert_open_until_revoked()
+
+    def test_moving_slots_close_nothing(self) -> None:
+        shard = self.place.shard_of(self.name)
+        self.place.node.manage("reweigh", shard, 0)
+        wait_for(lambda: self.place.shard_of(self.name) != shard)
+        self.place.node.manage("reweigh", shard, 1)
+        self.assert_open_until_revoked()
